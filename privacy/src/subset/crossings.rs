@@ -57,8 +57,9 @@ impl Subset {
                 let reference = &self.map.references[parent.reference];
                 // Without this reference, the row of another tenant would look like one of this tenant.
                 let is_evidence = policy != ForeignRows::Tolerate
-                    && self.owners.disputed.contains(row)
-                    && self.gives_away(parent, foreign);
+                    && (self.may_hide_owner(parent)
+                        || (self.owners.disputed.contains(row)
+                            && self.gives_away(parent, foreign)));
                 let is_nullable = self.nullable[parent.reference].is_some() && !is_evidence;
                 // A key needs no children, and each of several tenants gets only its own.
                 let is_spare = self.is_reverse[parent.reference]
@@ -115,6 +116,10 @@ impl Subset {
         }
         self.unlink(schema, unlinked);
         Ok(())
+    }
+
+    fn may_hide_owner(&self, parent: Neighbour) -> bool {
+        parent.row == ABSENT && self.scope.unread_owners.contains(&parent.reference)
     }
 
     fn unlink(&mut self, schema: &Schema, unlinked: BTreeMap<usize, RowSet>) {
@@ -175,6 +180,8 @@ impl Subset {
             let place = (reference.place.as_ref()).map(|place| format!(", {place}"));
             let doubt = if self.owners.disputed.contains(*child) {
                 "; its references give it to two tenants"
+            } else if self.may_hide_owner(*parent) {
+                "; that row may give it to another tenant"
             } else {
                 ""
             };

@@ -36,6 +36,8 @@ pub(crate) struct Scope {
     pub(crate) reasons: BTreeMap<usize, String>,
     /// Tables that [`Request::skips_unlinked_tables`] has excluded.
     pub(crate) unlinked: Vec<usize>,
+    /// References to excluded tables that may decide on the tenant of their rows.
+    pub(super) unread_owners: BTreeSet<usize>,
     pub(crate) cautions: Vec<String>,
 }
 
@@ -118,6 +120,7 @@ impl Scope {
             scope.unlinked = Vec::from_iter((0..paths.len()).filter(|&at| paths[at].is_none()));
             exclude(map, scope.unlinked.iter().copied());
         }
+        scope.unread_owners = scope.find_unread_owners(schema, &model, map, request)?;
         Ok(scope)
     }
 

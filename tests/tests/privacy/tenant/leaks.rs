@@ -57,6 +57,11 @@ fn unlinking_stops_at_a_row_of_two_tenants_until_the_map_decides() {
     for id in [1, 2] {
         unlink(id).failed(1, "its references give it to two tenants");
     }
+    export(
+        &sandbox,
+        &format!("{PLAIN} --exclude-table tickets --foreign-rows unlink"),
+    )
+    .failed(1, "may give it to another tenant");
     for (word, rows) in [
         ("owned = false", ["1|1|1", "2|2|"]),
         ("joint = true", ["1|1|1 2||1", "2|2|"]),
