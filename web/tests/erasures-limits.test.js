@@ -3,7 +3,11 @@
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { blake3 } from '@noble/hashes/blake3.js';
+import { engineNamed } from '../erasures/engines.js';
+import { Graph } from '../erasures/graph.js';
 import { ErasureError, applyErasures, mayApply, parseErasures } from '../erasures/index.js';
+import { resolveReferences } from '../erasures/references.js';
+import { Schema } from '../erasures/schema.js';
 import { decrypt } from '../snapshot/age.js';
 import { ReadError } from '../snapshot/errors.js';
 import { readKeyFile } from '../snapshot/keys.js';
@@ -146,4 +150,16 @@ test('gives a result for each mutation of an entry, a schema or a row', async ()
     outcomes.add(applied.refusals[0]?.code ?? 'applied');
   }
   assert.deepEqual([...outcomes].sort(), ['applied', 'later-version', 'unsupported']);
+});
+
+test('refuses to follow a foreign key with PERIOD, but not one with a column of that name', async () => {
+  const read = (last) => {
+    const sql = `ALTER TABLE ONLY public.t ADD CONSTRAINT k FOREIGN KEY (id, ${last}) REFERENCES public.t(id, ${last});`;
+    const columns = [{ name: 'id', type: 'integer' }, { name: 'period', type: 'daterange' }];
+    const keys = { primary: ['id', 'period'], foreign: [{ columns: ['id', 'period'], table: 'public.t' }] };
+    const schema = new Schema(sql, [{ name: 'public.t', columns, keys }], engineNamed('postgres'), 'shop');
+    return Graph.read({ scan() {} }, schema.tables, resolveReferences(schema, []));
+  };
+  await assert.rejects(read('PERIOD period'), { code: 'unsupported', message: /PERIOD/ });
+  assert.equal((await read('period')).references.length, 1);
 });
