@@ -10,6 +10,7 @@ mod definition;
 mod failure;
 mod lexer;
 mod literal;
+mod name_case;
 mod object;
 mod old_collation;
 mod projection;

@@ -12,7 +12,6 @@ mod fill;
 mod generated_key;
 mod labels;
 mod loaders;
-mod name_case;
 mod pairing;
 mod readback;
 mod rehearsal;
@@ -34,7 +33,6 @@ use snapshot::target::{
 use self::{
     build::Build,
     fill::Fill,
-    name_case::NameCase,
     schema::Schema,
     stage::Stage,
     swap::{REPLACED, SwapError},
@@ -44,6 +42,7 @@ use super::{
     catalog::{Inventory, Rights},
     client::Client,
     failure::{Failure, refused},
+    name_case::NameCase,
     old_collation::OldCollation,
 };
 use crate::connector::{FILLING, without_jobs};
