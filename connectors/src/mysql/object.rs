@@ -179,13 +179,12 @@ impl Object {
         }))
     }
 
-    /// Returns the part of a script that creates the object.
-    pub(crate) fn script(&self) -> String {
-        let statement = match self.kind {
+    /// Returns the statement or the block that creates the object in a script.
+    pub(crate) fn statement(&self) -> String {
+        match self.kind {
             ObjectKind::View => format!("{};\n", self.sql),
             _ => script::block(&self.sql),
-        };
-        format!("{};\n{statement}", self.context.sql())
+        }
     }
 }
 

@@ -2,8 +2,11 @@
 //!
 //! A statement ends with `;`. Routines, triggers and events contain that character, and each has its own mode for quotes. They
 //! stand in a *block* between two `DELIMITER` commands of the stock clients, whose end needs no lexer.
+//!
+//! Earlier versions refuse a script with a statement that they do not know. So each line of such a statement has a *mark*, which
+//! they take for the start of a comment.
 
-use std::ops::Range;
+use std::{borrow::Cow, ops::Range};
 
 use super::lexer;
 use crate::rows::sql::{FirstToken, Token, TokenKind};
@@ -21,6 +24,9 @@ pub(crate) const PREAMBLE: &str = concat!("SET NAMES utf8mb4;\n", settings!(), "
 
 const OPENING: &str = "DELIMITER ";
 const CLOSING: &str = "\nDELIMITER ;";
+const MARK: &str = "#mysql9 ";
+const MARKED_LINE: &str = "\n#mysql9 ";
+const MARKED_CLOSING: &str = "\n#mysql9 DELIMITER ;";
 /// Maximum length of a delimiter. The stock clients have the same limit.
 const DELIMITER_LEN_MAX: usize = 15;
 
@@ -33,16 +39,36 @@ pub(crate) fn block(sql: &str) -> String {
     format!("{OPENING}{delimiter}\n{sql}\n{delimiter}{CLOSING}\n")
 }
 
+/// Returns a statement or a block in the form that earlier versions skip.
+pub(crate) fn marked(statement: &str) -> String {
+    String::from_iter(
+        statement
+            .split_inclusive('\n')
+            .flat_map(|line| [MARK, line]),
+    )
+}
+
 /// Returns the position of each statement or block, without the comments between them.
 pub(crate) fn statements(sql: &str) -> Result<Vec<Range<usize>>, String> {
     let (mut found, mut start, mut at) = (Vec::new(), None, 0);
     while at < sql.len() {
         let rest = &sql[at..];
-        if let Some(delimiter) = delimiter(rest).filter(|_| start.is_none()) {
-            let end = format!("\n{delimiter}{CLOSING}");
+        let unmarked = rest.strip_prefix(MARK);
+        if let Some(delimiter) = delimiter(unmarked.unwrap_or(rest)).filter(|_| start.is_none()) {
+            let end = match unmarked {
+                Some(_) => format!("{MARKED_LINE}{delimiter}{MARKED_CLOSING}"),
+                None => format!("\n{delimiter}{CLOSING}"),
+            };
             let len = rest.find(&end).ok_or("a DELIMITER block has no end")? + end.len();
             found.push(at..at + len);
             at += len;
+            continue;
+        }
+        let continues_marked =
+            |start: usize| sql[start..].starts_with(MARK) && sql[..at].ends_with('\n');
+        if unmarked.is_some() && start.is_none_or(continues_marked) {
+            start = start.or(Some(at));
+            at += MARK.len();
             continue;
         }
         let (kind, len) = lexer::measure(rest);
@@ -66,7 +92,15 @@ pub(crate) fn statements(sql: &str) -> Result<Vec<Range<usize>>, String> {
     }
 }
 
-/// Returns the SQL that a server gets for one of the [`statements`], and true if that is a block.
+/// Returns one of the [`statements`] without its marks.
+pub(crate) fn unmarked(statement: &str) -> Cow<'_, str> {
+    match statement.strip_prefix(MARK) {
+        Some(rest) => rest.replace(MARKED_LINE, "\n").into(),
+        None => statement.into(),
+    }
+}
+
+/// Returns the SQL that a server gets for an [`unmarked`] statement, and true if that is a block.
 pub(crate) fn content(statement: &str) -> (&str, bool) {
     let Some(delimiter) = delimiter(statement) else {
         return (statement.strip_suffix(';').unwrap_or(statement), false);
@@ -76,15 +110,24 @@ pub(crate) fn content(statement: &str) -> (&str, bool) {
     (statement.get(inner).unwrap_or_default(), true)
 }
 
-/// Reads a token of one statement. The start of a block is white space, and its end is `;`.
+/// Reads a token of one statement. Marks and the start of a block are white space, and the end of a block is `;`.
 pub(crate) fn first_token(sql: &str, previous: Option<&Token>) -> FirstToken {
+    let mark = if previous.is_none() {
+        MARK
+    } else {
+        MARKED_LINE
+    };
+    if sql.starts_with(mark) {
+        return (None, String::new(), mark.len());
+    }
     if let Some(delimiter) = delimiter(sql).filter(|_| previous.is_none_or(|token| token.is(";"))) {
         return (None, String::new(), OPENING.len() + delimiter.len());
     }
     let len = semicolons(sql);
-    match len > 1 && sql[len..].starts_with(CLOSING) {
-        true => (Some(TokenKind::Symbol), ";".to_owned(), len + CLOSING.len()),
-        false => lexer::first_token(sql),
+    let mut closings = [CLOSING, MARKED_CLOSING].into_iter();
+    match closings.find(|closing| len > 1 && sql[len..].starts_with(closing)) {
+        Some(closing) => (Some(TokenKind::Symbol), ";".to_owned(), len + closing.len()),
+        None => lexer::first_token(sql),
     }
 }
 
@@ -118,6 +161,8 @@ mod tests {
         for sql in [
             "DO 1 /*!50000 +1 */;",
             "DO 1",
+            "#mysql9 DO 1\n#mysql9 /*!50000 +1 */;",
+            "#mysql9 DELIMITER ;;\n#mysql9 DO 1;",
             "DO 'a;",
             "'",
             "DELIMITER ;;\nDO 1;",

@@ -4,6 +4,7 @@ mod constants;
 pub(super) mod grant;
 mod inventory;
 pub(super) mod languages;
+mod marks;
 pub(crate) mod objects;
 mod rights;
 pub(crate) mod tables;
@@ -77,15 +78,14 @@ impl Catalog {
                     catalog.after += &format!("-- {}\n", view.sql.replace('\n', "\n-- "));
                 }
                 Some(object) => {
+                    let object = objects::with_stored_table(object, inventory);
                     let sql = catalog.with_collations(object.sql.clone());
                     catalog.objects.push(object.with_sql(&sql));
                 }
             }
         }
         objects::sort(&mut catalog.objects);
-        catalog
-            .after
-            .extend(catalog.objects.iter().map(Object::script));
+        catalog.after += &marks::script(&catalog.objects);
         Ok(catalog)
     }
 

@@ -2,13 +2,14 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::show_as_stored;
+use super::{Inventory, show_as_stored};
 use crate::{
     mysql::{
         client::Client,
         failure::{Failure, code},
         lexer::{rewrite, tokens},
         literal::quote,
+        name_case::NameCase,
         object::{Context, Object, ObjectKind},
     },
     rows::sql::{Token, TokenKind},
@@ -68,6 +69,19 @@ pub(crate) fn read(
         true => object.renamed(name, object.table.as_deref()),
         false => object,
     }))
+}
+
+/// Spells the table of a trigger as the server stores it. The author's spelling can need `lower_case_table_names`.
+pub(super) fn with_stored_table(object: Object, inventory: &Inventory) -> Object {
+    let written = object
+        .table
+        .as_ref()
+        .filter(|name| !inventory.has_table(name));
+    let mut tables = inventory.tables.iter();
+    match written.and_then(|name| tables.find(|table| NameCase::Ignored.is_same(table, name))) {
+        Some(table) => object.renamed(&object.name, Some(table)),
+        None => object,
+    }
 }
 
 /// Returns true if a view needs a table, a column or a function that does not exist. No server can create it again.

@@ -44,7 +44,9 @@ impl SchemaReader for Reader {
             let spans = script::statements(sql).map_err(|what| SourceError::Unsupported {
                 what: format!("cannot convert the schema: {what}"),
             })?;
-            spans.into_iter().for_each(|span| script.read(&sql[span]));
+            for span in spans {
+                script.read(&script::unmarked(&sql[span]));
+            }
         }
         let mut collations = BTreeSet::new();
         for table in &description.tables {

@@ -59,7 +59,8 @@ impl Schema {
 
     pub(crate) fn add(&mut self, sql: &str) -> Result<(), String> {
         for span in script::statements(sql)? {
-            let (statement, is_block) = script::content(&sql[span]);
+            let unmarked = script::unmarked(&sql[span]);
+            let (statement, is_block) = script::content(&unmarked);
             let old = self.old_collation.as_mut();
             let explicit = old.map(|old| old.write_out(statement));
             let statement = explicit.as_deref().unwrap_or(statement);
@@ -144,6 +145,8 @@ mod tests {
     fn refuses_statements_that_reach_beyond_the_schema() {
         for sql in [
             "DROP DATABASE other;",
+            "#mysql9 CREATE VIEW v AS SELECT 1\n#mysql9 ; DROP DATABASE other;",
+            "#mysql9 #mysql9 a\nDROP DATABASE other;",
             "SET GLOBAL general_log=1;",
             "SET sql_mode=(SELECT 1);",
             "CREATE TABLE other.t (a int);",
