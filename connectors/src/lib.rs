@@ -222,13 +222,17 @@ pub fn side_files() -> impl Iterator<Item = &'static str> {
         .copied()
 }
 
-/// Opens a target as a source, to compare it with the snapshot that was restored to it.
+/// Opens a target as a source, to compare it with the snapshot that was restored to it, which has these tables.
 ///
 /// # Errors
 /// The target cannot be read.
-pub fn open_restored(target: &OsStr, engine: &Engine) -> Result<Box<dyn Source>, SourceError> {
+pub fn open_restored(
+    target: &OsStr,
+    engine: &Engine,
+    tables: &[String],
+) -> Result<Box<dyn Source>, SourceError> {
     let target = &*environment::resolve(target)?;
-    of(engine)?.open_source(target, 0, &SourceOptions::as_recorded(None))
+    of(engine)?.open_restored(target, tables)
 }
 
 /// Checks that paths and URLs can be the targets of one import.

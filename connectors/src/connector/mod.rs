@@ -38,6 +38,15 @@ pub trait Connector: Sync {
         options: &SourceOptions,
     ) -> Result<Box<dyn Source>, SourceError>;
 
+    /// Opens a target as a source. Its tables have the names in `tables`, even if the target stores them in another case.
+    fn open_restored(
+        &self,
+        given: &OsStr,
+        _tables: &[String],
+    ) -> Result<Box<dyn Source>, SourceError> {
+        self.open_source(given, 0, &SourceOptions::as_recorded(None))
+    }
+
     fn open_target(&self, given: &OsStr) -> Result<Box<dyn Target>, TargetError>;
 
     /// Opens a target for the SQL of a conversion, which creates only these tables and their parts. A merge into a database that has

@@ -24,6 +24,7 @@ use crate::{
     },
     neutral::Converter,
     rows::{Database, EditableDatabase, Intent, Location, RewritableDatabase, RowSyntax},
+    tables::TableRules,
 };
 
 pub(crate) struct Mysql;
@@ -61,6 +62,16 @@ impl Connector for Mysql {
         options: &SourceOptions,
     ) -> Result<Box<dyn Source>, SourceError> {
         let opened = MysqlSource::open(&given.to_string_lossy(), index, options.tables.clone())?;
+        Ok(Box::new(opened))
+    }
+
+    fn open_restored(
+        &self,
+        given: &OsStr,
+        tables: &[String],
+    ) -> Result<Box<dyn Source>, SourceError> {
+        let mut opened = MysqlSource::open(&given.to_string_lossy(), 0, TableRules::default())?;
+        opened.adopted_names = tables.to_vec();
         Ok(Box::new(opened))
     }
 

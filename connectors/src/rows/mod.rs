@@ -46,6 +46,11 @@ pub trait Database: Send {
         Vec::new()
     }
 
+    /// Gives each table the name in `names` that its server takes for the same, so that its rows compare with those of a snapshot.
+    fn adopt_names(&mut self, _names: &[String]) -> Result<(), SourceError> {
+        Ok(())
+    }
+
     /// Passes the rows of a table to `visit`, in the syntax of its stream.
     fn read_rows(&mut self, scan: Scan<'_>, visit: &mut LineVisitor<'_>)
     -> Result<(), SourceError>;
@@ -93,6 +98,10 @@ impl<D: Database + ?Sized> Database for &mut D {
 
     fn files(&self) -> Vec<PathBuf> {
         (**self).files()
+    }
+
+    fn adopt_names(&mut self, names: &[String]) -> Result<(), SourceError> {
+        (**self).adopt_names(names)
     }
 
     fn read_rows(

@@ -37,7 +37,9 @@ pub(super) fn compare(
 ) -> Result<Vec<StreamDrift>, DrillError> {
     let stored = StoredDatabase::open(expected.blocks, expected.snapshot, source, limits.progress)?;
     let options = SourceOptions::as_recorded(stored.description().source.dialect.as_ref());
-    let live = connectors::open_database_with(live, &options)?;
+    let mut live = connectors::open_database_with(live, &options)?;
+    let tables = stored.description().tables.iter();
+    live.adopt_names(&Vec::from_iter(tables.map(|table| table.name.clone())))?;
     let mut databases: [Box<dyn Database>; 2] = [Box::new(stored), live];
     let tables = databases
         .iter()

@@ -35,6 +35,10 @@ pub(super) fn read_back(
     let index = source_index(part).expect("a converted source has streams");
     let mut source = StoredDatabase::open(blocks, snapshot, index, progress)?;
     let mut target = connectors::open_database(&part.target)?;
+    let written = conversion.written.tables.iter();
+    target.adopt_names(&Vec::from_iter(
+        written.map(|table| table.description.name.clone()),
+    ))?;
     let engine = target.description().source.engine.clone();
     let (key, tables) = (snapshot.manifest.content_key(), &conversion.schema.tables);
     let converted = |table: Option<&String>, is_own: &dyn Fn(&Loss) -> bool| {

@@ -169,7 +169,9 @@ fn contents(
             StreamContent::default(),
         );
     }
-    let mut source = connectors::open_restored(target, &part.source.engine)?;
+    let tables = found.keys().filter(|(kind, _)| *kind == StreamKind::Table);
+    let tables = Vec::from_iter(tables.map(|(_, name)| name.clone()));
+    let mut source = connectors::open_restored(target, &part.source.engine, &tables)?;
     hash(
         source.as_mut(),
         &part.source.engine,

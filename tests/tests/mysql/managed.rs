@@ -1,6 +1,9 @@
 //! Imports under the settings of managed services. Each test takes some seconds to start its own server.
 
-use souverain_tests::mysql::{Flavor, MysqlServer};
+use souverain_tests::{
+    mysql::{Flavor, MysqlServer},
+    program::{CommandOutput, of_type},
+};
 
 use super::{exported, import};
 
@@ -64,6 +67,38 @@ fn names_match_in_any_case_where_the_server_ignores_it() {
         sandbox.ok(&["export", &source.url()]);
         import(&sandbox, &copy.url(), &REPLACE).failed(1, "for one table");
     }
+}
+
+#[test]
+fn migrate_and_drill_compare_tables_whose_names_the_server_has_lowered() {
+    const TABLE: &str =
+        "CREATE TABLE Étape (id int PRIMARY KEY, n int); INSERT INTO Étape VALUES (1, 1), (2, 2)";
+    let source = Flavor::Mariadb.shared().database();
+    let sandbox = exported(&source, TABLE);
+    let server = MysqlServer::start(Flavor::Mariadb, &["--lower-case-table-names=1"]);
+    let migrate = |url: &str| sandbox.run(&["migrate", "latest", "--into", url]);
+    let target = server.database();
+    let url = target.url();
+    migrate(&url).succeeded().assert_stderr_has("the schema of");
+
+    target.execute("UPDATE Étape SET n = 3 WHERE id = 2");
+    let mut drill = sandbox.command(&["drill", "latest", "--json", "-i", "home/identity.txt"]);
+    drill.env("PATH", Flavor::Mariadb.search_path());
+    let output = CommandOutput::run(drill.args(["--against", &url])).succeeded();
+    let differences = of_type(&output.objects(), "drill_difference");
+    let named = differences
+        .iter()
+        .map(|one| [&one["stream"], &one["change"], &one["name"]]);
+    assert_eq!(Vec::from_iter(named), [["Étape", "changed", "id=2"]]);
+
+    // The server of a drill tells cases apart, as this one does.
+    target.execute("CREATE TRIGGER t BEFORE INSERT ON Étape FOR EACH ROW SET NEW.n = 0");
+    sandbox.ok(&["export", &url]);
+    migrate(&Flavor::Mariadb.shared().database().url()).succeeded();
+
+    sandbox.sqlite("app.sqlite", TABLE);
+    sandbox.ok(&["export", "sqlite:app.sqlite"]);
+    migrate(&server.database().url()).succeeded();
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Reads the tables several times in one transaction.
 
-use std::ops::ControlFlow;
+use std::{collections::HashMap, ops::ControlFlow};
 
 use snapshot::source::SourceError;
 
@@ -12,6 +12,7 @@ use crate::{
         failure::{Failure, failed},
         lexer::{tokens, with_comments},
         literal::{quote, quote_all},
+        name_case::NameCase,
     },
     rows::{Database, Description, LineVisitor, Scan, Term, Test, lookup, sql::TokenKind},
 };
@@ -22,6 +23,18 @@ pub(crate) const STORED_ORDER: &str = "USE INDEX ()";
 impl Database for Transaction {
     fn description(&self) -> &Description {
         &self.description
+    }
+
+    fn adopt_names(&mut self, names: &[String]) -> Result<(), SourceError> {
+        let case = NameCase::read(&mut self.client).map_err(failed("cannot read the schema"))?;
+        let spellings: HashMap<_, _> = names.iter().map(|name| (case.key(name), name)).collect();
+        for (table, described) in self.tables.iter_mut().zip(&mut self.description.tables) {
+            if let Some(name) = spellings.get(&case.key(&described.name)) {
+                described.name.clone_from(name);
+                table.description.name.clone_from(name);
+            }
+        }
+        Ok(())
     }
 
     fn read_rows(

@@ -40,6 +40,8 @@ pub(crate) struct MysqlSource {
     index: u32,
     size_bytes: Option<u64>,
     rules: TableRules,
+    /// See [`Database::adopt_names`].
+    pub(super) adopted_names: Vec<String>,
 }
 
 /// Connects to the database of a URL.
@@ -66,6 +68,7 @@ impl MysqlSource {
             endpoint,
             index,
             rules,
+            adopted_names: Vec::new(),
         })
     }
 
@@ -76,6 +79,9 @@ impl MysqlSource {
             transaction.require_all_tables()?;
         }
         transaction.require_all_code()?;
+        if !self.adopted_names.is_empty() {
+            transaction.adopt_names(&self.adopted_names)?;
+        }
         let mut meta = transaction.description.source.clone();
         let chosen = self.choose(&transaction.description.tables, &mut meta.warnings)?;
         self.script(

@@ -54,6 +54,10 @@ impl Database for Stable {
         &self.transaction.description
     }
 
+    fn adopt_names(&mut self, names: &[String]) -> Result<(), SourceError> {
+        self.transaction.adopt_names(names)
+    }
+
     fn read_rows(
         &mut self,
         scan: Scan<'_>,
