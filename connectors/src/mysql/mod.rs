@@ -41,10 +41,18 @@ pub fn decode_all(input: &[u8]) {
     drop(old_collation::OldCollation::default().write_out(&text));
     drop(restore::schema::Schema::default().add(&text));
     drop(definition::Definition::parse(&text).map(|table| (table.columns(), table.keys())));
+    if let Some(mut table) = definition::Definition::parse(&text) {
+        restore::comparisons::write_out(&mut table, "a");
+    }
+    drop(restore::triggers::set_columns(
+        &lexer::tokens(&text),
+        &[].into(),
+    ));
     let object = object::Object::parse(&text, object::Context::default());
     drop(object.map(|object| object.without_definer().disabled().renamed("a", None)));
     for equality in [
         Equality::Float,
+        Equality::Time,
         Equality::Instant,
         Equality::Json,
         Equality::Identifier,

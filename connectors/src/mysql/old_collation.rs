@@ -11,6 +11,7 @@ use super::{
 };
 use crate::rows::sql::{Cursor, Token, TokenKind};
 
+pub(crate) const NAME: &str = "utf8mb4_general_ci";
 const CLAUSE: &str = " COLLATE utf8mb4_general_ci";
 /// Tokens that end a comparison or the attributes of a type.
 const ENDS: [&str; 18] = [
@@ -22,12 +23,24 @@ const ENDS: [&str; 18] = [
 pub(crate) struct OldCollation {
     /// Names of the columns with `utf8mb4_bin`, in lower case.
     binary_columns: HashSet<String>,
+    is_of_mariadb: bool,
 }
 
 impl OldCollation {
     /// Returns `None` unless the default changes between servers of these versions.
     pub(crate) fn between(source: Option<&str>, target: &str) -> Option<Self> {
-        (has_old_default(source?) && !has_old_default(target)).then(Self::default)
+        let source = source?;
+        (has_old_default(source) && !has_old_default(target)).then(|| Self {
+            is_of_mariadb: source.ends_with("MariaDB"),
+            ..Self::default()
+        })
+    }
+
+    /// Returns the collation of the constants in the expressions of a table. MariaDB takes that of the table.
+    pub(crate) fn of_constants(&self, table: &Definition) -> String {
+        let own = table.option("COLLATE");
+        own.filter(|name| self.is_of_mariadb && name.starts_with("utf8mb4_"))
+            .unwrap_or_else(|| NAME.to_owned())
     }
 
     /// Adds the collation to the types and conversions in a statement that lack one. Tables must come before code.

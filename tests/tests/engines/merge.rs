@@ -33,6 +33,21 @@ const OF_ALL: &[Case] = &[
     ["int", "0", "enum('0','1')", "0"],
     ["boolean", "true", "enum('0','1')", "1"],
     ["int", "3", "set('1','2','3')", "3"],
+    ["text", "'b,a'", "set('a','b')", "a,b"],
+    ["int", "200102", "date", REFUSED],
+    ["int", "20200102", "date", "2020-01-02"],
+    [
+        "bigint",
+        "20200102030405",
+        "datetime",
+        "2020-01-02 03:04:05",
+    ],
+    ["text", "'2020/1/2 3:04'", "datetime", "2020-01-02 03:04:00"],
+    ["int", "101112", "time", "10:11:12"],
+    ["text", "'-9:30'", "time", "-09:30:00"],
+    ["text", "'-.5'", "decimal(2,1)", "-0.5"],
+    ["text", "'1e-05'", "decimal(6,5)", "0.00001"],
+    ["char(5)", "'12'", "int", "12"],
     ["int", "2024", "year", "2024"],
     ["int", "-7", "varchar(5)", "-7"],
     ["int", "NULL", "text", "NULL"],
@@ -67,6 +82,8 @@ const OF_ALL: &[Case] = &[
 ];
 /// MariaDB keeps JSON as text.
 const INTO_MYSQL: &[Case] = &[
+    ["text", "'[0.10000000000000001]'", "json", "[0.1]"],
+    ["text", "'[0.100000000000000001]'", "json", REFUSED],
     ["json", "'[123456789012345678901]'", "json", REFUSED],
     ["json", r#"'{"a": 1, "a": 2}'"#, "json", REFUSED],
     [
@@ -181,6 +198,25 @@ fn mysql_names_columns_that_get_their_values_from_the_target() {
             .exited(0, "t.a differ from the snapshot; the trigger up")
             .assert_stderr_has("t.b gets its default");
         assert_eq!(target.query("SELECT * FROM t"), "2|NULL");
+    }
+}
+
+#[test]
+fn only_a_trigger_that_sets_a_column_excuses_its_change() {
+    let sandbox = Sandbox::new();
+    let source = Engine::Sqlite.create(&sandbox, "CREATE TABLE t (a text, b text, c text, d text, e text); INSERT INTO t VALUES ('01', '01', '01', '1', '1')");
+    for engine in Engine::MYSQL {
+        let target = engine.create(
+            &sandbox,
+            "CREATE TABLE t (a int, b int, c int, d int, e int); CREATE PROCEDURE p(x int, OUT y int) SET y = 2;
+             CREATE TRIGGER one BEFORE INSERT ON t FOR EACH ROW SET @x = 'it''s', @y = if(1, NEW.a = 1, 0), NEW.d = NEW.a + 1;
+             CREATE TRIGGER two BEFORE INSERT ON t FOR EACH ROW CALL p(NEW.b, NEW.e);
+             CREATE TRIGGER three AFTER INSERT ON t FOR EACH ROW SET @x = NEW.c",
+        );
+        let output = merge(&sandbox, &source.url, &target).failed(1, "would change values");
+        let named =
+            ["t.a ", "t.b ", "t.c ", "t.d ", "t.e "].map(|name| output.stderr.contains(name));
+        assert_eq!(named, [true, true, true, false, false]);
     }
 }
 

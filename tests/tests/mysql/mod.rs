@@ -1,5 +1,6 @@
 //! Exports and imports of MySQL and MariaDB. `engines` has the tests that they share with other engines.
 
+mod collations;
 mod connections;
 mod consistency;
 mod failures;

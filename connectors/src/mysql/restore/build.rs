@@ -8,10 +8,12 @@ use snapshot::target::{Conclusion, Content, StreamReport, TargetError};
 use super::{
     Import,
     batch::Insert,
+    comparisons,
     dialect::Dialect,
     generated_key,
     labels::Labels,
     loaders::{Load, Loaders},
+    old_code,
     rehearsal::Rehearsal,
     rounding::Precision,
     stage::Stage,
@@ -170,6 +172,8 @@ impl Build {
         name: &str,
         is_large: bool,
     ) -> Result<Option<String>, TargetError> {
+        let old = import.upgrade().zip(import.schema.tables.get(name));
+        let of_constants = old.map(|(old, table)| old.of_constants(table));
         let table = import.schema.tables.get_mut(name);
         let table =
             table.ok_or_else(|| TargetError::hostile(name, "the schema lacks this table"))?;
@@ -177,6 +181,10 @@ impl Build {
         self.dialect
             .table(&mut import.client, table)
             .map_err(cannot_create(name))?;
+        if let Some(old) = of_constants {
+            let known = self.dialect.collation(&mut import.client, &old, false);
+            comparisons::write_out(table, &known.map_err(cannot_create(name))?);
+        }
         let planned = (self.tables.after_swap.len(), self.tables.after_drop.len());
         let (sql, indexes) = match table.is_union() {
             true => (self.create_union(table), None),
@@ -338,8 +346,13 @@ impl Build {
     fn rehearse(&mut self, import: &mut Import) -> Result<(), TargetError> {
         let mut rehearsal =
             Rehearsal::new(&self.stage, &import.account, &import.source, &self.created);
+        let is_upgrade = import.upgrade().is_some();
+        rehearsal.clashes = is_upgrade.then(Vec::new);
         for object in &import.schema.objects {
-            let adapted = self.dialect.object(&mut import.client, object);
+            let plain = is_upgrade.then(|| old_code::adapt(object, &mut self.dialect.warnings));
+            let adapted = self
+                .dialect
+                .object(&mut import.client, plain.as_ref().unwrap_or(object));
             match adapted.and_then(|adapted| rehearsal.run(&mut import.client, adapted)) {
                 Ok(object) => self.objects.push(object),
                 Err(failure) => {

@@ -13,10 +13,8 @@ use crate::{
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Equality {
     Bytes,
-    /// Spaces at the end do not count.
-    Padded,
     Number,
-    /// A number without an exponent. The text `1e3` is more likely a code than an integer.
+    /// A number, but not a text such as `1e3`, which is more likely a code than an integer.
     Digits,
     /// A `FLOAT` has its own shortest digits, and those of the equal double.
     Float,
@@ -34,13 +32,12 @@ impl Equality {
         match (source, target) {
             (_, Kind::Other) => Self::Identifier,
             (_, Kind::Json) => Self::Json,
-            (Kind::Binary, _) => Self::Bytes,
-            (Kind::Set, Kind::Set) => Self::Set,
-            (_, Kind::Float) => Self::Float,
-            (_, Kind::Double) => Self::Number,
+            (_, Kind::Set) => Self::Set,
             (_, Kind::Time) => Self::Time,
             (_, Kind::Date | Kind::DateTime | Kind::Timestamp) => Self::Instant,
-            (_, Kind::Enum | Kind::Set) => Self::Bytes,
+            (Kind::Binary, _) | (_, Kind::Enum) => Self::Bytes,
+            (_, Kind::Float) => Self::Float,
+            (_, Kind::Double) => Self::Number,
             _ if source.is_number() => Self::Number,
             _ if target.is_number() => Self::Digits,
             _ => Self::Bytes,
@@ -61,15 +58,17 @@ impl Equality {
         let mut buffer = CastBuffer::default();
         match self {
             Self::Bytes => return None,
-            Self::Padded => out.extend(text.trim_end_matches(' ').bytes()),
-            Self::Digits if text.contains(['e', 'E']) => return None,
-            Self::Number | Self::Digits => Number::parse(text)?.write_canonical(out),
-            Self::Float => Number::parse(&shortest_float(text)?)?.write_canonical(out),
+            Self::Digits if text.contains(['e', 'E']) && !text.contains(['.', '-', '+']) => {
+                return None;
+            }
+            Self::Number | Self::Digits => Number::parse(&with_zeros(text))?.write_canonical(out),
+            Self::Float => Number::parse(&shortest_float(&with_zeros(text))?)?.write_canonical(out),
             Self::Time | Self::Instant => {
-                let kind = match self {
-                    Self::Time => Type::Time,
-                    _ => Type::TimestampTz,
+                let (kind, usual) = match self {
+                    Self::Time => (Type::Time, usual_time(text)),
+                    _ => (Type::TimestampTz, usual_instant(text)),
                 };
+                let text = usual.as_deref().unwrap_or(text);
                 // The server also keeps zero dates and durations, which have no neutral form.
                 let neutral = cast(Value::Text(text), &kind, &mut buffer).and_then(Value::as_str);
                 let mut time = neutral.unwrap_or(text);
@@ -97,6 +96,69 @@ impl Equality {
     }
 }
 
+/// Completes `.5` and `5.`.
+fn with_zeros(number: &str) -> Cow<'_, str> {
+    match number.split_once('.') {
+        Some((whole, "")) => whole.into(),
+        Some((sign @ ("" | "-"), fraction)) => format!("{sign}0.{fraction}").into(),
+        _ => number.into(),
+    }
+}
+
+/// Spells `20200102030405` or `2020/1/2 3:04` as the server does. With a shorter year, the server guesses.
+fn usual_instant(text: &str) -> Option<String> {
+    let text = if text == "0" { "00000000" } else { text };
+    let ([year, month, day], time) = if text.get(..8).is_some_and(is_digits) {
+        let time = text[8..].trim_start_matches(['T', ' ']);
+        ([&text[..4], &text[4..6], &text[6..8]], time)
+    } else {
+        let (date, time) = text.split_once(['T', ' ']).unwrap_or((text, ""));
+        (
+            <[&str; 3]>::try_from(Vec::from_iter(date.split(['-', '/', '.']))).ok()?,
+            time,
+        )
+    };
+    let is_midnight = time.trim_matches(['.', '0']).is_empty();
+    let time = usual_time(if is_midnight { "0:0" } else { time })?;
+    (year.len() == 4 && [year, month, day].into_iter().all(is_digits))
+        .then(|| format!("{year}-{month:0>2}-{day:0>2} {time}"))
+}
+
+/// Spells `030405` or `3:04` as the server does. Fewer digits without a colon can mean seconds or hours.
+fn usual_time(text: &str) -> Option<String> {
+    let (sign, text) = text.split_at(usize::from(text.starts_with('-')));
+    let (whole, fraction) = text.split_at(text.find('.').unwrap_or(text.len()));
+    let parts = match Vec::from_iter(whole.split(':'))[..] {
+        [all] if all.len() == 6 && is_digits(all) => [&all[..2], &all[2..4], &all[4..]],
+        [hour, minute] if fraction.is_empty() => [hour, minute, "0"],
+        [hour, minute, second] => [hour, minute, second],
+        _ => return None,
+    };
+    let [hour, minute, second] = parts;
+    parts
+        .into_iter()
+        .all(is_digits)
+        .then(|| format!("{sign}{hour:0>2}:{minute:0>2}:{second:0>2}{fraction}"))
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Returns the shortest digits of a double that is printed with more, such as `0.10000000000000001`. An integer is no double.
+fn shortest_double(text: &str) -> Option<String> {
+    /// Number of digits of the longest double.
+    const DIGITS_MAX: i64 = 767;
+    let number = Number::parse(text)
+        .filter(|number| text.contains(['.', 'e', 'E']) && !number.fits_double())?;
+    let ([whole, scale, _], double) = (number.places(), number.to_double());
+    let places = usize::try_from((whole + scale).min(DIGITS_MAX) - 1).ok()?;
+    let (mut given, mut printed) = (Vec::new(), Vec::new());
+    number.write_canonical(&mut given);
+    Number::parse(&format!("{double:.places$e}"))?.write_canonical(&mut printed);
+    (given == printed).then(|| format!("{double:e}"))
+}
+
 /// Returns the shortest digits of the `FLOAT` that a number equals, or else the number.
 fn shortest_float(text: &str) -> Option<Cow<'_, str>> {
     let number = Number::parse(text)?;
@@ -107,7 +169,7 @@ fn shortest_float(text: &str) -> Option<Cow<'_, str>> {
     Some(text.into())
 }
 
-/// Writes JSON with sorted members. Keeps repeated members and all digits, which the server does not.
+/// Writes JSON with sorted members. Keeps repeated members and digits beyond a double, which the server does not.
 fn write_json(value: &RawValue, levels_left: usize, out: &mut Vec<u8>) -> Option<()> {
     let text = value.get();
     match *text.as_bytes().first()? {
@@ -129,7 +191,7 @@ fn write_json(value: &RawValue, levels_left: usize, out: &mut Vec<u8>) -> Option
         }
         b'"' => literal::put_text(&serde_json::from_str::<String>(text).ok()?, out),
         b't' | b'f' | b'n' => out.extend(text.bytes()),
-        _ => Number::parse(text)?.write_canonical(out),
+        _ => Number::parse(shortest_double(text).as_deref().unwrap_or(text))?.write_canonical(out),
     }
     out.push(b';');
     Some(())

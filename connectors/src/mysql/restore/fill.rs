@@ -12,6 +12,7 @@ use super::{
     pairing,
     readback::{Pair, Readback},
     rounding::Precision,
+    triggers,
 };
 use crate::mysql::{
     catalog::tables,
@@ -68,10 +69,10 @@ pub(super) fn check(import: &mut Import, meta: &StreamMeta) -> Result<Destinatio
     if import.options.existing != Existing::Replace {
         return Err(TargetError::TableNotEmpty(format!("table {name}")));
     }
-    let triggers = pairing::triggers(import, name, "EVENT_MANIPULATION = 'DELETE'");
+    let triggers = triggers::names(import, name, "EVENT_MANIPULATION = 'DELETE'");
     match triggers.map_err(cannot())?.pop() {
         None => Ok(destination),
-        Some([trigger, _]) => Err(cannot()(Failure::new(
+        Some([trigger]) => Err(cannot()(Failure::new(
             format!("emptying it would fire the trigger {trigger}, which can change other tables"),
             "drop the trigger for the import, or restore into an empty database",
         ))),

@@ -6,12 +6,14 @@
 mod batch;
 mod build;
 mod check_names;
+pub(super) mod comparisons;
 mod dialect;
 pub(super) mod equality;
 mod fill;
 mod generated_key;
 mod labels;
 mod loaders;
+mod old_code;
 mod pairing;
 mod readback;
 mod rehearsal;
@@ -22,6 +24,7 @@ mod session;
 mod stage;
 mod swap;
 mod tables;
+pub(super) mod triggers;
 
 use std::collections::HashMap;
 
@@ -79,6 +82,12 @@ struct Import {
 impl Import {
     fn replaces_all(&self) -> bool {
         self.options.existing == Existing::Replace && !self.options.keeps_other_tables()
+    }
+
+    /// Returns the defaults of an older source, if the target is MySQL with the new ones.
+    fn upgrade(&self) -> Option<&OldCollation> {
+        let old = self.schema.old_collation.as_ref();
+        old.filter(|_| !self.client.is_mariadb())
     }
 
     fn has_table(&self, name: &str) -> bool {

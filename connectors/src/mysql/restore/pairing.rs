@@ -5,13 +5,12 @@ use std::collections::HashMap;
 use protocol::manifest::{Column, StreamMeta};
 use snapshot::target::TargetError;
 
-use super::{Import, readback::Pair};
+use super::{Import, readback::Pair, triggers};
 use crate::mysql::{
     convert::is_padded,
     definition::Definition,
     failure::{Failure, refused},
-    lexer::tokens,
-    literal::{quote, string},
+    literal::quote,
 };
 
 /// Returns a pair for each field of the rows.
@@ -23,15 +22,7 @@ pub(super) fn pairs(
     let name = &meta.name;
     let cannot = || refused(format!("cannot inspect table {name}"));
     let columns = columns(import, table).map_err(cannot())?;
-    let condition = "EVENT_MANIPULATION = 'INSERT' AND ACTION_TIMING = 'BEFORE'";
-    let mut users = HashMap::new();
-    for [trigger, body] in triggers(import, name, condition).map_err(cannot())? {
-        for words in tokens(&body).windows(3) {
-            if words[0].names("NEW") && words[1].is(".") {
-                users.insert(words[2].text.to_lowercase(), trigger.clone());
-            }
-        }
-    }
+    let setters = triggers::setters(import, name).map_err(cannot())?;
     let declared = import.schema.tables.get(name);
     let pair = |source: &Column| {
         let key = source.name.to_lowercase();
@@ -41,7 +32,7 @@ pub(super) fn pairs(
             source: source.clone(),
             target: columns.get(&key).ok_or_else(missing)?.clone(),
             is_padded: declared.is_some_and(|table| is_padded(table, source)),
-            trigger: users.get(&key).cloned(),
+            trigger: setters.get(&key).cloned(),
         })
     };
     meta.row_columns().map(pair).collect()
@@ -65,19 +56,6 @@ pub(super) fn uncomputed(meta: &StreamMeta, table: &Definition) -> Vec<String> {
         )
     };
     columns.iter().map(warning).collect()
-}
-
-/// Returns the name and the body of each trigger of a table that meets a condition.
-pub(super) fn triggers(
-    import: &mut Import,
-    table: &str,
-    condition: &str,
-) -> Result<Vec<[String; 2]>, Failure> {
-    import.client.rows(&format!(
-        "SELECT TRIGGER_NAME, ACTION_STATEMENT FROM information_schema.TRIGGERS \
-         WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND EVENT_OBJECT_TABLE = {} AND {condition}",
-        string(&import.case.key(table))
-    ))
 }
 
 /// Returns the columns with their collations, by their names in lower case.

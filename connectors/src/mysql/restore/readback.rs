@@ -49,6 +49,7 @@ struct Compared {
 struct Digest {
     hasher: RandomState,
     equality: Equality,
+    is_padded: bool,
     is_enum: bool,
     buffer: Vec<u8>,
     spellings: Wrapping<u64>,
@@ -62,10 +63,8 @@ impl Readback {
             let (source, target) = pair.kinds();
             let sent = Digest {
                 hasher: RandomState::new(),
-                equality: match Equality::between(source, target) {
-                    Equality::Bytes if pair.is_padded => Equality::Padded,
-                    equality => equality,
-                },
+                equality: Equality::between(source, target),
+                is_padded: pair.is_padded,
                 is_enum: source == Kind::Enum,
                 buffer: Vec::new(),
                 spellings: Wrapping(0),
@@ -114,8 +113,12 @@ impl Readback {
                     )
                 }));
             } else if let Some(trigger) = &column.pair.trigger {
+                let other = match column.pair.is_alike() {
+                    true => String::new(),
+                    false => format!(", or the server may have changed them ({types})"),
+                };
                 warnings.push(format!(
-                    "values of {name} differ from the snapshot; the trigger {trigger} may have set them"
+                    "values of {name} differ from the snapshot; the trigger {trigger} may have set them{other}"
                 ));
             } else if column.pair.is_alike() && Kind::of(&source.native_type) == Kind::Json {
                 // A new table would get the same values.
@@ -199,7 +202,7 @@ impl Pair {
 }
 
 impl Compared {
-    /// Returns true if one side is text, and a reader can see another text than in the source.
+    /// Returns true if a reader can see another text than in the source, or a time for a number.
     fn is_respelled(&self) -> bool {
         let is_text = |kind| matches!(kind, Kind::Text | Kind::Binary | Kind::Enum | Kind::Json);
         let (source, target) = self.pair.kinds();
@@ -211,9 +214,9 @@ impl Compared {
         if is_converted && matches!(target, Kind::Text | Kind::Binary | Kind::Json) {
             return self.sent.spellings != Wrapping(0);
         }
+        let is_time = matches!(self.sent.equality, Equality::Time | Equality::Instant);
         self.sent.spellings != self.stored.spellings
-            && (is_text(source) || is_text(target))
-            && !matches!(self.sent.equality, Equality::Padded)
+            && (is_text(source) || is_text(target) || (source.is_number() && is_time))
     }
 }
 
@@ -232,13 +235,19 @@ impl Digest {
             Some(Field::Hex(digits)) => literal::unhex(digits).unwrap_or_default().into(),
             Some(Field::Number(_)) | None => field.into(),
         };
-        let spelling = self.hasher.hash_one(&*value);
+        let mut value = &*value;
+        while self.is_padded
+            && let [rest @ .., b' '] = value
+        {
+            value = rest;
+        }
+        let spelling = self.hasher.hash_one(value);
         self.spellings += spelling;
         self.values += match self.equality {
             Equality::Bytes => spelling,
             other => self
                 .hasher
-                .hash_one(other.canonical(&value, &mut self.buffer)),
+                .hash_one(other.canonical(value, &mut self.buffer)),
         };
     }
 }

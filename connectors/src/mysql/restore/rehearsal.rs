@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::{session, stage::Stage};
+use super::{old_code, session, stage::Stage};
 use crate::{
     mysql::{
         catalog::languages::without_libraries,
@@ -28,6 +28,8 @@ pub(super) struct Rehearsal<'a> {
     created: Vec<Object>,
     /// For each definer, true if the account may set it.
     definers: HashMap<String, bool>,
+    /// Titles of the objects whose results clash with the default collation, if these are wanted.
+    pub(super) clashes: Option<Vec<String>>,
     warnings: Vec<String>,
 }
 
@@ -45,6 +47,7 @@ impl<'a> Rehearsal<'a> {
             staged: tables.clone(),
             created: Vec::new(),
             definers: HashMap::new(),
+            clashes: None,
             warnings: Vec::new(),
         }
     }
@@ -53,7 +56,14 @@ impl<'a> Rehearsal<'a> {
     pub(super) fn run(&mut self, client: &mut Client, object: Object) -> Result<Object, Failure> {
         let trial = self.staged_form(&object);
         match execute_in(client, &trial, &trial.sql) {
-            Ok(()) => self.created.push(trial),
+            Ok(()) => {
+                if let Some(titles) = &mut self.clashes
+                    && old_code::clashes(client, &trial)?
+                {
+                    titles.push(object.to_string());
+                }
+                self.created.push(trial);
+            }
             // A column can have the name of a table, and is then renamed by mistake. Only the swap can tell.
             Err(failure) if self.is_in_doubt(&object, &failure) => {}
             Err(failure) => return Err(failure),
@@ -69,10 +79,12 @@ impl<'a> Rehearsal<'a> {
     }
 
     /// Drops the objects, and returns the warnings.
-    pub(super) fn end(self, client: &mut Client) -> Result<Vec<String>, Failure> {
+    pub(super) fn end(mut self, client: &mut Client) -> Result<Vec<String>, Failure> {
         for object in self.created.iter().rev() {
             client.execute(object.kind.drop_sql(&object.name))?;
         }
+        self.warnings
+            .extend(self.clashes.as_deref().and_then(old_code::clash_warning));
         Ok(self.warnings)
     }
 
