@@ -71,7 +71,18 @@ impl Due {
                     .max_by_key(|(_, copy)| (copy.number, copy.since))
                     .map(|(root, _)| *root)
             };
-            let staying = [newest(false), newest(true)];
+            let mut staying = vec![newest(false), newest(true)];
+            // A copy after the missing one is no successor: it can lack data.
+            let missing = snapshots
+                .iter()
+                .filter(|one| settings.options.gets_every_export && due.copies.contains(&one.root));
+            staying.extend(missing.map(|one| {
+                let earlier = (forgotten.iter())
+                    .filter(|(_, copy)| copy.since.is_some() && copy.number < one.number());
+                earlier
+                    .max_by_key(|(_, copy)| copy.number)
+                    .map(|(root, _)| *root)
+            }));
             forgotten.retain(|(root, _)| !staying.contains(&Some(*root)));
         }
         forgotten.sort_by_key(|(_, copy)| copy.since);

@@ -13,7 +13,9 @@ use crate::{Error, Session, copy};
 
 /// In the home of a hosted tenant with a holder of its own, adds a reason for each delivery that no later one replaces.
 ///
-/// A later one must stay, have reached the holder, and have lost nothing by the measures of a subscriber.
+/// A later one must stay, and have lost nothing by the measures of a subscriber. If the holder has anything newer, the later one
+/// must have reached it too. Otherwise the server needs no old delivery: [`holders::copies::Due`] leaves the last copy at the holder
+/// until its successor arrives.
 pub(super) fn keep_complete(
     session: &Session,
     snapshots: &[ListedSnapshot],
@@ -42,11 +44,18 @@ pub(super) fn keep_complete(
         let is_held = |one: &ListedSnapshot| {
             matches!(state(one), Some(CopyState::Copied | CopyState::Unconfirmed))
         };
+        let complete = records.copies().filter(|(_, copy)| copy.since.is_some());
+        let numbers = complete.map(|(root, copy)| {
+            let listed = snapshots.iter().find(|one| one.root == root);
+            listed.map_or(copy.number, ListedSnapshot::number)
+        });
+        let newest = numbers.max();
         let mut kept: Vec<(&ListedSnapshot, &Contents)> = Vec::new();
         for (place, contents) in &deliveries {
             let snapshot = &snapshots[*place];
+            let is_overtaken = newest > Some(snapshot.number());
             let replaces = |(later, tables): &(&ListedSnapshot, &Contents)| {
-                (is_held(later) || !is_held(snapshot))
+                (is_held(later) || !is_overtaken)
                     && (later.is_good() || !snapshot.is_good())
                     && !delivered::has_shrunk(later, snapshot)
                     && tables.losses(contents).is_empty()

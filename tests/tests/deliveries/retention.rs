@@ -56,3 +56,40 @@ fn holder_of_a_tenant_keeps_the_delivery_before_each_loss_until_the_data_is_back
     operator.write("uploads/1/scan.bin", [8; 30_000]);
     assert_eq!(night().len(), 1);
 }
+
+#[test]
+fn failing_holder_keeps_its_complete_delivery_and_the_server_only_the_last_one() {
+    let service = Service::start();
+    let acme = service.acme();
+    let operator = &service.operator;
+    let [own, away] = ["own", "away"].map(|name| operator.path(name));
+    run(
+        operator,
+        "--home tenants/acme copy add own ./own --exports all",
+    )
+    .succeeded();
+    run(operator, "plan set nightly forget.keep-last=1").succeeded();
+    let nights = |count| {
+        (0..count).for_each(|_| service.deliver());
+        let listed = operator.objects(&["--home", "tenants/acme", "list", "--json"]);
+        Vec::from_iter(
+            listed
+                .iter()
+                .map(|one| one["cid"].as_str().expect("text").to_owned()),
+        )
+    };
+    operator.write("uploads/1/scan.bin", [7; 30_000]);
+    let mut complete = nights(1);
+    std::fs::rename(&own, &away).expect("renames");
+    complete.extend(nights(2));
+    assert_eq!(complete.len(), 2);
+
+    std::fs::rename(&away, &own).expect("renames");
+    operator.write("uploads/1/scan.bin", "emptied");
+    assert_eq!(nights(2).len(), 2);
+    let is_held = |cid: &String| {
+        let verified = run(&acme, &format!("verify {cid} --from {}", own.display()));
+        verified.code == Some(0)
+    };
+    assert!(complete.iter().any(is_held));
+}
