@@ -57,7 +57,7 @@ impl Subset {
                 let reference = &self.map.references[parent.reference];
                 // Without this reference, the row of another tenant would look like one of this tenant.
                 let is_evidence = policy != ForeignRows::Tolerate
-                    && (self.may_hide_owner(parent)
+                    && (self.shows_other_owner(row, parent)
                         || (self.owners.disputed.contains(row)
                             && self.gives_away(parent, foreign)));
                 let is_nullable = self.nullable[parent.reference].is_some() && !is_evidence;
@@ -118,8 +118,11 @@ impl Subset {
         Ok(())
     }
 
-    fn may_hide_owner(&self, parent: Neighbour) -> bool {
-        parent.row == ABSENT && self.scope.unread_owners.contains(&parent.reference)
+    fn shows_other_owner(&self, row: u64, parent: Neighbour) -> bool {
+        self.owners
+            .evidence
+            .get(&parent.reference)
+            .is_some_and(|rows| rows.contains(row))
     }
 
     fn unlink(&mut self, schema: &Schema, unlinked: BTreeMap<usize, RowSet>) {
@@ -180,7 +183,7 @@ impl Subset {
             let place = (reference.place.as_ref()).map(|place| format!(", {place}"));
             let doubt = if self.owners.disputed.contains(*child) {
                 "; its references give it to two tenants"
-            } else if self.may_hide_owner(*parent) {
+            } else if self.shows_other_owner(*child, *parent) {
                 "; that row may give it to another tenant"
             } else {
                 ""

@@ -5,7 +5,9 @@
 pub(crate) mod columns;
 mod crossings;
 pub(crate) mod edges;
+mod excluded;
 pub(crate) mod graph;
+mod guests;
 mod homonyms;
 pub(crate) mod keys;
 pub(crate) mod namesakes;

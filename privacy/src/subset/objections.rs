@@ -94,52 +94,6 @@ impl Scope {
         PrivacyError::check(problems)
     }
 
-    /// Returns the references to excluded rows of tenants, from tables that only a person or an optional parent gives to a tenant
-    /// otherwise. Nothing shows that both lead to the same one.
-    pub(super) fn find_unread_owners(
-        &self,
-        schema: &Schema,
-        model: &Model<'_>,
-        map: &ResolvedMap,
-        request: &Request,
-    ) -> Result<BTreeSet<usize>, PrivacyError> {
-        if request.map.exclude.is_empty() {
-            return Ok(BTreeSet::new());
-        }
-        let paths = paths::trace(map, self);
-        let with_all = paths::trace(&request.map.all_references(schema)?, self);
-        let binds = |reference: &&Reference| {
-            let columns = &schema.tables[reference.child.table].columns;
-            let parent = reference.parents[0].table;
-            reference.is_owned
-                && reference
-                    .child
-                    .columns
-                    .iter()
-                    .all(|&own| columns[own].domain.is_required)
-                && paths[parent].is_some_and(Path::has_owners)
-                && !model.is(&schema.tables[parent], TableKind::Persons)
-        };
-        let bound = BTreeSet::from_iter(
-            map.references
-                .iter()
-                .filter(binds)
-                .map(|own| own.child.table),
-        );
-        let may_decide = |&index: &usize| {
-            let reference = &map.references[index];
-            reference.is_owned
-                && (reference.is_constraint || !reference.is_joint)
-                && matches!(paths[reference.child.table], Some(Path::Child(_)))
-                && !bound.contains(&reference.child.table)
-                && reference.parents.iter().any(|key| {
-                    map.roles[key.table] == Role::Excluded
-                        && with_all[key.table].is_some_and(Path::has_owners)
-                })
-        };
-        Ok((0..map.references.len()).filter(may_decide).collect())
-    }
-
     /// Fails if a foreign key such as `current_team_id` would give rows to a tenant, and the map does not declare it.
     pub(super) fn refuse_choices(
         &self,

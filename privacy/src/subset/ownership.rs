@@ -28,6 +28,10 @@ pub(crate) struct Owners {
     pub(crate) joint: RowSet,
     /// Joint rows whose own parents lead to two tenants, although no reference has `joint = true`.
     pub(super) disputed: RowSet,
+    /// Rows whose secrets are not the tenant's alone, even if they are not joint.
+    pub(super) common: RowSet,
+    /// For each reference, the rows that it gives to a second tenant if excluded tables count.
+    pub(super) evidence: BTreeMap<usize, RowSet>,
     /// Rows whose tenant differs from this one only in its spelling.
     similar: RowSet,
     /// Number of the joint rows that each declared reference causes without `joint = true`.
@@ -63,12 +67,15 @@ impl Subset {
         })?;
         self.find_joint_rows(&mut graph, &mut owners, &named)?;
         self.compare_with_keys(schema, &mut graph, &mut owners)?;
+        if policy != ForeignRows::Tolerate {
+            owners.common = self.find_guests(&mut graph, &owners, named)?;
+        }
         self.owners = owners;
         Ok(graph)
     }
 
     /// Returns true if the child of an edge belongs to the tenant of its parent.
-    fn owns(&self, end: Neighbour) -> bool {
+    pub(super) fn owns(&self, end: Neighbour) -> bool {
         let reference = &self.map.references[end.reference];
         reference.is_owned && self.paths[reference.child.table].has_owners()
     }
@@ -289,6 +296,20 @@ impl Subset {
         let rows = self.numbers(table);
         let row = rows.start + position;
         rows.contains(&row) && self.owners.own.contains(row) && !self.owners.joint.contains(row)
+    }
+
+    /// Returns true if the tenant may have the secrets of a row.
+    pub(crate) fn owns_secrets(&self, table: &Table, position: u64) -> bool {
+        self.owns_alone(table, position)
+            && !self
+                .owners
+                .common
+                .contains(self.numbers(table).start + position)
+    }
+
+    /// Returns true if the tenant gets rows of a table whose secrets it may not have.
+    pub(crate) fn withholds_secrets(&self, table: &Table) -> bool {
+        self.has_unowned_rows(table) || self.owners.common.count_in(self.numbers(table)) > 0
     }
 
     /// Returns true for a row that belongs to the tenant and to another one.

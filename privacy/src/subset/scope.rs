@@ -7,6 +7,8 @@ use connectors::database::Scan;
 use super::{
     Request, Tenant,
     columns::{Groups, Search, TenantColumns},
+    excluded::ExcludedOwners,
+    guests::Guests,
     paths,
     schemas::{Registry, Schemas},
     transient,
@@ -36,8 +38,8 @@ pub(crate) struct Scope {
     pub(crate) reasons: BTreeMap<usize, String>,
     /// Tables that [`Request::skips_unlinked_tables`] has excluded.
     pub(crate) unlinked: Vec<usize>,
-    /// References to excluded tables that may decide on the tenant of their rows.
-    pub(super) unread_owners: BTreeSet<usize>,
+    pub(crate) excluded_owners: ExcludedOwners,
+    pub(crate) guests: Guests,
     pub(crate) cautions: Vec<String>,
 }
 
@@ -120,7 +122,8 @@ impl Scope {
             scope.unlinked = Vec::from_iter((0..paths.len()).filter(|&at| paths[at].is_none()));
             exclude(map, scope.unlinked.iter().copied());
         }
-        scope.unread_owners = scope.find_unread_owners(schema, &model, map, request)?;
+        scope.excluded_owners = ExcludedOwners::find(input, schema, &model, map, &scope, request)?;
+        scope.guests = Guests::find(schema, &model, &request.map, map, &scope);
         Ok(scope)
     }
 
@@ -229,6 +232,13 @@ impl Scope {
             };
             self.reasons.insert(table.index, reason);
         }
+        let left_out = excluded.iter().copied().filter(|&table| transient[table]);
+        self.cautions.extend(transient::caution(
+            schema,
+            model,
+            &paths,
+            &left_out.collect(),
+        ));
         exclude(map, excluded);
         if !unused.is_empty() {
             self.cautions.push(format!(

@@ -53,6 +53,7 @@ impl Subset {
         let filters = filters.collect::<Result<Vec<_>, _>>()?;
         let mut graph = self.find_owners(input, schema, request.foreign_rows)?;
         self.refuse_contradictions(schema)?;
+        self.consult_excluded(input, schema, &graph)?;
         self.select_roots(&graph);
         let foreign = std::mem::take(&mut self.owners.foreign);
         if self.extent == Extent::Whole {

@@ -2,9 +2,9 @@
 //!
 //! An excerpt gives the same selection and the same refusals as the whole database if it has:
 //! 1. the rows that name the tenant, and their children over owning references, except for those that name another tenant;
-//! 2. in tables whose tenant column is unproven, also the children that name another tenant;
+//! 2. in tables whose tenant column is unproven, also the children that name another tenant; and all memberships of its persons;
 //! 3. the shared tables, and the table of [`Settled::labels`];
-//! 4. all parents of its rows, also over undeclared references. Only the labels of other tenants need none.
+//! 4. all parents of its rows, also over undeclared references and in excluded owners. Only the labels of other tenants need none.
 
 use std::ops::Range;
 
@@ -76,13 +76,23 @@ impl Settled {
         })
     }
 
-    /// Returns the references of the map, and then the undeclared ones.
+    /// Returns the references of the map, and then those that bring in no rows: undeclared ones, and those of excluded owners.
     pub(crate) fn all_references(&self) -> Vec<Reference> {
-        let undeclared = self.undeclared.iter().map(|reference| Reference {
-            is_owned: false,
-            ..reference.clone()
-        });
+        let undeclared = self
+            .undeclared
+            .iter()
+            .chain(&self.scope.excluded_owners.references)
+            .map(|reference| Reference {
+                is_owned: false,
+                ..reference.clone()
+            });
         (self.map.references.iter().cloned().chain(undeclared)).collect()
+    }
+
+    /// Returns true if an excerpt needs some rows of a table, but not all.
+    pub(crate) fn is_partial(&self, table: usize) -> bool {
+        !matches!(self.paths[table], Path::Whole | Path::Excluded)
+            || self.scope.excluded_owners.tables.contains(&table)
     }
 
     /// Returns true if the children of a reference belong to the tenants of their parents.

@@ -1,7 +1,10 @@
 //! Finds the sessions, caches and queues that no tenant needs. A way to a tenant outranks the name of such a table.
 
+use std::collections::BTreeSet;
+
 use super::{
     Scope,
+    objections::is_choice,
     paths::{self, Path},
 };
 use crate::{
@@ -28,27 +31,22 @@ pub(crate) fn find(
             own.parents[0].table,
         )
     });
-    let guessed = model
-        .guesses
-        .iter()
-        .map(|guess| (guess.child, guess.parent));
-    let open = model.open.iter().flat_map(|open| {
-        open.candidates
-            .iter()
-            .map(|parent| ((open.table, open.column), *parent))
-    });
-    // Possible parents of each first partition, each with true if every row has one.
+    // Possible parents of each first partition, each with the column that leads to it.
     let mut parents = vec![Vec::new(); schema.tables.len()];
-    for ((table, column), parent) in declared.chain(guessed).chain(open) {
+    for ((table, column), parent) in declared.chain(suggested(model)) {
         let table = &schema.tables[table];
-        parents[model.first(table).index].push((parent, table.columns[column].domain.is_required));
+        parents[model.first(table).index].push((parent, (table, column)));
     }
     let paths = paths::trace(map, scope);
     let is_login = |table: &Table| {
         let names_tenant = (paths[table.index].and_then(Path::column))
             .is_some_and(|column| table.columns[column].domain.is_required);
-        let binds = |&(parent, is_required): &(usize, bool)| {
-            is_required
+        let parents = &parents[model.first(table).index];
+        let has_person = parents
+            .iter()
+            .any(|(parent, _)| is(*parent, TableKind::Persons));
+        let binds = |&(parent, (own, column)): &(usize, (&Table, usize))| {
+            (own.columns[column].domain.is_required || !(has_person || is_choice(own, column)))
                 && paths[parent].is_some_and(Path::has_owners)
                 && !is(parent, TableKind::Persons)
                 && !is(parent, TableKind::Transient)
@@ -56,7 +54,7 @@ pub(crate) fn find(
         is(table.index, TableKind::Transient)
             && (0..table.columns.len()).any(|column| model.secret(table, column).is_some())
             && !names_tenant
-            && !parents[model.first(table).index].iter().any(binds)
+            && !parents.iter().any(binds)
     };
     let logins: Vec<bool> = schema.tables.iter().map(is_login).collect();
     let has_owners = owned_without(map, scope, &logins);
@@ -68,6 +66,36 @@ pub(crate) fn find(
         logins[table.index] || (is(table.index, TableKind::Transient) && !is_linked)
     };
     schema.tables.iter().map(is_dispensable).collect()
+}
+
+/// Returns the columns whose names suggest a reference, each with a possible parent.
+fn suggested(model: &Model<'_>) -> impl Iterator<Item = ((usize, usize), usize)> {
+    let guessed = model
+        .guesses
+        .iter()
+        .map(|guess| (guess.child, guess.parent));
+    let open = model.open.iter().flat_map(|open| {
+        open.candidates
+            .iter()
+            .map(|parent| ((open.table, open.column), *parent))
+    });
+    guessed.chain(open)
+}
+
+/// Names the logins that are left out although a column may lead to a tenant.
+pub(super) fn caution(
+    schema: &Schema,
+    model: &Model<'_>,
+    paths: &[Option<Path>],
+    left_out: &BTreeSet<usize>,
+) -> Option<String> {
+    let labels: BTreeSet<String> = suggested(model)
+        .filter(|((table, _), parent)| {
+            left_out.contains(table) && paths[*parent].is_some_and(Path::has_owners)
+        })
+        .map(|((table, column), _)| schema.tables[table].label(column))
+        .collect();
+    (!labels.is_empty()).then(|| format!("tables that look like logins are left out, although these columns may lead to a tenant; declare their [[reference]] in the map, or exclude the tables: {}", Vec::from_iter(labels).join(", ")))
 }
 
 /// Returns for each table if it has a way to a tenant through none of the `avoided` ones.

@@ -26,7 +26,7 @@ use snapshot::{
 
 pub use division::{Division, EachTenant, ExportableTable, describe};
 pub use draft::{MapDraft, draft};
-pub use files::{FileClaims, FilePattern, Tree};
+pub use files::{FileClaims, FilePattern, SelectedFiles, Tree};
 
 use self::{
     conceal::{Concealment, Sequences},
@@ -194,7 +194,7 @@ impl<'a> TenantSource<'a> {
                     .iter()
                     .any(|(own, _)| *own == column);
                 self.subset.rows(&mut self.input, table, &[column], |row| {
-                    if is_secret && !self.subset.owns_alone(table, row.number) {
+                    if is_secret && !self.subset.owns_secrets(table, row.number) {
                         return Ok(());
                     }
                     let ids = row
@@ -317,7 +317,7 @@ impl Rows<'_> {
             }
             let row = Row::split(table, number, line, &mut fields)?;
             self.sequences.add(row)?;
-            if !has_secrets || self.subset.owns_alone(table, number) {
+            if !has_secrets || self.subset.owns_secrets(table, number) {
                 return Ok(stream.write(line)?);
             }
             blanked.clear();

@@ -1,13 +1,17 @@
 //! References between all rows, in memory. Rows lead to keys and keys to rows, so no key multiplies the edges.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{
+    collections::{BTreeSet, HashMap},
+    ops::Range,
+};
 
 use super::numbering::{KeyNumbers, NOBODY, TenantNumbers};
 use crate::{
     PrivacyError, Problem,
     input::Input,
+    map::Role,
     schema::Schema,
-    subset::{keys::KeyReader, paths::Path, settled::Settled},
+    subset::{RowSet, keys::KeyReader, paths::Path, settled::Settled},
 };
 
 /// Flag of a reference that the map does not declare.
@@ -36,13 +40,17 @@ pub(super) struct Links {
     pub(super) parents: Lists,
     /// Rows that belong to the tenants of each key, or that can contradict their unproven tenant column by it.
     pub(super) children: Lists,
+    /// Memberships that refer to each key of a person.
+    pub(super) memberships: HashMap<u32, Vec<u32>>,
+    /// Rows that only the rule for rows can judge: excluded ones, and possible guests.
+    pub(super) unclear: RowSet,
     pub(super) key_count: usize,
     /// See [`KeyReader::unused`].
     pub(super) unused: BTreeSet<String>,
 }
 
 impl Links {
-    /// Reads the keys of all tables that are not excluded.
+    /// Reads the keys of all tables that an excerpt needs.
     pub(super) fn read<'s>(
         input: &mut Input<'_>,
         schema: &'s Schema,
@@ -57,7 +65,10 @@ impl Links {
         });
         let flags: Vec<u32> = flags.collect();
         let mut reader = KeyReader::new(schema, &references);
-        reader.read_periods(input, &settled.map.roles)?;
+        let (excluded, guests) = (&settled.scope.excluded_owners, &settled.scope.guests);
+        let roles = excluded.roles(&settled.map);
+        reader.read_periods(input, &roles)?;
+        let (mut memberships, mut unclear) = (HashMap::<u32, Vec<u32>>::new(), RowSet::default());
         let mut keys = KeyNumbers::new(references.len())?;
         let (mut wanted_keys, mut own_keys) = (Lists::new(), Lists::new());
         let (mut rows, mut named) = (Vec::new(), Vec::new());
@@ -67,19 +78,29 @@ impl Links {
             let is_unproven = settled.scope.columns.unproven.contains(&table.index);
             let mut uses = reader.uses_of(table);
             uses.columns.extend(column.map(|(column, _)| column));
-            if settled.paths[table.index] != Path::Excluded {
-                input.rows(table, &uses.columns, |row| {
+            let is_excluded = settled.paths[table.index] == Path::Excluded;
+            if roles[table.index] != Role::Excluded {
+                let read = input.rows(table, &uses.columns, |row| {
                     let mut tenant = NOBODY;
                     if let Some((column, domain)) = column
                         && let Some(value) = row.value(column)?
                     {
                         tenant = tenants.number(domain, &value.text);
                     }
+                    let own = named.len() as u32;
                     named.push(tenant);
+                    unclear.extend(is_excluded.then_some(u64::from(own)));
                     // The parents of a row that names its tenant do not decide on it.
                     let mask = !(u32::from(tenant != NOBODY && !is_unproven) * DESCENDS);
                     reader.read(&uses, row, |key| {
                         let number = keys.number(key);
+                        if key.is_child && guests.memberships.contains(&key.reference) {
+                            memberships.entry(number).or_default().push(own);
+                        }
+                        if key.is_child && tenant == NOBODY && guests.weak.contains(&key.reference)
+                        {
+                            unclear.insert(u64::from(own));
+                        }
                         match key.is_child {
                             true => (wanted_keys.items).push(number | flags[key.reference] & mask),
                             false => own_keys.items.push(number),
@@ -91,6 +112,13 @@ impl Links {
                             .len()
                             .max(wanted_keys.end_list() + own_keys.end_list()),
                     )
+                });
+                read.map_err(|error| {
+                    if is_excluded {
+                        excluded.explain(schema, error)
+                    } else {
+                        error
+                    }
                 })?;
             }
             rows.push(start..named.len() as u32);
@@ -105,6 +133,8 @@ impl Links {
             named,
             wanted_keys,
             own_keys,
+            memberships,
+            unclear,
             key_count,
         })
     }

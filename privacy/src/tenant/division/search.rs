@@ -174,6 +174,9 @@ impl<'a> Search<'a> {
                 if std::mem::replace(&mut self.key_marks[key as usize], mark) == mark {
                     continue;
                 }
+                visit
+                    .witnesses
+                    .extend(links.memberships.get(&key).into_iter().flatten());
                 for &child in links.children.of(key) {
                     match links.named[child as usize] {
                         NOBODY => self.add(child, visit),
@@ -202,7 +205,8 @@ impl<'a> Search<'a> {
         let mark = &mut self.row_marks[row as usize];
         if *mark != SHARED && std::mem::replace(mark, visit.tenant + 1) != visit.tenant + 1 {
             // The rows that name this tenant were added first.
-            visit.is_disputed |= self.links.named[row as usize] != NOBODY;
+            visit.is_disputed |= self.links.named[row as usize] != NOBODY
+                || self.links.unclear.contains(u64::from(row));
             visit.rows.push(row);
         }
     }

@@ -74,9 +74,8 @@ impl Shares {
         let counted = (counts.into_iter().filter(|(count, _)| *count > 0))
             .map(|(count, what)| WarningKind::Other.with(format!("{what}: {count}")));
         let unused = links.unused.iter().map(|label| unused_reference(label));
-        let is_divided = settled.paths.iter().enumerate().map(|(table, path)| {
-            !matches!(path, Path::Whole | Path::Excluded) && settled.labels != Some(table)
-        });
+        let is_divided = (0..settled.paths.len())
+            .map(|table| settled.is_partial(table) && settled.labels != Some(table));
         let mut divided = Self {
             warnings: unused.chain(counted).collect(),
             is_divided: is_divided.collect(),

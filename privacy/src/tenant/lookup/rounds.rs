@@ -119,13 +119,13 @@ pub(super) fn find(
 
 impl<'a> Rounds<'a> {
     fn new(schema: &'a Schema, settled: &'a Settled, references: &'a [Reference]) -> Self {
-        let is_partial = |path: &Path| !matches!(path, Path::Whole | Path::Excluded);
         let columns = settled.tenant_columns(schema).into_iter().enumerate();
         let columns = columns.map(|(table, column)| {
             let ((column, domain), value) = column.zip(settled.scope.value_in(table))?;
             Some((column, domain, domain.canonical(value).into_owned()))
         });
-        let parts = (settled.paths.iter()).map(|path| is_partial(path).then(Part::default));
+        let parts =
+            (0..settled.paths.len()).map(|table| settled.is_partial(table).then(Part::default));
         let mut rounds = Self {
             schema,
             settled,
@@ -140,13 +140,17 @@ impl<'a> Rounds<'a> {
             has_given_up: false,
         };
         for (index, reference) in references.iter().enumerate() {
-            let has_children = rounds.leads_to_children(reference);
+            let has_children = rounds.needs_children(index);
             let target = &mut rounds.targets[rounds.reader.targets[index]];
             target.has_children |= has_children;
-            target.is_partial =
-                (reference.parents.iter()).any(|key| is_partial(&settled.paths[key.table]));
+            target.is_partial = (reference.parents.iter()).any(|key| settled.is_partial(key.table));
         }
         rounds
+    }
+
+    fn needs_children(&self, reference: usize) -> bool {
+        self.leads_to_children(&self.references[reference])
+            || self.settled.scope.guests.memberships.contains(&reference)
     }
 
     /// Returns true if a reference can lead to rows that a query for the tenant column does not find.
@@ -189,8 +193,9 @@ impl<'a> Rounds<'a> {
     fn children(&mut self) -> Option<Round> {
         let keys = (self.targets.iter_mut()).map(|target| std::mem::take(&mut target.owning.new));
         let (keys, mut round) = (Vec::from_iter(keys), Round::new());
-        for (reference, &target) in self.references.iter().zip(&self.reader.targets) {
-            if !keys[target].is_empty() && self.leads_to_children(reference) {
+        for (index, reference) in self.references.iter().enumerate() {
+            let target = self.reader.targets[index];
+            if !keys[target].is_empty() && self.needs_children(index) {
                 let term = terms::children(self.schema, reference, &keys[target])?;
                 round.entry(reference.child.table).or_default().push(term);
             }

@@ -1,6 +1,7 @@
 //! Secrets in rows that a tenant gets but does not own, such as the password of a user who is a member of several tenants.
 
 mod checked;
+mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,12 +9,13 @@ use connectors::database::{Value, ValueKind, sql::Token};
 use data_encoding::HEXLOWER as HEX;
 
 use self::checked::Checks;
+pub(super) use self::values::without_secret_members;
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
     json::Json,
     map::{Map, Reference},
-    model::{Model, SecretKind, TableKind, secrets::without_secrets},
+    model::{Model, SecretKind, TableKind},
     schema::{ColumnType, Constraint, ConstraintKind, Domain, Evaluator, Schema, Table},
     sort::random_key,
     subset::{Subset, columns::is_unique},
@@ -150,6 +152,17 @@ impl Blanks {
             let columns = schema.columns_named(name).into_iter();
             declared.extend(columns.map(|(table, column)| ((table.index, column), name)));
         }
+        let denied = map
+            .not_secret
+            .iter()
+            .flat_map(|name| schema.columns_named(name));
+        let in_both: BTreeSet<String> = denied
+            .filter(|(table, column)| declared.contains_key(&(table.index, *column)))
+            .map(|(table, column)| table.label(column))
+            .collect();
+        subset.cautions.extend(in_both.into_iter().map(|label| {
+            format!("the map lists {label} in both `secret` and `not-secret`, so the tenant gets its values; remove one of the two")
+        }));
         let mut blanks = Self::default();
         let mut problems = Vec::new();
         let mut undeclared = BTreeMap::<String, u64>::new();
@@ -208,7 +221,7 @@ impl Blanks {
         for table in tables.into_iter().map(|table| &schema.tables[table]) {
             let all: Vec<usize> = (0..table.columns.len()).collect();
             subset.rows(input, table, &all, |row| {
-                match subset.owns_alone(table, row.number) {
+                match subset.owns_secrets(table, row.number) {
                     true => Ok(()),
                     false => self.write(row, &mut Vec::new()),
                 }
@@ -230,7 +243,7 @@ impl Blanks {
             };
             let mut rest = None;
             if self.in_json.contains(&(table.index, column)) {
-                let Some(text) = without_secrets(&old.text) else {
+                let Some(text) = without_secret_members(&old.text) else {
                     continue;
                 };
                 rest = Some(Value::new(old.kind, text));
@@ -295,7 +308,7 @@ pub(super) fn find(
     table: &Table,
 ) -> Result<BTreeMap<usize, u64>, PrivacyError> {
     let mut counts = BTreeMap::new();
-    if !subset.has_unowned_rows(table) {
+    if !subset.withholds_secrets(table) {
         return Ok(counts);
     }
     let all = 0..table.columns.len();
@@ -303,17 +316,26 @@ pub(super) fn find(
         .clone()
         .map(|column| model.secret(table, column).is_some())
         .collect();
-    let is_denied = |column: usize| {
-        let mut denied = map
-            .not_secret
-            .iter()
-            .flat_map(|name| schema.columns_named(name));
-        denied.any(|(other, own)| (other.index, own) == (table.index, column))
+    let is_in = |names: &[String], column: usize| {
+        let mut listed = names.iter().flat_map(|name| schema.columns_named(name));
+        listed.any(|(other, own)| (other.index, own) == (table.index, column))
     };
+    // Keys of a list, as long as all their values are labels.
+    let mut labels: BTreeSet<usize> = all
+        .clone()
+        .filter(|&column| {
+            is_secret[column]
+                && !subset.has_owners(table.index)
+                && values::may_have_labels(table, column)
+                && !is_in(&map.secret, column)
+                && (table.primary.contains(&column)
+                    || linked_columns(subset.references()).contains(&(table.index, column)))
+        })
+        .collect();
     let can_hold_json = |column: usize| {
-        let domain = &table.columns[column].domain;
+        let domain = table.columns[column].domain.innermost();
         // The JSON of a migration names columns such as `password`, and has no values of them.
-        (domain.kind == ColumnType::Json || domain.is_text())
+        (matches!(domain.kind, ColumnType::Json | ColumnType::Binary) || domain.is_text())
             && !model.is(table, TableKind::Framework)
     };
     let columns: Vec<usize> = all
@@ -325,17 +347,24 @@ pub(super) fn find(
     subset.rows(input, table, &columns, |row| {
         for &column in columns
             .iter()
-            .filter(|_| !subset.owns_alone(table, row.number))
+            .filter(|_| !subset.owns_secrets(table, row.number))
         {
             let value = row.value(column)?.filter(|value| !value.text.is_empty());
-            if value
-                .is_some_and(|value| is_secret[column] || without_secrets(&value.text).is_some())
+            if labels.contains(&column)
+                && value
+                    .as_ref()
+                    .is_some_and(|own| !values::is_label(&own.text))
             {
+                labels.remove(&column);
+            }
+            if value.is_some_and(|value| {
+                is_secret[column] || without_secret_members(&value.text).is_some()
+            }) {
                 *counts.entry(column).or_default() += 1;
             }
         }
         Ok(())
     })?;
-    counts.retain(|column, _| !is_denied(*column));
+    counts.retain(|column, _| !is_in(&map.not_secret, *column) && !labels.contains(column));
     Ok(counts)
 }

@@ -26,7 +26,7 @@ fn outcome(source: Result<TenantSource<'_>, PrivacyError>) -> Outcome {
         let (subset, mut lines) = (&source.subset, Vec::new());
         let read = subset.read(&mut source.input, table, None, |number, line| {
             let line = String::from_utf8(line.to_vec()).unwrap();
-            lines.push((line, subset.owns_alone(table, number)));
+            lines.push((line, subset.owns_secrets(table, number)));
             Ok(())
         });
         read.unwrap();
@@ -113,6 +113,38 @@ fn indexes_find_the_rows_and_refusals_of_a_pass_over_all_rows() {
         selections > seeds / 3 && refusals > seeds / 20,
         "{selections}, {refusals}"
     );
+}
+
+#[test]
+fn excerpts_show_excluded_owners_guests_and_members_of_other_tenants() {
+    let sql = "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1), (2), (3), (4), (5);
+        CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT REFERENCES tenants, invited_by INT REFERENCES users);
+        INSERT INTO users VALUES (1, 1, NULL), (2, 2, NULL), (3, 3, NULL), (4, 4, NULL), (5, NULL, 2);
+        CREATE TABLE members (tenant_id INT REFERENCES tenants, user_id INT REFERENCES users); INSERT INTO members VALUES (5, 1);
+        CREATE TABLE tickets (id INTEGER PRIMARY KEY, tenant_id INT REFERENCES tenants); INSERT INTO tickets VALUES (3, 3);
+        CREATE TABLE threads (id INTEGER PRIMARY KEY, ticket_id INT REFERENCES tickets); INSERT INTO threads VALUES (3, 3);
+        CREATE TABLE notes (id INTEGER PRIMARY KEY, user_id INT REFERENCES users, thread_id INT REFERENCES threads);
+        INSERT INTO notes VALUES (1, 1, NULL), (3, 3, 3), (4, 4, 3)";
+    let sample = Sample::new(sql.into(), "exclude = ['tickets', 'threads']".into());
+    let ids = ["1", "2", "3", "4"];
+    let division = sample.divide(&ids, ForeignRows::Unlink).unwrap();
+    for (position, without_secrets) in [Some(2), Some(1), Some(0), None].into_iter().enumerate() {
+        let request = sample.request(Some(ids[position]), ForeignRows::Unlink);
+        let whole = outcome(sample.select(&request, u64::MAX));
+        assert_eq!(outcome(sample.select(&request, 0)), whole);
+        assert_eq!(
+            outcome(division.select(position, &Progress::default())),
+            whole
+        );
+        let count = whole.ok().map(|(tables, _)| {
+            tables
+                .iter()
+                .flatten()
+                .filter(|(_, is_own)| !is_own)
+                .count()
+        });
+        assert_eq!(count, without_secrets, "{position}");
+    }
 }
 
 fn shop() -> Sample {

@@ -78,6 +78,57 @@ fn unlinking_stops_at_a_row_of_two_tenants_until_the_map_decides() {
 }
 
 #[test]
+fn keys_of_an_excluded_table_show_whose_row_refers_to_it() {
+    let sandbox = with_database(&format!(
+        "{ORGS}
+        CREATE TABLE files (id INT PRIMARY KEY, ticket_id INT REFERENCES tickets); INSERT INTO files VALUES (1, 1), (2, 2);
+        CREATE TABLE pins (id INT PRIMARY KEY, org_id INT REFERENCES orgs, file_id INT REFERENCES files);
+        INSERT INTO pins VALUES (1, 1, 1), (2, 1, 2);
+        CREATE TABLE notes (pin_id INT NOT NULL REFERENCES pins, ticket_id INT REFERENCES tickets); INSERT INTO notes VALUES (1, 1)"
+    ));
+    let unlink = || {
+        export(
+            &sandbox,
+            &format!("{PLAIN} --exclude-table tickets --foreign-rows unlink"),
+        )
+    };
+    let rows =
+        "SELECT * FROM files; SELECT * FROM pins; SELECT * FROM notes; SELECT * FROM tickets";
+    assert_eq!(query(&sandbox, unlink(), rows), "1| 1|1|1 2|1| 1|");
+    sandbox.sqlite("a.db", "UPDATE notes SET ticket_id = 2");
+    unlink().failed(1, "may give it to another tenant");
+}
+
+#[test]
+fn guests_members_and_blobs_lose_their_secrets_but_labels_stay() {
+    let sandbox = with_database(&format!(
+        r#"{ORGS}
+        CREATE TABLE users (id INT PRIMARY KEY, org_id INT REFERENCES orgs, invited_by INT REFERENCES users, password TEXT);
+        INSERT INTO users VALUES (1, 1, NULL, 'own'), (2, NULL, 1, 'guest'), (3, 1, NULL, 'both');
+        CREATE TABLE members (org_id INT REFERENCES orgs, user_id INT REFERENCES users); INSERT INTO members VALUES (1, 1), (2, 3);
+        CREATE TABLE coins (token TEXT PRIMARY KEY, node BLOB); INSERT INTO coins VALUES ('ETH', CAST('{{"a":1,"password":2}}' AS BLOB));
+        CREATE TABLE wallets (org_id INT REFERENCES orgs, token TEXT REFERENCES coins); INSERT INTO wallets VALUES (1, 'ETH');
+        CREATE TABLE sessions (session_id TEXT, data TEXT, user_id INT)"#
+    ));
+    let rows = "SELECT id, password FROM users; SELECT token, CAST(node AS TEXT) FROM coins";
+    assert_eq!(
+        query(&sandbox, export(&sandbox, PLAIN), rows),
+        r#"1|own 2| 3| ETH|{"a":1}"#
+    );
+    sandbox.sqlite("a.db", "INSERT INTO coins VALUES ('9f86d081884c7d65', NULL); INSERT INTO wallets VALUES (1, '9f86d081884c7d65')");
+    export(&sandbox, PLAIN).failed(2, "cannot blank coins.token");
+    sandbox.write(
+        "map.toml",
+        "secret = ['coins.token']\nnot-secret = ['coins.token']",
+    );
+    let warned = export(&sandbox, MAPPED).succeeded();
+    warned.assert_stderr_has("coins.token in both");
+    warned.assert_stderr_has("sessions.user_id");
+    sandbox.sqlite("a.db", "ALTER TABLE sessions RENAME user_id TO ticket_id");
+    export(&sandbox, MAPPED).failed(1, "tenant:\n  sessions");
+}
+
+#[test]
 fn way_to_a_tenant_outranks_the_name_of_a_framework() {
     let linked = [
         ("schema_versions", "ticket_id INT"),
