@@ -57,6 +57,7 @@ impl Guests {
         };
         let has_joint = declared.references.iter().any(|reference| reference.joint);
         let mut found = Self::default();
+        let mut may_be_joint = false;
         for (index, reference) in map.references.iter().enumerate() {
             let columns = &reference.child.columns;
             let [table, parent] =
@@ -74,6 +75,7 @@ impl Guests {
             let can_decide = reference.is_owned
                 && tenant.is_none_or(|own| !table.columns[own].domain.is_required);
             if can_decide && has_joint && paths[parent.index] == Some(Path::Excluded) {
+                may_be_joint = true;
                 found.tables.insert(table.index);
             }
             if can_decide
@@ -111,7 +113,68 @@ impl Guests {
                     .extend(reference.parents.iter().map(|key| key.table));
             }
         }
+        found.add_children(schema, map, &paths, may_be_joint);
         found
+    }
+
+    /// Adds the tables whose rows can be the tenant's only through those of `tables`. A joint row passes that on to all children.
+    fn add_children(
+        &mut self,
+        schema: &Schema,
+        map: &ResolvedMap,
+        paths: &[Option<Path>],
+        may_be_joint: bool,
+    ) {
+        let is_required = |table: usize, column: usize| {
+            let table = &schema.tables[table];
+            table.columns[column].domain.is_required || table.primary == [column]
+        };
+        let needs_no_parent = |table: &usize| match paths[*table] {
+            Some(Path::Column(column)) => is_required(*table, column),
+            path => path == Some(Path::Schema),
+        };
+        // Tables in which each row has another way to a tenant.
+        let mut anchored = &(0..paths.len())
+            .filter(needs_no_parent)
+            .collect::<BTreeSet<_>>()
+            - &self.tables;
+        let owning = map
+            .references
+            .iter()
+            .filter(|own| own.is_owned && paths[own.child.table].is_some_and(Path::has_owners));
+        spread(
+            &mut anchored,
+            &owning.clone().filter(|own| {
+                !may_be_joint
+                    && own.is_plain()
+                    && !self.tables.contains(&own.child.table)
+                    && own
+                        .child
+                        .columns
+                        .iter()
+                        .all(|&column| is_required(own.child.table, column))
+            }),
+        );
+        spread(
+            &mut self.tables,
+            &owning.filter(|own| !anchored.contains(&own.child.table)),
+        );
+    }
+}
+
+/// Adds the children of tables, over any number of steps.
+fn spread<'r>(
+    tables: &mut BTreeSet<usize>,
+    references: &(impl Iterator<Item = &'r Reference> + Clone),
+) {
+    let mut count = 0;
+    while count < tables.len() {
+        count = tables.len();
+        for reference in references.clone() {
+            if tables.contains(&reference.parents[0].table) {
+                tables.insert(reference.child.table);
+            }
+        }
     }
 }
 

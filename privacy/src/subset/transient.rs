@@ -46,7 +46,10 @@ pub(crate) fn find(
             .iter()
             .any(|(parent, _)| is(*parent, TableKind::Persons));
         let binds = |&(parent, (own, column)): &(usize, (&Table, usize))| {
-            (own.columns[column].domain.is_required || !(has_person || is_choice(own, column)))
+            (own.columns[column].domain.is_required
+                || !(has_person
+                    || is_choice(own, column)
+                    || scope.columns.key.is_some_and(|key| key.0 == parent)))
                 && paths[parent].is_some_and(Path::has_owners)
                 && !is(parent, TableKind::Persons)
                 && !is(parent, TableKind::Transient)
