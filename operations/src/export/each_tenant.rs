@@ -249,6 +249,7 @@ impl Divided<'_> {
         let mut source = self.select(position, session)?;
         let files = source.select_files(self.trees, &self.claims, self.source_options)?;
         session.progress.reset();
+        let files = super::tenant_files::undisputed(session, files)?;
         for warning in source.warnings() {
             session.warn(warning.kind.code(), Printable(&warning))?;
         }

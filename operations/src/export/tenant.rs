@@ -304,8 +304,9 @@ impl TenantOptions {
         let bar = session.step("selecting rows");
         claims.read(&mut *database, &request, trees, &session.progress)?;
         let mut source = TenantSource::select(database, request, &session.progress)?;
-        let mut sources = source.select_files(trees, &claims, options)?;
+        let files = source.select_files(trees, &claims, options)?;
         drop(bar);
+        let mut sources = super::tenant_files::undisputed(session, files)?;
         session.progress.reset();
         source
             .warnings()

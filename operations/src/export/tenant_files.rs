@@ -2,8 +2,9 @@
 
 use privacy::{
     subset::Request,
-    tenant::{FileClaims, FilePattern},
+    tenant::{FileClaims, FilePattern, SelectedFiles},
 };
+use snapshot::source::Source;
 
 use super::TenantOptions;
 use crate::{Error, Session, text::Printable};
@@ -60,6 +61,17 @@ impl TenantOptions {
         let unnamed = self.files.iter().filter(|pattern| pattern.is_unnamed());
         unnamed.map(FilePattern::as_str)
     }
+}
+
+/// Warns of the disputed files, and returns the others.
+pub(super) fn undisputed<'a>(
+    session: &Session,
+    files: SelectedFiles<'a>,
+) -> Result<Vec<Box<dyn Source + 'a>>, Error> {
+    for text in &files.disputes {
+        session.warn("disputed-file", Printable(text))?;
+    }
+    Ok(files.sources)
 }
 
 fn describe(pattern: &str) -> String {

@@ -292,13 +292,18 @@ impl Run<'_> {
         };
         let is_smaller =
             (self.exported.as_ref()).is_some_and(|report| !report.shrinkage.is_empty());
+        let codes = self.session.reporter.unaccepted_codes();
         let solution = match is_smaller {
             true => format!(
                 "find out whether data was lost; if not, `souverain run {name} --accept-smaller` accepts the new size"
             ),
+            false if codes.contains(&"disputed-file") => format!(
+                "if several tenants may have the disputed files, give the plan `--shared-files`: `souverain plan set {name} \
+                 export.shared-files=PATTERN`; if not, correct the rows that name them"
+            ),
             false => format!(
                 "solve the problem, or add a part of the warning, or its code ({}), to `accept-warnings` in plans.toml",
-                self.session.reporter.unaccepted_codes().join(", ")
+                codes.join(", ")
             ),
         };
         let kept = match (self.plan.forget.is_some(), self.plan.car.is_some()) {

@@ -204,3 +204,21 @@ fn server_of_a_subscriber_fetches_deliveries_and_alerts_when_they_stop() {
             .then_some(())
     });
 }
+
+#[test]
+fn pattern_without_a_tenant_is_refused_unless_the_plan_has_it_already() {
+    let mut host = Host::delivering("");
+    host.restart();
+    let put = |files: &str, age: &str| {
+        host.call(&format!(
+            "PUT tenants/default/plans/p {{'sources':['sqlite:~/shop.db'],'max_age':'{age}','export':{{'each_tenant':'tenants.id',{files}}}}}"
+        ))
+    };
+    put("'files':['~/up/**']", "2d").refused(422, "names no tenant");
+    put("'shared_files':['~/up/**']", "2d").ok();
+    let plans = || host.sandbox.read("home/plans.toml");
+    host.write("home/plans.toml", &plans().replace("shared-files", "files"));
+    put("'files':['~/up/**']", "3d").ok();
+    put("'files':['~/up/**','~/more/**']", "4d").refused(422, "more/**");
+    assert!(plans().contains("\"3d\"") && plans().contains("up/**"));
+}

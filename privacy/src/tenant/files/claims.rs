@@ -174,13 +174,26 @@ impl FileClaims {
 impl Rivals<'_> {
     /// Returns the id of another tenant that gets a path, or a directory above it.
     pub(super) fn of(&mut self, path: &Path, kind: PathKind) -> Option<String> {
-        let above = path.ancestors().skip(1);
-        let mut all = [(path, kind)]
-            .into_iter()
-            .chain(above.map(|path| (path, PathKind::Directory)));
-        all.find_map(|(path, kind)| {
+        self.rival(path, kind, false)
+    }
+
+    /// Also returns an id that no tenant has, if a wildcard has taken a part of it for the own one: the files of a deleted
+    /// tenant can outlast its rows.
+    fn of_match(&mut self, path: &Path, kind: PathKind) -> Option<String> {
+        let is_whole = with_directories(path, kind).any(|(path, kind)| {
+            self.templates.iter_mut().any(|one| {
+                (self.own.iter())
+                    .any(|id| one.selects_by_whole_id(path, kind, &self.claims.ids, id))
+            })
+        });
+        self.rival(path, kind, !is_whole)
+    }
+
+    fn rival(&mut self, path: &Path, kind: PathKind, may_be_deleted: bool) -> Option<String> {
+        let around = if may_be_deleted { &self.own[..] } else { &[] };
+        with_directories(path, kind).find_map(|(path, kind)| {
             let mut templates = self.templates.iter_mut();
-            templates.find_map(|one| one.rival(path, kind, &self.claims.ids, &self.own))
+            templates.find_map(|one| one.rival(path, kind, &self.claims.ids, &self.own, around))
         })
     }
 
@@ -199,35 +212,59 @@ impl Rivals<'_> {
         let mut first = None;
         tree.visit(found, is_deep, |path, kind| {
             if first.is_none() && !super::covers(shared, path) {
-                first = self.of(path, kind).map(|id| (path.to_owned(), id));
+                first = self.of_match(path, kind).map(|id| (path.to_owned(), id));
             }
         })?;
         first.map_or(Ok(()), |(path, id)| Err(disputed(tree, &path, &id)))
     }
 
-    /// Fails if a pattern that names no tenant has found the id of this tenant beside that of another one.
+    /// Fails if a `pattern` that names no tenant has `found` a file below the id of another one, unless it is `shared`.
     pub(super) fn refuse_neighbours(
         &self,
         tree: &Tree<'_>,
+        pattern: &str,
         found: &BTreeSet<PathBuf>,
+        shared: &BTreeSet<PathBuf>,
     ) -> Result<(), PrivacyError> {
-        for path in found {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            if self.claims.ids.contains(&name)
-                && !self.own.contains(&&*name)
-                && (self.own.iter()).any(|own| found.contains(&path.with_file_name(own)))
-                && !(self.own.iter()).any(|own| {
-                    Path::new(&tree.name())
-                        .join(path)
-                        .iter()
-                        .any(|part| part == *own)
-                })
-            {
-                return Err(disputed(tree, path, &name));
-            }
+        let is_own = |name: &str| self.own.contains(&self.id_in(name));
+        if tree.name().split('/').chain(pattern.split('/')).any(is_own) {
+            return Ok(());
         }
-        Ok(())
+        let is_other = |name: &&str| {
+            self.claims.ids.contains(self.id_in(name))
+                && !pattern.split('/').any(|own| own == *name)
+        };
+        let mut first = None;
+        tree.visit(found, true, |path, kind| {
+            if first.is_none() && kind != PathKind::Directory && !super::covers(shared, path) {
+                let text = path.to_string_lossy();
+                let other = text
+                    .split('/')
+                    .take_while(|name| !is_own(name))
+                    .find(is_other);
+                first = other.map(|name| disputed(tree, path, self.id_in(name)));
+            }
+        })?;
+        first.map_or(Ok(()), Err)
     }
+
+    /// Returns the name of a directory without a word for tenants at its start, as in `org-7` for `orgs.id`.
+    fn id_in<'n>(&self, name: &'n str) -> &'n str {
+        let means_tenant = |word: &str| {
+            word == "tenant"
+                || (word.len() > 2 && self.claims.names.iter().any(|own| own.contains(word)))
+        };
+        match name.split_once('=').or_else(|| name.split_once(['-', '_'])) {
+            Some((word, id)) if means_tenant(word) && !self.claims.ids.contains(name) => id,
+            _ => name,
+        }
+    }
+}
+
+/// Returns a path, and the directories above it.
+fn with_directories(path: &Path, kind: PathKind) -> impl Iterator<Item = (&Path, PathKind)> {
+    let above = path.ancestors().skip(1);
+    std::iter::once((path, kind)).chain(above.map(|path| (path, PathKind::Directory)))
 }
 
 fn may_overlap(templates: &[Template]) -> bool {

@@ -84,19 +84,26 @@ struct Wanted {
     outside: usize,
 }
 
+/// Files of a tenant.
+pub struct SelectedFiles<'a> {
+    /// A source for each tree in which the tenant has files. They follow its rows in the export.
+    pub sources: Vec<Box<dyn Source + 'a>>,
+    /// Warnings about the files that are left out because others have them too.
+    pub disputes: Vec<String>,
+}
+
 impl<'a> TenantSource<'a> {
-    /// Returns a source for each tree in which the tenant has files. They follow this source in the export.
-    ///
     /// A pattern applies to the trees whose path it begins with. If there is none, it is relative to each tree.
     pub fn select_files(
         &mut self,
         trees: &[Tree<'a>],
         claims: &FileClaims,
         options: &SourceOptions,
-    ) -> Result<Vec<Box<dyn Source + 'a>>, PrivacyError> {
+    ) -> Result<SelectedFiles<'a>, PrivacyError> {
+        let mut disputes = Vec::new();
         let mut sources: Vec<Box<dyn Source + 'a>> = Vec::new();
         for tree in trees {
-            let found = self.find_files(tree, trees, claims)?;
+            let found = self.find_files(tree, trees, claims, &mut disputes)?;
             if found.is_empty() {
                 let name = tree.name();
                 let what = format!("{name} is left out: no `--files` pattern matches a file in it");
@@ -133,7 +140,7 @@ impl<'a> TenantSource<'a> {
                 scope: self.scope(),
             }));
         }
-        Ok(sources)
+        Ok(SelectedFiles { sources, disputes })
     }
 
     /// Returns the paths of the tenant in one of the `trees`.
@@ -145,11 +152,12 @@ impl<'a> TenantSource<'a> {
         tree: &Tree<'a>,
         trees: &[Tree<'a>],
         claims: &FileClaims,
+        disputes: &mut Vec<String>,
     ) -> Result<BTreeSet<PathBuf>, PrivacyError> {
         let names = self.placeholders();
         let patterns = tree.relative(&claims.patterns, trees);
-        let mut wanted: [Wanted; 4] = Default::default();
-        let [shared, by_id, by_column, unnamed] = &mut wanted;
+        let mut wanted: [Wanted; 3] = Default::default();
+        let [shared, by_id, by_column] = &mut wanted;
         for pattern in tree.relative(&claims.shared, trees) {
             self.expand(tree, &pattern, shared)?;
         }
@@ -158,8 +166,6 @@ impl<'a> TenantSource<'a> {
                 self.expand(tree, pattern, by_id)?;
             } else if pattern.contains('{') {
                 self.expand(tree, pattern, by_column)?;
-            } else {
-                self.expand(tree, pattern, unnamed)?;
             }
         }
         let mut rivals =
@@ -167,14 +173,18 @@ impl<'a> TenantSource<'a> {
         let mut found = tree.find(shared)?;
         let mut own = tree.find(by_id)?;
         rivals.refuse_overlap(tree, &own, &found)?;
-        let mut common = tree.find(unnamed)?;
-        common.retain(|path| !covers(&found, path));
-        if !claims.tolerates_unnamed {
-            rivals.refuse_neighbours(tree, &common)?;
-        }
         found.append(&mut own);
-        found.append(&mut common);
         let name = tree.name();
+        for pattern in patterns.iter().filter(|pattern| !pattern.contains('{')) {
+            let mut unnamed = Wanted::default();
+            self.expand(tree, pattern, &mut unnamed)?;
+            let mut common = tree.find(&unnamed)?;
+            common.retain(|path| !covers(&found, path));
+            if !claims.tolerates_unnamed && !self.is_named_in(&format!("{name}/{pattern}"))? {
+                rivals.refuse_neighbours(tree, pattern, &common, &found)?;
+            }
+            found.append(&mut common);
+        }
         let mut disputed = BTreeSet::new();
         for path in tree.find(by_column)? {
             if !covers(&found, &path)
@@ -201,14 +211,41 @@ impl<'a> TenantSource<'a> {
                 )));
         }
         if let Some(first) = disputed.first() {
-            // Not `MissingFile`: a plan that accepts dangling paths must still notice this.
-            self.subset.warnings.push(WarningKind::Other.with(format!(
+            disputes.push(format!(
                 "files in {name} that are left out because `--files` gives them to others too: {}, such as {first:?}; if several \
                  tenants may have them, name them with `--shared-files`",
-                disputed.len()
-            )));
+                disputed.len()));
         }
         Ok(found)
+    }
+
+    /// Returns true if a directory in a pattern is a value in the tenant's own row, such as its slug.
+    fn is_named_in(&mut self, pattern: &str) -> Result<bool, PrivacyError> {
+        let Some((table, _)) = self.subset.scope.columns.key else {
+            return Ok(false);
+        };
+        let table = &self.schema.tables[table];
+        let columns = Vec::from_iter(0..table.columns.len());
+        let names = Vec::from_iter(
+            pattern
+                .split('/')
+                .filter(|name| name.contains(char::is_alphabetic)),
+        );
+        let mut is_named = false;
+        self.subset.rows(&mut self.input, table, &columns, |row| {
+            for &column in columns
+                .iter()
+                .filter(|_| self.subset.owns_alone(table, row.number))
+            {
+                is_named |= row.value(column)?.is_some_and(|value| {
+                    names
+                        .iter()
+                        .any(|name| name.eq_ignore_ascii_case(&value.text))
+                });
+            }
+            Ok(())
+        })?;
+        Ok(is_named)
     }
 
     /// Returns the names in braces that stand for the tenant, each with its value.

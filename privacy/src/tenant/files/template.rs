@@ -38,19 +38,27 @@ impl Ids {
         self.known.contains(id)
     }
 
-    /// Returns the ids with which a text can begin. A longer number around the `own` id counts too, because the files of a
-    /// deleted tenant can outlast its rows.
-    fn at_start<'t>(&self, text: &'t str, own: &[&str]) -> Vec<&'t str> {
+    /// Returns the ids with which a text can begin: known ones, and longer numbers `around` some ids.
+    fn at_start<'t>(&self, text: &'t str, around: &[&str]) -> Vec<&'t str> {
         let starts = (1..=self.len_max.min(text.len())).filter_map(|len| text.get(..len));
         let mut ids = Vec::from_iter(starts.filter(|id| self.contains(id)));
-        for id in own {
-            let is_word = self.is_open && !id.bytes().all(|byte| byte.is_ascii_digit());
-            let ends = |one: char| !(one.is_ascii_digit() || is_word && one.is_alphanumeric());
-            ids.extend(text.split(ends).next().filter(|run| run.contains(*id)));
+        for id in around {
+            let run = text.split(|one| !self.continues(id, one)).next();
+            ids.extend(run.filter(|run| is_longer(run, id)));
         }
-        ids.retain(|id| !own.contains(id));
         ids
     }
+
+    /// Returns true if a character beside an id can make it another id.
+    fn continues(&self, id: &str, one: char) -> bool {
+        let is_word = self.is_open && !id.bytes().all(|byte| byte.is_ascii_digit());
+        one.is_ascii_digit() || is_word && one.is_alphanumeric()
+    }
+}
+
+/// Returns true if a number or a word contains an id, and more than leading zeros.
+fn is_longer(run: &str, id: &str) -> bool {
+    run.contains(id) && run.trim_start_matches('0') != id.trim_start_matches('0')
 }
 
 impl Template {
@@ -87,13 +95,40 @@ impl Template {
             && (pattern.contains("**") || pattern.split('/').count() > directory.iter().count())
     }
 
-    /// Returns another id than the `own` ones for which the pattern selects this very path.
+    /// Returns true if the pattern selects this very path for an id, without taking a part of a longer number for it.
+    pub(super) fn selects_by_whole_id(
+        &mut self,
+        path: &Path,
+        kind: PathKind,
+        ids: &Ids,
+        id: &str,
+    ) -> bool {
+        let other_digit = if id.starts_with('9') { "8" } else { "9" };
+        let ends = |one: char| !ids.continues(id, one);
+        let mut masked = String::new();
+        for piece in path.to_string_lossy().split_inclusive(ends) {
+            let run = piece.trim_end_matches(ends);
+            if is_longer(run, id) && !self.parts.iter().any(|part| part.contains(run)) {
+                masked += &piece.replace(id, &other_digit.repeat(id.len()));
+            } else {
+                masked += piece;
+            }
+        }
+        let compile = || Glob::new(&self.parts.join(&globset::escape(id))).ok();
+        let glob = self.globs.entry(id.to_owned()).or_insert_with(compile);
+        (glob.as_ref())
+            .is_some_and(|glob| matches!(glob.selects(Path::new(&masked), kind), Ok(true)))
+    }
+
+    /// Returns another id than the `own` ones for which the pattern selects this very path. It is a known one, or a longer
+    /// number `around` one of some ids.
     pub(super) fn rival(
         &mut self,
         path: &Path,
         kind: PathKind,
         ids: &Ids,
         own: &[&str],
+        around: &[&str],
     ) -> Option<String> {
         // Compiling a pattern is slow, so the plain texts beside the id rule out most ids first.
         let is_special = |one: char| SPECIAL.contains(&one) || one == ']';
@@ -106,7 +141,10 @@ impl Template {
             if !start.ends_with(before) || (is_anchored && at != before.len() + 1) {
                 continue;
             }
-            let candidates = ids.at_start(rest, own).into_iter();
+            let candidates = ids
+                .at_start(rest, around)
+                .into_iter()
+                .filter(|id| !own.contains(id));
             for id in candidates.filter(|id| rest[id.len()..].starts_with(after)) {
                 let compile = || Glob::new(&self.parts.join(&globset::escape(id))).ok();
                 let glob = self.globs.entry(id.to_owned()).or_insert_with(compile);

@@ -13,6 +13,10 @@ fn wildcard_that_reaches_the_files_of_another_tenant_is_refused() {
         "flat/12-a",
         "months/1/2/a",
         "nested/2/1/a",
+        "acme/2/1-a",
+        "others/deep/tenant-3/a",
+        "years/inv-1-2021-1-a",
+        "years/2021/1/1-a",
         "up/1/a",
         "up/2/a",
     ] {
@@ -33,11 +37,18 @@ fn wildcard_that_reaches_the_files_of_another_tenant_is_refused() {
             ("months/**/{id}/**", "2"),
             ("nested/*/{id}/** --files files/nested/{id}/**", "2"),
             ("up/*", "2"),
+            ("up/*/a", "2"),
+            ("up/**/a", "2"),
+            ("nested/**", "2"),
+            ("others/**", "3"),
         ] {
             export(pattern).failed(2, &format!("also to a tenant with the id {rival:?}"));
         }
         for (pattern, has_other) in [
             ("flat/{id}-*", false),
+            ("years/*-{id}-*", false),
+            ("years/**/{id}/**", false),
+            ("acme/**", false),
             ("flat/{id}* --shared-files files/flat/12-a", true),
         ] {
             let listed = sandbox.ok(&["ls", export(pattern).succeeded().stdout.trim()]);
@@ -62,6 +73,8 @@ fn file_that_rows_of_two_tenants_name_is_left_out_unless_it_is_shared() {
     service.plan(&["--files", "photos/{users.photo}"]);
     let ran = service.run(&[]).ended(1, &["delivered"; 3]);
     ran.assert_says("gives them to others too: 1");
+    ran.assert_says("disputed-file");
+    ran.assert_says("plan set nightly export.shared-files=");
     assert!(!service.content("tenants/acme").contains("photos/both"));
     assert!(service.content("tenants/cora").contains("photos/own"));
     run(sandbox, "plan set nightly export.shared-files=photos/both").succeeded();
@@ -92,6 +105,11 @@ fn pattern_without_a_tenant_is_refused_unless_the_plan_has_it_already() {
         .replace("shared-files", "files");
     sandbox.write("home/plans.toml", earlier);
     run(sandbox, "plan set nightly max-age=2d").succeeded();
+    run(
+        sandbox,
+        "plan set nightly export.files=up/** export.files=up/{id}/**",
+    )
+    .succeeded();
     service
         .run(&[])
         .ended(0, &["delivered"; 3])
