@@ -275,3 +275,17 @@ fn new_keys_come_from_the_sequences_of_mariadb() {
     let bills = "INSERT INTO bills (tenant_id) VALUES (2); SELECT * FROM bills ORDER BY id";
     assert_eq!(shop.database.query(bills), "70|1\n72|3\n73|2");
 }
+
+#[test]
+fn keys_that_a_collation_of_mysql_calls_equal_name_the_same_row() {
+    let codes = "CREATE TABLE codes (code varchar(20) COLLATE utf8mb4_unicode_ci PRIMARY KEY, tenant_id int);
+        INSERT INTO codes VALUES ('b', 1), ('strasse', NULL);";
+    for engine in Engine::ALL.into_iter().filter(|one| one.flavor().is_some()) {
+        let shop = Shop::new(engine, codes);
+        let wanted = shop.rows();
+        let change = "UPDATE codes SET code = IF(code = 'b', 'B ', 'Straße'), tenant_id = 1";
+        shop.database.execute(change);
+        shop.import("--put-back").succeeded();
+        assert_eq!(shop.rows(), wanted);
+    }
+}

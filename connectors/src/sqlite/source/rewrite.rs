@@ -105,8 +105,9 @@ impl RewritableDatabase for Rewriter {
         let (name, encoding) = (self.name(shape.table), self.database.encoding);
         let find = || {
             let mut found = Vec::new();
+            let collations = sql::collations(self.connection(), name, shape)?;
             for (chunk, keys) in keys.chunks(sql::KEYS_MAX).enumerate() {
-                let query = sql::find(name, shape, keys.len());
+                let query = sql::find(name, shape, &collations, keys.len());
                 let mut select = self.connection().prepare_cached(&query)?;
                 let parameters = Parameters::parse(&keys.join(&b'\n'), encoding)?;
                 let mut rows = select.query(params_from_iter(parameters.values()))?;
@@ -246,7 +247,7 @@ impl Rewriter {
             let all = Vec::from_iter(0..shape.columns.len());
             let statements = [
                 format!("DELETE FROM main.{}", quoted(name)),
-                sql::update(name, Shape { key: &all, ..shape }, &all),
+                sql::update(name, Shape { key: &all, ..shape }, &[], &all),
                 sql::insert(name, shape.columns),
             ];
             (statements.iter()).try_for_each(|sql| connection.prepare(sql).map(drop))
@@ -291,7 +292,8 @@ impl Rewriter {
     /// Updates the rows, and returns those that a unique value of another row blocks.
     fn update<'r>(&self, change: &TableChange<'r>) -> rusqlite::Result<Vec<[&'r [u8]; 2]>> {
         let (name, mut blocked) = (self.name(change.shape.table), Vec::new());
-        let sql = sql::update(name, change.shape, &change.changed_columns());
+        let collations = sql::collations(self.connection(), name, change.shape)?;
+        let sql = sql::update(name, change.shape, &collations, &change.changed_columns());
         for row in &change.updated {
             match self.run(&sql, &row[1..]) {
                 Err(error) if is_collision(&error) && !self.connection().is_autocommit() => {

@@ -61,12 +61,54 @@ impl Parameters {
     }
 }
 
+/// Returns a `COLLATE` clause for each column of a key that its unique index compares without case or padding. Others are empty.
+pub(super) fn collations(
+    connection: &Connection,
+    table: &str,
+    shape: Shape<'_>,
+) -> rusqlite::Result<Vec<String>> {
+    let mut clauses = vec![String::new(); shape.key.len()];
+    let mut list = connection.prepare(&format!("PRAGMA main.index_list({})", quoted(table)))?;
+    let mut indexes = list.query([])?;
+    while let Some(index) = indexes.next()? {
+        if !index.get::<_, bool>("unique")? || index.get::<_, bool>("partial")? {
+            continue;
+        }
+        let name: String = index.get("name")?;
+        let mut info =
+            connection.prepare(&format!("PRAGMA main.index_xinfo({})", quoted(&name)))?;
+        let parts = info.query_map([], |row| {
+            Ok((row.get("key")?, row.get("name")?, row.get("coll")?))
+        })?;
+        let mut parts: Vec<(bool, Option<String>, String)> =
+            parts.collect::<rusqlite::Result<_>>()?;
+        parts.retain(|(is_key, ..)| *is_key);
+        let names = parts.iter().map(|(_, name, _)| name.as_ref());
+        if names.eq(shape.key.iter().map(|&at| shape.columns.get(at))) {
+            for (clause, (.., collation)) in clauses.iter_mut().zip(&parts) {
+                if ["NOCASE", "RTRIM"]
+                    .iter()
+                    .any(|own| own.eq_ignore_ascii_case(collation))
+                {
+                    *clause = format!(" COLLATE {collation}");
+                }
+            }
+        }
+    }
+    Ok(clauses)
+}
+
 /// Returns the query for the rows with one of `count` keys. Its first column is the position of the key.
-pub(super) fn find(table: &str, shape: Shape<'_>, count: usize) -> String {
+pub(super) fn find(table: &str, shape: Shape<'_>, collations: &[String], count: usize) -> String {
     let own = |name: &String| format!("t.{}", quoted(name));
     let parameters = ",?".repeat(shape.key.len());
     let equal = |(part, at): (usize, &usize)| {
-        format!("{} = k.column{}", own(&shape.columns[*at]), part + 2)
+        format!(
+            "{} = k.column{}{}",
+            own(&shape.columns[*at]),
+            part + 2,
+            collations[part]
+        )
     };
     format!(
         "SELECT k.column1, {} FROM (VALUES {}) k JOIN main.{} t ON {}",
@@ -87,12 +129,21 @@ pub(super) fn insert(table: &str, columns: &[String]) -> String {
     )
 }
 
-pub(super) fn update(table: &str, shape: Shape<'_>, changed: &[usize]) -> String {
+/// The new key finds the row. With its [`collations`], it can have another spelling than the old one.
+pub(super) fn update(
+    table: &str,
+    shape: Shape<'_>,
+    collations: &[String],
+    changed: &[usize],
+) -> String {
+    let test = |(part, &at): (usize, &usize)| {
+        equal(shape, at) + collations.get(part).map_or("", String::as_str)
+    };
     format!(
         "UPDATE OR ABORT main.{} SET {} WHERE {}",
         quoted(table),
         join(changed.iter().map(|&at| equal(shape, at)), ","),
-        join(shape.key.iter().map(|&at| equal(shape, at)), " AND ")
+        join(shape.key.iter().enumerate().map(test), " AND ")
     )
 }
 

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use connectors::database::{Record, ValueKind, fields};
+use connectors::database::{ColumnType, Record, ValueKind, fields};
+use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 
 use super::{
     Plan,
@@ -18,9 +19,9 @@ use crate::{
     PrivacyError,
     json::Json,
     map::Map,
-    model::{Model, secrets::without_secrets},
-    schema::{ConstraintKind, Schema, Table},
-    tenant::secrets::linked_columns,
+    model::Model,
+    schema::{Array, ConstraintKind, Domain, Schema, Table},
+    tenant::secrets::{linked_columns, without_secret_members},
 };
 
 /// Number of hexadecimal digits in a random blank.
@@ -109,23 +110,35 @@ impl Plan<'_> {
     }
 
     /// Fails if a deleted row would return with a possible blank. JSON does not show that it has lost a member, so it only gives
-    /// a warning.
-    pub(super) fn refuse_blanks(&mut self) -> Result<(), PrivacyError> {
+    /// a warning in a row that an export with this map leaves as it is.
+    pub(super) fn refuse_blanks(&mut self, map: &Map) -> Result<(), PrivacyError> {
         let layout = &self.reader.layout;
+        let accepts_joint = self.reader.accepts_joint();
+        let denied = map
+            .not_secret
+            .iter()
+            .flat_map(|name| layout.schema.columns_named(name));
+        let denied = BTreeSet::from_iter(
+            denied.map(|(table, at)| format!("{}.{}", table.name(), table.columns[at].name)),
+        );
         let mut cases = Vec::new();
         let mut with_json = BTreeSet::new();
         for (at, row) in self.returning_joint_rows() {
             let group = &layout.groups[at];
-            let columns = Vec::from_iter(layout.blanked_columns(at, row)).join(", ");
-            if !columns.is_empty() {
-                cases.push(format!(
-                    "{}: {columns}",
-                    layout.name_without_secrets(at, row)
-                ));
+            let mut columns = layout.blanked_columns(at, row);
+            let json = layout.stripped_columns(at, row, &denied);
+            if accepts_joint[at]
+                || group
+                    .tenant_column
+                    .is_some_and(|column| layout.value(row, column).is_none())
+            {
+                columns.extend(json);
+            } else {
+                with_json.extend(json);
             }
-            let mut values = (0..group.known).filter_map(|column| layout.value(row, column));
-            if values.any(|value| value.text.contains('{') && Json::parse(&value.text).is_some()) {
-                with_json.insert(group.name.as_str());
+            if !columns.is_empty() {
+                let name = layout.name_without_secrets(at, row);
+                cases.push(format!("{name}: {}", Vec::from_iter(columns).join(", ")));
             }
         }
         refuse_any(
@@ -136,7 +149,7 @@ impl Plan<'_> {
         )?;
         if !with_json.is_empty() {
             self.warnings.push(format!(
-                "rows that also belonged to another tenant return without the secrets in their JSON, if there are any in: {}",
+                "if the export had another map, rows of several tenants return without the secrets in their JSON: {}",
                 Vec::from_iter(with_json).join(", ")
             ));
         }
@@ -175,12 +188,69 @@ impl Layout {
             return self.looks_blank(secret, then);
         }
         let has_secret = |row: &[u8]| {
-            self.value(row, column).is_some_and(|value| {
-                let whole = || Json::parse(value.text.trim_start()).map(|json| json.to_text());
-                without_secrets(&value.text).is_some_and(|rest| Some(rest) != whole())
-            })
+            self.value(row, column)
+                .is_some_and(|value| has_secret_member(&value.text))
         };
         has_secret(now) && !has_secret(then)
+    }
+
+    /// Returns true if a delivery can have made `then` of the row `now`, apart from its `counter`. Without the secrets, the rows
+    /// must still have a text or a time in common: numbers and flags are equal by chance.
+    pub(super) fn is_blanked_copy(
+        &self,
+        at: usize,
+        counter: Option<usize>,
+        then: &[u8],
+        now: &[u8],
+    ) -> bool {
+        let group = &self.groups[at];
+        let mut is_recognised = false;
+        for column in (0..group.known).filter(|&column| Some(column) != counter) {
+            let (old, new) = (self.value(then, column), self.value(now, column));
+            if old == new {
+                let domain = &group.domains[column];
+                is_recognised |= !domain.is_number()
+                    && !matches!(domain.kind, ColumnType::Boolean | ColumnType::Enum { .. })
+                    && old.is_some_and(|old| {
+                        old.kind != ValueKind::Number && old.text.contains(char::is_alphanumeric)
+                    });
+                continue;
+            }
+            let is_blank = match self.secrets[at].iter().find(|one| one.column == column) {
+                Some(secret) => self.looks_blank(secret, then),
+                None => new
+                    .and_then(|new| without_secret_members(&new.text))
+                    .is_some_and(|rest| old.is_none_or(|old| old.text == rest)),
+            };
+            if !is_blank {
+                return false;
+            }
+        }
+        is_recognised
+    }
+
+    /// Names the columns whose JSON has the form in which an export writes it without its secrets, unless a real secret shows
+    /// that the export has not blanked the row. It leaves the `denied` columns as they are.
+    fn stripped_columns(&self, at: usize, row: &[u8], denied: &BTreeSet<String>) -> Vec<String> {
+        let group = &self.groups[at];
+        let mut stripped = Vec::new();
+        if self.secrets[at]
+            .iter()
+            .any(|one| !one.is_denied && !self.looks_blank(one, row))
+        {
+            return stripped;
+        }
+        for column in 0..group.known {
+            let name = format!("{}.{}", group.name, group.columns[column]);
+            match self.value(row, column).filter(|_| !denied.contains(&name)) {
+                Some(value) if has_secret_member(&value.text) => return Vec::new(),
+                Some(value) if may_be_stripped(&group.domains[column], &value.text) => {
+                    stripped.push(name)
+                }
+                _ => {}
+            }
+        }
+        stripped
     }
 
     /// Names the secrets of a row, unless a real value among them shows that the export has not blanked the row.
@@ -217,6 +287,31 @@ impl Layout {
         }
         self.name_of(group, row)
     }
+}
+
+fn has_secret_member(text: &str) -> bool {
+    without_secret_members(text).is_some()
+}
+
+/// Returns true if a value has the form of a result of [`without_secret_members`], which writes JSON without spaces.
+fn may_be_stripped(domain: &Domain, text: &str) -> bool {
+    if domain.is_hstore() {
+        return true;
+    }
+    if domain.kind == ColumnType::Array {
+        let inner = domain.element.as_deref();
+        return Array::parse(text)
+            .zip(inner)
+            .is_some_and(|(array, inner)| array.elements().any(|one| may_be_stripped(inner, one)));
+    }
+    let bytes = text
+        .strip_prefix("\\x")
+        .and_then(|digits| HEX.decode(digits.as_bytes()).ok());
+    let text = bytes
+        .as_deref()
+        .map_or(text.into(), String::from_utf8_lossy);
+    (text.contains('{') || text.contains("\",null]"))
+        && Json::parse(&text).is_some_and(|json| json.to_text() == text)
 }
 
 fn random_len(schema: &Schema, table: &Table, column: usize) -> Option<usize> {

@@ -10,6 +10,7 @@ use super::{
     layout::{Group, Link, Row, project},
     new_values::Moving,
     refuse_any,
+    spellings::Spelling,
     wanted::{Mode, Origin, Wanted},
 };
 use crate::{PrivacyError, subset::paths::Path, tenant::holds_large_object};
@@ -20,6 +21,8 @@ pub(super) struct Conflicts {
     cases: Vec<String>,
     /// All are keys that the tenant claims, so the rows may only have lost their parents.
     pub(super) may_be_orphans: bool,
+    /// Keys of inserted rows that the database has in another spelling.
+    pub(super) spellings: Vec<Spelling>,
 }
 
 impl Conflicts {
@@ -54,6 +57,7 @@ impl Plan<'_> {
         moved: Option<&[Vec<Moving>]>,
     ) -> Result<Conflicts, PrivacyError> {
         let (layout, mut cases, mut are_children) = (&self.reader.layout, Vec::new(), true);
+        let mut spellings = Vec::new();
         for (at, group) in layout.groups.iter().enumerate() {
             let (diff, present) = (&self.diffs[at], &self.present.own[at]);
             let own: HashSet<&Record> = present.iter().map(|row| &row.record).collect();
@@ -75,6 +79,14 @@ impl Plan<'_> {
                 let rows = Vec::from_iter(rows.filter(has_key));
                 let keys = Vec::from_iter(rows.iter().map(|row| project(row, key)));
                 for (position, other) in find(self.database, (group, key), &keys, false)? {
+                    let now = project(&other, key);
+                    if *key == group.key && now != keys[position] {
+                        spellings.push(Spelling {
+                            group: at,
+                            now,
+                            then: keys[position].clone(),
+                        });
+                    }
                     if own.contains(&other) || !named.insert(rows[position]) {
                         continue;
                     }
@@ -101,6 +113,7 @@ impl Plan<'_> {
         Ok(Conflicts {
             may_be_orphans: are_children && !cases.is_empty(),
             cases,
+            spellings,
         })
     }
 

@@ -102,13 +102,18 @@ impl Plan<'_> {
                 secrets.extend(self.keep_secrets(&loose));
             }
             self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
-            let conflicts = self.conflicts(None)?;
+            let mut conflicts = self.conflicts(None)?;
+            if self.respell(std::mem::take(&mut conflicts.spellings)) {
+                continue;
+            }
             if !self.reader.request.reads_all && (conflicts.may_be_orphans || self.has_orphans()?) {
                 self.reader.request.reads_all = true;
                 continue;
             }
             conflicts.refuse()?;
-            let gained = self.find_gained(wanted, snapshot)?;
+            let Some(gained) = self.find_gained(wanted, snapshot)? else {
+                continue;
+            };
             if gained.iter().any(|rows| !rows.is_empty()) {
                 loose
                     .iter_mut()
@@ -119,7 +124,7 @@ impl Plan<'_> {
             }
             if wanted.origin == Origin::Delivery {
                 self.refuse_unknown_children(&loose)?;
-                self.refuse_blanks()?;
+                self.refuse_blanks(&wanted.request.map)?;
             }
             if !secrets.is_empty() {
                 self.warnings.push(format!(

@@ -10,6 +10,7 @@ use super::{
     diff::identities,
     layout::{Converter, Group, Row, Rows, project},
     refuse_any,
+    spellings::{Search, Spelling},
     wanted::{Class, Wanted},
 };
 use crate::{
@@ -29,25 +30,35 @@ struct Found<'w> {
 
 impl Plan<'_> {
     /// Looks in the snapshot for the rows that would be deleted. Returns those that belonged to no tenant, as they were. Fails
-    /// if there are others.
+    /// if there are others. Returns `None` if keys have another spelling there, so that the rows must be compared again.
     pub(super) fn find_gained(
-        &self,
+        &mut self,
         wanted: &Wanted,
         snapshot: &mut dyn Database,
-    ) -> Result<Rows, PrivacyError> {
-        let layout = self.layout();
-        let mut input = Input::new(Box::new(snapshot), &self.reader.progress);
+    ) -> Result<Option<Rows>, PrivacyError> {
+        let progress = self.reader.progress.clone();
+        let mut input = Input::new(Box::new(snapshot), &progress);
+        let mut spellings = Vec::new();
         let mut found = Vec::new();
         for table in wanted.schema.user_tables() {
-            self.search(&mut input, table, &mut found)?;
+            spellings.extend(self.search(&mut input, table, &mut found)?);
         }
+        let groups = &self.layout().groups;
+        let keyless = spellings.extract_if(.., |one| {
+            keys(&groups[one.group]) != [groups[one.group].key.clone()]
+        });
+        let mut cases =
+            Vec::from_iter(keyless.map(|one| format!("a row of {}", groups[one.group].name)));
+        if self.respell(spellings) {
+            return Ok(None);
+        }
+        let layout = self.layout();
         // Positions in an excerpt are not those of the table.
         let whole = (!found.is_empty() && wanted.subset.extent != Extent::Whole)
             .then(|| wanted.select_in_all_rows(input))
             .transpose()?;
         let subset = whole.as_ref().unwrap_or(&wanted.subset);
         let mut gained = layout.no_rows();
-        let mut cases = Vec::new();
         let mut present = vec![None; layout.groups.len()];
         for one in found {
             let group = &layout.groups[one.group];
@@ -66,7 +77,7 @@ impl Plan<'_> {
             "give them back in the application, or choose a later snapshot; if they are new rows that got the keys of deleted \
              ones, delete them first",
         )?;
-        Ok(gained)
+        Ok(Some(gained))
     }
 
     /// Fails if a row would be deleted that can be the tenant's only through a `loose` one. A delivery lacks such children, so
@@ -97,20 +108,21 @@ impl Plan<'_> {
         )
     }
 
-    /// Reads a table of the snapshot only if its group would lose a key.
+    /// Reads a table of the snapshot only if its group would lose a key. Returns the lost keys that it spells in another way.
     fn search<'w>(
-        &self,
+        &mut self,
         input: &mut Input<'_>,
         table: &'w Table,
         found: &mut Vec<Found<'w>>,
-    ) -> Result<(), PrivacyError> {
-        let layout = self.layout();
-        let Some((live, at)) = layout.place_of(table) else {
-            return Ok(());
+    ) -> Result<Vec<Spelling>, PrivacyError> {
+        let layout = &self.reader.layout;
+        let mut spellings = Vec::new();
+        let Some((live, at)) = layout
+            .place_of(table)
+            .filter(|(_, at)| !self.diffs[*at].deleted.is_empty())
+        else {
+            return Ok(spellings);
         };
-        if self.diffs[at].deleted.is_empty() {
-            return Ok(());
-        }
         let group = &layout.groups[at];
         let mut whole = Converter::new(table, &group.columns[..group.known])?;
         let mut seen = HashSet::new();
@@ -119,17 +131,34 @@ impl Plan<'_> {
                 key.len() == group.known || key.iter().all(|&at| layout.value(row, at).is_some())
             };
             let rows = self.deleted(at).filter(has_key);
-            let mut lost: HashSet<Record> = rows.map(|row| project(row, &key)).collect();
-            for row in &self.expected[at] {
-                lost.remove(&project(&row.record, &key));
-            }
+            let key_of = |row: &Record| {
+                if key == group.key {
+                    group.identity(row)
+                } else {
+                    project(row, &key)
+                }
+            };
+            let expected: HashSet<Record> = self.expected[at]
+                .iter()
+                .map(|row| key_of(&row.record))
+                .collect();
+            let lost: HashSet<Record> = rows
+                .map(key_of)
+                .filter(|own| !expected.contains(own))
+                .collect();
             if lost.is_empty() {
                 continue;
             }
             let names = Vec::from_iter(key.iter().map(|&at| group.columns[at].clone()));
             let mut converter = Converter::new(table, &names)?;
+            let mut others = Search::new(layout, at, &key, &lost);
             input.lines(Scan::all(table.index), |position, line| {
-                if lost.contains(&converter.record(line)?) && seen.insert(position) {
+                let then = converter.record(line)?;
+                if !lost.contains(&then) {
+                    if let Some(others) = others.as_mut().filter(|_| !expected.contains(&then)) {
+                        others.offer(self.database, then)?;
+                    }
+                } else if seen.insert(position) {
                     let row = Row {
                         table: live,
                         record: whole.record(line)?,
@@ -143,8 +172,11 @@ impl Plan<'_> {
                 }
                 Ok(())
             })?;
+            if let Some(others) = others {
+                spellings.extend(others.finish(self.database)?);
+            }
         }
-        Ok(())
+        Ok(spellings)
     }
 
     fn deleted(&self, at: usize) -> impl Iterator<Item = &Record> {

@@ -51,6 +51,8 @@ pub(super) struct Group {
     pub(super) known: usize,
     /// Columns that identify a row, or none.
     pub(super) key: Vec<usize>,
+    /// Keys of the snapshot, by the equal ones that the database spells in another way.
+    pub(super) spellings: HashMap<Record, Record>,
     /// All unique keys.
     pub(super) unique: Vec<Vec<usize>>,
     pub(super) tenant_column: Option<usize>,
@@ -275,6 +277,7 @@ impl Group {
             columns: columns.iter().map(|own| own.name.clone()).collect(),
             domains: columns.iter().map(|own| own.domain.clone()).collect(),
             key: Vec::new(),
+            spellings: HashMap::new(),
             unique: Vec::new(),
             tenant_column: None,
         };
@@ -312,12 +315,13 @@ impl Group {
         &record[..end.unwrap_or(record.len())]
     }
 
-    /// Returns the key of a row or, in a table without one, its known values.
+    /// Returns the key of a row as the snapshot spells it or, in a table without one, its known values.
     pub(super) fn identity(&self, record: &[u8]) -> Record {
-        match self.key.is_empty() {
-            true => self.known_part(record).to_vec(),
-            false => project(record, &self.key),
+        if self.key.is_empty() {
+            return self.known_part(record).to_vec();
         }
+        let key = project(record, &self.key);
+        self.spellings.get(&key).cloned().unwrap_or(key)
     }
 }
 

@@ -21,6 +21,7 @@ mod periods;
 mod present;
 mod scanned;
 mod schemas;
+mod spellings;
 mod undo;
 mod wanted;
 mod write;

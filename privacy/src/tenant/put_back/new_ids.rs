@@ -12,13 +12,14 @@ use super::{
     layout::{Layout, project},
     new_values::{Fate, Relocation},
     refusal, refuse_any,
-    wanted::Wanted,
+    wanted::{Origin, Wanted},
 };
 use crate::{PrivacyError, subset::paths::Path};
 
 struct Renumbering<'a> {
     database: &'a mut dyn RewritableDatabase,
     layout: &'a Layout,
+    origin: Origin,
     copy: Relocation<'a>,
     keys: Vec<NewKey>,
     /// Tables with rows that stand for different rows of the snapshot.
@@ -34,6 +35,7 @@ impl Plan<'_> {
         let mut renumbering = Renumbering {
             database: self.database,
             layout,
+            origin: wanted.origin,
             copy: Relocation::new(layout, wanted)?,
             keys: Vec::new(),
             differing: BTreeSet::new(),
@@ -200,7 +202,9 @@ impl Renumbering<'_> {
             let (rows, found) = self.find_rows(at, key, &[Fate::Needed])?;
             for (position, other) in found {
                 let own = &self.copy.rows[at][rows[position]].new.record;
-                let is_equal = content(own) == content(&other);
+                let is_equal = content(own) == content(&other)
+                    || (self.origin == Origin::Delivery
+                        && layout.is_blanked_copy(at, counter, own, &other));
                 let is_same = is_equal
                     || match *key == group.key {
                         true => counter.is_none() || (is_shared && !has_others),

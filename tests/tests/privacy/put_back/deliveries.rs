@@ -170,3 +170,59 @@ fn blanks_that_no_map_asks_for_are_not_written() {
         assert_eq!(shop.sql(select), "");
     }
 }
+
+#[test]
+fn deleted_row_does_not_return_without_the_secrets_in_its_json() {
+    for shop in Shop::both() {
+        shop.sql(
+            r#"CREATE TABLE accounts (id integer PRIMARY KEY, settings json);
+             INSERT INTO accounts VALUES (1, '{"a":1,"api_key":"k"}'), (2, '{"api_key":"k"}'), (3, '{"a":  1}');
+             CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
+             INSERT INTO members VALUES (1, 1), (2, 1), (1, 2), (1, 3);
+             CREATE TABLE votes (user_id integer REFERENCES users, note_id integer REFERENCES notes, body json);
+             INSERT INTO votes VALUES (1, 1, '{}')"#,
+        );
+        let map =
+            r#"reference = [{ from = "accounts.id", to = "members.account_id", joint = true }]"#;
+        shop.sandbox.write("map.toml", map);
+        let delivery = shop.export(&format!("{TENANT} --map map.toml"));
+        let select = "SELECT * FROM accounts ORDER BY 1; SELECT * FROM votes";
+        let wanted = shop.sql(select);
+        shop.sql("DELETE FROM members WHERE account_id > 1; DELETE FROM accounts WHERE id > 1; DELETE FROM votes");
+        shop.put_back(&delivery, "--map map.toml").succeeded();
+        assert_eq!(shop.sql(select), wanted);
+
+        shop.sql("DELETE FROM members; DELETE FROM accounts");
+        shop.assert_refuses(
+            &delivery,
+            "--map map.toml",
+            "accounts id=1: accounts.settings",
+        );
+        shop.sandbox.write(
+            "map.toml",
+            format!("{map}\nnot-secret = ['accounts.settings']"),
+        );
+        shop.put_back(&delivery, "--map map.toml").succeeded();
+    }
+}
+
+#[test]
+fn new_ids_reuse_a_parent_that_differs_only_in_its_blanked_secrets() {
+    for shop in Shop::both() {
+        shop.sql(
+            r#"CREATE TABLE accounts (id integer PRIMARY KEY, name text, password text NOT NULL, api_token text NOT NULL, settings jsonb);
+             INSERT INTO accounts VALUES (1, 'same', 'hash', 'one', '{"a":1,"api_key":"k"}'), (2, 'old', 'hash', 'two', NULL),
+                (3, NULL, 'hash', 'three', NULL);
+             CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
+             INSERT INTO members VALUES (1, 1), (2, 1), (1, 2), (1, 3)"#,
+        );
+        let delivery = shop.export(TENANT);
+        shop.sql("DELETE FROM members; DELETE FROM tickets; DELETE FROM tenants WHERE id = 1; UPDATE accounts SET name = 'stranger' WHERE id = 2");
+        shop.run(&format!("import {delivery} --into DB {TENANT} --new-ids"))
+            .succeeded();
+        assert_eq!(
+            shop.sql("SELECT account_id FROM members ORDER BY 1"),
+            "1\n4\n5"
+        );
+    }
+}

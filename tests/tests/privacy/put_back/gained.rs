@@ -44,3 +44,59 @@ fn delivery_neither_deletes_the_children_that_it_lacks_nor_blanks_their_parent()
     shop.put_back(&delivery, "").succeeded();
     assert_eq!(shop.sql("SELECT * FROM payments"), "1||real");
 }
+
+#[test]
+fn keys_that_the_database_calls_equal_name_the_same_row() {
+    for shop in Shop::both() {
+        let types = if shop.is_sqlite() {
+            [
+                ("text COLLATE NOCASE", "'b'", "'B'"),
+                ("text COLLATE RTRIM", "'é'", "'é '"),
+                ("", "1", "1.0"),
+            ]
+        } else {
+            shop.sql("CREATE EXTENSION citext");
+            [
+                ("citext", "'b'", "'B'"),
+                ("numeric", "1.0", "1.00"),
+                ("interval", "'1 day'", "'24 hours'"),
+            ]
+        };
+        let (mut change, mut select) = (String::new(), String::new());
+        for (at, (kind, then, now)) in types.into_iter().enumerate() {
+            shop.sql(&format!(
+                "CREATE TABLE t{at} (code {kind}, n integer, tenant_id integer REFERENCES tenants, PRIMARY KEY (code, n));
+                 INSERT INTO t{at} VALUES ({then}, 1, 1), ({then}, 2, 2), ({then}, 3, NULL)"
+            ));
+            change += &format!(
+                "UPDATE t{at} SET code = {now}, tenant_id = 1 WHERE n <> 2; INSERT INTO t{at} (code, n, tenant_id) VALUES ({now}, 10, 1);"
+            );
+            select += &format!("SELECT * FROM t{at} ORDER BY n;");
+        }
+        let snapshot = shop.export("");
+        shop.sql("ALTER TABLE t0 ADD later text; UPDATE t0 SET later = 'stays'");
+        let wanted = shop.sql(&select);
+        shop.sql(&change);
+        let changed = shop.sql(&select);
+        let import = shop.put_back(&snapshot, "").succeeded();
+        assert_eq!(shop.sql(&select), wanted);
+        shop.undo(&import);
+        assert_eq!(shop.sql(&select), changed);
+
+        shop.sql("UPDATE t0 SET code = 'B', tenant_id = 1");
+        shop.assert_refuses(&snapshot, "", "in rows that are not:\n  t0 code=b,n=2");
+    }
+}
+
+#[test]
+fn collation_that_only_the_key_declares_counts_too() {
+    let shop = Shop::sqlite();
+    shop.sql(
+        "CREATE TABLE codes (id text, tenant_id integer REFERENCES tenants, PRIMARY KEY (id COLLATE NOCASE));
+         INSERT INTO codes VALUES ('b', NULL)",
+    );
+    let snapshot = shop.export("");
+    shop.sql("UPDATE codes SET id = 'B', tenant_id = 1");
+    shop.put_back(&snapshot, "").succeeded();
+    assert_eq!(shop.sql("SELECT * FROM codes"), "b|");
+}
