@@ -31,7 +31,11 @@ impl Coverage {
         for source in sources {
             coverage.engines.insert(source.engine.to_string());
             coverage.is_selection |= !source.selection.is_everything();
-            for warning in &source.warnings {
+            for warning in source
+                .warnings
+                .iter()
+                .filter(|one| !crate::blanks::is_record(one))
+            {
                 coverage.count(warning.kind);
             }
         }

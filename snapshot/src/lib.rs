@@ -4,6 +4,7 @@
 //! decrypts them, and writes to a [`target::Target`]. This crate opens no network connection.
 
 pub mod access;
+pub mod blanks;
 pub mod blocks;
 pub mod catalog;
 pub mod clock;

@@ -194,6 +194,7 @@ impl Options {
     ) -> Result<(), Error> {
         (self.csv).report(session, &mut |found| on_event(Event::Dialect(found)))?;
         (source.warnings.iter())
+            .filter(|warning| !snapshot::blanks::is_record(warning))
             .try_for_each(|warning| session.warn(warning.kind.code(), Printable(warning)))
     }
 

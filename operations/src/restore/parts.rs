@@ -20,7 +20,11 @@ pub(super) fn warn_of_parts(session: &Session, planned: &[PlannedSource<'_>]) ->
             // `warn_of_gaps` prints the others.
             let warnings = source.warnings.iter();
             for warning in warnings.filter(|warning| !warning.kind.is_about_data()) {
-                session.warn("partial-source", Printable(warning))?;
+                if snapshot::blanks::is_record(warning) {
+                    session.note(Printable(warning).to_string());
+                } else {
+                    session.warn("partial-source", Printable(warning))?;
+                }
             }
         }
     }

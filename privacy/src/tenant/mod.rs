@@ -19,6 +19,7 @@ use protocol::{
 };
 use serde::Serialize;
 use snapshot::{
+    blanks,
     progress::Progress,
     source::{Source, SourceError},
     writing::{SnapshotWriter, StreamWriter},
@@ -284,6 +285,7 @@ fn source_warnings(database: &Description) -> Vec<SourceWarning> {
     partial
         .into_iter()
         .chain(warnings.iter().cloned())
+        .filter(|warning| !blanks::is_record(warning))
         .collect()
 }
 
@@ -360,7 +362,9 @@ impl Source for TenantSource<'_> {
         self.write(Output::new(output, self.input.database.description()))?;
         Ok(SourceMeta {
             selection: self.selection(),
-            warnings: Vec::new(),
+            warnings: self
+                .blanks
+                .records(&self.schema, &self.input.database.description().source),
             grants: Vec::new(),
             dialect: None,
             ..self.input.database.description().source.clone()

@@ -1,12 +1,13 @@
 //! Keeps the blanks of a delivery out of the database.
 //!
-//! A delivery blanks the secrets in rows that are not the tenant's alone, and does not say which rows these were. So each
+//! A delivery blanks the secrets in rows that are not the tenant's alone, and names the columns, but not the rows. So each
 //! value counts as a blank that has the form of one, in a row that can have been such a row.
 
 use std::collections::{BTreeSet, HashMap};
 
 use connectors::database::{ColumnType, Record, ValueKind, fields};
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
+use snapshot::blanks;
 
 use super::{
     Plan,
@@ -35,6 +36,8 @@ pub(super) struct Secret {
     random_len: Option<usize>,
     /// True if the map lists it in `secret`. Deliveries of earlier versions blank only these.
     is_listed: bool,
+    /// True if the delivery says that it has blanks in it.
+    is_recorded: bool,
     /// True if the map lists it in `not-secret`, which the map of the export may not have done.
     is_denied: bool,
 }
@@ -49,6 +52,7 @@ pub(super) fn secrets(layout: &Layout, wanted: &Wanted) -> Result<Vec<Vec<Secret
     let map = fitted(&wanted.request.map, schema);
     let with_map = Model::new(schema, &map)?;
     let without_map = Model::new(schema, &Map::default())?;
+    let denied = denied_columns(schema, &map);
     let keys = linked_columns(wanted.subset.references());
     let listed = map
         .secret
@@ -60,8 +64,18 @@ pub(super) fn secrets(layout: &Layout, wanted: &Wanted) -> Result<Vec<Vec<Secret
             continue;
         };
         for (index, own) in table.columns.iter().enumerate() {
-            let is_denied = with_map.secret(table, index).is_none();
-            if (!is_denied || without_map.secret(table, index).is_some())
+            let is_recorded = wanted
+                .warnings
+                .contains(&blanks::in_column(&table.label(index)));
+            let is_secret = [&with_map, &without_map]
+                .iter()
+                .any(|model| model.secret(table, index).is_some());
+            let is_denied = if is_recorded {
+                denied.contains(&table.label(index))
+            } else {
+                with_map.secret(table, index).is_none()
+            };
+            if (is_recorded || is_secret)
                 && !keys.contains(&(table.index, index))
                 && let Some(column) = layout.groups[at].position(&own.name)
             {
@@ -69,12 +83,21 @@ pub(super) fn secrets(layout: &Layout, wanted: &Wanted) -> Result<Vec<Vec<Secret
                     column,
                     random_len: random_len(schema, table, index),
                     is_listed: listed.contains(&(table.index, index)),
+                    is_recorded,
                     is_denied,
                 });
             }
         }
     }
     Ok(secrets)
+}
+
+fn denied_columns(schema: &Schema, map: &Map) -> BTreeSet<String> {
+    let columns = map
+        .not_secret
+        .iter()
+        .flat_map(|name| schema.columns_named(name));
+    columns.map(|(table, column)| table.label(column)).collect()
 }
 
 impl Plan<'_> {
@@ -109,33 +132,15 @@ impl Plan<'_> {
         kept
     }
 
-    /// Fails if a deleted row would return with a possible blank. JSON does not show that it has lost a member, so it only gives
-    /// a warning in a row that an export with this map leaves as it is.
-    pub(super) fn refuse_blanks(&mut self, map: &Map) -> Result<(), PrivacyError> {
+    /// Fails if a deleted row would return with a possible blank.
+    pub(super) fn refuse_blanks(&self, wanted: &Wanted) -> Result<(), PrivacyError> {
         let layout = &self.reader.layout;
-        let accepts_joint = self.reader.accepts_joint();
-        let denied = map
-            .not_secret
-            .iter()
-            .flat_map(|name| layout.schema.columns_named(name));
-        let denied = BTreeSet::from_iter(
-            denied.map(|(table, at)| format!("{}.{}", table.name(), table.columns[at].name)),
-        );
+        let denied = denied_columns(&layout.schema, &wanted.request.map);
         let mut cases = Vec::new();
-        let mut with_json = BTreeSet::new();
         for (at, row) in self.returning_joint_rows() {
-            let group = &layout.groups[at];
             let mut columns = layout.blanked_columns(at, row);
-            let json = layout.stripped_columns(at, row, &denied);
-            if accepts_joint[at]
-                || group
-                    .tenant_column
-                    .is_some_and(|column| layout.value(row, column).is_none())
-            {
-                columns.extend(json);
-            } else {
-                with_json.extend(json);
-            }
+            let json = layout.stripped_columns(at, row, &denied).into_iter();
+            columns.extend(json.filter(|name| wanted.warnings.contains(&blanks::in_json(name))));
             if !columns.is_empty() {
                 let name = layout.name_without_secrets(at, row);
                 cases.push(format!("{name}: {}", Vec::from_iter(columns).join(", ")));
@@ -146,14 +151,7 @@ impl Plan<'_> {
             &cases,
             "choose a snapshot of the whole database; if no other tenant had these rows, list the columns in `not-secret` of a \
              copy of the map, and pass it only to this command",
-        )?;
-        if !with_json.is_empty() {
-            self.warnings.push(format!(
-                "if the export had another map, rows of several tenants return without the secrets in their JSON: {}",
-                Vec::from_iter(with_json).join(", ")
-            ));
-        }
-        Ok(())
+        )
     }
 
     /// Names the possible blanks in the rows that `--new-ids` adds. The target has no values to keep.
@@ -262,6 +260,7 @@ impl Layout {
         let group = &self.groups[at];
         let blanked = [all, listed].into_iter().filter(are_blank).flatten();
         blanked
+            .filter(|one| one.is_recorded || one.is_listed)
             .map(|one| format!("{}.{}", group.name, group.columns[one.column]))
             .collect()
     }

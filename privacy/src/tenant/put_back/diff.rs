@@ -124,7 +124,7 @@ impl Plan<'_> {
             }
             if wanted.origin == Origin::Delivery {
                 self.refuse_unknown_children(&loose)?;
-                self.refuse_blanks(&wanted.request.map)?;
+                self.refuse_blanks(wanted)?;
             }
             if !secrets.is_empty() {
                 self.warnings.push(format!(

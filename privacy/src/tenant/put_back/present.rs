@@ -14,7 +14,6 @@ use super::{
 use crate::{
     PrivacyError,
     input::Input,
-    map::Reference,
     schema::{Schema, Table},
     subset::{ForeignRows, Request, paths::Path, settled::Settled},
     tenant::{
@@ -231,16 +230,6 @@ impl Reader {
 
     /// Returns for each group if its rows can belong to several tenants. A delivery blanks their secrets.
     pub(super) fn may_be_joint(&self) -> Vec<bool> {
-        self.joint_groups(|owning| owning.len() > 1 || owning.iter().any(|own| !own.is_constraint))
-    }
-
-    /// Returns for each group if an export with this map accepts rows of several tenants in it.
-    pub(super) fn accepts_joint(&self) -> Vec<bool> {
-        self.joint_groups(|owning| owning.iter().any(|own| own.is_joint && !own.is_constraint))
-    }
-
-    /// Marks the groups whose owning references can `join` tenants, and their children.
-    fn joint_groups(&self, join: fn(&[&Reference]) -> bool) -> Vec<bool> {
         let (settled, tables) = (&self.settled, &self.layout.schema.tables);
         let (by_child, mut is_joint) = (settled.map.by_child(), vec![false; tables.len()]);
         let decides = |table: &Table, is_joint: &[bool]| {
@@ -254,7 +243,8 @@ impl Reader {
                 Path::Column(column) => table.columns[column].domain.is_required,
                 path => path == Path::Schema,
             };
-            !is_named && (join(&owning) || owning.iter().any(|own| is_joint[own.parents[0].table]))
+            let can_join = owning.len() > 1 || owning.iter().any(|own| !own.is_constraint);
+            !is_named && (can_join || owning.iter().any(|own| is_joint[own.parents[0].table]))
         };
         while let Some(table) =
             (tables.iter()).find(|t| !is_joint[t.index] && decides(t, &is_joint))

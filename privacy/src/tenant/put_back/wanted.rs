@@ -1,7 +1,7 @@
 //! Reads the rows of a tenant from a whole snapshot, a delivery, or the snapshot of an earlier put-back.
 
 use connectors::database::{Database, Description, Scan};
-use protocol::manifest::Engine;
+use protocol::manifest::{Engine, SourceWarning};
 use snapshot::progress::Progress;
 
 use super::{refusal, scanned::Scanned, undo};
@@ -58,6 +58,8 @@ pub struct Wanted {
     /// Lines of each table.
     pub(super) lines: Vec<Vec<(Class, Vec<u8>)>>,
     pub(super) has_large_objects: bool,
+    /// They include the records of [`snapshot::blanks`].
+    pub(super) warnings: Vec<SourceWarning>,
 }
 
 impl Wanted {
@@ -79,6 +81,7 @@ impl Wanted {
             description.source.engine.clone(),
             description.has_large_objects,
         );
+        let warnings = description.source.warnings.clone();
         let scope = description.source.selection.only.first().cloned();
         let own_request = Request {
             map: fitted(&request.map, &schema),
@@ -105,6 +108,7 @@ impl Wanted {
             subset,
             lines: Vec::new(),
             has_large_objects,
+            warnings,
         };
         wanted.read_lines(input)?;
         wanted.check_tenant(scope.as_deref().unwrap_or_default())?;

@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use connectors::database::{Value, ValueKind, sql::Token};
 use data_encoding::HEXLOWER as HEX;
+use protocol::manifest::{SourceMeta, SourceWarning};
+use snapshot::blanks;
 
 use self::checked::Checks;
 pub(super) use self::values::without_secret_members;
@@ -232,6 +234,26 @@ impl Blanks {
 
     pub(super) fn columns(&self, table: &Table) -> &[(usize, Blank)] {
         self.columns.get(&table.index).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the records for the manifest, with those of a `source` that is itself the export of a tenant.
+    pub(super) fn records(&self, schema: &Schema, source: &SourceMeta) -> Vec<SourceWarning> {
+        let mut records = source.warnings.clone();
+        records.retain(blanks::is_record);
+        for (&table, columns) in &self.columns {
+            for &(column, _) in columns {
+                let name = schema.tables[table].label(column);
+                let record = if self.in_json.contains(&(table, column)) {
+                    blanks::in_json(&name)
+                } else {
+                    blanks::in_column(&name)
+                };
+                if !records.contains(&record) {
+                    records.push(record);
+                }
+            }
+        }
+        records
     }
 
     /// Writes a row without its secrets.

@@ -226,3 +226,33 @@ fn new_ids_reuse_a_parent_that_differs_only_in_its_blanked_secrets() {
         );
     }
 }
+
+#[test]
+fn only_columns_that_the_delivery_has_blanked_keep_a_row_from_returning() {
+    for shop in Shop::both() {
+        shop.sql(
+            r#"CREATE TABLE accounts (id integer PRIMARY KEY, tenant_id integer NOT NULL REFERENCES tenants, password text, settings json, motto text);
+             INSERT INTO accounts VALUES (1, 1, NULL, '{"theme":"dark"}', 'sesame');
+             CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
+             INSERT INTO members VALUES (1, 1)"#,
+        );
+        let delivery = shop.export(TENANT);
+        let wanted = shop.sql("SELECT * FROM accounts");
+        shop.sql("DELETE FROM members; DELETE FROM accounts");
+        shop.put_back(&delivery, "").succeeded();
+        assert_eq!(shop.sql("SELECT * FROM accounts"), wanted);
+
+        // Only the export has the map.
+        shop.sql("INSERT INTO members VALUES (2, 1)");
+        shop.sandbox
+            .write("map.toml", "secret = ['accounts.motto']");
+        let delivery = shop.export(&format!("{TENANT} --map map.toml"));
+        shop.export(&format!(
+            "{TENANT} --map map.toml --format json --output one.json"
+        ));
+        shop.sql("DELETE FROM members; DELETE FROM accounts");
+        for input in [&delivery, "--input one.json"] {
+            shop.assert_refuses(input, "", "accounts id=1: accounts.motto");
+        }
+    }
+}
