@@ -3,6 +3,7 @@
 use std::{fs, process::Command};
 
 use souverain_tests::{
+    federation::wait_until,
     program::{CommandOutput, Sandbox},
     relay::Relay,
     running::RunningAgent,
@@ -118,7 +119,13 @@ fn relays_make_no_reservations_before_1970() {
     fs::rename(relay.path("earlier"), &clock).expect("renames");
     let circuit = format!("{}/p2p-circuit", agent.tcp());
     let args = ["agent", "run", "--listen", &circuit];
-    server.run(&args).failed(1, "timeout");
+    let refused = RunningAgent::run(&mut server.command(&args));
+    assert!(refused.addresses.is_empty(), "{refused:?}");
+    wait_until("the agent warns", || {
+        let printed = refused.stderr();
+        printed.contains("nobody can reach this node").then_some(())
+    });
+    let _ = refused.stop();
     let ran = at("1969-12-31", &server, &args).output().expect("runs");
     CommandOutput::of(ran).failed(1, "the system clock shows a year before 1970");
     let printed = agent.stop();
