@@ -179,8 +179,12 @@ impl<'a> Copier<'a> {
         match self.holder()?.release(root, entry) {
             Ok(()) => self.update(|records| records.remove(root)).map(|()| true),
             Err(CopyError::Kept(until)) => {
-                // By the clock of this machine, that time may be over.
-                let until = until.max(clock::now() + RECHECK_DELAY);
+                // After a second refusal, the clocks may disagree. The holder must not be asked without a pause.
+                let until = if copy.is_kept {
+                    until.max(clock::now() + RECHECK_DELAY)
+                } else {
+                    until
+                };
                 self.update(|records| {
                     records
                         .get_mut(root)
