@@ -1,5 +1,6 @@
 """Runs checks and test programs, and counts what passed, failed and was skipped."""
 
+import math
 import os
 import re
 import subprocess
@@ -29,6 +30,8 @@ class Job:
     command: Sequence[str]
     folder: Path = Path()
     variables: dict[str, str] = field(default_factory=dict)
+    # Seconds without output after which the command is killed.
+    silence_max: float = math.inf
 
     def run(self, *arguments: str, path: str = "", quiet: bool = False) -> tuple[bool, str]:
         """Returns true if the command succeeded, and its output. `path` is appended to PATH."""
@@ -40,6 +43,7 @@ class Job:
             command = [*self.command, *arguments]
             process = subprocess.Popen(command, cwd=self.folder, env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
             line, has_ended = "", False
+            last_output = time.monotonic()
             while not has_ended:
                 time.sleep(0.1)
                 has_ended = process.poll() is not None
@@ -47,6 +51,12 @@ class Job:
                 lines += complete
                 for progress in filter(PROGRESS.match, [] if quiet else complete):
                     say(progress)
+                if complete:
+                    last_output = time.monotonic()
+                elif time.monotonic() - last_output > self.silence_max:
+                    process.kill()
+                    process.wait()
+                    return False, "\n".join([*lines, line, f"The program was killed after {self.silence_max:.0f} s without output."])
         return process.returncode == 0, "\n".join([*lines, line])
 
 
@@ -105,7 +115,9 @@ class Results:
         totals = re.findall(r"^test result: \w+\. (\d+) passed; (\d+) failed", summary, re.MULTILINE)
         is_complete = totals and sum(int(count) for total in totals for count in total) == len(passed) + len(failed)
         if not is_complete or not (succeeded or failed) or len(passed) + len(failed) < len(tests):
-            self.fail(job.name, f"{output}\nThe program did not report all its tests.")
+            ended = set(re.findall(r"^test (\S+) .*\.\.\. \w", output, re.MULTILINE))
+            unfinished = [test for test in tests if test not in ended]
+            self.fail(job.name, f"{output}\nThe program did not report all its tests. These did not end: {', '.join(unfinished)}")
 
     def timed(self, job: Job, *arguments: str) -> tuple[bool, str]:
         say(f"== {job.name}")

@@ -13,6 +13,7 @@
   --times         prints the time of each test
 """
 
+import math
 import os
 import sys
 import tempfile
@@ -33,6 +34,8 @@ from selection import LONG, Selection, failures, parts_of, save_failures, stale_
 OPTIONS = {"--no-install", "--times"}
 ONLY_COMPUTING = ("fuzz/", "protocol/")
 PROCESSORS = len(os.sched_getaffinity(0))
+# Seconds in which some test of a suite must end. Otherwise a test that hangs would use up the time of CI, and stay unnamed.
+SILENCE_MAX = float(os.environ.get("SOUVERAIN_TEST_SILENCE_MAX", "1200"))
 
 
 class Run:
@@ -122,7 +125,8 @@ class Run:
         if self.prints_times:
             variables["RUSTC_BOOTSTRAP"] = "1"
             command += ["-Zunstable-options", "--report-time"]
-        return replace(program, command=command, variables=program.variables | variables)
+        silence_max = math.inf if part == "long" else SILENCE_MAX
+        return replace(program, command=command, variables=program.variables | variables, silence_max=silence_max)
 
     def selected(self, candidates: checks.Checks) -> list[Job]:
         return [job for group, job in candidates if self.selection.has_check(group, job.name)]

@@ -6,6 +6,7 @@ import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from unittest.mock import patch
 
 ROOT = Path(__file__).resolve().parents[3]
 FILES = {
@@ -18,6 +19,7 @@ FILES = {
                 Ok("fail") => panic!(),
                 Ok("exit") => std::process::exit(0),
                 Ok("skip") => panic!("NOT TESTED: no right"),
+                Ok("hang") => loop { std::thread::park() },
                 _ => {}
             }
         }
@@ -56,6 +58,7 @@ class Runner(unittest.TestCase):
         result = subprocess.run(command, env=os.environ | {"CI": ci}, capture_output=True, text=True, check=False)
         assert (result.returncode, sorted(file.name for file in ran.iterdir())) == (code, tests), result
         shutil.rmtree(ran)
+        return result.stdout
 
     def test_each_test_runs_in_its_parts(self):
         self.expect("", 0, ["quick in main", "sized in main"])
@@ -75,6 +78,12 @@ class Runner(unittest.TestCase):
         self.write("sized", "")
         self.expect("failed", 0, ["sized in long"])
         self.expect("failed", 0, [])
+
+    def test_hanging_test_fails_by_name(self):
+        self.write("quick", "hang")
+        with patch.dict(os.environ, SOUVERAIN_TEST_SILENCE_MAX="10", RUST_TEST_THREADS="2"):
+            output = self.expect("", 1, ["quick in main", "sized in main"])
+        assert "These did not end: quick\n" in output, output
 
     def test_nothing_passes_because_it_did_not_run(self):
         self.expect("misspelt", 1, [])
