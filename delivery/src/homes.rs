@@ -1,14 +1,23 @@
 //! Finds the homes of the tenants that get deliveries, for commands in the home of the server.
 
 use std::{
-    env, fs,
-    path::{Path, PathBuf},
+    env,
+    ffi::OsString,
+    fs,
+    os::unix::ffi::{OsStrExt, OsStringExt},
+    path::{self, Path, PathBuf},
 };
 
-use snapshot::{home, name::Name};
+use snapshot::{disk::durable_file, home, name::Name};
 use toml_edit::{DocumentMut, Item};
 
-use crate::{DeliveryError, account::State, files};
+use crate::{DeliveryError, account_state::State, files};
+
+/// Directory among the homes of the tenants that contains those of removed ones.
+pub const REMOVED: &str = ".removed";
+/// File in the directory of the tenants with the path of the server's own home.
+pub const SERVER_FILE: &str = ".server";
+pub(crate) const SETTINGS: &str = "tenant.toml";
 
 /// Home of a tenant with an id.
 #[derive(Debug)]
@@ -19,6 +28,14 @@ pub struct Hosted {
     pub state: Result<State, DeliveryError>,
     pub has_key: bool,
     pub is_suspended: bool,
+}
+
+/// Directory in which a plan has stated its promise.
+pub(crate) struct Served {
+    pub(crate) plan: String,
+    pub(crate) directory: PathBuf,
+    /// False if no run of the plan had a tenant to deliver to.
+    pub(crate) has_delivered: bool,
 }
 
 /// Returns the directory of the tenants: the given one, or that of `SOUVERAIN_TENANTS`, of `serve.toml`, or of the last server.
@@ -40,24 +57,19 @@ pub fn directory(home: &Path, given: Option<&Path>) -> Result<Option<PathBuf>, D
 /// Returns the tenants that have an id or a damaged state, in the order of their names.
 pub fn list(directory: &Path) -> Result<Vec<Hosted>, DeliveryError> {
     let mut homes = Vec::new();
-    for entry in fs::read_dir(directory).map_err(DeliveryError::io("read", directory))? {
-        let entry = entry.map_err(DeliveryError::io("read", directory))?;
-        let (name, path) = (entry.file_name().display().to_string(), entry.path());
-        if name.parse::<Name>().is_err() || !path.is_dir() {
-            continue;
-        }
+    for path in paths(directory)?.into_iter().filter(|path| path.is_dir()) {
+        let name = path.file_name().unwrap_or_default().display().to_string();
         let state = State::read(&path);
-        if !state.as_ref().is_ok_and(|state| state.id.is_none()) {
+        if !state.as_ref().is_ok_and(State::is_blank) {
             homes.push(Hosted {
                 has_key: !home::lacks_recipients(&path),
-                is_suspended: setting(&path, &["suspended"]).as_bool() == Some(true),
+                is_suspended: is_suspended(&path),
                 name,
                 path,
                 state,
             });
         }
     }
-    homes.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(homes)
 }
 
@@ -75,6 +87,94 @@ pub fn is_same_id(a: &str, b: &str) -> bool {
         || (is_uuid(a) && a.eq_ignore_ascii_case(b))
 }
 
+/// Returns the home of the server that a directory of tenants names.
+#[must_use]
+pub fn server_of(directory: &Path) -> Option<PathBuf> {
+    read_path(&directory.join(SERVER_FILE))
+}
+
+/// Writes the path of the server's home into a directory of tenants.
+pub fn mark(directory: &Path, server: &Path) -> Result<(), DeliveryError> {
+    if server_of(directory).as_deref() == Some(server) {
+        return Ok(());
+    }
+    let path = directory.join(SERVER_FILE);
+    durable_file::replace(&path, server.as_os_str().as_bytes())
+        .map_err(DeliveryError::io("write", &path))
+}
+
+/// Returns the entries of a directory that have the name of a tenant, in the order of their names.
+pub(crate) fn paths(directory: &Path) -> Result<Vec<PathBuf>, DeliveryError> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(directory).map_err(DeliveryError::io("read", directory))? {
+        let name = entry
+            .map_err(DeliveryError::io("read", directory))?
+            .file_name();
+        names.extend(
+            name.into_string()
+                .ok()
+                .filter(|name| name.parse::<Name>().is_ok()),
+        );
+    }
+    names.sort();
+    Ok(names.iter().map(|name| directory.join(name)).collect())
+}
+
+/// Returns true if a directory has no trace of a tenant, like a mount point without its disk.
+pub(crate) fn is_bare(directory: &Path) -> bool {
+    let paths = paths(directory).unwrap_or_default();
+    !directory.join(REMOVED).exists() && !paths.iter().any(|path| path.is_dir())
+}
+
+/// Returns the directories that the settings and the last runs of a server name.
+pub(crate) fn named_directories(home: &Path) -> Vec<PathBuf> {
+    // `SOUVERAIN_TENANTS` alone makes no server: it is also set for commands in hosted homes.
+    let is_server = home.join("serve").exists() || home.join("serve.toml").exists();
+    let configured = is_server.then(|| directory(home, None).ok().flatten());
+    let mut all = Vec::from_iter(configured.flatten().as_deref().map(resolve));
+    all.retain(|one| resolve(home).parent() != Some(one));
+    all.extend(served(home).into_iter().map(|one| one.directory));
+    all
+}
+
+/// Reads the files that runs leave in `HOME/plans`. A server without a roster has no other record of its rounds.
+pub(crate) fn served(home: &Path) -> Vec<Served> {
+    let read = |entry: fs::DirEntry| {
+        let file = entry.path();
+        Some(Served {
+            plan: entry
+                .file_name()
+                .to_str()?
+                .strip_suffix(".tenants")?
+                .to_owned(),
+            directory: resolve(&read_path(&file)?),
+            has_delivered: file.with_extension("tables").exists(),
+        })
+    };
+    let entries = fs::read_dir(home.join("plans")).into_iter().flatten();
+    let mut all = Vec::from_iter(entries.flatten().filter_map(read));
+    all.sort_by(|a, b| (&a.directory, &a.plan).cmp(&(&b.directory, &b.plan)));
+    all
+}
+
+/// Returns an absolute path without links, as far as it exists.
+pub(crate) fn resolve(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| resolve_parent(path))
+}
+
+/// Like [`resolve`], but keeps the last name: a home can be a link.
+pub(crate) fn resolve_parent(path: &Path) -> PathBuf {
+    let path = path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    match (path.parent(), path.file_name()) {
+        (Some(parent), Some(name)) => resolve(parent).join(name),
+        _ => path,
+    }
+}
+
+pub(crate) fn is_suspended(home: &Path) -> bool {
+    setting(home, &["suspended"]).as_bool() == Some(true)
+}
+
 /// Returns the limit of a tenant in bytes per second.
 pub(crate) fn bandwidth(home: &Path) -> Option<u64> {
     let rate = setting(home, &["quota", "bandwidth"]).as_integer()?;
@@ -83,9 +183,13 @@ pub(crate) fn bandwidth(home: &Path) -> Option<u64> {
 
 /// Returns a value of `tenant.toml`. The server reports a file that is invalid.
 fn setting(home: &Path, keys: &[&str]) -> Item {
-    let settings = settings(&home.join("tenant.toml")).unwrap_or_default();
+    let settings = settings(&home.join(SETTINGS)).unwrap_or_default();
     let found = (keys.iter()).try_fold(settings.as_item(), |item, key| item.get(key));
     found.cloned().unwrap_or_default()
+}
+
+fn read_path(file: &Path) -> Option<PathBuf> {
+    Some(OsString::from_vec(fs::read(file).ok()?).into())
 }
 
 fn settings(file: &Path) -> Result<DocumentMut, DeliveryError> {

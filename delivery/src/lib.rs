@@ -2,10 +2,12 @@
 //!
 //! ```text
 //! operator: homes -> account -> server  <== format ==  client <- application, follow, fetch :tenant
+//!                       |-> roster
 //!                       '-> log -> history -> periods: anybody
 //! ```
 
 pub mod account;
+mod account_state;
 pub mod application;
 pub mod client;
 mod error;
@@ -13,11 +15,18 @@ pub mod fetch;
 mod files;
 pub mod follow;
 pub mod format;
+mod give_back;
 pub mod history;
 pub mod homes;
+mod pause;
 pub mod periods;
+mod recap;
+pub mod rekey;
+pub mod rollback;
+pub mod roster;
 pub mod server;
 pub mod subscription;
+pub mod terms;
 
 pub use self::{
     account::{Account, bucket},

@@ -1,12 +1,17 @@
 //! The operator's side of one tenant, in its hosted home. Each change gets its log entry first.
 
+mod binding;
 pub mod bucket;
 mod keys;
 mod leaving;
 mod reach;
-mod state;
+mod rekey;
+mod restore;
 mod subscribers;
+mod terms;
 mod tickets;
+
+use std::fs::File;
 
 use cid::Cid;
 use privacy::subject::{ErasureList, Reach};
@@ -16,11 +21,14 @@ use store::log::LogReader;
 use tlog::{Event, LogError, OwnLog, statement::stored::digest};
 
 pub use self::{
+    binding::{Binding, BoundRow, RowChange, RowLoss},
     keys::{AddedKey, Challenge, is_node},
     leaving::{DEPARTURE_HEADER, Departure, verify_departure},
     reach::Reaches,
-    state::{IssuedTicket, Leaving, Left, Pending, Selection, State, Subscriber},
     tickets::Revoked,
+};
+pub use crate::account_state::{
+    IssuedTicket, Leaving, Left, Pending, Selection, State, Subscriber,
 };
 use crate::{
     Contents, DeliveryError, History, Promise,
@@ -28,6 +36,7 @@ use crate::{
     files,
     format::entries::{Receipt, inline},
     history::Delivery,
+    roster::{Roster, guard},
 };
 
 /// Maximum length of an id in bytes.
@@ -62,6 +71,8 @@ impl<'a> Account<'a> {
     }
 
     /// Ties the tenant to its rows. The caller makes sure that no other tenant has the id.
+    ///
+    /// An account that is gone or damaged comes back from the roster.
     pub fn set_id(&self, id: &str) -> Result<(), DeliveryError> {
         if id.is_empty()
             || id.len() > ID_LEN_MAX
@@ -72,6 +83,9 @@ impl<'a> Account<'a> {
                 "pass the value that names the tenant in the database, without spaces around it";
             return Err(DeliveryError::not_allowed("the id is invalid", hint));
         }
+        let lock = self.lock()?;
+        Roster::restore_account(self.home.path(), id)?;
+        drop(lock);
         self.change(|state| {
             if state.id.as_deref() == Some(id) {
                 return Ok(());
@@ -219,6 +233,7 @@ impl<'a> Account<'a> {
 
     /// Publishes entries that a killed process has written. Until then, readers miss them, and would log the same step again.
     pub fn settle_log(&self) -> Result<(), DeliveryError> {
+        guard::check(self.home.path())?;
         tlog::confirm_log(self.home)?;
         OwnLog::new(self.home, self.session).record(now_ms(), &[])?;
         Ok(())
@@ -229,14 +244,19 @@ impl<'a> Account<'a> {
         &self,
         change: impl FnOnce(&mut State) -> Result<T, DeliveryError>,
     ) -> Result<T, DeliveryError> {
-        let _lock = files::lock(&files::path(self.home.path(), "account.lock"))?;
+        let _lock = self.lock()?;
         let old = self.state()?;
         let mut state = old.clone();
         let result = change(&mut state)?;
         if state != old {
             files::write_state(&State::path(self.home.path()), &state)?;
+            Roster::write_through(self.home.path());
         }
         Ok(result)
+    }
+
+    fn lock(&self) -> Result<File, DeliveryError> {
+        files::lock(&files::path(self.home.path(), "account.lock"))
     }
 
     fn log(&self) -> Result<LogReader, DeliveryError> {
@@ -255,8 +275,10 @@ impl<'a> Account<'a> {
         if events.is_empty() {
             return Ok(());
         }
+        guard::check(self.home.path())?;
         let has_followers = tlog::confirm_log(self.home)?;
         OwnLog::new(self.home, self.session).record(now_ms(), &events)?;
+        Roster::write_through(self.home.path());
         if has_followers && let Err(error) = tlog::submit_log(self.home) {
             tracing::warn!(%error, "cannot submit new log entries");
         }

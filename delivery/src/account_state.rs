@@ -45,7 +45,7 @@ pub struct IssuedTicket {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscriber {
     pub fingerprint: Fingerprint,
-    /// Peer id, or the name of a key from the portal: see [`is_node`](super::is_node).
+    /// Peer id, or the name of a key from the portal: see [`is_node`](crate::account::is_node).
     pub node: String,
     pub recipients: Vec<String>,
     /// Recipients that the operator has not named. Each is removed with the last subscriber that has it.
@@ -62,7 +62,7 @@ pub struct Pending {
     pub recipients: Vec<String>,
     pub time_ms: u64,
     /// Random text that only a key of the tenant gets out of the challenge.
-    pub(super) challenge: String,
+    pub(crate) challenge: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -104,6 +104,11 @@ impl State {
     #[must_use]
     pub fn path(home: &Path) -> PathBuf {
         files::path(home, "account.json")
+    }
+
+    /// Returns true for a home that gets no deliveries, or has lost its account.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.id.is_none()
     }
 
     #[must_use]

@@ -1,0 +1,337 @@
+//! Finds the hosted homes that are new, changed, moved or gone.
+//!
+//! A home is read outside of any transaction. The result counts only if nobody has changed the place of the tenant meanwhile.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    path::{Path, PathBuf},
+};
+
+use snapshot::name::Name;
+
+use super::{
+    Cause, Result, Roster, Tenant,
+    database::{self, Database},
+    guard, intake,
+    places::{self, Place, local_name},
+    reading::{self, Reading},
+};
+use crate::{DeliveryError, homes};
+
+/// Number of readings of a home while others write theirs first. Theirs are then new enough.
+const READINGS_MAX: usize = 8;
+
+/// Reason to look at a directory. It decides between two directories with copies of one home.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    View,
+    Serve,
+    Deliver,
+}
+
+impl Roster {
+    /// Catches up with all directories of the server. Reads only homes whose files have changed.
+    pub fn refresh(&self) -> Result<()> {
+        self.survey(None)
+    }
+
+    /// Like [`Roster::refresh`], with the directory that the server serves. Its tenants get names without a number.
+    pub fn adopt(&self, directory: &Path) -> Result<()> {
+        let directory = homes::resolve(directory);
+        self.survey(Some((&directory, Purpose::Serve)))?;
+        for Place { name, path, .. } in self.read(places::all)? {
+            if name != local_name(&path) && path.parent() == Some(&directory) {
+                self.write(|sql| places::give_plain_name(sql, &path))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Catches up, and returns the tenants of a directory, and those with the promise of the plan whose homes are gone.
+    ///
+    /// # Errors
+    /// Fails if there are none because the directory cannot be read, or was emptied before the roster knew it.
+    pub fn for_round(&self, directory: &Path, plan: &str) -> Result<Vec<Tenant>> {
+        let directory = homes::resolve(directory);
+        self.survey(Some((&directory, Purpose::Deliver)))?;
+        let mut tenants = self.tenants()?;
+        tenants.retain(|tenant| {
+            let has_promise = tenant.plan(plan).is_some_and(|one| one.promise.is_some());
+            tenant.path.parent() == Some(&directory)
+                || (has_promise && tenant.defect == Some(Cause::HomeGone))
+        });
+        if tenants.is_empty() {
+            homes::paths(&directory)?;
+            let mut lost = self.lost_directories()?.into_iter();
+            if let Some(lost) = lost.find(|one| one.directory == directory || one.plan == plan) {
+                return Err(DeliveryError::not_allowed(
+                    super::overview::describe_loss(&lost),
+                    "mount their disk, or move them back; `souverain status` says how to give them up",
+                ));
+            }
+        }
+        Ok(tenants)
+    }
+
+    /// Catches up with one home, which can be new or gone.
+    pub fn catch_up(&self, hosted_home: &Path) -> Result<()> {
+        let path = homes::resolve_parent(hosted_home);
+        let place = self.read(|sql| places::at(sql, &path))?;
+        match (place, reading::stamp(&path)) {
+            (Some(place), stamp) if is_current(&place, stamp.as_deref()) => Ok(()),
+            // The home may only have another name.
+            (Some(_), None) => self.refresh(),
+            _ => self.visit(&path, Purpose::View),
+        }
+    }
+
+    /// Takes the log and the subscribers of a tenant as its home has them now, even if they are older. Ends no stop.
+    pub fn accept_home(&self, name: &str) -> Result<()> {
+        let Some(Place { path, .. }) = self.read(|sql| places::named(sql, name))? else {
+            return Ok(());
+        };
+        let stamp = reading::stamp(&path);
+        let reading = reading::read(&path, None)?;
+        let Reading::Sound(facts) = &reading else {
+            return Err(DeliveryError::not_allowed(
+                format!("cannot read the home of the tenant {name}"),
+                "`souverain status` names the cause",
+            ));
+        };
+        self.write_durably(|sql| {
+            intake::rewind(sql, name, &facts.account)?;
+            intake::take(sql, name, stamp.as_deref(), &reading)
+        })
+    }
+
+    /// Passes a change of a home on to its roster. After a failure, the next refresh finds the change.
+    pub fn write_through(hosted_home: &Path) {
+        if let Some((roster, path)) = Self::hosting(hosted_home)
+            && let Err(error) = roster.visit(&path, Purpose::View)
+        {
+            tracing::debug!(%error, "cannot update the roster");
+        }
+    }
+
+    /// Returns the roster that has the directory of a home, and the path of the home in it.
+    pub(super) fn hosting(home: &Path) -> Option<(Self, PathBuf)> {
+        let find = |path: PathBuf| {
+            let directory = path.parent()?;
+            let has_it = |roster: &Self| {
+                matches!(
+                    roster.read(|sql| places::has_directory(sql, directory)),
+                    Ok(true)
+                )
+            };
+            // A copy of a server works with its own roster, whichever the directory names.
+            let open = Database::all_shared().into_iter();
+            let roster = (open.map(|database| Self { database }).find(has_it))
+                .or_else(|| Self::open(&owner(directory)?).ok())?;
+            Some((roster, path))
+        };
+        // The home can be a link in that directory, or be named by a link to it.
+        find(homes::resolve_parent(home)).or_else(|| find(homes::resolve(home)))
+    }
+
+    /// Returns the directories that plans have delivered to, and that were empty whenever the roster looked.
+    pub(super) fn lost_directories(&self) -> Result<Vec<homes::Served>> {
+        let mut lost = Vec::new();
+        for served in homes::served(self.home()) {
+            if served.has_delivered
+                && !self.read(|sql| places::has_directory(sql, &served.directory))?
+                && homes::is_bare(&served.directory)
+            {
+                lost.push(served);
+            }
+        }
+        Ok(lost)
+    }
+
+    fn survey(&self, chosen: Option<(&Path, Purpose)>) -> Result<()> {
+        let known = self.read(places::all)?;
+        let mut unseen: HashMap<_, _> = known
+            .iter()
+            .map(|one| (one.path.as_os_str(), one))
+            .collect();
+        let in_use = BTreeSet::from_iter(known.iter().filter_map(|one| one.path.parent()));
+        let mut others = homes::named_directories(self.home());
+        others.extend(in_use.into_iter().map(homes::resolve));
+        let others = others.iter().map(|one| (one.as_path(), Purpose::View));
+        let mut directories = BTreeSet::new();
+        for (directory, purpose) in chosen.into_iter().chain(others) {
+            if !directories.insert(directory) {
+                continue;
+            }
+            // The tenants of a directory that cannot be read fail by their names.
+            for path in homes::paths(directory).unwrap_or_default() {
+                let Some(stamp) = reading::stamp(&path) else {
+                    continue;
+                };
+                let place = unseen.remove(path.as_os_str());
+                if !place.is_some_and(|place| is_current(place, Some(&stamp))) {
+                    self.visit(&path, purpose)?;
+                }
+            }
+            self.mark(directory)?;
+        }
+        // These come last, so that a moved home is never reported as gone.
+        (unseen.values()).try_for_each(|place| self.visit(&place.path, Purpose::View))
+    }
+
+    /// Lets commands in the homes of a directory find this roster, unless they find another one that has them.
+    fn mark(&self, directory: &Path) -> Result<()> {
+        if !self.database.is_in_memory
+            && homes::server_of(directory).as_deref() != Some(self.home())
+            && self.read(|sql| places::has_directory(sql, directory))?
+            && !homes::is_bare(directory)
+            && owner(directory).is_none()
+            && let Err(error) = homes::mark(directory, self.home())
+        {
+            tracing::debug!(%error, "cannot mark the directory of the tenants");
+        }
+        Ok(())
+    }
+
+    fn visit(&self, path: &Path, purpose: Purpose) -> Result<()> {
+        for _ in 0..READINGS_MAX {
+            if self.try_visit(path, purpose)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns false if the place has changed, so that the home must be read again.
+    fn try_visit(&self, path: &Path, purpose: Purpose) -> Result<bool> {
+        let place = self.read(|sql| places::at(sql, path))?;
+        let Some(stamp) = reading::stamp(path) else {
+            return place.map_or(Ok(true), |place| self.miss(&place));
+        };
+        let is_hosted = || path != self.home() && local_name(path).parse::<Name>().is_ok();
+        if place.is_none() && !(is_hosted() && reading::is_tenant(path)) {
+            return Ok(true);
+        }
+        let known = place.as_ref().map(|place| reading::read(path, place.head));
+        let known = known.transpose()?;
+        if matches!(known, None | Some(Reading::Behind))
+            && let Some(earlier) = self.earlier_place(path, place.as_ref())?
+        {
+            if should_move(&earlier, path, purpose)? {
+                self.write(|sql| match places::at(sql, &earlier.path)? {
+                    Some(now) if now == earlier => places::relocate(sql, &earlier, path),
+                    _ => Ok(()),
+                })?;
+                return Ok(false);
+            }
+            if place.is_none() {
+                return Ok(true);
+            }
+        }
+        let reading = known.map_or_else(|| reading::read(path, None), Ok)?;
+        self.store(path, place.as_ref(), Some(&stamp), &reading)
+    }
+
+    /// Returns the tenant whose home has come to a path: by a move, or as a copy of the same name.
+    fn earlier_place(&self, path: &Path, present: Option<&Place>) -> Result<Option<Place>> {
+        let log = reading::identity(path);
+        if present.is_some_and(|place| place.log == log) {
+            return Ok(None);
+        }
+        let mut twins = self.read(|sql| places::with_log(sql, log))?;
+        twins.retain(|twin| twin.path != path);
+        let is_it = |twin: &Place| local_name(&twin.path) == local_name(path) || is_vacated(twin);
+        Ok(twins.into_iter().find(is_it))
+    }
+
+    /// Records that a home is gone. If a copy of it is a tenant too, the two become one.
+    fn miss(&self, place: &Place) -> Result<bool> {
+        let mut twins = self
+            .read(|sql| places::with_log(sql, place.log))?
+            .into_iter();
+        let Some(twin) = twins.find(|twin| twin.name != place.name && !is_vacated(twin)) else {
+            return self.store(
+                &place.path,
+                Some(place),
+                None,
+                &Reading::Defect(Cause::HomeGone),
+            );
+        };
+        self.write(|sql| {
+            if places::at(sql, &place.path)?.as_ref() != Some(place) {
+                return Ok(());
+            }
+            if twin.added < place.added {
+                return places::remove(sql, &place.name);
+            }
+            places::remove(sql, &twin.name)?;
+            places::relocate(sql, place, &twin.path)
+        })?;
+        self.visit(&twin.path, Purpose::View).map(|()| false)
+    }
+
+    fn store(
+        &self,
+        path: &Path,
+        place: Option<&Place>,
+        stamp: Option<&[u8]>,
+        reading: &Reading,
+    ) -> Result<bool> {
+        if let (Some(place), Reading::Defect(cause)) = (place, reading)
+            && place.defect == Some(*cause)
+        {
+            return Ok(true);
+        }
+        // A pause that cannot be read still keeps the home from signing, and a round then names the error.
+        let pause = stamp.and_then(|_| guard::stop(path, local_name(path)).ok());
+        self.write(|sql| {
+            if places::at(sql, path)?.as_ref() != place {
+                return Ok(false);
+            }
+            let name = match place {
+                Some(place) => place.name.clone(),
+                None => places::add(sql, path)?,
+            };
+            if let Some(pause) = &pause {
+                intake::take_pause(sql, &name, pause.as_ref())?;
+            }
+            intake::take(sql, &name, stamp, reading).map(|()| true)
+        })
+    }
+}
+
+/// Returns the server that a directory names, if its roster has the directory. A copied directory names that of the original.
+fn owner(directory: &Path) -> Option<PathBuf> {
+    let server = homes::server_of(directory)?;
+    database::peek(&server, |sql| places::has_directory(sql, directory))?.then_some(server)
+}
+
+/// Returns true if a home needs no reading. The cause of a defect can end without a change of the stamp.
+fn is_current(place: &Place, stamp: Option<&[u8]>) -> bool {
+    match stamp {
+        Some(_) => place.defect.is_none() && place.stamp.as_deref() == stamp,
+        None => place.defect == Some(Cause::HomeGone),
+    }
+}
+
+/// Returns true if the path of a tenant no longer has its home, or only through a link to another directory.
+fn is_vacated(place: &Place) -> bool {
+    reading::stamp(&place.path).is_none()
+        || reading::identity(&place.path) != place.log
+        || homes::resolve_parent(&place.path) != place.path
+}
+
+/// Decides whether the home at `path` takes over from an earlier place. An old copy that only lies around does not.
+fn should_move(earlier: &Place, path: &Path, purpose: Purpose) -> Result<bool> {
+    let is_as_new = || {
+        Ok(matches!(
+            reading::read(path, earlier.head)?,
+            Reading::Sound(_)
+        ))
+    };
+    match purpose {
+        Purpose::Deliver => Ok(true),
+        Purpose::Serve if is_vacated(earlier) => Ok(true),
+        Purpose::View if !earlier.is_behind && !is_vacated(earlier) => Ok(false),
+        Purpose::Serve | Purpose::View => is_as_new(),
+    }
+}

@@ -1,0 +1,111 @@
+//! Records the outcomes of rounds and the decisions of the operator. Each function ignores a name that is no tenant.
+
+use rusqlite::params;
+
+use super::{
+    Attempt, Result, Roster, Stop, StopKind, places,
+    sql::{Sql, number},
+};
+
+impl Roster {
+    /// Replaces the last attempts of a plan, by the names of the tenants. Does not wait for the disk.
+    pub fn record(&self, plan: &str, attempts: &[(&str, Attempt)]) -> Result<()> {
+        // A delivery that the roster found only later would end the failure.
+        for (name, _) in attempts {
+            if let Some(place) = self.read(|sql| places::named(sql, name))?
+                && let Err(error) = self.catch_up(&place.path)
+            {
+                tracing::debug!(%error, "cannot update the roster");
+            }
+        }
+        self.write(|sql| (attempts.iter()).try_for_each(|(name, one)| record(sql, name, plan, one)))
+    }
+
+    /// Ends the promises and the failures of a plan that was removed.
+    pub fn forget_plan(&self, plan: &str) -> Result<()> {
+        let update = "UPDATE plans SET max_age_s = NULL, cause = NULL, message = NULL, hint = NULL WHERE plan = ?1";
+        self.write_durably(|sql| sql.run(update, [plan]))
+    }
+
+    /// Stops a tenant. If it has a stop of this kind, only the time of that one stays. Durable on return.
+    pub fn stop(&self, name: &str, new: &Stop) -> Result<()> {
+        let is_same = |old: &Stop| {
+            (old.kind, &old.text, &old.hint, &old.detail)
+                == (new.kind, &new.text, &new.hint, &new.detail)
+        };
+        if (self.tenant(name)?).is_none_or(|tenant| tenant.stops.iter().any(is_same)) {
+            return Ok(());
+        }
+        self.write_durably(|sql| stop(sql, name, new))
+    }
+
+    /// Ends a stop, and the failures that it has caused. Durable on return.
+    pub fn clear_stop(&self, name: &str, kind: StopKind) -> Result<()> {
+        if (self.tenant(name)?).is_none_or(|tenant| tenant.stop(kind).is_none()) {
+            return Ok(());
+        }
+        self.write_durably(|sql| clear_stop(sql, name, kind))
+    }
+
+    /// Binds tenants to their rows. Durable on return.
+    pub fn bind(&self, rows: &[(&str, Option<String>)]) -> Result<()> {
+        let update = "UPDATE tenants SET bound_row = ?2 WHERE name = ?1";
+        self.write_durably(|sql| {
+            (rows.iter()).try_for_each(|(name, row)| sql.run(update, (name, row)))
+        })
+    }
+
+    /// Deletes the record of a tenant. A home that is still in a directory, or comes back, is found again.
+    pub fn remove(&self, name: &str) -> Result<()> {
+        self.write_durably(|sql| places::remove(sql, name))
+    }
+}
+
+pub(super) fn stop(sql: Sql<'_>, name: &str, stop: &Stop) -> rusqlite::Result<()> {
+    sql.run(
+        "INSERT INTO stops SELECT name, ?2, ?3, ?4, ?5, ?6 FROM tenants WHERE name = ?1
+        ON CONFLICT (tenant, kind) DO UPDATE SET message = ?3, hint = ?4, detail = ?5",
+        (
+            name,
+            stop.kind.name(),
+            &stop.text,
+            &stop.hint,
+            &stop.detail,
+            number(stop.since_ms),
+        ),
+    )
+}
+
+pub(super) fn clear_stop(sql: Sql<'_>, name: &str, kind: StopKind) -> rusqlite::Result<()> {
+    sql.run(
+        "DELETE FROM stops WHERE tenant = ?1 AND kind = ?2",
+        (name, kind.name()),
+    )?;
+    sql.run(
+        "UPDATE plans SET cause = NULL, message = NULL, hint = NULL WHERE tenant = ?1 AND cause = ?2",
+        (name, kind.cause().name()),
+    )
+}
+
+fn record(sql: Sql<'_>, name: &str, plan: &str, attempt: &Attempt) -> rusqlite::Result<()> {
+    let failure = attempt.failure.as_ref();
+    sql.run(
+        "INSERT INTO plans (tenant, plan) SELECT name, ?2 FROM tenants WHERE name = ?1 ON CONFLICT DO NOTHING",
+        (name, plan),
+    )?;
+    sql.run(
+        "UPDATE plans SET attempt_ms = ?3, cause = ?4, message = ?5, hint = ?6, row_count = ?7, bytes_read = ?8,
+            bytes_written = ?9, bytes_total = bytes_total + ?9 WHERE tenant = ?1 AND plan = ?2",
+        params![
+            name,
+            plan,
+            attempt.time_ms,
+            failure.map(|failure| failure.cause.name()),
+            failure.map(|failure| &failure.text),
+            failure.and_then(|failure| failure.hint.as_ref()),
+            attempt.rows,
+            attempt.bytes_read,
+            attempt.bytes_written,
+        ],
+    )
+}

@@ -1,0 +1,261 @@
+//! Writes the reading of a home into the roster.
+
+use libp2p_identity::PeerId;
+use rusqlite::{Result, params};
+use snapshot::clock::now_ms;
+
+use super::{
+    Cause, PERIODS, Stop, StopKind, changes, queries,
+    reading::{Facts, News, Reading},
+    sql::{Sql, number},
+};
+use crate::account_state::State;
+
+pub(super) fn take(
+    sql: Sql<'_>,
+    name: &str,
+    stamp: Option<&[u8]>,
+    reading: &Reading,
+) -> Result<()> {
+    let (is_behind, defect) = match reading {
+        Reading::Defect(cause) => (false, Some(cause.name())),
+        Reading::Sound(facts) if !has_revoked_subscriber(sql, name, &facts.account)? => {
+            take_tenant(sql, name, facts)?;
+            take_subscribers(sql, name, facts)?;
+            take_promises(sql, name, facts)?;
+            take_deliveries(sql, name, &facts.news)?;
+            take_receipts(sql, name, &facts.news)?;
+            (false, None)
+        }
+        Reading::Sound(_) | Reading::Behind => (true, None),
+    };
+    sql.run(
+        "UPDATE tenants SET seen = (SELECT revision FROM roster), stamp = ?2, is_behind = ?3, defect = ?4 WHERE name = ?1",
+        (name, stamp, is_behind, defect),
+    )
+}
+
+/// Makes the stops for a rollback those of the home, which has the record of its pause.
+pub(super) fn take_pause(sql: Sql<'_>, name: &str, pause: Option<&Stop>) -> Result<()> {
+    let query = "SELECT kind FROM stops WHERE tenant = ?1";
+    for kind in sql.rows(query, [name], |row| row.get::<_, StopKind>(0))? {
+        if kind.cause() == Cause::Rollback && pause.is_none_or(|stop| stop.kind != kind) {
+            changes::clear_stop(sql, name, kind)?;
+        }
+    }
+    pause.map_or(Ok(()), |stop| changes::stop(sql, name, stop))
+}
+
+/// Deletes what the roster has from the log of a tenant, and the revocations that `account` contradicts.
+pub(super) fn rewind(sql: Sql<'_>, name: &str, account: &State) -> Result<()> {
+    for statement in [
+        "DELETE FROM deliveries WHERE tenant = ?1",
+        "DELETE FROM promises WHERE tenant = ?1",
+        "UPDATE plans SET deliveries = 0, delivered_seq = NULL, delivered_ms = NULL, cid = NULL, is_received = FALSE,
+            received_ms = NULL WHERE tenant = ?1",
+    ] {
+        sql.run(statement, [name])?;
+    }
+    account.subscribers.iter().try_for_each(|one| {
+        let delete = "DELETE FROM subscribers WHERE tenant = ?1 AND fingerprint = ?2";
+        sql.run(delete, (name, one.fingerprint.to_string()))
+    })
+}
+
+/// Returns true if an old account has come back. A node that subscribes again has a new time.
+fn has_revoked_subscriber(sql: Sql<'_>, name: &str, account: &State) -> Result<bool> {
+    let known = queries::subscribers(sql, name)?;
+    let mut revoked = known.iter().filter(|one| one.revoked_ms.is_some());
+    Ok(revoked.any(|old| {
+        let mut active = account.subscribers.iter();
+        active.any(|one| one.fingerprint == old.fingerprint && one.time_ms == old.since_ms)
+    }))
+}
+
+fn take_tenant(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
+    let account = &facts.account;
+    let head = facts.log.as_ref().map(|(_, head)| head);
+    let nodes = account
+        .subscribers
+        .iter()
+        .filter(|one| one.node.parse::<PeerId>().is_ok());
+    sql.run(
+        "UPDATE tenants SET log = ?2, log_size = ?3, log_root = ?4, log_note = ?5, id = ?6, has_key = ?7, is_suspended = ?8,
+            is_leaving = ?9, has_left = ?10, subscribers = ?11, nodes = ?12, pending = ?13, misuse_ms = ?14 WHERE name = ?1",
+        params![
+            name,
+            facts.log.as_ref().map(|(identity, _)| identity),
+            head.map(|head| head.size),
+            head.map(|head| head.root),
+            head.map(|head| &head.note),
+            account.id,
+            facts.has_key,
+            facts.is_suspended,
+            account.leaving.is_some() && account.left().is_none(),
+            account.left().is_some(),
+            account.subscribers.len(),
+            nodes.count(),
+            account.pending.len(),
+            account.misuse.map(number),
+        ],
+    )?;
+    let state = serde_json::to_string(account).expect("plain structures serialize");
+    sql.run(
+        "INSERT INTO accounts VALUES (?1, ?2) ON CONFLICT (tenant) DO UPDATE SET state = ?2",
+        (name, state),
+    )
+}
+
+fn take_subscribers(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
+    let put = "INSERT INTO subscribers VALUES (?1, ?2, ?3, ?4, ?5)
+        ON CONFLICT (tenant, fingerprint) DO UPDATE SET since_ms = ?4, revoked_ms = ?5";
+    // The account decides who is a subscriber. The log adds those that came and went between two readings.
+    let active = &facts.account.subscribers;
+    let known = queries::subscribers(sql, name)?;
+    let logged = facts.news.subscribers.values();
+    let former = (logged.filter(|one| one.revoked_ms.is_some()))
+        .chain(known.iter().filter(|one| one.revoked_ms.is_none()))
+        .filter(|old| active.iter().all(|one| one.fingerprint != old.fingerprint));
+    for one in former {
+        let revoked_ms = number(one.revoked_ms.unwrap_or_else(now_ms));
+        let fingerprint = one.fingerprint.to_string();
+        sql.run(
+            put,
+            (
+                name,
+                fingerprint,
+                &one.node,
+                number(one.since_ms),
+                revoked_ms,
+            ),
+        )?;
+    }
+    active.iter().try_for_each(|one| {
+        let fingerprint = one.fingerprint.to_string();
+        sql.run(
+            put,
+            (
+                name,
+                fingerprint,
+                &one.node,
+                number(one.time_ms),
+                None::<i64>,
+            ),
+        )
+    })
+}
+
+fn take_promises(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
+    for one in &facts.news.promises {
+        let max_age_s = one.promise.map(|promise| promise.max_age_s);
+        let interval_s = one.promise.map(|promise| promise.interval_s);
+        sql.run(
+            "INSERT INTO promises VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+            (
+                name,
+                &one.plan,
+                one.seq,
+                number(one.time_ms),
+                max_age_s,
+                interval_s,
+            ),
+        )?;
+        if one.promise.is_none() {
+            end_failure(sql, name, &one.plan)?;
+        }
+    }
+    sql.run(
+        "UPDATE plans SET max_age_s = NULL WHERE tenant = ?1",
+        [name],
+    )?;
+    for (plan, (promise, since_ms)) in &facts.account.promises {
+        sql.run(
+            "INSERT INTO plans (tenant, plan, max_age_s, interval_s, promised_ms) VALUES (?1, ?2, ?3, ?4, ?5)
+            ON CONFLICT (tenant, plan) DO UPDATE SET max_age_s = ?3, interval_s = ?4, promised_ms = ?5",
+            (name, plan, number(promise.max_age_s), number(promise.interval_s), number(*since_ms)),
+        )?;
+    }
+    Ok(())
+}
+
+fn take_deliveries(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
+    for (plan, (count, deliveries)) in &news.deliveries {
+        for one in deliveries {
+            let [entry, cid, contents] =
+                [one.entry, one.root, one.contents].map(|cid| cid.to_string());
+            sql.run(
+                "INSERT INTO deliveries VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, NULL, NULL)",
+                (
+                    name,
+                    plan,
+                    one.seq,
+                    number(one.time_ms),
+                    entry,
+                    cid,
+                    contents,
+                ),
+            )?;
+        }
+        let newest = deliveries.back().expect("a delivery has added the plan");
+        let cause: Option<Option<Cause>> = sql.value(
+            "INSERT INTO plans (tenant, plan, deliveries, delivered_seq, delivered_ms, cid) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
+            ON CONFLICT (tenant, plan) DO UPDATE
+            SET deliveries = plans.deliveries + ?3, delivered_seq = ?4, delivered_ms = ?5, cid = ?6, is_received = FALSE
+            RETURNING cause",
+            (name, plan, count, newest.seq, number(newest.time_ms), newest.root.to_string()),
+        )?;
+        // A delivery says nothing about the stages after it.
+        let later = [
+            Cause::Incomplete,
+            Cause::Holder,
+            Cause::OwnBucket,
+            Cause::Forget,
+        ];
+        if cause.flatten().is_some_and(|cause| !later.contains(&cause)) {
+            end_failure(sql, name, plan)?;
+        }
+        trim(sql, name, plan)?;
+    }
+    Ok(())
+}
+
+fn take_receipts(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
+    for (entry, receipt, arrival_ms) in &news.receipts {
+        let entry = entry.to_string();
+        sql.run(
+            "UPDATE deliveries SET receipt_node = ?3, receipt_ms = ?4
+            WHERE tenant = ?1 AND entry = ?2 AND (receipt_ms IS NULL OR receipt_ms > ?4)",
+            (name, &entry, &receipt.node, number(receipt.time_ms)),
+        )?;
+        sql.run(
+            "UPDATE plans SET received_ms = ?3, is_received = (is_received OR delivered_seq = d.seq) FROM deliveries AS d
+            WHERE plans.tenant = ?1 AND d.tenant = ?1 AND d.plan = plans.plan AND d.entry = ?2",
+            (name, &entry, number(*arrival_ms)),
+        )?;
+    }
+    Ok(())
+}
+
+fn end_failure(sql: Sql<'_>, name: &str, plan: &str) -> Result<()> {
+    sql.run(
+        "UPDATE plans SET cause = NULL, message = NULL, hint = NULL WHERE tenant = ?1 AND plan = ?2",
+        (name, plan),
+    )
+}
+
+/// Keeps the recent deliveries, the one from which their first period counts, and the promises that held for them.
+fn trim(sql: Sql<'_>, name: &str, plan: &str) -> Result<()> {
+    let oldest = "SELECT seq FROM deliveries WHERE tenant = ?1 AND plan = ?2 ORDER BY seq DESC LIMIT 1 OFFSET ?3";
+    let Some(oldest) = sql.value::<u64>(oldest, (name, plan, PERIODS))? else {
+        return Ok(());
+    };
+    sql.run(
+        "DELETE FROM deliveries WHERE tenant = ?1 AND plan = ?2 AND seq < ?3",
+        (name, plan, oldest),
+    )?;
+    sql.run(
+        "DELETE FROM promises WHERE tenant = ?1 AND plan = ?2
+        AND seq < (SELECT max(seq) FROM promises WHERE tenant = ?1 AND plan = ?2 AND seq < ?3)",
+        (name, plan, oldest),
+    )
+}

@@ -1,0 +1,159 @@
+//! The states of all tenants, and their failures by cause.
+
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use super::{
+    Cause, PlanRecord, Result, Roster, Severity, State, Tenant, TenantStatus, status::retry_hint,
+};
+use crate::{homes::Served, periods::time};
+
+/// Maximum number of tenants that the text of a group names.
+const NAMES_MAX: usize = 5;
+/// Time for which a rebuilt roster says so.
+const NOTE_MS: u64 = 7 * 24 * 60 * 60 * 1000;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Overview {
+    /// Worst first, and then by name.
+    pub tenants: Vec<TenantStatus>,
+    /// Worst first. A tenant is in at most one group.
+    pub groups: Vec<Group>,
+    /// Next time at which a promise passes.
+    pub next_due_ms: Option<u64>,
+    /// Facts about the roster itself, which need no action.
+    pub notes: Vec<String>,
+}
+
+/// Tenants with one cause.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Group {
+    pub cause: Cause,
+    pub plan: Option<String>,
+    pub severity: Severity,
+    /// Empty if their directory was gone before the roster could read it.
+    pub tenants: Vec<String>,
+    pub text: String,
+    pub hint: String,
+}
+
+impl Roster {
+    pub fn overview(&self, now_ms: u64) -> Result<Overview> {
+        let mut overview = Overview::of(self.tenants()?, now_ms);
+        let mut lost = self.lost_directories()?;
+        lost.dedup_by(|a, b| a.directory == b.directory);
+        overview.groups.splice(..0, lost.iter().map(Group::of_loss));
+        let query = "SELECT rebuilt_ms FROM roster WHERE rebuilt_ms IS NOT NULL";
+        if let Some(rebuilt_ms) = self.read(|sql| sql.value::<u64>(query, []))?
+            && now_ms.saturating_sub(rebuilt_ms) < NOTE_MS
+        {
+            overview.notes.push(format!(
+                "the roster was lost or damaged, and was rebuilt from the homes at {}; \
+                 it lacks earlier failures, and tenants whose homes were gone then",
+                time(rebuilt_ms)
+            ));
+        }
+        Ok(overview)
+    }
+}
+
+impl Overview {
+    /// Judges some tenants, or tenants with only some of their plans.
+    #[must_use]
+    pub fn of(tenants: Vec<Tenant>, now_ms: u64) -> Self {
+        let plans = tenants.iter().flat_map(|tenant| &tenant.plans);
+        let due = plans.filter_map(PlanRecord::due_ms);
+        let next_due_ms = due.filter(|due_ms| *due_ms > now_ms).min();
+        let mut tenants = Vec::from_iter(tenants.into_iter().map(|one| one.into_status(now_ms)));
+        tenants.sort_by(|a, b| (a.state, &a.tenant.name).cmp(&(b.state, &b.tenant.name)));
+        let mut causes: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for one in &tenants {
+            if let Some(cause) = one.cause {
+                causes.entry((cause, &one.plan)).or_default().push(one);
+            }
+        }
+        let groups = causes.iter().map(|(key, all)| Group::of(key.0, all));
+        let mut groups = Vec::from_iter(groups);
+        groups.sort_by_key(|group| Reverse(group.severity));
+        Self {
+            tenants,
+            groups,
+            next_due_ms,
+            notes: Vec::new(),
+        }
+    }
+
+    #[must_use]
+    pub fn count(&self, state: State) -> usize {
+        self.tenants.iter().filter(|one| one.state == state).count()
+    }
+
+    #[must_use]
+    pub fn is_healthy(&self) -> bool {
+        (self.groups.iter()).all(|group| group.severity != Severity::Problem)
+    }
+}
+
+impl Group {
+    /// Returns a name that stays the same while tenants join and leave the group.
+    #[must_use]
+    pub fn key(&self) -> String {
+        match &self.plan {
+            Some(plan) => format!("{}/{plan}", self.cause.name()),
+            None => self.cause.name().to_owned(),
+        }
+    }
+
+    fn of(cause: Cause, members: &[&TenantStatus]) -> Self {
+        let first = members[0];
+        let tenants = Vec::from_iter(members.iter().map(|one| one.tenant.name.clone()));
+        let count = tenants.len();
+        let example = format!("{}: {}", first.tenant.name, first.text);
+        let text = if count == 1 {
+            format!("tenant {example}")
+        } else {
+            let names = tenants[..count.min(NAMES_MAX)].join(", ");
+            let more = if count > NAMES_MAX { ", …" } else { "" };
+            let verb = match first.state {
+                State::Stopped => "are stopped",
+                State::Overdue => "are overdue",
+                State::NotFetched => "lack the copy in their bucket",
+                _ => "have failed",
+            };
+            format!("{count} tenants {verb}: {names}{more} ({example})")
+        };
+        let hint = match first.plan.as_ref().and_then(|plan| first.tenant.plan(plan)) {
+            Some(plan) if count > 1 || first.hint.is_none() => retry_hint(plan, None),
+            _ => first.hint.clone().unwrap_or_default(),
+        };
+        Self {
+            cause,
+            plan: first.plan.clone(),
+            severity: first.severity,
+            tenants,
+            text,
+            hint,
+        }
+    }
+
+    fn of_loss(lost: &Served) -> Self {
+        Self {
+            cause: Cause::HomeGone,
+            plan: Some(lost.plan.clone()),
+            severity: Severity::Problem,
+            tenants: Vec::new(),
+            text: describe_loss(lost),
+            hint: format!(
+                "mount their disk, or move them back; `souverain plan remove {}` gives the plan up",
+                lost.plan
+            ),
+        }
+    }
+}
+
+pub(super) fn describe_loss(lost: &Served) -> String {
+    format!(
+        "the homes in {} are gone, to which the plan {} has delivered",
+        lost.directory.display(),
+        lost.plan
+    )
+}

@@ -1,0 +1,210 @@
+//! Reads what has happened in a hosted home since a checkpoint. Takes no lock, and writes nothing.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    error::Error,
+    io, iter,
+    os::unix::fs::MetadataExt,
+    path::Path,
+};
+
+use cid::Cid;
+use protocol::log::{
+    entry::{Action, EntryFields, Outcome, UnverifiedEntry},
+    keys::Validity,
+    tree,
+};
+use rustix::io::Errno;
+use snapshot::home::lacks_recipients;
+use store::log::{BUNDLE_WIDTH, Head, LogReader};
+use tlog::LogError;
+
+use super::{Cause, PERIODS, Result, Subscriber};
+use crate::{
+    DeliveryError, Fingerprint, Promise,
+    account_state::State,
+    files,
+    format::entries::Receipt,
+    history::{Delivery, Promised},
+    homes,
+};
+
+/// Number of the newest receipts that one reading verifies.
+const RECEIPTS_MAX: usize = 512;
+
+pub(super) enum Reading {
+    Defect(Cause),
+    /// The log does not continue the checkpoint.
+    Behind,
+    Sound(Box<Facts>),
+}
+
+pub(super) struct Facts {
+    pub(super) account: State,
+    pub(super) has_key: bool,
+    pub(super) is_suspended: bool,
+    pub(super) log: Option<([u8; 32], Head)>,
+    pub(super) news: News,
+}
+
+/// Contents of the entries after the checkpoint.
+#[derive(Default)]
+pub(super) struct News {
+    /// Number of deliveries of each plan, and the newest of them.
+    pub(super) deliveries: BTreeMap<String, (u64, VecDeque<Delivery>)>,
+    pub(super) promises: Vec<Promised>,
+    /// Receipts with the entry that they confirm, and the time of their arrival.
+    pub(super) receipts: Vec<(Cid, Receipt, u64)>,
+    pub(super) subscribers: BTreeMap<Fingerprint, Subscriber>,
+    unverified_receipts: VecDeque<EntryFields>,
+}
+
+/// Returns a value that changes with each file that [`read`] uses. Returns `None` if the home is gone.
+pub(super) fn stamp(home: &Path) -> Option<Vec<u8>> {
+    home.join("node.key").metadata().ok()?;
+    let log = tlog::paths::own_dir(home);
+    let mut stamp = Vec::new();
+    for file in [
+        State::path(home),
+        home.join(homes::SETTINGS),
+        home.join("recipients.txt"),
+        log.join("checkpoint"),
+        tlog::hosted::pause_file(home),
+        log,
+    ] {
+        let values = file.metadata().map_or([0; 3], |file| {
+            let time = (file.ctime() << 30) ^ file.ctime_nsec();
+            [file.ino(), file.len(), time.cast_unsigned()]
+        });
+        stamp.extend(values.map(u64::to_le_bytes).as_flattened());
+    }
+    Some(stamp)
+}
+
+/// Returns true if a home gets deliveries, or has the traces of an account that got some.
+pub(super) fn is_tenant(home: &Path) -> bool {
+    let has = |name| files::path(home, name).exists();
+    !State::read(home).is_ok_and(|state| state.is_blank()) || (has("account.lock") && has("files"))
+}
+
+/// Returns the hash of the first entry in the log of a home.
+pub(super) fn identity(home: &Path) -> Option<[u8; 32]> {
+    tlog::open_own(home).ok()??.node(0, 0).ok()
+}
+
+/// Fails only for a reason that says nothing about the home. `head` is the size and the root of the checkpoint.
+pub(super) fn read(home: &Path, head: Option<(u64, [u8; 32])>) -> Result<Reading> {
+    let defect = |error, cause| {
+        if lacks_descriptors(&error) {
+            return Err(error);
+        }
+        Ok(Reading::Defect(cause))
+    };
+    match State::read(home) {
+        Ok(account) if account.is_blank() => Ok(Reading::Defect(Cause::AccountGone)),
+        Ok(account) => read_log(home, account, head).or_else(|error| defect(error, Cause::Damage)),
+        Err(error) => defect(error, Cause::AccountDamaged),
+    }
+}
+
+fn read_log(home: &Path, account: State, head: Option<(u64, [u8; 32])>) -> Result<Reading> {
+    let mut facts = Box::new(Facts {
+        account,
+        has_key: !lacks_recipients(home),
+        is_suspended: homes::is_suspended(home),
+        log: None,
+        news: News::default(),
+    });
+    let Some(log) = tlog::open_own(home)? else {
+        return Ok(head.map_or(Reading::Sound(facts), |_| Reading::Behind));
+    };
+    if let Some((size, root)) = head
+        && (log.head().size < size
+            || tree::root(size, |level, index| log.node(level, index))? != root)
+    {
+        return Ok(Reading::Behind);
+    }
+    facts.news = News::read(&log, head.map_or(0, |(size, _)| size))?;
+    facts.log = Some((log.node(0, 0)?, log.head().clone()));
+    Ok(Reading::Sound(facts))
+}
+
+impl News {
+    fn read(log: &LogReader, from: u64) -> Result<Self> {
+        let mut news = Self::default();
+        let size = log.head().size;
+        if from == size {
+            return Ok(news);
+        }
+        let keys = tlog::key_history(log)?;
+        for first in (from..size).step_by(BUNDLE_WIDTH as usize) {
+            let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
+            for (index, bytes) in (first..).zip(entries) {
+                let entry = UnverifiedEntry::parse(&bytes)
+                    .map_err(|reason| LogError::Entry { index, reason })?;
+                if keys.validity(index) == Validity::Valid {
+                    news.add(entry.cid(), entry.fields_unverified());
+                }
+            }
+        }
+        let verify = |fields: EntryFields| {
+            let (entry, receipt) = Receipt::verify(&fields.actor, &fields.subject)?;
+            Some((entry, receipt, fields.time_ms))
+        };
+        news.receipts = news
+            .unverified_receipts
+            .drain(..)
+            .filter_map(verify)
+            .collect();
+        Ok(news)
+    }
+
+    fn add(&mut self, entry: Cid, fields: &EntryFields) {
+        let EntryFields { seq, time_ms, .. } = *fields;
+        let (Outcome::Ok, Some(first)) = (fields.outcome, fields.subject.first()) else {
+            return;
+        };
+        let fingerprint = Fingerprint::of(first);
+        if let Some(delivery) = Delivery::of(entry, fields) {
+            let (count, newest) = self.deliveries.entry(delivery.plan.clone()).or_default();
+            *count += 1;
+            push_bounded(newest, delivery, PERIODS + 1);
+        } else if fields.action == Action::DELIVER_RECEIPT {
+            push_bounded(&mut self.unverified_receipts, fields.clone(), RECEIPTS_MAX);
+        } else if fields.action == Action::PROMISE
+            && let Some((plan, promise)) = Promise::parse(&fields.subject)
+        {
+            self.promises.push(Promised {
+                seq,
+                time_ms,
+                plan,
+                promise,
+            });
+        } else if fields.action == Action::SUBSCRIBE {
+            let subscriber = Subscriber {
+                fingerprint,
+                node: fields.actor.clone(),
+                since_ms: time_ms,
+                revoked_ms: None,
+            };
+            self.subscribers.insert(fingerprint, subscriber);
+        } else if fields.action == Action::UNSUBSCRIBE
+            && let Some(subscriber) = self.subscribers.get_mut(&fingerprint)
+        {
+            subscriber.revoked_ms = Some(time_ms);
+        }
+    }
+}
+
+fn push_bounded<T>(queue: &mut VecDeque<T>, item: T, len_max: usize) {
+    if queue.len() == len_max {
+        queue.pop_front();
+    }
+    queue.push_back(item);
+}
+
+fn lacks_descriptors(error: &DeliveryError) -> bool {
+    iter::successors(error.source(), |&error| error.source())
+        .filter_map(|error| Errno::from_io_error(error.downcast_ref::<io::Error>()?))
+        .any(|errno| errno == Errno::MFILE || errno == Errno::NFILE)
+}
