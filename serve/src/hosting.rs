@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use delivery::Account;
+use delivery::{Account, roster::Roster};
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
 use snapshot::home::{Home, InitOptions};
@@ -67,6 +67,16 @@ pub(crate) fn add_tenant(
             "choose another name",
         ));
     }
+    // A new home would hide that the disk with the old one is not mounted.
+    if let Some(problem) = service
+        .gone_tenant(name)?
+        .and_then(|gone| gone.problem.clone())
+    {
+        return Err(Refusal::Conflict.with(
+            format!("there is already a tenant {name}, but {}", problem.error),
+            problem.hint.unwrap_or_default(),
+        ));
+    }
     id.map_or(Ok(()), |id| deliveries::require_free_id(service, name, id))?;
     // The server must never see half a home.
     let staging = tempfile::Builder::new()
@@ -97,6 +107,11 @@ pub(crate) fn add_tenant(
     fs::rename(home.path(), &path)
         .and_then(|()| Disk::default().sync_dir(directory))
         .map_err(at(&path))?;
+    let roster = service.roster()?;
+    roster.catch_up(&path)?;
+    if roster.tenant(name)?.is_some_and(|other| other.path != path) {
+        roster.adopt(directory)?;
+    }
     let last = service.last_start()?;
     match last.tenants {
         Some(_) => Ok(()),
@@ -118,11 +133,13 @@ pub(crate) fn set_tenant<E: From<ServeError>>(
         &tenant.home,
         &[event(Action::CONFIG, token, "settings", &settings)],
     )?;
-    Ok(settings.write(&tenant.home)?)
+    settings.write(&tenant.home)?;
+    Roster::write_through(&tenant.home);
+    Ok(())
 }
 
-/// Returns the path to which [`remove_tenant`] moves a home.
-pub fn path_after_removal(service: &Service, tenant: &Tenant) -> Result<PathBuf> {
+/// Returns the path to which [`remove_tenant`] moves a home. For a home that is gone, that is its old path.
+pub fn path_after_removal(tenant: &Tenant) -> Result<PathBuf> {
     if tenant.name == OWN_TENANT {
         return Err(Refusal::Conflict.with(
             "cannot remove the home of the server",
@@ -130,10 +147,12 @@ pub fn path_after_removal(service: &Service, tenant: &Tenant) -> Result<PathBuf>
         ));
     }
     leaving::require_no_retrieval_period(tenant)?;
+    if !tenant.home.exists() {
+        return Ok(tenant.home.clone());
+    }
     let path = |second| format!("{REMOVED}/{}-{second}", tenant.name);
-    let directory = directory(service)?;
     Ok((Time::now().0..)
-        .map(|second| directory.join(path(second)))
+        .map(|second| tenant.home.with_file_name(path(second)))
         .find(|path| !path.exists())
         .expect("the range is endless"))
 }
@@ -141,14 +160,18 @@ pub fn path_after_removal(service: &Service, tenant: &Tenant) -> Result<PathBuf>
 /// Revokes the tokens of a tenant, and moves its home out of the way. Deletes no snapshot and no key.
 pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) -> Result<PathBuf> {
     let _lock = lock_file(&service.path("tenants.lock"))?;
-    let target = path_after_removal(service, tenant)?;
+    let target = path_after_removal(tenant)?;
+    let roster = service.roster()?;
     // Every command has a shared lock on its home.
-    let home = File::open(&tenant.home).map_err(at(&tenant.home))?;
+    let home = (target != tenant.home).then(|| File::open(&tenant.home));
+    let home = home.transpose().map_err(at(&tenant.home))?;
     let jobs = service
         .database
         .read()
         .count::<Job>(&format!("tenant = ? AND {UNFINISHED}"), &[&tenant.name])?;
-    if jobs > 0 || flock(&home, FlockOperation::NonBlockingLockExclusive).is_err() {
+    if let Some(home) = &home
+        && (jobs > 0 || flock(home, FlockOperation::NonBlockingLockExclusive).is_err())
+    {
         let hint = format!(
             "`souverain tenant suspend {}` stops its jobs and its agent",
             tenant.name
@@ -161,11 +184,17 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
         &service.tenants.own_home,
         &[event(Action::TENANT_REMOVE, token, "tenant", &tenant.name)],
     )?;
-    let disk = Disk::default();
-    disk.create_dir(&target.with_file_name(""))
-        .and_then(|()| fs::rename(&tenant.home, &target))
-        .map_err(at(&target))?;
-    disk.sync_dir(directory(service)?)?;
+    if home.is_some() {
+        let disk = Disk::default();
+        disk.create_dir(&target.with_file_name(""))
+            .and_then(|()| fs::rename(&tenant.home, &target))
+            .map_err(at(&target))?;
+        disk.sync_dir(&tenant.home.with_file_name(""))?;
+    }
+    let known = roster.tenant(&tenant.name)?;
+    if known.is_some_and(|known| known.path == tenant.home) {
+        roster.remove(&tenant.name)?;
+    }
     service
         .database
         .write(|tables| forget_tenant(tables, &tenant.name))?;

@@ -51,7 +51,7 @@ fn parse_limit(text: &str, parse: fn(&str) -> Result<u64, SizeError>) -> Result<
 }
 
 impl Changes {
-    fn apply(&self, mut settings: TenantSettings) -> Result<TenantSettings, Error> {
+    pub(super) fn apply(&self, mut settings: TenantSettings) -> Result<TenantSettings, Error> {
         for root in &self.root {
             settings.roots.push(
                 path::absolute(root)?
@@ -102,7 +102,9 @@ pub fn set(
     without: &[String],
 ) -> Result<Arc<Tenant>, Error> {
     if let Some(id) = &changes.id {
-        deliveries::set_id(service, None, &*service.tenants.find(name)?, id)?;
+        let tenant = service.tenants.find(name)?;
+        deliveries::set_id(service, None, &tenant, id)?;
+        service.roster()?.catch_up(&tenant.home)?;
     }
     change(session, service, name, |old| {
         changes.apply(withdraw(old, without)?)

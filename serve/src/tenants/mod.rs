@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod databases;
+mod roster;
 mod settings;
 
 use std::{
@@ -12,13 +13,17 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use delivery::{account::State, subscription};
+pub(crate) use delivery::homes::REMOVED;
+use delivery::{account::State, roster::Roster, subscription};
 use rustix::fs::{FlockOperation, flock};
 use snapshot::name::Name;
 use store::private_file;
 
 pub(crate) use self::settings::refuse_password;
-pub use self::settings::{Maintenance, Quota, TenantSettings};
+pub use self::{
+    roster::Listing,
+    settings::{Maintenance, Quota, TenantSettings},
+};
 use crate::{
     Failure, ServeError,
     config::read_text,
@@ -29,8 +34,6 @@ use crate::{
 
 /// Name of the home of the server as a tenant. Beside a directory of tenants, the home is one only if it has plans or subscriptions.
 pub(crate) const OWN_TENANT: &str = "default";
-/// Directory among the homes of the tenants that contains those of removed ones.
-pub(crate) const REMOVED: &str = ".removed";
 
 /// Home with its settings at one time.
 #[derive(Debug, Default)]
@@ -79,6 +82,7 @@ pub struct Tenants {
     pub(crate) own_home: PathBuf,
     pub(crate) directory: Option<PathBuf>,
     loaded: Mutex<HashMap<String, Arc<Tenant>>>,
+    roster: Mutex<Option<Roster>>,
 }
 
 impl Tenants {
@@ -87,6 +91,7 @@ impl Tenants {
             own_home,
             directory,
             loaded: Mutex::default(),
+            roster: Mutex::default(),
         }
     }
 

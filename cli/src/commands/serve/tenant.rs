@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use operations::{Error, text::Printable};
-use serde_json::json;
+use serde_json::{Value, json};
 use serve::{
     Service,
     admin::{
@@ -11,7 +11,7 @@ use serve::{
         tenants::{self, Changes},
     },
     deliveries::{SubscriberState, Via},
-    hosting::{self, Keys},
+    hosting,
     tenants::Tenant,
 };
 
@@ -21,17 +21,17 @@ use crate::{context::Context, output::is_confirmed};
 /// Manage the tenants of `souverain serve`, with or without a running server
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
-    Add(AddArgs),
+    Add(super::add::AddArgs),
     Invite(InviteArgs),
     Confirm(ConfirmArgs),
     Revoke(RevokeArgs),
-    /// List the tenants; each line begins with the name
+    /// List the tenants with the state of their deliveries; each line begins with the name
     List(Location),
     Set(SetArgs),
     /// Stop the jobs, schedules and agent of a tenant; it can still read and download
     Suspend(Named),
-    /// Let a suspended tenant run jobs again
-    Resume(Named),
+    Resume(super::resume::ResumeArgs),
+    ConfirmRestore(super::restore::ConfirmRestoreArgs),
     Register(RegisterArgs),
     Leave(LeaveArgs),
     Remove(RemoveArgs),
@@ -44,31 +44,6 @@ pub(crate) struct Named {
     pub(super) name: String,
     #[command(flatten)]
     pub(super) location: Location,
-}
-
-/// Create a home for a tenant
-///
-/// The home is write-only: it encrypts to the keys of the tenant, and cannot decrypt. With --id alone, it has no key until the
-/// tenant subscribes.
-#[derive(Debug, clap::Args)]
-#[command(
-    after_help = "Examples:\n  souverain tenant add acme --id 42 --to age1…\n  souverain tenant add acme --to age1… --root /srv/acme --tenants /srv/tenants"
-)]
-pub(crate) struct AddArgs {
-    #[command(flatten)]
-    named: Named,
-    /// Encrypt to this recipient: age1…, an SSH public key, the output of `init`, or a file with these; can be repeated
-    #[arg(
-        long,
-        value_name = "RECIPIENT",
-        required_unless_present_any = ["with_identity", "id"]
-    )]
-    to: Vec<String>,
-    /// Create an identity in the home instead, with which the operator can decrypt everything
-    #[arg(long, conflicts_with = "to")]
-    with_identity: bool,
-    #[command(flatten)]
-    changes: Changes,
 }
 
 /// Change the rights and limits of a tenant, and print them
@@ -102,34 +77,14 @@ impl Command {
     pub(in crate::commands) fn run(self, context: &Context) -> Result<(), Error> {
         let open = |location: &Location| location.open(context);
         let changed = match &self {
-            Self::Add(AddArgs {
-                named,
-                to,
-                with_identity,
-                changes,
-            }) => {
-                let keys = match (with_identity, to.is_empty()) {
-                    (true, _) => Keys::Identity,
-                    (false, true) => Keys::Later,
-                    (false, false) => Keys::Recipients(to.clone()),
-                };
-                let tenant = tenants::add(context, &named.location, &named.name, keys, changes)?;
-                print(context, &tenant)?;
-                context.note(match tenant.has_key {
-                    true => format!("Give the tenant the key of its log: {}", tenants::log_key(context, &tenant)?),
-                    false => format!("`souverain tenant invite {}` prints the ticket with which the tenant sends its key", tenant.name),
-                });
-                return Ok(());
-            }
+            Self::Add(args) => return args.run(context),
             Self::Invite(args) => return args.run(context),
             Self::Confirm(args) => return args.run(context),
             Self::Revoke(args) => return args.run(context),
+            Self::ConfirmRestore(args) => return args.run(context),
             Self::Register(args) => return args.run(context),
             Self::Leave(args) => return args.run(context),
-            Self::List(location) => {
-                let all = open(location)?.tenants.all()?;
-                return all.iter().try_for_each(|tenant| print(context, tenant));
-            }
+            Self::List(location) => return list(context, location),
             Self::Set(SetArgs {
                 named,
                 changes,
@@ -141,9 +96,9 @@ impl Command {
                 changes,
                 without,
             )?,
-            Self::Suspend(named) | Self::Resume(named) => {
-                let suspends = matches!(self, Self::Suspend(_));
-                tenants::set_suspended(context, &open(&named.location)?, &named.name, suspends)?
+            Self::Resume(args) => return args.run(context, |_, tenant| print(context, tenant)),
+            Self::Suspend(named) => {
+                tenants::set_suspended(context, &open(&named.location)?, &named.name, true)?
             }
             Self::Remove(args) => return args.run(context, &open(&args.named.location)?),
         };
@@ -153,16 +108,21 @@ impl Command {
 
 impl RemoveArgs {
     fn run(&self, context: &Context, service: &Service) -> Result<(), Error> {
-        let tenant = service.tenants.find(&self.named.name)?;
+        let tenant = service.tenant_to_remove(&self.named.name)?;
         let print = |kind, verb, path: PathBuf| {
+            let place = if path == tenant.home {
+                "it is a tenant again if its home comes back"
+            } else {
+                "new place of its home"
+            };
             let (name, path) = (&tenant.name, path.display().to_string());
             context.ui.print_result(
                 kind,
                 &json!({ "tenant": name, "moved_to": path }),
-                format!("{verb} {name} with its tokens and jobs; new place of its home: {path}"),
+                format!("{verb} {name} with its tokens and jobs; {place}: {path}"),
             )
         };
-        let target = hosting::path_after_removal(service, &tenant)?;
+        let target = hosting::path_after_removal(&tenant)?;
         if self.dry_run {
             return print("would_remove", "would remove", target);
         }
@@ -182,7 +142,52 @@ impl RemoveArgs {
     }
 }
 
-fn print(context: &Context, tenant: &Tenant) -> Result<(), Error> {
+pub(super) fn print(context: &Context, tenant: &Tenant) -> Result<(), Error> {
+    let (object, line) = describe(tenant);
+    context.ui.print_result("tenant", &object, Printable(&line))
+}
+
+fn list(context: &Context, location: &Location) -> Result<(), Error> {
+    let listing = location
+        .open(context)?
+        .list_tenants(location.tenants.is_none())?;
+    for (tenant, status) in &listing.tenants {
+        let (mut object, mut line) = describe(tenant);
+        object["delivery"] = Value::Null;
+        if let Some(status) = status {
+            object["delivery"] = json!({
+                "state": status.state, "severity": status.severity, "cause": status.cause, "text": status.text, "hint": status.hint,
+            });
+            if !status.is_healthy()
+                && tenant
+                    .problem
+                    .as_ref()
+                    .is_none_or(|one| one.error != status.text)
+            {
+                line += &format!("  {}: {}", status.state.name().to_uppercase(), status.text);
+            } else if status.is_healthy()
+                && tenant.has_key
+                && !tenant.settings.suspended
+                && !status.tenant.has_left
+            {
+                line += &format!("  {}", status.text);
+            }
+        }
+        context
+            .ui
+            .print_result("tenant", &object, Printable(&line))?;
+    }
+    let hints = listing
+        .groups
+        .iter()
+        .map(|group| format!("{}; {}", group.text, group.hint));
+    for note in hints.chain(listing.notes) {
+        context.note(Printable(&note));
+    }
+    Ok(())
+}
+
+fn describe(tenant: &Tenant) -> (Value, String) {
     let Tenant {
         name,
         home,
@@ -234,9 +239,7 @@ fn print(context: &Context, tenant: &Tenant) -> Result<(), Error> {
             .iter()
             .map(|problem| format!("INVALID: {}", problem.error)),
     );
-    context
-        .ui
-        .print_result("tenant", &object, Printable(&parts.join("  ")))
+    (object, parts.join("  "))
 }
 
 fn describe_deliveries(tenant: &Tenant) -> Vec<String> {

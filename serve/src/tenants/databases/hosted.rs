@@ -1,24 +1,19 @@
 //! Lets commands that know only the home of a tenant find the other tenants of its server.
 
 use std::{
-    fs,
-    os::unix::ffi::OsStrExt,
     path::{self, Path, PathBuf},
     sync::Arc,
 };
 
-use snapshot::disk::durable_file;
+use delivery::homes::{self, SERVER_FILE};
 
 use super::{Asker, Databases, Export};
 use crate::{
     Failure,
-    error::{Result, at},
+    error::Result,
     plans,
     tenants::{Tenant, Tenants, settings},
 };
-
-/// File in the directory of the tenants with the path of the server's own home.
-const SERVER_FILE: &str = ".server";
 
 /// Home of a hosted tenant, with the databases that all tenants use.
 pub(crate) struct HostedHome {
@@ -69,22 +64,15 @@ impl HostedHome {
 impl Tenants {
     /// Writes the path of the server's home into the directory of the tenants.
     pub(crate) fn mark_directory(&self) -> Result<()> {
-        let Some(path) = self.directory.as_ref().map(|all| all.join(SERVER_FILE)) else {
-            return Ok(());
-        };
-        let own_home = self.own_home.as_os_str().as_bytes();
-        match fs::read(&path).is_ok_and(|found| found == own_home) {
-            true => Ok(()),
-            false => durable_file::replace(&path, own_home).map_err(at(&path)),
-        }
+        let mark = |directory: &PathBuf| homes::mark(directory, &self.own_home);
+        Ok(self.directory.iter().try_for_each(mark)?)
     }
 }
 
 /// Returns the home of the server that hosts `home`. That of an earlier release is unknown, and gets a path without plans.
 fn server_home(home: &Path) -> Option<PathBuf> {
     let marker = home.with_file_name(SERVER_FILE);
-    if let Ok(bytes) = fs::read(&marker) {
-        let server = PathBuf::from(std::ffi::OsStr::from_bytes(&bytes));
+    if let Some(server) = homes::server_of(home.parent()?) {
         return (home.canonicalize().ok()? != server).then_some(server);
     }
     // The server's own home can have settings too.

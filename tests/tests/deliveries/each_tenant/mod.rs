@@ -2,7 +2,11 @@
 
 mod failures;
 mod files;
+mod mending;
+mod overview;
 mod resumption;
+mod roster;
+mod rows;
 mod schemas;
 
 use std::{collections::BTreeMap, fs};

@@ -1,0 +1,106 @@
+//! The server remembers its tenants when homes, accounts or the roster itself are lost.
+
+use std::fs;
+
+use super::Service;
+
+const ROSTER: &str = "home/delivery/roster.sqlite";
+
+fn after_first_round() -> Service {
+    let service = Service::new();
+    service.plan(&[]);
+    service.run(&[]).delivered_to_all();
+    service
+}
+
+fn rename(service: &Service, from: &str, to: &str) {
+    fs::rename(service.sandbox.path(from), service.sandbox.path(to)).expect("renames");
+}
+
+fn remove(service: &Service, file: &str) {
+    fs::remove_file(service.sandbox.path(file)).expect("removes");
+}
+
+fn unmount(service: &Service) {
+    rename(service, "tenants", "disk");
+    fs::create_dir(service.sandbox.path("tenants")).expect("creates");
+}
+
+/// Returns the cause, or else the state, of each tenant in `tenant list`.
+fn listed(service: &Service) -> Vec<String> {
+    let tenants = service.sandbox.objects(&["tenant", "list", "--json"]);
+    let states = tenants.iter().filter_map(|tenant| {
+        let status = &tenant["delivery"];
+        status["cause"].as_str().or(status["state"].as_str())
+    });
+    states.map(str::to_owned).collect()
+}
+
+#[test]
+fn tenants_without_homes_fail_by_name_until_they_are_back_or_removed() {
+    let service = after_first_round();
+    let sandbox = &service.sandbox;
+    unmount(&service);
+    sandbox.run(&["status"]).failed(1, "acme, bolt, cora");
+    service.run(&[]).ended(1, &["failed"; 3]);
+    (sandbox.run(&["tenant", "add", "acme", "--id", "1"])).failed(1, "mount its disk");
+    sandbox.ok(&["tenant", "remove", "cora", "--dry-run"]);
+    assert_eq!(listed(&service), ["home_gone"; 3]);
+
+    rename(&service, "disk/cora", "lost");
+    rename(&service, "disk", "tenants");
+    assert_eq!(listed(&service), ["delivered", "delivered", "home_gone"]);
+    for name in ["bolt", "cora"] {
+        sandbox.ok(&["tenant", "remove", name, "--yes"]);
+    }
+    service.run(&[]).ended(0, &["delivered"]);
+    sandbox.ok(&["status"]);
+}
+
+#[test]
+fn lost_accounts_come_back_from_the_roster() {
+    let service = after_first_round();
+    let sandbox = &service.sandbox;
+    let files = ["acme", "bolt"].map(|name| format!("tenants/{name}/delivery/account.json"));
+    let accounts = || files.each_ref().map(|file| sandbox.read(file));
+    let before = accounts();
+    remove(&service, &files[0]);
+    sandbox.write(&files[1], "{");
+    let ran = service
+        .run(&[])
+        .ended(1, &["failed", "failed", "delivered"]);
+    ran.assert_says("`souverain tenant set acme --id=1 ");
+    assert_eq!(
+        listed(&service),
+        ["account_gone", "account_damaged", "delivered"]
+    );
+    (sandbox.run(&["tenant", "set", "acme", "--id=9"])).failed(1, "it had the id 1");
+    sandbox.ok(&["tenant", "set", "acme", "--id=1"]);
+    sandbox.ok(&["tenant", "set", "bolt", "--id=2"]);
+    assert_eq!(accounts(), before);
+    service.run(&[]).delivered_to_all();
+}
+
+#[test]
+fn server_gets_its_roster_by_itself() {
+    let service = after_first_round();
+    let sandbox = &service.sandbox;
+    // The first start after an upgrade finds no disk.
+    remove(&service, ROSTER);
+    remove(&service, "home/delivery/roster.created");
+    unmount(&service);
+    sandbox.run(&["status"]).failed(1, "are gone");
+    service.run(&[]).ended(1, &[]).assert_says("are gone");
+    rename(&service, "disk", "tenants");
+    assert_eq!(listed(&service), ["delivered"; 3]);
+    assert_eq!(sandbox.run(&["tenant", "list"]).succeeded().stderr, "");
+
+    let sound = fs::read(sandbox.path(ROSTER)).expect("reads");
+    for start in [0, 8192] {
+        let mut damaged = sound.clone();
+        damaged[start..].fill(0xa5);
+        sandbox.write(ROSTER, damaged);
+        sandbox.run(&["tenant", "list"]).exited(0, "was rebuilt");
+        assert_eq!(listed(&service), ["delivered"; 3]);
+    }
+}
