@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{has_signed, sign};
 
 /// Maximum number of bytes in one CID.
-const INLINE_LEN: usize = 64;
+pub(super) const INLINE_LEN: usize = 64;
 /// Maximum of the times in a promise, in seconds: a hundred years.
 const SECONDS_MAX: u64 = 100 * 366 * 24 * 60 * 60;
 

@@ -1,15 +1,17 @@
 //! Formats of deliveries. No files, sockets or clocks.
 
+pub mod announcement;
 pub mod contents;
 pub mod entries;
 pub mod fingerprint;
+mod mail;
 pub mod ticket;
 pub mod wire;
 
 use libp2p_identity::Keypair;
 
 /// Signs a message with the key of a node.
-fn sign(key: &Keypair, message: &[u8]) -> Vec<u8> {
+pub(crate) fn sign(key: &Keypair, message: &[u8]) -> Vec<u8> {
     key.sign(message).expect("Ed25519 keys sign any message")
 }
 

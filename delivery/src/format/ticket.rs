@@ -1,6 +1,6 @@
 //! Tickets: the one-time secret with which a tenant subscribes, and the way to the server.
 
-use std::{fmt, str::FromStr};
+use std::{collections::BTreeMap, fmt, net::IpAddr, str::FromStr};
 
 use cid::Cid;
 use data_encoding::BASE64URL_NOPAD;
@@ -17,9 +17,11 @@ use serde::{Deserialize, Serialize};
 use snapshot::name::Name;
 use zeroize::Zeroizing;
 
+use super::mail;
+
 /// Start of each ticket, of any version.
 pub const TICKET_PREFIX: &str = "souverain-ticket-";
-pub const TICKET_SIZE_MAX: usize = 16 << 10;
+const TICKET_SIZE_MAX: usize = 16 << 10;
 pub const ADDRESSES_MAX: usize = 16;
 const VERSION: &str = "1.";
 const CHECKSUM_LEN: usize = 4;
@@ -87,23 +89,66 @@ impl Ticket {
         format!("{TICKET_PREFIX}{VERSION}{}", BASE64URL_NOPAD.encode(&bytes)).into()
     }
 
-    /// Parses a ticket that a mail program may have wrapped or quoted.
+    /// Returns the ticket in a text such as a mail. Fails if the text has tickets of several tenants.
     pub fn parse(text: &str) -> Result<Self, TicketError> {
-        let is_noise = |letter: char| letter.is_whitespace() || "\u{feff}>\"'“”".contains(letter);
-        let text = Zeroizing::new(text.replace(is_noise, ""));
-        let rest = (text.strip_prefix(TICKET_PREFIX)).ok_or(TicketError::NoTicket)?;
-        let rest = rest.strip_prefix(VERSION).ok_or(match rest.contains('.') {
-            true => TicketError::LaterVersion,
-            false => TicketError::Damaged,
-        })?;
-        Self::decode(rest).ok_or(TicketError::Damaged)
+        let only = <[Self; 1]>::try_from(Self::find_all(text)?);
+        only.map(|[only]| only).map_err(|_| TicketError::Damaged)
     }
 
+    /// Returns one ticket for each tenant in a text. A reply can quote an older ticket, so the one that expires last counts.
+    pub fn find_all(text: &str) -> Result<Vec<Self>, TicketError> {
+        let mut found = BTreeMap::<String, Self>::new();
+        let mut error = TicketError::NoTicket;
+        mail::readings(text, &mut |reading| {
+            let letters = Zeroizing::new(String::from_iter(reading.chars().filter_map(letter)));
+            // A phone writes the first letter of a sentence in upper case.
+            for rest in letters.split(&TICKET_PREFIX[1..]).skip(1) {
+                match Self::after_prefix(rest) {
+                    Ok(new) => {
+                        let log = new.log.name().to_owned();
+                        if found
+                            .get(&log)
+                            .is_none_or(|old| old.expires_ms < new.expires_ms)
+                        {
+                            found.insert(log, new);
+                        }
+                    }
+                    Err(_) if error == TicketError::LaterVersion => {}
+                    Err(new) => error = new,
+                }
+            }
+        });
+        if found.is_empty() {
+            return Err(error);
+        }
+        Ok(found.into_values().collect())
+    }
+
+    fn after_prefix(text: &str) -> Result<Self, TicketError> {
+        if let Some(rest) = text.strip_prefix(VERSION) {
+            return Self::decode(rest).ok_or(TicketError::Damaged);
+        }
+        match text.split_once('.') {
+            Some((version, _)) if version.parse::<u32>().is_ok() => Err(TicketError::LaterVersion),
+            _ => Err(TicketError::Damaged),
+        }
+    }
+
+    /// Decodes the ticket at the start of a text. Its map says where it ends.
     fn decode(text: &str) -> Option<Self> {
-        let bytes = Zeroizing::new(BASE64URL_NOPAD.decode(text.as_bytes()).ok()?);
-        let (bytes, checksum) = bytes.split_last_chunk::<CHECKSUM_LEN>()?;
-        sha256(bytes).starts_with(checksum).then_some(())?;
-        let wire: Wire = serde_ipld_dagcbor::from_slice(bytes).ok()?;
+        let text = text.split('.').next()?;
+        let groups = text.len().min(TICKET_SIZE_MAX) / 4;
+        let bytes = Zeroizing::new(
+            BASE64URL_NOPAD
+                .decode(&text.as_bytes()[..groups * 4])
+                .ok()?,
+        );
+        let mut rest = &bytes[..];
+        let wire: Wire = serde_ipld_dagcbor::de::from_reader_once(&mut rest).ok()?;
+        let map = &bytes[..bytes.len() - rest.len()];
+        let whole = Zeroizing::new([map, &sha256(map)[..CHECKSUM_LEN]].concat());
+        let expected = Zeroizing::new(BASE64URL_NOPAD.encode(&whole));
+        text.starts_with(expected.as_str()).then_some(())?;
         let log: VerifierKey = wire.log.parse().ok()?;
         genesis(log.name())?;
         (wire.addresses.len() <= ADDRESSES_MAX).then_some(Self {
@@ -127,6 +172,14 @@ impl Ticket {
     }
 }
 
+/// Returns the letter of a ticket for which a character stands.
+fn letter(typed: char) -> Option<char> {
+    match typed {
+        '\u{2010}'..='\u{2013}' | '\u{2212}' => Some('-'),
+        _ => (typed.is_ascii_alphanumeric() || matches!(typed, '-' | '_' | '.')).then_some(typed),
+    }
+}
+
 /// Returns true if the ticket with this id has signed a subscription.
 pub(crate) fn is_proof(id: &[u8; 32], subscription: &Cid, proof: &[u8]) -> bool {
     let message = [PROOF_DOMAIN, &subscription.to_bytes()].concat();
@@ -141,6 +194,21 @@ pub(crate) fn genesis(origin: &str) -> Option<Cid> {
 impl fmt::Debug for Ticket {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Ticket of {}", self.tenant)
+    }
+}
+
+impl Address {
+    /// Returns true if the address names the machine that dials it.
+    #[must_use]
+    pub fn is_loopback(&self) -> bool {
+        let text = self.to_string();
+        let host = match self {
+            Self::Peer(_) => text.split('/').nth(2),
+            Self::Web(url) => url.host_str(),
+        };
+        let host = host.unwrap_or_default().trim_matches(['[', ']']);
+        let ip = host.parse().map(|ip: IpAddr| ip.to_canonical());
+        host == "localhost" || ip.is_ok_and(|ip| ip.is_loopback() || ip.is_unspecified())
     }
 }
 
@@ -206,9 +274,51 @@ mod tests {
     #[test]
     fn survives_a_mail_program() {
         let text = text();
-        let mailed = format!("\u{feff}> {}\r\n> {} \r\n", &text[..70], &text[70..]);
-        let ticket = Ticket::parse(&mailed).expect("it parses");
-        assert_eq!(ticket.encode().expose_secret(), text);
+        let wrapped = |glue: &str| [&text[..9], &text[9..70], &text[70..]].join(glue);
+        let base64 = |body: &str| data_encoding::BASE64_MIME.encode(body.as_bytes());
+        let html = format!(
+            "<p>{}</p>",
+            wrapped("<wbr>&shy;<br />&gt; ").replace('-', "&#45;")
+        );
+        for mail in [
+            format!("\u{feff}> {} \r\n", wrapped("\r\n> ")),
+            format!("Hello,\n\n{}\nBest wishes\n-- \nAnn", wrapped("\n")),
+            format!("It begins with souverain-ticket-1. Here: « `{text}` »."),
+            format!("S{}.", &text[1..]),
+            format!("<{text}>\n> {text}\n> {}", &text[..80]),
+            format!("Ann> {}", wrapped("\nAnn> ")),
+            format!("{{\"body\": \"{}\"}}", wrapped("\\r\\n")),
+            wrapped("\u{200b}").replace('-', "\u{2011}"),
+            wrapped("=\r\n=C2=A0=20\r\n").replace('.', "=2E"),
+            format!(
+                "Subject: ticket\r\n\r\n{}--end--",
+                base64(&format!("Voilà: {text}"))
+            ),
+            base64(&html),
+            html,
+        ] {
+            let ticket = Ticket::parse(&mail).expect(&mail);
+            assert_eq!(ticket.encode().expose_secret(), text);
+        }
+    }
+
+    #[test]
+    fn takes_the_later_ticket_of_a_thread() {
+        let old = text();
+        // The three sizes of the time give each length of the last group of Base64.
+        for expires_ms in [6, 200, 300] {
+            let mut new = Ticket::parse(&old).expect("it parses");
+            new.expires_ms = expires_ms;
+            let new = new.encode().expose_secret().to_owned();
+            for thread in [format!("{new} You wrote: {old}"), format!("{old} {new}")] {
+                assert_eq!(
+                    Ticket::parse(&thread).map(|one| one.expires_ms),
+                    Ok(expires_ms)
+                );
+            }
+        }
+        let later = Ticket::parse(&old.replace("-1.", "-2."));
+        assert_eq!(later.err(), Some(TicketError::LaterVersion));
     }
 
     #[test]
