@@ -35,6 +35,9 @@ pub(crate) struct Circumstances {
     pub(crate) began_ms: Option<i64>,
     /// Time at which a snapshot of another node was listed, in milliseconds since 1970.
     pub(crate) arrived_ms: Option<i64>,
+    /// Series of a delivery, and the index of its entry in the operator's log.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) delivery: Option<(SourceId, u64)>,
 }
 
 impl Circumstances {

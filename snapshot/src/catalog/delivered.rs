@@ -14,12 +14,14 @@ use super::{
 pub const TAG_PREFIX: &str = "delivery-";
 
 /// Stages that a listed snapshot continues a series of deliveries, and gives it a tag. If it `lacks_data`, it replaces no earlier one.
+/// `seq` is the index of its entry in the operator's log.
 ///
 /// Returns the sources of the last good delivery that it lacks, or that have lost half of their size. Then it lacks data too.
 pub fn join_series(
     store: &Store,
     root: &Cid,
     (series, tag): (&str, String),
+    seq: u64,
     lacks_data: bool,
 ) -> Result<Vec<String>, CatalogError> {
     let _turn = store.keep_turn()?;
@@ -56,6 +58,7 @@ pub fn join_series(
         }
     }
     circumstances.is_compared = true;
+    circumstances.delivery = Some((SourceId::new(series.as_bytes()), seq));
     circumstances.lacks_data = lacks_data || !smaller.is_empty();
     set_recorded(store, root, &recorded)?;
     Ok(smaller)

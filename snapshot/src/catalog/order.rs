@@ -2,6 +2,7 @@
 //!
 //! Exports of this home, and recovered ones, stay in the order in which they were listed, whatever the clock showed. A snapshot
 //! from another node goes between them by the time in its manifest, but never after its own arrival: that node chose the time.
+//! Deliveries of one plan have the order of the operator's log.
 
 use super::ListedSnapshot;
 use crate::clock;
@@ -26,6 +27,7 @@ pub(super) fn sort(snapshots: Vec<ListedSnapshot>) -> Vec<ListedSnapshot> {
             limit = times[place];
         }
     }
+    follow_logs(&snapshots, &mut times);
     let mut timed: Vec<_> = times.into_iter().zip(snapshots).collect();
     for copies in timed.chunk_by_mut(|(_, a), (_, b)| a.has_same_data(b)) {
         let time = copies[0].0;
@@ -33,6 +35,22 @@ pub(super) fn sort(snapshots: Vec<ListedSnapshot>) -> Vec<ListedSnapshot> {
     }
     timed.sort_by_key(|(time, _)| *time);
     timed.into_iter().map(|(_, snapshot)| snapshot).collect()
+}
+
+/// Moves each delivery behind the one before it in its series.
+fn follow_logs(snapshots: &[ListedSnapshot], times: &mut [i64]) {
+    let places = snapshots.iter().enumerate();
+    let mut deliveries: Vec<_> = places
+        .filter_map(|(place, one)| Some((one.circumstances.delivery.as_ref()?, place)))
+        .collect();
+    deliveries.sort();
+    for series in deliveries.chunk_by(|(a, _), (b, _)| a.0 == b.0) {
+        let mut earliest = i64::MIN;
+        for (_, place) in series {
+            times[*place] = times[*place].max(earliest);
+            earliest = times[*place].saturating_add(1);
+        }
+    }
 }
 
 /// Returns when each snapshot was listed, if that is known. The times never fall: where the clock of this home was wrong, a
