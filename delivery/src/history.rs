@@ -12,8 +12,9 @@ use store::log::{BUNDLE_WIDTH, LogReader};
 use tlog::LogError;
 
 use crate::{
-    DeliveryError,
+    Address, DeliveryError,
     format::{
+        announcement,
         entries::{Promise, Receipt, inlined},
         fingerprint::Fingerprint,
     },
@@ -25,10 +26,14 @@ pub struct History {
     pub deliveries: Vec<Delivery>,
     pub promises: Vec<Promised>,
     pub subscribers: Vec<Subscribed>,
+    /// Each list of addresses that the server has stated.
+    pub announcements: Vec<Vec<Address>>,
     /// Index and digest of the newest list of erasures.
     pub erasures: Option<(u64, Cid)>,
     /// Index and digest of the statement that the tenant has left.
     pub left: Option<(u64, Cid)>,
+    /// Index of the first entry after the last restore of the server.
+    pub resumed: Option<u64>,
     /// Time of the last entry.
     pub end_ms: u64,
     /// Position in `deliveries`, by the CID of the entry.
@@ -65,6 +70,8 @@ pub struct Subscribed {
     pub seq: u64,
     pub node: String,
     pub fingerprint: Fingerprint,
+    /// Index of the entry that revoked it, or that gave its node other keys.
+    pub ended: Option<u64>,
 }
 
 impl Delivery {
@@ -95,7 +102,8 @@ impl History {
     pub fn read_from(log: &LogReader, from: u64) -> Result<Self, DeliveryError> {
         let (keys, size, mut history) = (tlog::key_history(log)?, log.head().size, Self::default());
         // A fast search, so that most entries are not parsed.
-        let words = ["deliver", "promise", "subscribe", "leave"].map(memmem::Finder::new);
+        let words =
+            ["deliver", "promise", "subscribe", "leave", "announce"].map(memmem::Finder::new);
         for first in (from..size).step_by(BUNDLE_WIDTH as usize) {
             let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
             for (index, bytes) in (first..).zip(entries) {
@@ -114,6 +122,9 @@ impl History {
     pub fn add(&mut self, entry: Cid, fields: &EntryFields) {
         let EntryFields { seq, time_ms, .. } = *fields;
         self.end_ms = time_ms;
+        if fields.action == Action::DELIVER_RESUME {
+            self.resumed = Some(seq);
+        }
         let (Outcome::Ok, Some(first)) = (fields.outcome, fields.subject.first()) else {
             return;
         };
@@ -135,15 +146,35 @@ impl History {
             };
             (self.promises).extend(Promise::parse(&fields.subject).map(promised));
         } else if fields.action == Action::SUBSCRIBE {
+            self.end_subscription(seq, |one| one.node == fields.actor);
             self.subscribers.push(Subscribed {
                 seq,
                 node: fields.actor.clone(),
                 fingerprint: Fingerprint::of(first),
+                ended: None,
             });
+        } else if fields.action == Action::UNSUBSCRIBE {
+            self.end_subscription(seq, |one| one.fingerprint == Fingerprint::of(first));
+        } else if fields.action == Action::ANNOUNCE {
+            self.announcements
+                .push(announcement::parse(&fields.subject));
         } else if fields.action == Action::DELIVER_ERASURES {
             self.erasures = Some((seq, *first));
         } else if fields.action == Action::LEAVE {
             self.left = Some((seq, *first));
+        }
+    }
+
+    /// Returns the fingerprint with which a node is subscribed now.
+    #[must_use]
+    pub fn fingerprint_of(&self, node: &str) -> Option<Fingerprint> {
+        let newest = self.subscribers.iter().rfind(|one| one.node == node)?;
+        newest.ended.is_none().then_some(newest.fingerprint)
+    }
+
+    fn end_subscription(&mut self, seq: u64, is_it: impl Fn(&Subscribed) -> bool) {
+        if let Some(newest) = self.subscribers.iter_mut().rfind(|one| is_it(one)) {
+            newest.ended.get_or_insert(seq);
         }
     }
 }

@@ -65,15 +65,8 @@ impl Client {
         subscription: &Subscription,
         stop: Arc<AtomicBool>,
     ) -> Result<Self, DeliveryError> {
-        let (mut peer, mut routes) = (Vec::new(), Vec::new());
-        for address in subscription.addresses.iter().cloned() {
-            match address {
-                Address::Peer(address) => peer.push(address),
-                Address::Web(url) => routes.push(Route::Web(url)),
-            }
-        }
-        let peers = peer.chunk_by(|a, b| peer_of(a).ok() == peer_of(b).ok());
-        routes.splice(..0, peers.map(|same| Route::Peer(same.to_vec())));
+        let groups = subscription.routes().into_iter();
+        let routes = groups.flat_map(Route::all_of).collect();
         Ok(Self {
             key: home.node_key().clone(),
             tenant: subscription.tenant.clone(),
@@ -111,6 +104,17 @@ impl Client {
             Answer::Done => Ok(()),
             _ => Err(unexpected()),
         }
+    }
+
+    /// Returns true if the last answer may have come from one of these addresses.
+    #[must_use]
+    pub fn uses_any_of(&self, addresses: &[Address]) -> bool {
+        let route = self.routes.get(self.preferred.get());
+        addresses.iter().any(|address| match (route, address) {
+            (Some(Route::Peer(own)), Address::Peer(address)) => own.contains(address),
+            (Some(Route::Web(own)), Address::Web(url)) => own == url,
+            _ => false,
+        })
     }
 
     fn ask_routes(&self, request: &[u8]) -> Result<Answer, DeliveryError> {
@@ -184,6 +188,23 @@ impl Client {
 }
 
 impl Route {
+    /// Returns the routes over libp2p first.
+    fn all_of(addresses: Vec<Address>) -> Vec<Self> {
+        let mut peer = Vec::new();
+        let mut web = Vec::new();
+        for address in addresses {
+            match address {
+                Address::Peer(address) => peer.push(address),
+                Address::Web(url) => web.push(Self::Web(url)),
+            }
+        }
+        let peers = peer.chunk_by(|a, b| peer_of(a).ok() == peer_of(b).ok());
+        peers
+            .map(|same| Self::Peer(same.to_vec()))
+            .chain(web)
+            .collect()
+    }
+
     fn describe(&self, error: &(dyn Error + 'static)) -> String {
         let causes = iter::successors(Some(error), |&error| error.source());
         let cause = causes.last().unwrap_or(error).to_string();

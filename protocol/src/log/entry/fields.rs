@@ -145,9 +145,11 @@ actions! {
     TICKET = "ticket": "A ticket for a subscription was issued.";
     TICKET_REVOKE = "ticket.revoke": "The open tickets were revoked.";
     PROMISE = "promise": "The operator stated how old the newest delivery may get.";
+    ANNOUNCE = "announce": "The operator stated the addresses of its server.";
     DELIVER = "deliver": "A snapshot was made for the tenant. The second subject is the digest of the list of its tables.";
     DELIVER_RECEIPT = "deliver.receipt": "A subscriber signed that it has a delivery.";
     DELIVER_ERASURES = "deliver.erasures": "The list of the tenant's erasures changed. The subject is its digest.";
+    DELIVER_RESUME = "deliver.resume": "The operator confirmed that the log continues here, after a restore or the claim of one.";
     RECEIVE = "receive": "A delivery arrived. The subjects are the snapshot and the entry that delivered it.";
     LEAVE = "leave": "The tenant has left. The subject is the digest of the statement.";
     REGISTER = "register": "The exportable tables and formats were described. The subject is the digest of the description.";
