@@ -12,7 +12,7 @@ use delivery::{
     DeliveryError, application,
     client::Client,
     follow,
-    format::{ticket::TICKET_SIZE_MAX, wire::Ask},
+    format::wire::Ask,
     subscription::{self, Subscription},
 };
 use protocol::{keys::ClassIdentity, log::entry::Action};
@@ -23,10 +23,11 @@ use zeroize::Zeroizing;
 
 use crate::{
     Error, Session, forget::RuleOptions, init, input::KeyOptions, settings::Settings,
-    text::Printable,
+    subscribed_keys, text::Printable,
 };
 
 const IDENTITY_SIZE_MAX: usize = 64 << 10;
+const MAIL_SIZE_MAX: u64 = 16 << 20;
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -57,11 +58,28 @@ pub struct Report {
     pub keep: Settings,
 }
 
-/// Reads a ticket from a file that may have passed through an editor or a mail program.
+/// Finds the ticket in a text, such as a saved mail.
 pub fn read_ticket(input: impl Read) -> Result<Ticket, Error> {
-    let text = protocol::text::read(input, TICKET_SIZE_MAX)
+    let mut bytes = Zeroizing::new(Vec::new());
+    let size = (input.take(MAIL_SIZE_MAX + 1).read_to_end(&mut bytes))
         .map_err(|cause| Error::usage("cannot read the ticket").with_cause(&cause))?;
-    Ok(Ticket::parse(&text).map_err(DeliveryError::from)?)
+    if size as u64 > MAIL_SIZE_MAX {
+        let error = Error::usage("cannot read the ticket: the input is larger than 16 MiB");
+        return Err(error.with_hint("pass only the part with the ticket"));
+    }
+    // A ticket is ASCII, so the text around it can have any encoding.
+    let text = protocol::text::decode(&bytes)
+        .unwrap_or_else(|_| Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned()));
+    match <[_; 1]>::try_from(Ticket::find_all(&text).map_err(DeliveryError::from)?) {
+        Ok([only]) => Ok(only),
+        Err(all) => {
+            let names = Vec::from_iter(all.iter().map(|one| one.tenant.as_str())).join(", ");
+            Err(
+                Error::usage(format!("the input has several tickets: for {names}"))
+                    .with_hint("pass one ticket at a time"),
+            )
+        }
+    }
 }
 
 /// Sends the recipients of the home to the server. Creates the home if there is none, and passes it to `on_new_home`.
@@ -94,8 +112,13 @@ pub fn run(
         };
         let is_accepted = application::apply(&client, (&home, ticket, &recipients), identities)?;
         if is_accepted {
-            check_log(&home, &subscription, &client)?;
-            subscription.is_pending = false;
+            check_log(&home, &mut subscription, &client)?;
+        }
+        subscription.is_pending = !is_accepted;
+        subscription.keys.accept(recipients.strings().map(str::to_owned).collect());
+        if is_accepted {
+            let identities = || keys.load_without_prompt(Some(&home)).ok();
+            subscribed_keys::update(session, &home, &client, &mut subscription, identities)?;
         }
         subscription.save(home.path())?;
         let fingerprint = subscription.fingerprint.to_string();
@@ -121,6 +144,8 @@ pub fn run(
 }
 
 /// Changes the addresses or the rules of a subscription. `name` can be left out if the home has only one.
+///
+/// With identities, also sends the recipients of the home.
 pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Result<Report, Error> {
     options.rules.check()?;
     let home = session.open_home()?;
@@ -128,6 +153,20 @@ pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Resul
     let mut subscription = find(&home, name)?;
     options.apply_to(&mut subscription);
     subscription.save(home.path())?;
+    if !options.identities.is_empty() {
+        let keys = KeyOptions::with_identities(&options.identities);
+        let identities = keys.load(Some(&home), &session.reporter)?;
+        let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
+        follow::update(home.path(), &subscription, &client)?;
+        subscribed_keys::update(session, &home, &client, &mut subscription, || {
+            Some(identities)
+        })?;
+        subscription.save(home.path())?;
+        if let Some(problem) = subscription.key_problem() {
+            return Err(Error::failed(problem.what).with_hint(problem.hint));
+        }
+        subscribed_keys::warn(session, &home, &subscription)?;
+    }
     Ok(Report::of(&subscription))
 }
 
@@ -219,10 +258,13 @@ fn adopt(identity: &Path, home: &Path) -> Result<(), Error> {
 }
 
 /// Fails unless the log with the key in the ticket has the subscription. So only the real server can accept it.
-fn check_log(home: &Home, subscription: &Subscription, client: &Client) -> Result<(), Error> {
+fn check_log(home: &Home, subscription: &mut Subscription, client: &Client) -> Result<(), Error> {
     follow::update(home.path(), subscription, client)?;
-    let subscribers = subscription.history(home.path())?.subscribers;
-    match (subscribers.iter()).any(|one| one.fingerprint == subscription.fingerprint) {
+    let history = subscription.history(home.path())?;
+    subscription
+        .learned
+        .update(&subscription.addresses, &history.announcements);
+    match (history.subscribers.iter()).any(|one| one.fingerprint == subscription.fingerprint) {
         true => Ok(()),
         false => Err(DeliveryError::Invalid("a log without the subscription").into()),
     }
@@ -232,12 +274,13 @@ impl Options {
     /// Returns true if the options change nothing in a subscription.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.address.is_empty() && self.rules.is_empty()
+        self.address.is_empty() && self.rules.is_empty() && self.identities.is_empty()
     }
 
     fn apply_to(&self, subscription: &mut Subscription) {
         if !self.address.is_empty() {
             subscription.addresses.clone_from(&self.address);
+            subscription.learned.prefer(&self.address);
         }
         let rules = &self.rules;
         let keep = [

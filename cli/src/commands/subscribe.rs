@@ -18,13 +18,14 @@ use crate::context::Context;
 /// Creates a home if there is none, and sends its recipients to the server. Prints a fingerprint: the operator sees the same one.
 /// Then `souverain agent run` or `souverain sync` gets the deliveries. With rules, old deliveries are forgotten after each new one.
 ///
-/// Without a ticket, changes the addresses or the rules of a subscription. See docs/deliveries.md.
+/// Without a ticket, changes the addresses or the rules of a subscription, or confirms new recipients with `--identity`.
+/// See docs/deliveries.md.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     souverain subscribe - < ticket\n  \
     souverain subscribe --keep-daily 7 --keep-monthly 12")]
 pub(crate) struct Args {
-    /// File with the ticket, or - for standard input
+    /// File with the ticket or the mail that has it, or - for standard input
     #[arg(value_name = "FILE")]
     ticket: Option<PathBuf>,
     /// Choose the subscription to change by its name or fingerprint, if the home has several

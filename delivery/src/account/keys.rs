@@ -59,7 +59,7 @@ impl Account<'_> {
             if recipients.iter().all(|key| known.contains(key)) {
                 return Ok(AddedKey::Known);
             }
-            self.union(&recipients)?;
+            self.recipients_with(state, &node, &recipients)?;
             pending(state, fingerprint, &node, &recipients)?;
             if !known.is_empty() {
                 return Ok(AddedKey::Pending(fingerprint));

@@ -45,7 +45,7 @@ impl Account<'_> {
             if (state.subscribers.iter()).any(|one| one.fingerprint == fingerprint) {
                 return Ok(Answer::Done);
             }
-            self.union(&application.recipients)?;
+            self.recipients_with(state, node, &application.recipients)?;
             let request = pending(state, fingerprint, node, &application.recipients)?;
             let solution = solve(request.challenge.as_bytes(), &digest);
             let reason = if self.home.lacks_recipients() {
@@ -70,10 +70,26 @@ impl Account<'_> {
         let reason = format!("confirmed by {}", self.actor.unwrap_or("the operator"));
         self.change(|state| {
             let mut known = state.subscribers.iter();
-            match known.find(|one| one.fingerprint == fingerprint) {
-                Some(known) => Ok(known.clone()),
-                None => self.admit(state, keys.origin().as_str(), fingerprint, &reason),
+            if let Some(known) = known.find(|one| one.fingerprint == fingerprint) {
+                return Ok(known.clone());
             }
+            let request = state
+                .pending
+                .iter()
+                .find(|one| one.fingerprint == fingerprint);
+            // A node cannot consent to its own new keys.
+            let request = request.filter(|one| Some(one.node.as_str()) != self.actor);
+            let request = request.ok_or(DeliveryError::UnknownFingerprint(fingerprint))?;
+            let subscriber = |node: &str| state.subscribers.iter().find(|one| one.node == node);
+            let is_operator = self.actor.and_then(subscriber).is_none();
+            // The operator's consent also covers replaced keys that the operator has named.
+            let replaced = subscriber(&request.node).filter(|_| is_operator);
+            let replaced = replaced
+                .map(|one| one.recipients.clone())
+                .unwrap_or_default();
+            let admitted = self.admit(state, keys.origin().as_str(), fingerprint, &reason)?;
+            self.withdraw(state, &replaced)?;
+            Ok(admitted)
         })
     }
 
@@ -97,6 +113,9 @@ impl Account<'_> {
             self.record(vec![self.event(Action::UNSUBSCRIBE, vec![digest])])?;
             for ticket in &mut state.tickets {
                 ticket.is_revoked |= ticket.used_by.is_some_and(is_it);
+            }
+            if let Some(gone) = &gone {
+                state.pending.retain(|one| one.node != gone.node);
             }
             state.misuse = None;
             self.withdraw(state, &gone.map(|one| one.brought).unwrap_or_default())
@@ -154,7 +173,12 @@ impl Account<'_> {
             .extract_if(.., |one| one.fingerprint == fingerprint);
         let request = (requests.next()).ok_or(DeliveryError::UnknownFingerprint(fingerprint))?;
         drop(requests);
-        let (known, all) = (self.recipients()?, self.union(&request.recipients)?);
+        let known = self.recipients()?;
+        let all = self.recipients_with(state, &request.node, &request.recipients)?;
+        let earlier = state
+            .subscribers
+            .iter()
+            .find(|one| one.node == request.node);
         let was_brought = |key| {
             state
                 .subscribers
@@ -167,7 +191,10 @@ impl Account<'_> {
         let subscriber = Subscriber {
             fingerprint,
             brought: brought.cloned().collect(),
-            since: if has_key(&known) {
+            since: if let Some(earlier) = earlier {
+                // The node may not have fetched all deliveries for its former keys.
+                earlier.since
+            } else if has_key(&known) {
                 0
             } else {
                 self.log()?.head().size
@@ -176,8 +203,8 @@ impl Account<'_> {
             node: request.node,
             recipients: request.recipients,
         };
-        let is_replaced = |one: &mut Subscriber| one.node == subscriber.node;
-        let replaced = state.subscribers.extract_if(.., is_replaced).next();
+        state.subscribers.retain(|one| one.node != subscriber.node);
+        state.pending.retain(|one| one.node != subscriber.node);
         if state.subscribers.len() >= SUBSCRIBERS_MAX {
             return Err(Refusal::TooMany.into());
         }
@@ -191,12 +218,11 @@ impl Account<'_> {
         state.subscribers.push(subscriber.clone());
         // After a crash between the two files, the node can still show that it has a key.
         self.home.set_default_recipients(Some(&all))?;
-        self.withdraw(state, &replaced.map(|one| one.brought).unwrap_or_default())?;
         Ok(subscriber)
     }
 
     /// Takes those of some keys out of the recipients that no subscriber has.
-    fn withdraw(&self, state: &State, keys: &[String]) -> Result<(), DeliveryError> {
+    pub(super) fn withdraw(&self, state: &State, keys: &[String]) -> Result<(), DeliveryError> {
         if keys.is_empty() {
             return Ok(());
         }
@@ -222,15 +248,28 @@ impl Account<'_> {
         })
     }
 
-    /// Returns the recipients of the home with those of a request, which must be public keys in their canonical form and order.
-    pub(super) fn union(&self, sent: &[String]) -> Result<RecipientSet, DeliveryError> {
+    /// Returns the recipients of the home once a node has those of a request, in place of the keys that only this node brought.
+    /// The request must have public keys in their canonical form and order.
+    pub(super) fn recipients_with(
+        &self,
+        state: &State,
+        node: &str,
+        sent: &[String],
+    ) -> Result<RecipientSet, DeliveryError> {
         let parsed = (sent.len() <= RECIPIENTS_MAX).then(|| RecipientSet::parse_untrusted(sent));
         let parsed = (parsed.and_then(Result::ok)).filter(|set| set.strings().eq(sent));
         let parsed = parsed.ok_or(Refusal::Recipients)?;
-        if self.home.lacks_recipients() {
+        let (own, others): (Vec<_>, Vec<_>) =
+            state.subscribers.iter().partition(|one| one.node == node);
+        let mut kept = self.recipients()?;
+        kept.retain(|key| {
+            !own.iter().any(|one| one.brought.contains(key))
+                || others.iter().any(|one| one.recipients.contains(key))
+        });
+        if kept.is_empty() {
             return Ok(parsed);
         }
-        let all = self.home.default_recipients()?.union(&parsed);
+        let all = RecipientSet::parse(&kept)?.union(&parsed);
         Ok(all.map_err(|_| Refusal::Recipients)?)
     }
 }

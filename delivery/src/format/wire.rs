@@ -31,6 +31,12 @@ pub struct Request {
 #[serde(deny_unknown_fields, rename_all = "snake_case")]
 pub enum Ask {
     Subscribe(Application),
+    Rekey(KeyChange),
+    /// Ends the use of a former recipient of the node.
+    Retire {
+        recipient: String,
+        solution: Option<ByteBuf>,
+    },
     /// Lets a pending request have deliveries.
     Confirm(Fingerprint),
     /// Entries from an index on. With `waits`, the server first waits a while for one after that index.
@@ -47,12 +53,36 @@ pub enum Ask {
         digest: Cid,
         offset: u64,
     },
+    /// Returns entries to a server that has lost them.
+    Restore(Offer),
     /// Confirms the delivery in the entry with this index.
     Receipt {
         seq: u64,
         time: u64,
         signature: ByteBuf,
     },
+}
+
+/// Request of a subscriber for other recipients.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct KeyChange {
+    pub recipients: Vec<String>,
+    /// Size of the node's copy of the log. A later change makes the request invalid.
+    pub seen: u64,
+    pub solution: Option<ByteBuf>,
+}
+
+/// Part of a subscriber's copy of the log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Offer {
+    pub checkpoint: ByteBuf,
+    /// Index of the first entry.
+    pub first: u64,
+    pub entries: Vec<ByteBuf>,
+    /// Keys of the subscription, of which the log has only the digest.
+    pub recipients: Vec<String>,
 }
 
 /// Request for a subscription.
@@ -88,6 +118,8 @@ pub enum Answer {
         size: u64,
         part: ByteBuf,
     },
+    /// Index of the next entry that the server lacks.
+    Wanted(u64),
     Refused(Refusal),
 }
 
