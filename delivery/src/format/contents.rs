@@ -4,6 +4,13 @@ use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
 
+/// Maximum number of rows whose loss from one table can be routine, whatever its name is.
+const ROUTINE_ROWS_MAX: u64 = 10;
+/// Words in the names of tables whose rows come and go.
+const TRANSIENT: &[&str] = &[
+    "basket", "cache", "cart", "lock", "outbox", "queue", "session", "token",
+];
+
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contents {
     pub tables: Vec<Table>,
@@ -24,6 +31,15 @@ pub struct Loss {
     pub table: Table,
     /// `None` if the table is gone or withheld.
     pub rows: Option<u64>,
+}
+
+/// Losses from one delivery to another.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Shrinkage {
+    /// Losses that need the tenant's consent.
+    pub lost: Vec<Loss>,
+    /// Losses of everyday use, such as an emptied cart.
+    pub routine: Vec<Loss>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -51,7 +67,7 @@ impl Contents {
         (wire.v == 1).then_some(wire.contents)
     }
 
-    /// Returns the tables of an earlier delivery that have disappeared, or lost at least half of their rows.
+    /// Returns the tables of an earlier delivery that have disappeared with rows, or lost at least half of them.
     #[must_use]
     pub fn losses(&self, earlier: &Self) -> Vec<Loss> {
         let now = self.tables.iter().map(|table| (&table.name, table.rows));
@@ -59,10 +75,43 @@ impl Contents {
         let loss = |table: &Table| {
             let rows = now.get(&table.name).copied();
             let table = table.clone();
-            (rows.is_none_or(|rows| table.rows > 0 && rows <= table.rows / 2))
+            (table.rows > 0 && rows.is_none_or(|rows| rows <= table.rows / 2))
                 .then_some(Loss { table, rows })
         };
         earlier.tables.iter().filter_map(loss).collect()
+    }
+
+    /// Sorts the [`losses`](Self::losses). Those of a few rows are routine while they add up to less than a third of all rows.
+    #[must_use]
+    pub fn compare(&self, earlier: &Self) -> Shrinkage {
+        let losses = self.losses(earlier);
+        let lasting = losses.iter().filter(|loss| !loss.table.is_transient());
+        let missing = lasting.map(Loss::missing).fold(0, u64::saturating_add);
+        let all = earlier.tables.iter().map(|table| table.rows);
+        let is_little = missing.saturating_mul(3) < all.fold(0, u64::saturating_add);
+        let (routine, lost) = losses.into_iter().partition(|loss| {
+            loss.rows.is_some()
+                && (loss.table.is_transient() || (is_little && loss.missing() <= ROUTINE_ROWS_MAX))
+        });
+        Shrinkage { lost, routine }
+    }
+}
+
+impl Table {
+    fn is_transient(&self) -> bool {
+        let name = self.name.rsplit('.').next().unwrap_or_default();
+        let words = name.as_bytes().chunk_by(|a, b| {
+            a.is_ascii_alphabetic()
+                && (b.is_ascii_lowercase() || (a.is_ascii_uppercase() && b.is_ascii_uppercase()))
+        });
+        let mut words = words.map(|word| String::from_utf8_lossy(word).to_lowercase());
+        words.any(|word| TRANSIENT.contains(&word.trim_end_matches('s')))
+    }
+}
+
+impl Loss {
+    fn missing(&self) -> u64 {
+        self.table.rows.saturating_sub(self.rows.unwrap_or(0))
     }
 }
 
@@ -86,16 +135,40 @@ impl fmt::Display for Loss {
 mod tests {
     use super::*;
 
-    #[test]
-    fn finds_tables_that_disappear_or_shrink_by_half() {
-        let contents = |tables: &[(&str, u64)]| Contents {
+    fn contents(tables: &[(&str, u64)]) -> Contents {
+        Contents {
             tables: Vec::from_iter(tables.iter().map(|&(name, rows)| Table {
                 name: name.to_owned(),
                 rows,
             })),
             withheld: Vec::new(),
-        };
-        let before = contents(&[("a", 10), ("b", 10), ("c", 0), ("d", 0), ("e", 1), ("f", 3)]);
+        }
+    }
+
+    #[test]
+    fn tells_routine_losses_from_lost_data() {
+        for (name, before, now, others, lost_and_routine) in [
+            ("unused", 0, None, 3, (0, 0)),
+            ("wishes", 1, Some(0), 3, (0, 1)),
+            ("wishes", 10, Some(0), 100, (0, 1)),
+            ("shop.CartItems", 500, Some(0), 3, (0, 1)),
+            ("USER_SESSIONS", 500, Some(2), 3, (0, 1)),
+            ("cart.cartons", 500, Some(0), 3, (1, 0)),
+            ("carts", 1, None, 100, (1, 0)),
+            ("orders", 2, Some(0), 2, (1, 0)),
+            ("orders", 11, Some(0), 100_000, (1, 0)),
+        ] {
+            let old = contents(&[("others", others), (name, before)]);
+            let mut new = vec![("others", others)];
+            new.extend(now.map(|rows| (name, rows)));
+            let Shrinkage { lost, routine } = contents(&new).compare(&old);
+            assert_eq!((lost.len(), routine.len()), lost_and_routine, "{name}");
+        }
+    }
+
+    #[test]
+    fn finds_tables_that_disappear_or_shrink_by_half() {
+        let before = contents(&[("a", 10), ("b", 10), ("c", 0), ("d", 1), ("e", 1), ("f", 3)]);
         let now = contents(&[("a", 5), ("b", 6), ("c", 0), ("e", 0), ("f", 2), ("g", 0)]);
         let losses = now.losses(&before).into_iter();
         let losses = Vec::from_iter(losses.map(|loss| (loss.table.name, loss.rows)));

@@ -1,5 +1,9 @@
 //! The tenant's side: its subscriptions in `HOME/delivery/subscriptions/`, and whether their promises hold.
 
+mod keys;
+mod losses;
+mod routes;
+
 use std::{
     collections::BTreeMap,
     fs, io,
@@ -13,14 +17,21 @@ use serde::{Deserialize, Serialize};
 use snapshot::{clock::now_ms, home::Home, keys::RecipientSet};
 use store::log::LogReader;
 
+pub use self::{
+    keys::{Keys, Mismatch},
+    losses::Spared,
+    routes::Learned,
+};
 use crate::{
     Address, Contents, DeliveryError, Fingerprint, History, Ticket, files,
     format::{contents::Loss, fingerprint},
-    history::Delivery,
     periods::{self, Horizon, OpenPromise, time},
 };
 
 const DIRECTORY: &str = "subscriptions";
+/// Times for which a node that has never seen a promise may stay without an answer: before its first sync, and later.
+const FIRST_SYNC_MS: u64 = 26 * 3_600_000;
+const SILENCE_MAX_MS: u64 = 8 * 24 * 3_600_000;
 
 /// Times are in milliseconds since 1970, by the clock of the tenant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,8 +40,13 @@ pub struct Subscription {
     pub tenant: String,
     /// Key of the operator's log, from the ticket.
     pub log: String,
+    /// Addresses of the ticket, or those that the tenant has typed.
     pub addresses: Vec<Address>,
+    #[serde(default)]
+    pub learned: Learned,
     pub fingerprint: Fingerprint,
+    #[serde(default)]
+    pub keys: Keys,
     /// True until the server has sent its log.
     pub is_pending: bool,
     pub subscribed_ms: u64,
@@ -47,6 +63,8 @@ pub struct Subscription {
     /// Index of the entry of the last delivery of each plan that has lost no data, or that the tenant has accepted.
     #[serde(default)]
     pub good: BTreeMap<String, u64>,
+    #[serde(default)]
+    pub spared: Vec<Spared>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +81,7 @@ pub struct Health {
     /// Promises, each with the time at which it passes by the deliveries that have arrived.
     pub promises: Vec<OpenPromise>,
     pub has_left: bool,
+    pub is_forked: bool,
     /// Tables that are gone or much smaller in the newest deliveries.
     pub losses: Vec<Loss>,
     pub problem: Option<Problem>,
@@ -129,10 +148,14 @@ impl Subscription {
             error: None,
             received: BTreeMap::new(),
             good: BTreeMap::new(),
+            spared: Vec::new(),
+            learned: Learned::default(),
+            keys: Keys::default(),
         };
         Ok(match files::read_state::<Self>(&new.path(home.path()))? {
             Some(old) => Self {
                 addresses: new.addresses,
+                learned: new.learned,
                 fingerprint: new.fingerprint,
                 ..old
             },
@@ -179,27 +202,10 @@ impl Subscription {
         log.map_or(Ok(History::default()), |log| History::read(&log))
     }
 
-    /// Compares the tables of a delivery with those of the last good one of its plan.
-    pub fn losses(
-        &self,
-        home: &Path,
-        history: &History,
-        delivery: &Delivery,
-    ) -> Result<Vec<Loss>, DeliveryError> {
-        let seq = (self.good.get(&delivery.plan)).filter(|seq| **seq < delivery.seq);
-        let Some(good) = history.deliveries.iter().find(|one| Some(&one.seq) == seq) else {
-            return Ok(Vec::new());
-        };
-        let both =
-            kept_contents(home, &delivery.contents)?.zip(kept_contents(home, &good.contents)?);
-        Ok(both.map_or_else(Vec::new, |(new, old)| new.losses(&old)))
-    }
-
-    /// Returns true if a plan has a newer delivery than its last good one.
+    /// Returns the addresses of the server, in groups that are tried one after the other.
     #[must_use]
-    pub fn is_smaller(&self) -> bool {
-        let mut good = self.good.iter();
-        good.any(|(plan, seq)| (self.received.get(plan)).is_some_and(|newest| newest.seq > *seq))
+    pub fn routes(&self) -> [Vec<Address>; 3] {
+        self.learned.routes(&self.addresses)
     }
 
     pub fn health(&self, home: &Path) -> Result<Health, DeliveryError> {
@@ -208,7 +214,7 @@ impl Subscription {
         let mut lost = Vec::new();
         for delivery in &logged {
             if (self.received.get(&delivery.plan)).is_some_and(|one| one.seq == delivery.seq) {
-                lost.extend(self.losses(home, &history, delivery)?);
+                lost.extend(self.shrinkage(home, &history, delivery)?.lost);
             }
         }
         // Only a delivery that is here keeps the promise, and no date of the operator makes it newer than its arrival.
@@ -223,19 +229,25 @@ impl Subscription {
             open.due = open.due.max(time(first_ms));
         }
         let passed = promises.iter().find(|open| open.due < time(now_ms()));
+        let is_forked = self.is_forked(home)?;
         let problem = match passed {
-            _ if self.is_forked(home)? => Some(self.fork_problem()),
+            _ if is_forked => Some(self.fork_problem()),
             _ if self.is_pending => Some(self.pending_problem()),
+            _ if self.keys.are_wrong() => self.key_problem(),
             Some(OpenPromise { plan, due, .. }) => {
                 let last = logged.iter().rfind(|delivery| delivery.plan == *plan);
                 let has_arrived = |seq| self.received.get(plan).is_some_and(|one| one.seq >= seq);
                 Some(self.passed(*due, last.is_none_or(|last| has_arrived(last.seq))))
+            }
+            None if history.promises.is_empty() && self.received.is_empty() && !has_left => {
+                self.silence()
             }
             None => None,
         };
         Ok(Health {
             promises,
             has_left,
+            is_forked,
             losses: lost,
             problem,
         })
@@ -259,6 +271,22 @@ impl Subscription {
         };
         let hint = hint.to_owned();
         Problem { what, hint }
+    }
+
+    /// Reports a node that would not know of a promise that the operator has made since.
+    fn silence(&self) -> Option<Problem> {
+        let (since_ms, limit_ms) = match self.checked_ms {
+            Some(checked_ms) => (checked_ms, SILENCE_MAX_MS),
+            None => (self.subscribed_ms, FIRST_SYNC_MS),
+        };
+        (now_ms().saturating_sub(since_ms) > limit_ms).then(|| Problem {
+            what: format!(
+                "no delivery for {} has arrived, and this home has not synced since {}",
+                self.tenant,
+                time(since_ms)
+            ),
+            hint: "`souverain sync` asks the server now; run it from a timer".to_owned(),
+        })
     }
 
     fn pending_problem(&self) -> Problem {

@@ -4,6 +4,7 @@ use cid::{Cid, multihash::Multihash};
 use delivery::{
     Address, Contents, Fingerprint, History, Promise, Ticket,
     format::{
+        announcement,
         entries::Receipt,
         wire::{Answer, Request},
     },
@@ -33,7 +34,11 @@ pub(crate) fn run(bytes: &[u8]) {
         assert!(request.node.parse::<libp2p_identity::PeerId>().is_ok());
     }
     if let Some(contents) = Contents::parse(bytes) {
-        assert_eq!(Contents::default().losses(&contents).len(), contents.tables.len());
+        let filled = contents.tables.iter().filter(|table| table.rows > 0);
+        assert_eq!(
+            Contents::default().compare(&contents).lost.len(),
+            filled.count()
+        );
     }
     if let Some((_, signed)) = delivery::account::verify_departure(bytes) {
         assert!(text.starts_with(&signed));
@@ -42,10 +47,14 @@ pub(crate) fn run(bytes: &[u8]) {
 }
 
 fn judge_entry(bytes: &[u8]) {
-    let hashes = bytes.chunks(64).flat_map(|part| Multihash::wrap(HASH_IDENTITY, part));
+    let hashes = bytes
+        .chunks(64)
+        .flat_map(|part| Multihash::wrap(HASH_IDENTITY, part));
     let subjects = Vec::from_iter(hashes.map(|hash| Cid::new_v1(CODEC_RAW, hash)));
     let node = "12D3KooWCpcPdVheikUiNARg2rvfK9f3GZ9vbT7hnRyUNA2nigNU";
     assert_eq!(Receipt::verify(node, &subjects), None);
+    let announced = announcement::subjects(&announcement::parse(&subjects));
+    assert!(announced.len() <= protocol::log::entry::SUBJECTS_MAX);
     let mut history = History::default();
     let promised = Promise::parse(&subjects).map(|(plan, promise)| Promised {
         seq: 0,

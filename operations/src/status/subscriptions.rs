@@ -10,7 +10,7 @@ use serde::Serialize;
 use snapshot::home::Home;
 
 use super::{Event, OnEvent};
-use crate::{Error, Session, text::Printable};
+use crate::{Error, Session, subscribed_keys, text::Printable};
 
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
@@ -19,6 +19,8 @@ pub struct Subscribed {
     pub fingerprint: Fingerprint,
     pub ok: bool,
     pub pending: bool,
+    /// True if the operator has signed two histories.
+    pub forked: bool,
     /// True if the tenant has left the service.
     pub left: bool,
     /// Newest delivery in this home, and the time of its arrival.
@@ -47,6 +49,7 @@ pub(super) fn report(
             fingerprint: subscription.fingerprint,
             ok: health.problem.is_none(),
             pending: subscription.is_pending,
+            forked: health.is_forked,
             left: health.has_left,
             cid: newest.map(|one| one.root.clone()),
             received: newest.map(|one| time(one.time_ms)),
@@ -65,6 +68,9 @@ pub(super) fn report(
                 subscription.tenant
             );
             session.warn("delivery-smaller", Printable(&text))?;
+        }
+        if !health.has_left && !subscription.keys.are_wrong() {
+            subscribed_keys::warn(session, home, &subscription)?;
         }
         first = first.or(health.problem);
     }

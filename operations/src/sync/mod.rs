@@ -1,6 +1,8 @@
 //! Gets the new deliveries and erasures of the subscriptions of a home, and confirms them.
 
+mod news;
 mod receive;
+mod sizes;
 
 use std::{
     path::Path,
@@ -16,7 +18,7 @@ use serde::Serialize;
 use snapshot::{catalog, home::Home};
 
 use self::receive::Receiver;
-use crate::{Error, Session, forget, subscribe, text::as_text};
+use crate::{Error, Session, forget, subscribe, subscribed_keys, text::as_text};
 
 /// Delays between the attempts of [`keep_up`] to reach a server.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
@@ -100,11 +102,17 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
 pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result<(), Error> {
     let home = session.open_home()?;
     let mut subscription = subscribe::find(&home, Some(origin))?;
-    let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
+    let mut client = Client::new(&home, &subscription, session.progress.stop.clone())?;
+    let mut routes = subscription.routes();
     let addresses = subscription.addresses.clone();
     let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
     let mut last_error = None;
     while subscription.reload(home.path())? && subscription.addresses == addresses {
+        if routes != subscription.routes() {
+            routes = subscription.routes();
+            client = Client::new(&home, &subscription, session.progress.stop.clone())?;
+        }
+        let keys = subscribed_keys::wanted(&home, &subscription);
         let (began, done) = (
             Instant::now(),
             once(session, &home, &mut subscription, &client, on_event),
@@ -122,6 +130,7 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
         pause(session, backoff.next_delay())?;
         while last_error.is_none()
             && began.elapsed() < RECORD_INTERVAL
+            && keys == subscribed_keys::wanted(&home, &subscription)
             && matches!(follow::wait(&subscription, &client), Ok(false))
             && subscription.reload(home.path())?
         {
@@ -152,6 +161,7 @@ fn accept_newest(
         subscription.good.insert(plan.clone(), newest.seq);
     }
     store.commit()?;
+    subscription.spared.clear();
     subscription.save(home.path())?;
     if was_smaller {
         session.note(format!(

@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use delivery::{
-    DeliveryError, History,
+    Contents, DeliveryError, History,
     client::Client,
     fetch, follow,
     format::{
+        contents::{Loss, Shrinkage},
         entries::Receipt,
         wire::{Ask, Refusal},
     },
@@ -21,8 +22,10 @@ use protocol::log::entry::Action;
 use snapshot::{catalog, clock::now_ms, home::Home};
 use store::Store;
 
-use super::{Event, OnEvent, Received};
-use crate::{Error, Session, forget, input::KeyOptions, settings, text::Printable};
+use super::{Event, OnEvent, Received, news, sizes};
+use crate::{
+    Error, Session, forget, input::KeyOptions, settings, subscribed_keys, text::Printable,
+};
 
 pub(super) struct Receiver<'a, 'e> {
     pub(super) session: &'a Session,
@@ -38,13 +41,32 @@ impl Receiver<'_, '_> {
         let (log, since) = follow::update(home, self.subscription, self.client)?;
         (self.subscription.is_pending, self.subscription.checked_ms) = (false, Some(asked_ms));
         let (tenant, handled) = (&self.subscription.tenant.clone(), self.subscription.handled);
+        let history = History::read(&log)?;
+        self.learn_addresses(&history);
+        // Before the deliveries, so that a failure among them keeps no leaked key in use.
+        let identities = || {
+            KeyOptions::default()
+                .load_without_prompt(Some(self.home))
+                .ok()
+        };
+        subscribed_keys::update(
+            self.session,
+            self.home,
+            self.client,
+            self.subscription,
+            identities,
+        )?;
+        if history.left.is_none() {
+            subscribed_keys::warn(self.session, self.home, self.subscription)?;
+        }
         if handled == log.head().size {
             let deliveries = 0;
             return (self.on_event)(Event::Complete { tenant, deliveries });
         }
-        let history = History::read(&log)?;
         let is_new = |(seq, _): &(u64, Cid)| *seq >= handled;
-        self.warn_of_changes(&history)?;
+        let own = self.home.peer_id().to_string();
+        news::warn_of_subscribers(self.session, self.subscription, &history, &own)?;
+        news::warn_of_promises(self.session, &history, handled)?;
         // First, so that no restore of a new delivery lacks them.
         if let Some((_, digest)) = history.erasures.filter(is_new) {
             match fetch::erasures(self.client, self.home, &digest) {
@@ -66,7 +88,11 @@ impl Receiver<'_, '_> {
             // This adds the receipts to the copy of the log. The next attempt reports a lasting error.
             let _ = follow::update(home, self.subscription, self.client);
         }
-        if deliveries > 0 && !self.subscription.keep.is_empty() {
+        // Deliveries for other keys must not replace those that the tenant can open.
+        if deliveries > 0
+            && !self.subscription.keep.is_empty()
+            && !self.subscription.keys.are_wrong()
+        {
             self.forget(&history)?;
         }
         (self.on_event)(Event::Complete { tenant, deliveries })
@@ -91,7 +117,7 @@ impl Receiver<'_, '_> {
                     });
             drop(step);
             match fetched {
-                Ok((fetched, contents)) if self.accept(store, history, delivery)? => {
+                Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
                     count += 1;
                     (self.on_event)(Event::Received(&Received {
                         tenant: self.subscription.tenant.clone(),
@@ -131,14 +157,33 @@ impl Receiver<'_, '_> {
         store: Store,
         history: &History,
         delivery: &Delivery,
+        contents: &Contents,
     ) -> Result<bool, Error> {
         let (session, home, root) = (self.session, self.home, &delivery.root);
         let is_readable = self.describe(&store, root)?;
-        let losses = self.subscription.losses(home.path(), history, delivery)?;
+        let Shrinkage {
+            lost: losses,
+            routine,
+        } = self
+            .subscription
+            .shrinkage(home.path(), history, delivery)?;
         let series = self.series(delivery);
         let lacks_data = !is_readable || !losses.is_empty();
-        let smaller =
-            catalog::delivered::join_series(&store, root, (&series, self.tag()), lacks_data)?;
+        let mut smaller = catalog::delivered::join_series(
+            &store,
+            root,
+            (&series, self.tag()),
+            delivery.seq,
+            lacks_data,
+        )?;
+        if !lacks_data
+            && !smaller.is_empty()
+            && let Some(good) = self.subscription.good_before(history, delivery)
+            && self.is_routine(&store, [&good.root, root], &smaller, &routine)
+        {
+            catalog::circumstances::set_lacks_data(&store, root, false)?;
+            smaller.clear();
+        }
         store.commit()?;
         drop(store);
         for loss in &losses {
@@ -156,7 +201,16 @@ impl Receiver<'_, '_> {
                 "the last good delivery stays until you run `souverain sync --accept-smaller`",
             );
         } else if is_readable {
-            (self.subscription.good).insert(delivery.plan.clone(), delivery.seq);
+            self.subscription
+                .set_good(history, delivery, contents, &routine);
+            for loss in routine
+                .iter()
+                .filter(|_| !self.subscription.keep.is_empty())
+            {
+                session.note(Printable(&format!(
+                    "{loss}; the rules keep one earlier delivery for it"
+                )));
+            }
         }
         if !is_readable {
             let text = format!(
@@ -170,6 +224,13 @@ impl Receiver<'_, '_> {
             is_it(&entry.subject).then_some(entry.time_ms)
         })?;
         if logged.is_none() {
+            let own = home.peer_id().to_string();
+            if delivery.receipts.iter().any(|one| one.node == own) {
+                let text = format!(
+                    "a copy of this home has already confirmed the delivery {root}; unless this home was restored, give each machine its own ticket"
+                );
+                session.caution("other-subscriber", text)?;
+            }
             session.log_entry.begin(home, Action::RECEIVE)?;
             session.log_entry.add_subject(root);
             session.log_entry.add_subject(&delivery.entry);
@@ -206,39 +267,41 @@ impl Receiver<'_, '_> {
         }
     }
 
-    /// Warns of new subscribers, and of promises that became weaker.
-    fn warn_of_changes(&self, history: &History) -> Result<(), Error> {
+    /// Returns true if the schema and routine losses explain why some sources have shrunk from one delivery to another.
+    fn is_routine(
+        &self,
+        store: &Store,
+        roots: [&Cid; 2],
+        sources: &[String],
+        routine: &[Loss],
+    ) -> bool {
+        let Ok(identities) = KeyOptions::default().load_without_prompt(Some(self.home)) else {
+            return false;
+        };
+        let [Ok(old), Ok(new)] =
+            roots.map(|root| snapshot::open::open(store, root, &identities, None))
+        else {
+            return false;
+        };
+        (sources.iter())
+            .all(|name| sizes::keeps_its_rows(&old.manifest, &new.manifest, name, routine))
+    }
+
+    fn learn_addresses(&mut self, history: &History) {
         let Subscription {
-            tenant, handled, ..
-        } = &*self.subscription;
-        let own = self.home.peer_id().to_string();
-        for other in
-            (history.subscribers.iter()).filter(|one| one.seq >= *handled && one.node != own)
-        {
-            let fingerprint = other.fingerprint;
-            let text = format!(
-                "another node has subscribed to {tenant}, with the fingerprint {fingerprint}"
-            );
-            self.session.caution("other-subscriber", text)?;
+            tenant,
+            addresses,
+            learned,
+            ..
+        } = &mut *self.subscription;
+        let known = learned.routes(addresses).concat();
+        learned.update(addresses, &history.announcements);
+        learned.is_preferred = !self.client.uses_any_of(addresses);
+        for new in learned.announced.iter().filter(|one| !known.contains(one)) {
+            self.session.note(Printable(&format!(
+                "the server of {tenant} has a new address: {new}"
+            )));
         }
-        for (at, new) in history.promises.iter().enumerate() {
-            let old = history.promises[..at]
-                .iter()
-                .rfind(|old| old.plan == new.plan);
-            let old = old
-                .and_then(|old| old.promise)
-                .filter(|_| *handled > 0 && new.seq >= *handled);
-            let change = match (old, new.promise) {
-                (Some(_), None) => "has ended".to_owned(),
-                (Some(old), Some(new)) if new.max_age_s > old.max_age_s => {
-                    format!("now allows an age of {} hours", new.max_age_s / 3600)
-                }
-                _ => continue,
-            };
-            let text = format!("the promise of the plan {} {change}", Printable(&new.plan));
-            self.session.caution("promise-changed", text)?;
-        }
-        Ok(())
     }
 
     fn forget(&mut self, history: &History) -> Result<(), Error> {
@@ -246,6 +309,12 @@ impl Receiver<'_, '_> {
         (options.tag, options.prune) = (Some(self.tag()), true);
         let series = history.deliveries.iter().map(|one| self.series(one));
         options.series = Some(Vec::from_iter(BTreeSet::from_iter(series)));
+        for spared in &self.subscription.spared {
+            let what = format!("the former rows of {}", Printable(&spared.table.name));
+            options
+                .spared
+                .extend(spared.root.parse::<Cid>().ok().map(|root| (root, what)));
+        }
         let on_event = &mut |event: forget::Event<'_>| (self.on_event)(Event::Forget(event));
         forget::run(self.session, &options, on_event)
     }
