@@ -34,7 +34,11 @@ pub(crate) fn size_and_cosignature(home: &Path) -> Result<(u64, Option<Time>)> {
 /// Fails if the own log is lost, rolled back or forked, or if a followed log is forked.
 pub(crate) fn check(home: &Path) -> Result<()> {
     match tlog::open_own(home)? {
-        Some(reader) => tlog::check_may_sign(home, reader.head().size)?,
+        Some(reader) => match tlog::check_may_sign(home, reader.head().size) {
+            // The roster reports this once for all tenants.
+            Err(LogError::Paused) => {}
+            checked => checked?,
+        },
         None => tlog::check_not_lost(&Home::open(home)?)?,
     }
     match tlog::stored_forks(home)?

@@ -15,6 +15,7 @@ use protocol::{
     log::{
         bundle::{self, BUNDLE_ENTRIES_MAX, Bundle, BundleError, TrustedKeys, VerifiedBundle},
         chain::{read_ahead, read_all_ahead},
+        checkpoint::UnverifiedCheckpoint,
         detail::Disclosure,
         entry::{EntryError, EntryFields, UnverifiedEntry},
         tree::{prove_inclusion, prove_range},
@@ -27,6 +28,7 @@ use store::{StoreError, log::LogReader};
 use super::{
     LogError,
     details::{self, DetailsError, SealedDetails},
+    excerpt::Excerpt,
     state::key_history,
     verify::ordered_pool::OrderedPool,
 };
@@ -219,6 +221,28 @@ pub fn verify_bundle(
         cause,
     };
     let file = File::open(path).map_err(failed)?;
+    read_bundle(file, trust)
+}
+
+/// Reads a bundle that is consistent in itself. The caller compares it with a log.
+pub fn read_excerpt(file: impl Read) -> Result<Excerpt, BundleFileError> {
+    let (verified, bundle, _) = read_bundle(file, TrustedKeys::default())?;
+    Ok(Excerpt::of_bundle(&verified, bundle.first)?)
+}
+
+/// Returns the size of the log according to the start of a bundle. Verifies nothing.
+#[must_use]
+pub fn claimed_log_size(start: &[u8]) -> Option<u64> {
+    let root = car::Reader::new(start).ok()?.next_block().ok()??;
+    let bundle = Bundle::parse(root.bytes()).ok()?;
+    let checkpoint = UnverifiedCheckpoint::parse(bundle.checkpoint.as_bytes()).ok()?;
+    Some(checkpoint.checkpoint_unverified().size())
+}
+
+fn read_bundle(
+    file: impl Read,
+    trust: TrustedKeys<'_>,
+) -> Result<(VerifiedBundle, Bundle, Vec<Block>), BundleFileError> {
     let mut car = car::Reader::new(BufReader::new(file.take(FILE_SIZE_MAX)))?;
     let first = car.next_block()?;
     let root = first.filter(|block| car.roots() == [*block.cid()]);

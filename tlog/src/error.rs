@@ -114,6 +114,9 @@ pub enum LogError {
         "the log may be out of date: its files were copied, and no member or witness has confirmed them"
     )]
     Copied,
+    /// The home of a hosted tenant is a copy, or somebody has shown or claimed a later state of its log.
+    #[error("the tenant's home may have gone back in time, so the server signs nothing for it")]
+    Paused,
     /// A proof shows that the log has two histories.
     #[error("the log was forked, as proven by {}", proof.display())]
     Forked {

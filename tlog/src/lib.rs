@@ -11,6 +11,7 @@ mod copies;
 pub mod cosigned_checkpoints;
 pub mod details;
 mod error;
+pub mod excerpt;
 mod file;
 pub mod follower;
 mod forget;
@@ -31,7 +32,10 @@ mod witness_client;
 pub use archive::{
     ArchiveLogError, ArchiveReport, ArchiveSelection, age_to_time_ms, archivable_entries, archive,
 };
-pub use bundle::{BundleFileError, Inclusions, is_bundle, verify_bundle, write_bundle};
+pub use bundle::{
+    BundleFileError, Inclusions, claimed_log_size, is_bundle, read_excerpt, verify_bundle,
+    write_bundle,
+};
 pub use copies::{CopyEvent, CopyKind, HOLDER_NAME, LoggedCopy, copies, pinned};
 pub use details::{add_auditors, auditors, remove_auditors};
 pub use error::LogError;
@@ -41,6 +45,7 @@ pub use last_cosignatures::last_quorum_s;
 pub use own::{
     Event, OwnLog, Recorded, check_disk_space, check_not_lost,
     copy_detection::confirm_move,
+    hosted,
     rollback_guard::{check_may_sign, record_witness_answers},
 };
 pub use paths::{open_followed, open_own};

@@ -31,6 +31,13 @@ impl OldHome {
             .arg(archive);
         let status = tar.current_dir(sandbox.path("")).status();
         assert!(status.expect("tar runs").success());
+        // An upgrade keeps the files of a server, but unpacked ones would count as a restored backup.
+        for home in fs::read_dir(sandbox.path("tenants")).into_iter().flatten() {
+            let record = home.expect("an entry").path().join("log/own/created");
+            if record.exists() {
+                fs::remove_file(record).expect("removes");
+            }
+        }
         Self(sandbox)
     }
 

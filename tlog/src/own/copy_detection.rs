@@ -14,7 +14,7 @@ use std::{
 
 use snapshot::{disk::durable_file, federation::Federation};
 
-use crate::{LogError, OwnPolicy, paths::own_dir};
+use crate::{LogError, OwnPolicy, hosted, paths::own_dir};
 
 /// Checks that the log is where it was begun, or that nobody else can know a later state of it.
 ///
@@ -28,33 +28,52 @@ pub(crate) fn check(home: &Path) -> Result<(), LogError> {
 }
 
 /// Returns true if the log was copied since its state was last confirmed. Without a record, it counts as confirmed.
-pub(crate) fn is_copied(home: &Path) -> Result<bool, LogError> {
+pub fn is_copied(home: &Path) -> Result<bool, LogError> {
     let recorded = match fs::read_to_string(record(home)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
         recorded => recorded.map_err(|cause| LogError::io("read", &record(home), cause))?,
     };
-    let created = entries_id(home).map_err(|cause| LogError::io("read", &entries(home), cause))?;
-    Ok(recorded != created)
+    Ok(recorded != log_identity(home)?)
 }
 
-/// Records that the present files have the latest state of the log.
+/// Returns a text that differs for each copy of the log.
+pub fn log_identity(home: &Path) -> Result<String, LogError> {
+    entries_id(home).map_err(|cause| LogError::io("read", &entries(home), cause))
+}
+
+/// Records that the present files have the latest state of the log. A copy of a [hosted] home needs its operator for that.
 pub(crate) fn confirm(home: &Path) {
-    let path = record(home);
-    let confirmed = entries_id(home).and_then(|created| {
-        match fs::read_to_string(&path).is_ok_and(|recorded| recorded == created) {
-            true => Ok(()),
-            false => durable_file::replace(&path, created.as_bytes()),
-        }
-    });
-    if let Err(error) = confirmed {
+    if hosted::is_hosted(home) && record(home).exists() {
+        return;
+    }
+    if let Err(error) = accept(home) {
         tracing::debug!(%error, "cannot record the creation time of the log");
     }
 }
 
-/// Records that a log was moved to another disk, and is no copy. A log that was an unconfirmed copy before stays one.
+/// Makes the present files the original.
+pub(crate) fn accept(home: &Path) -> io::Result<()> {
+    let path = record(home);
+    let created = entries_id(home)?;
+    if fs::read_to_string(&path).is_ok_and(|recorded| recorded == created) {
+        return Ok(());
+    }
+    durable_file::replace(&path, created.as_bytes())
+}
+
+/// Records that a home was moved to another disk, with the homes of tenants inside it, and is no copy. A log that was an
+/// unconfirmed copy before stays one.
 pub fn confirm_move(from: &Path, to: &Path) {
-    if matches!(is_copied(from), Ok(false)) {
-        confirm(to);
+    if entries(to).exists()
+        && matches!(is_copied(from), Ok(false))
+        && let Err(error) = accept(to)
+    {
+        tracing::warn!(%error, home = %to.display(), "cannot record that a log was moved");
+    }
+    for entry in fs::read_dir(to).into_iter().flatten().flatten() {
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            confirm_move(&from.join(entry.file_name()), &entry.path());
+        }
     }
 }
 
@@ -103,6 +122,45 @@ mod tests {
     use crate::{Event, OwnLog, paths::policy_file};
 
     const SESSION: [u8; 16] = *b"\x01\x9b\x7c\x5e\x9d\x08\x7c\xc3\x98\xc4\xdc\x0c\x0c\x07\x39\x8f";
+
+    #[test]
+    fn hosted_home_is_paused_after_a_copy_but_not_after_a_move_of_its_server() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let [old, new, copy] = ["old", "new", "copy"].map(|name| directory.path().join(name));
+        let path = old.join("tenants/acme");
+        fs::create_dir_all(old.join("tenants")).expect("creates");
+        Home::init(&path, &InitOptions::default()).expect("a home");
+        fs::create_dir(path.join("delivery")).expect("creates");
+        fs::write(path.join(hosted::ACCOUNT_FILE), "").expect("writes");
+        let record = |server: &Path| {
+            let home = Home::open(&server.join("tenants/acme")).expect("a home");
+            crate::confirm_log(&home)?;
+            OwnLog::new(&home, SESSION).record(5, &[Event::success(Action::EXPORT)])
+        };
+        record(&old).expect("begins the log");
+        // Creation times can be coarser than this test is long.
+        for target in [&new, &copy] {
+            copy_folder(&old, target);
+            fs::write(super::record(&target.join("tenants/acme")), "time 1.0\n").expect("writes");
+        }
+        confirm_move(&copy, &new);
+        assert!(matches!(record(&new), Err(LogError::Paused)));
+        confirm_move(&old, &new);
+        record(&new).expect("it was moved");
+    }
+
+    fn copy_folder(from: &Path, to: &Path) {
+        fs::create_dir(to).expect("creates");
+        fs::set_permissions(to, from.metadata().expect("exists").permissions()).expect("sets");
+        for entry in fs::read_dir(from).expect("lists").flatten() {
+            let target = to.join(entry.file_name());
+            if entry.path().is_dir() {
+                copy_folder(&entry.path(), &target);
+            } else {
+                fs::copy(entry.path(), target).expect("copies");
+            }
+        }
+    }
 
     #[test]
     fn copied_log_waits_for_confirmation_of_witnesses() {

@@ -5,8 +5,10 @@
 
 pub(crate) mod copy_detection;
 mod disk_space;
+pub mod hosted;
 mod key_changes;
 mod lost_log;
+mod resume;
 pub(crate) mod rollback_guard;
 
 use cid::Cid;
@@ -79,6 +81,8 @@ pub struct Recorded {
 pub struct OwnLog<'a> {
     home: &'a Home,
     session: Session,
+    /// True for the writer that ends the pause of a hosted home.
+    ignores_pause: bool,
 }
 
 impl<'a> OwnLog<'a> {
@@ -88,6 +92,7 @@ impl<'a> OwnLog<'a> {
         Self {
             home,
             session: Session(session),
+            ignores_pause: false,
         }
     }
 
@@ -145,8 +150,12 @@ impl<'a> OwnLog<'a> {
             Some(reader) => Some(Chain::resume(key_history(&reader)?)),
             None => None,
         };
-        rollback_guard::check_may_sign(self.home.path(), writer.size())?;
-        copy_detection::check(self.home.path())?;
+        if self.ignores_pause {
+            rollback_guard::check_observers(self.home.path(), writer.size())?;
+        } else {
+            rollback_guard::check_may_sign(self.home.path(), writer.size())?;
+            copy_detection::check(self.home.path())?;
+        }
         let chain = self.recover(chain, &mut writer, recovered, now_ms)?;
         Ok((writer, chain))
     }

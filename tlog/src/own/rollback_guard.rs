@@ -25,7 +25,7 @@ use store::StoreError;
 use crate::{
     Answers, CosignError, LogError, OwnPolicy, Witness,
     file::{read_start, remove_if_present},
-    fork_proofs,
+    fork_proofs, hosted,
     paths::own_dir,
 };
 
@@ -36,6 +36,9 @@ const CLAIMS_SIZE_MAX: u64 = 1 << 20;
 
 /// Stores a newer checkpoint of the own log that others have.
 pub(crate) fn record_newer(home: &Path, seen: &SignedCheckpoint) -> Result<(), LogError> {
+    if hosted::is_hosted(home) {
+        hosted::pause(home)?;
+    }
     write(&own_dir(home).join("behind"), &seen.to_string())
 }
 
@@ -187,8 +190,17 @@ pub(crate) fn newer_size(home: &Path, size: u64) -> Result<Option<u64>, LogError
 /// Checks that the node may sign entries after the first `size` ones.
 ///
 /// # Errors
-/// Others have a newer version of the log, or the log was forked.
+/// Others have a newer version of the log, or the log was forked or is [paused](hosted).
 pub fn check_may_sign(home: &Path, size: u64) -> Result<(), LogError> {
+    check_observers(home, size)?;
+    if hosted::is_paused(home)? {
+        return Err(LogError::Paused);
+    }
+    Ok(())
+}
+
+/// Checks that no member or witness contradicts a log of this size.
+pub(crate) fn check_observers(home: &Path, size: u64) -> Result<(), LogError> {
     if let Some(proof) = forked(home) {
         return Err(LogError::Forked { proof });
     }

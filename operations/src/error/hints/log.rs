@@ -42,6 +42,9 @@ impl Explain for LogError {
             Self::Copied => unverified(
                 "start `souverain agent run`, and wait until a member of the federation or a witness can be reached. To continue offline, delete the file `log/own/created` in the home, but only if you are sure that no later copy of the home was ever used: otherwise, this forks the log permanently, and others can prove it",
             ),
+            Self::Paused => unverified(
+                "in the home of the server, `souverain tenant confirm-restore` lists the subscribers, and lets the deliveries continue",
+            ),
             Self::Forked { .. } => unverified(
                 "this log cannot be continued: `souverain log fork FILE` verifies the proof, and `souverain --home NEW init` creates a home with a new log",
             ),

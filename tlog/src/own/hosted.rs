@@ -1,0 +1,49 @@
+//! The rollback guard of a home whose log goes to the subscribers of a tenant.
+//!
+//! The home cannot ask them for a later state, and the entries that it lacks can revoke keys. So it is *paused* if it is a
+//! copy, or has the file `HOME/log/own/paused`, and only [`OwnLog::resume`](crate::OwnLog::resume) ends that.
+
+use std::path::{Path, PathBuf};
+
+use store::{Disk, private_file};
+
+pub use crate::own::copy_detection::{is_copied, log_identity};
+use crate::{LogError, file::remove_if_present, own::copy_detection, paths::own_dir};
+
+/// File that makes a home a hosted one. Homes of earlier releases have no other mark.
+pub const ACCOUNT_FILE: &str = "delivery/account.json";
+
+#[must_use]
+pub fn is_hosted(home: &Path) -> bool {
+    home.join(ACCOUNT_FILE).exists()
+}
+
+/// Returns the path of the file that pauses a log. The caller can keep the reasons in it.
+#[must_use]
+pub fn pause_file(home: &Path) -> PathBuf {
+    own_dir(home).join("paused")
+}
+
+pub fn is_paused(home: &Path) -> Result<bool, LogError> {
+    let path = pause_file(home);
+    let exists = path.try_exists();
+    Ok(exists.map_err(|cause| LogError::io("read", &path, cause))?
+        || (is_hosted(home) && is_copied(home)?))
+}
+
+/// Pauses a log durably. Keeps the content of an existing [`pause_file`].
+pub fn pause(home: &Path) -> Result<(), LogError> {
+    let path = pause_file(home);
+    let created = private_file().create(true).truncate(false).open(&path);
+    created
+        .and_then(|_| Disk::default().sync_dir(&own_dir(home)))
+        .map_err(|cause| LogError::io("write", &path, cause))
+}
+
+pub(crate) fn end_pause(home: &Path) -> Result<(), LogError> {
+    let path = pause_file(home);
+    copy_detection::accept(home)
+        .and_then(|()| remove_if_present(&path))
+        .and_then(|()| Disk::default().sync_dir(&own_dir(home)))
+        .map_err(|cause| LogError::io("remove", &path, cause))
+}
