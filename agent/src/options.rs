@@ -106,6 +106,7 @@ pub enum DhtChoice {
 impl Options {
     /// Starts the agent of a home with these options.
     pub fn start(self, session: &Session, home: &Home) -> Result<Daemon, Error> {
+        session.check_rollback(home)?;
         let http = self.http.map(|listen| HttpOptions {
             listen,
             gateway: self.gateway,

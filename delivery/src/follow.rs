@@ -2,25 +2,22 @@
 
 use std::path::Path;
 
-use protocol::log::{
-    chain::Chain,
-    checkpoint::UnverifiedCheckpoint,
-    entry::UnverifiedEntry,
-    fork::{Evidence, Fork, Signer},
-};
+use protocol::log::{chain::Chain, checkpoint::UnverifiedCheckpoint};
 use store::{
     Disk,
     log::{LogReader, LogWriter},
 };
 use tlog::{
     LogError,
+    excerpt::contradiction,
     state::{continue_chain, is_control},
 };
 
 use crate::{
     DeliveryError,
     client::{Client, unexpected},
-    format::wire::{Answer, Ask},
+    format::wire::{Answer, Ask, Refusal},
+    give_back,
     subscription::Subscription,
 };
 
@@ -31,8 +28,34 @@ const NOT_THE_LOG: DeliveryError = DeliveryError::Invalid("a log that does not m
 
 /// Fetches the new entries. Returns the log, and the index from which the subscriber can decrypt deliveries.
 ///
-/// Each answer begins with the last known entry, so that a fork shows at once.
+/// A server that has lost entries gets them back first.
 pub fn update(
+    home: &Path,
+    subscription: &Subscription,
+    client: &Client,
+) -> Result<(LogReader, u64), DeliveryError> {
+    let fetched = fetch(home, subscription, client);
+    let size = match fetched {
+        Err(DeliveryError::RolledBack { size, .. }) => size,
+        // The backup of the server can be older than the subscription.
+        Err(DeliveryError::Refused(Refusal::Unknown | Refusal::Pending)) => u64::MAX,
+        _ => return fetched,
+    };
+    let Some(log) = LogReader::open(&subscription.log_directory(home))? else {
+        return fetched;
+    };
+    let first = size.min(log.head().size).saturating_sub(1);
+    match give_back::offer(home, subscription, &log, client, first) {
+        Ok(()) => fetch(home, subscription, client),
+        Err(error) => {
+            tracing::debug!(%error, "cannot return entries to the server");
+            fetched
+        }
+    }
+}
+
+/// Each answer begins with the last known entry, so that a fork shows at once.
+fn fetch(
     home: &Path,
     subscription: &Subscription,
     client: &Client,
@@ -63,7 +86,7 @@ pub fn update(
         if have > 0 {
             let overlap = entries.next().ok_or(NOT_THE_LOG)?;
             if let Some(known) = known.as_ref().filter(|log| first < log.head().size) {
-                compare(known, &directory, first, &overlap)?;
+                compare(home, subscription, known, client, first, &overlap)?;
             }
         }
         let new = continue_chain(&mut chain, entries.collect(), size.saturating_sub(have))?;
@@ -100,25 +123,24 @@ pub fn wait(subscription: &Subscription, client: &Client) -> Result<bool, Delive
     }
 }
 
-/// Fails if the server has another entry at an index than the copy. Keeps the proof, if both are signed.
+/// Fails if the server has another entry at an index than the copy. Keeps the proof if both are signed, and tells the server.
 fn compare(
+    home: &Path,
+    subscription: &Subscription,
     log: &LogReader,
-    directory: &Path,
+    client: &Client,
     index: u64,
     sent: &[u8],
 ) -> Result<(), DeliveryError> {
-    let known = log.entry(index)?;
-    if known == sent {
+    if log.entry(index)? == sent {
         return Ok(());
     }
-    let keys = tlog::key_history(log)?;
-    let prove = || {
-        let [known, sent] = [&known, sent].map(|bytes| UnverifiedEntry::parse(bytes).ok());
-        let key = keys.keys().find(|key| key.public() == keys.key_at(index))?;
-        let signers = [(); 2].map(|()| Signer::Log(key.clone()));
-        Fork::new(Evidence::Entries(Box::new([known?, sent?])), signers).ok()
-    };
-    tlog::store_fork(&Disk::default(), directory, &prove().ok_or(NOT_THE_LOG)?)
-        .map_err(DeliveryError::io("keep a fork proof in", directory))?;
+    let fork = contradiction(log, index, sent)?.ok_or(NOT_THE_LOG)?;
+    let directory = subscription.log_directory(home);
+    tlog::store_fork(&Disk::default(), &directory, &fork)
+        .map_err(DeliveryError::io("keep a fork proof in", &directory))?;
+    if let Err(error) = give_back::offer(home, subscription, log, client, index) {
+        tracing::debug!(%error, "cannot show the server the other history");
+    }
     Err(DeliveryError::Forked)
 }

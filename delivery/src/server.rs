@@ -38,6 +38,8 @@ use crate::{
         wire::{ANSWER_FILL, Answer, Ask, BLOCKS_MAX, Refusal, Request},
     },
     homes,
+    rollback::subscribers::Sender,
+    terms::Terms,
 };
 
 /// Maximum time that a request waits for a new entry. Transports give up after 30 s.
@@ -51,6 +53,7 @@ const REQUESTS_MAX: usize = 3;
 const STORE_LINGER: Duration = Duration::from_millis(500);
 
 pub struct Server {
+    pub terms: Terms,
     directory: PathBuf,
     session: [u8; 16],
     working: Semaphore,
@@ -59,12 +62,14 @@ pub struct Server {
     stores: Mutex<HashMap<PathBuf, Weak<Store>>>,
 }
 
-/// Request for a tenant that exists, from a subscriber or with a ticket.
+/// Request for a tenant that exists.
 struct Admitted {
     home: PathBuf,
     request: Request,
     /// See [`Subscriber::since`](crate::account::Subscriber::since).
     since: u64,
+    /// Answer for a node that is no subscriber. It can only show its copy of the log.
+    refusal: Option<Refusal>,
     /// Limit in bytes per second.
     bandwidth: Option<u64>,
 }
@@ -117,6 +122,7 @@ impl Server {
     #[must_use]
     pub fn new(directory: PathBuf, session: [u8; 16]) -> Arc<Self> {
         Arc::new(Self {
+            terms: Terms::default(),
             directory,
             session,
             working: Semaphore::new(WORKING_MAX),
@@ -138,6 +144,8 @@ impl Server {
         let answer = match self.try_answer(request, hold).await {
             Ok(answer) => return answer,
             Err(DeliveryError::Refused(refusal)) => refusal,
+            // The roster has the cause, and each node would repeat it.
+            Err(DeliveryError::Log(tlog::LogError::Paused)) => Refusal::Failed,
             // The reason can name paths and other facts of the operator.
             Err(error) => {
                 let error = &error as &dyn std::error::Error;
@@ -155,7 +163,8 @@ impl Server {
     ) -> Result<Vec<u8>, DeliveryError> {
         let admitted = Arc::new(self.work(move |server| server.admit(&request)).await?);
         let Request { tenant, node, .. } = &admitted.request;
-        let is_subscriber = !matches!(admitted.request.ask, Ask::Subscribe(_));
+        let is_subscriber =
+            admitted.refusal.is_none() && !matches!(admitted.request.ask, Ask::Subscribe(_));
         let _held = is_subscriber.then(hold);
         if let Ask::Log { from, waits: true } = admitted.request.ask {
             // A node that restarts leaves its requests behind. Then it gets its answer without waiting.
@@ -198,14 +207,17 @@ impl Server {
         let home = self.directory.join(name.as_str());
         let state = State::read(&home)?;
         let subscriber = (state.subscribers.iter()).find(|one| one.node == request.node);
-        let since = match (subscriber, &request.ask) {
-            (_, Ask::Subscribe(_)) if !state.tickets.is_empty() => 0,
-            (Some(subscriber), _) => subscriber.since,
-            _ if state.pending.iter().any(|one| one.node == request.node) => {
-                return Err(Refusal::Pending.into());
-            }
-            _ => return Err(Refusal::Unknown.into()),
+        let refusal = match (subscriber, &request.ask) {
+            (_, Ask::Subscribe(_)) if !state.tickets.is_empty() => None,
+            (Some(_), _) => None,
+            _ if state.pending.iter().any(|one| one.node == request.node) => Some(Refusal::Pending),
+            _ => Some(Refusal::Unknown),
         };
+        let shows_copy = matches!(request.ask, Ask::Log { waits: false, .. } | Ask::Restore(_));
+        if let Some(refusal) = refusal.filter(|_| !shows_copy || state.id.is_none()) {
+            return Err(refusal.into());
+        }
+        let since = subscriber.map_or(0, |subscriber| subscriber.since);
         let log = tlog::open_own(&home)?.ok_or(Refusal::Unknown)?;
         if !(log.head().note).starts_with(format!("{}\n", request.log).as_bytes()) {
             return Err(Refusal::Unknown.into());
@@ -215,6 +227,7 @@ impl Server {
             home,
             request,
             since,
+            refusal,
         })
     }
 
@@ -246,9 +259,22 @@ impl Server {
             .map_or(ANSWER_FILL as u64, |rate| rate.saturating_mul(2));
         let fill = fill.min(ANSWER_FILL as u64) as usize;
         let open = || Home::open(&admitted.home);
+        let sender = Sender {
+            home: &admitted.home,
+            session: self.session,
+            node,
+            refusal: admitted.refusal,
+        };
         match ask {
             Ask::Subscribe(application) => {
                 Account::new(&open()?, self.session).apply(log, node, application)
+            }
+            Ask::Rekey(change) => Account::new(&open()?, self.session).rekey(log, node, change),
+            Ask::Retire {
+                recipient,
+                solution,
+            } => {
+                Account::new(&open()?, self.session).retire(log, node, recipient, solution.as_ref())
             }
             Ask::Confirm(fingerprint) => {
                 match (Account::new(&open()?, self.session).by(Some(node))).confirm(*fingerprint) {
@@ -256,7 +282,16 @@ impl Server {
                     confirmed => confirmed.map(|_| Answer::Done),
                 }
             }
-            Ask::Log { from, .. } => entries(admitted, *from, fill),
+            Ask::Log { from, waits } => {
+                let heard = sender.asks_from(*from, *waits);
+                if let Some(refusal) = admitted.refusal {
+                    return Err(refusal.into());
+                }
+                heard?;
+                self.terms.state(&admitted.home, self.session, *from);
+                entries(admitted, *from, fill)
+            }
+            Ask::Restore(offer) => sender.offers(offer),
             Ask::Blocks { root, cids } => self.blocks(&admitted.home, root, cids, fill),
             Ask::File { digest, offset } => {
                 let file = files::kept(&admitted.home, digest)?.ok_or(Refusal::Gone)?;

@@ -1,8 +1,11 @@
 //! Adds a holder to a home.
 
+use std::time::Duration;
+
 use super::{
-    Address, Caller, CopyError, Records, Settings, StorageError, connect, packs::Finder,
-    storage::Storage,
+    Address, Caller, CopyError, Records, Settings, StorageError, connect,
+    packs::Finder,
+    storage::{READ_SIZE_MAX, Storage},
 };
 use crate::holder::settings::create_directory;
 
@@ -58,5 +61,28 @@ impl Settings {
             storage.put(path.trim_start_matches('/'), bytes.into(), None)?;
         }
         Ok(())
+    }
+
+    /// Reads up to `len` bytes, and at most 64 MiB, of a file from [`put_files`](Self::put_files). A missing file has none.
+    pub fn read_file_start(
+        &self,
+        caller: Caller<'_>,
+        name: &str,
+        len: u64,
+        timeout: Duration,
+    ) -> Result<Vec<u8>, CopyError> {
+        let environment = self.environment(caller.home, caller.environment);
+        let storage = Storage::open(&self.address, &self.options, environment, caller.progress)?;
+        let Some(storage) = storage else {
+            return Ok(Vec::new());
+        };
+        storage.set_timeout(timeout);
+        let path = format!("{}/{name}", self.folder(caller.home));
+        let path = path.trim_start_matches('/');
+        let Some(stamp) = storage.head(path)? else {
+            return Ok(Vec::new());
+        };
+        let bytes = storage.get_listed(path, &stamp, 0..stamp.size.min(len).min(READ_SIZE_MAX))?;
+        Ok(bytes.unwrap_or_default().to_vec())
     }
 }

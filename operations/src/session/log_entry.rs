@@ -57,6 +57,7 @@ impl LogEntry {
 
     /// Begins an entry. Fails if other nodes have a newer version of the log: then the command must not run.
     pub(crate) fn begin(&self, home: &Home, action: Action) -> Result<(), Error> {
+        delivery::rollback::check(home.path())?;
         let has_followers = tlog::confirm_log(home)?;
         self.record_killed_exports(home);
         self.set_pending(home, action, Some(has_followers))
@@ -293,7 +294,10 @@ impl LogEntry {
     fn record(&self, pending: &PendingEntry) -> Result<(), LogError> {
         let has_followers = match pending.has_followers {
             Some(has_followers) => has_followers,
-            None => tlog::confirm_log(&pending.home)?,
+            None => {
+                delivery::rollback::check(pending.home.path())?;
+                tlog::confirm_log(&pending.home)?
+            }
         };
         let log = OwnLog::new(&pending.home, self.session.into_bytes());
         log.record(now_ms(), std::slice::from_ref(&pending.event))?;
@@ -339,6 +343,7 @@ fn is_unconfirmed(error: &LogError) -> bool {
         error,
         LogError::Missing
             | LogError::Copied
+            | LogError::Paused
             | LogError::Behind { .. }
             | LogError::ClaimedNewer { .. }
             | LogError::ClaimedFork { .. }

@@ -188,6 +188,11 @@ impl Session {
         }
     }
 
+    /// Pauses the home of a hosted tenant that is older than the roster of its server. Fails if it is paused.
+    pub fn check_rollback(&self, home: &Home) -> Result<(), Error> {
+        Ok(delivery::rollback::check(home.path())?)
+    }
+
     /// Returns the variables with credentials for holders.
     pub fn environment(&self) -> &Environment {
         self.environment.get_or_init(|| {
@@ -200,6 +205,8 @@ impl Session {
 
     /// Returns this command as a user of the holders of a home.
     pub fn caller<'a>(&'a self, home: &'a Home) -> Caller<'a> {
+        // The log then refuses an entry, and commands that only read go on.
+        let _ = self.check_rollback(home);
         Caller {
             home,
             session: self.id.into_bytes(),

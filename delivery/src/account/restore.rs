@@ -1,0 +1,126 @@
+//! Repeats in a restored account the changes that its log already has.
+
+use std::collections::BTreeMap;
+
+use protocol::log::entry::Action;
+use snapshot::clock::now_ms;
+use tlog::OwnLog;
+
+use super::{Account, Leaving, Subscriber};
+use crate::{DeliveryError, Fingerprint, History, format::fingerprint, recap::Recap};
+
+/// Retrieval period of a tenant whose statement was lost, in seconds.
+const RETRIEVAL_PERIOD_S: u64 = 30 * 24 * 60 * 60;
+
+impl Account<'_> {
+    /// Applies revocations, promises and a departure. Returns the subscribers that it has removed.
+    pub(crate) fn replay(&self, recap: &Recap) -> Result<Vec<Fingerprint>, DeliveryError> {
+        self.change(|state| {
+            let is_ended = |one: &mut Subscriber| !recap.is_active(one.fingerprint);
+            let ended = Vec::from_iter(state.subscribers.extract_if(.., is_ended));
+            for one in &ended {
+                for ticket in &mut state.tickets {
+                    ticket.is_revoked |= ticket.used_by == Some(one.fingerprint);
+                }
+                // A change of keys can also have replaced those that the operator has named.
+                let has_new_keys = recap.active().any(|(node, _)| *node == one.node);
+                let keys = if has_new_keys {
+                    &one.recipients
+                } else {
+                    &one.brought
+                };
+                self.withdraw(state, keys)?;
+            }
+            for stated in &recap.history.promises {
+                let plan = stated.plan.clone();
+                match stated.promise {
+                    Some(promise) => state.promises.insert(plan, (promise, stated.time_ms)),
+                    None => state.promises.remove(&plan),
+                };
+            }
+            if state.leaving.is_none() {
+                state.leaving = departure(&recap.history);
+            }
+            Ok(ended.iter().map(|one| one.fingerprint).collect())
+        })
+    }
+
+    /// Adds a subscriber that only the log has, if these are its keys. Returns true if it was added.
+    pub(crate) fn readmit(
+        &self,
+        recap: &Recap,
+        node: &str,
+        recipients: &[String],
+    ) -> Result<bool, DeliveryError> {
+        let keys = tlog::key_history(&self.log()?)?;
+        let digest = fingerprint::digest(keys.origin().as_str(), node, recipients);
+        let fingerprint = Fingerprint::of(&digest);
+        let logged = recap.subscriptions.get(node);
+        let Some(logged) =
+            logged.filter(|one| one.digest == digest && recap.is_active(fingerprint))
+        else {
+            return Ok(false);
+        };
+        self.change(|state| {
+            if state.subscribers.iter().any(|one| one.node == node) {
+                return Ok(false);
+            }
+            let known = self.recipients()?;
+            let mut brought = recipients.to_vec();
+            brought.retain(|key| {
+                !known.contains(key)
+                    || (state.subscribers.iter()).any(|one| one.brought.contains(key))
+            });
+            let has_known_key = recipients.iter().any(|key| known.contains(key));
+            let all = self.recipients_with(state, node, recipients)?;
+            self.home.set_default_recipients(Some(&all))?;
+            state.pending.retain(|one| one.fingerprint != fingerprint);
+            state.subscribers.push(Subscriber {
+                fingerprint,
+                node: node.to_owned(),
+                recipients: recipients.to_vec(),
+                brought,
+                since: if has_known_key { 0 } else { logged.seq },
+                time_ms: logged.time_ms,
+            });
+            Ok(true)
+        })
+    }
+
+    /// Ends open tickets and pending requests: no entry says which of them were used after the backup.
+    pub(crate) fn close_tickets(&self) -> Result<(), DeliveryError> {
+        self.change(|state| {
+            for ticket in &mut state.tickets {
+                let mut subscribers = state.subscribers.iter();
+                ticket.is_revoked |= subscribers.all(|one| ticket.used_by != Some(one.fingerprint));
+            }
+            state.pending.clear();
+            Ok(())
+        })
+    }
+
+    /// Ends the pause with an entry that says so, and ends the subscriptions in the log that the account does not have.
+    pub(crate) fn resume_log(&self, recap: &Recap) -> Result<(), DeliveryError> {
+        self.change(|state| {
+            let mut events = vec![self.event(Action::DELIVER_RESUME, Vec::new())];
+            for (node, logged) in &recap.subscriptions {
+                if state.subscribers.iter().all(|one| one.node != *node) {
+                    events.push(self.event(Action::UNSUBSCRIBE, vec![logged.digest]));
+                }
+            }
+            Ok(OwnLog::new(self.home, self.session).resume(now_ms(), &events)?)
+        })
+    }
+}
+
+/// Returns the state in which a tenant that has left gets no delivery, and needs only a new statement.
+fn departure(history: &History) -> Option<Leaving> {
+    let (seq, _) = history.left?;
+    let last = BTreeMap::from_iter(history.deliveries.iter().map(|one| (&one.plan, one.seq)));
+    Some(Leaving {
+        since: last.into_values().min().unwrap_or(seq),
+        keep_s: RETRIEVAL_PERIOD_S,
+        saved: BTreeMap::new(),
+        left: None,
+    })
+}

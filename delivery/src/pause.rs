@@ -1,0 +1,135 @@
+//! Records of a hosted home: the reasons for its pause, and the evidence that the operator has overruled.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
+
+use data_encoding::HEXLOWER;
+use serde::{Deserialize, Serialize};
+use store::log::LogReader;
+use tlog::{LogError, excerpt::Excerpt, hosted};
+
+use crate::{DeliveryError, Fingerprint, files};
+
+const OVERRULED_FILE: &str = "overruled.json";
+/// Maximum number of checkpoints that a pause remembers.
+const CHECKPOINTS_MAX: usize = 256;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Pause {
+    /// Identity of the files of the log. In a backup of a paused home, no answer and no confirmation counts.
+    identity: String,
+    /// Size of the log when the pause began.
+    pub(crate) from: u64,
+    /// Size of the longest copy that a node, the bucket or a bundle has proven.
+    pub(crate) proven: u64,
+    /// Roots of the checkpoints of these proofs.
+    pub(crate) checkpoints: BTreeSet<String>,
+    pub(crate) is_forked: bool,
+    /// Node whose bare claim began the pause.
+    pub(crate) claimant: Option<String>,
+    /// Size of the copy of each node, by its own word.
+    pub(crate) heard: BTreeMap<String, u64>,
+    pub(crate) has_read_bucket: bool,
+    /// Subscribers of the restored account that have been removed again.
+    pub(crate) revoked: BTreeSet<Fingerprint>,
+    pub(crate) is_confirmed: bool,
+    /// Token that confirmed the restore.
+    pub(crate) actor: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reason {
+    Older,
+    Forked,
+    Copy,
+    Claim,
+}
+
+/// Evidence that begins no further pause.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Overruled {
+    /// Nodes whose bare claims do not count.
+    pub(crate) nodes: BTreeSet<String>,
+    pub(crate) checkpoints: BTreeSet<String>,
+}
+
+impl Pause {
+    /// Returns a pause that begins now, unless the home has a valid record.
+    pub(crate) fn read(home: &Path) -> Result<Self, DeliveryError> {
+        let identity = hosted::log_identity(home)?;
+        match files::read_state::<Self>(&hosted::pause_file(home)) {
+            Ok(Some(pause)) if pause.identity == identity => Ok(pause),
+            Ok(_) | Err(DeliveryError::Damaged(_)) => Ok(Self {
+                identity,
+                from: own_log(home)?.head().size,
+                ..Self::default()
+            }),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Pauses the home durably.
+    pub(crate) fn write(&self, home: &Path) -> Result<(), DeliveryError> {
+        let path = hosted::pause_file(home);
+        if files::read_state::<Self>(&path).is_ok_and(|old| old.as_ref() == Some(self)) {
+            return Ok(());
+        }
+        files::write_state(&path, self)
+    }
+
+    pub(crate) fn hear(&mut self, node: &str, size: u64) {
+        let known = self.heard.entry(node.to_owned()).or_default();
+        *known = size.max(*known);
+    }
+
+    pub(crate) fn remember(&mut self, excerpt: &Excerpt) {
+        if self.checkpoints.len() < CHECKPOINTS_MAX {
+            self.checkpoints.insert(HEXLOWER.encode(excerpt.root()));
+        }
+    }
+
+    pub(crate) fn reason(&self, home: &Path) -> Result<Reason, DeliveryError> {
+        Ok(if self.is_forked {
+            Reason::Forked
+        } else if self.proven == 0 && hosted::is_copied(home)? {
+            Reason::Copy
+        } else if self.proven == 0 && self.claimant.is_some() {
+            Reason::Claim
+        } else {
+            Reason::Older
+        })
+    }
+}
+
+impl Reason {
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            Self::Older => "the home went back in time",
+            Self::Forked => "the tenant has another history of the log than its home",
+            Self::Copy => "the home is a copy, and may be out of date",
+            Self::Claim => "a subscriber claims a longer log, without a proof",
+        }
+    }
+}
+
+impl Overruled {
+    pub(crate) fn read(home: &Path) -> Result<Self, DeliveryError> {
+        Ok(files::read_state(&files::path(home, OVERRULED_FILE))?.unwrap_or_default())
+    }
+
+    pub(crate) fn write(&self, home: &Path) -> Result<(), DeliveryError> {
+        files::write_state(&files::path(home, OVERRULED_FILE), self)
+    }
+
+    pub(crate) fn covers(&self, excerpt: &Excerpt) -> bool {
+        self.checkpoints.contains(&HEXLOWER.encode(excerpt.root()))
+    }
+}
+
+pub(crate) fn own_log(home: &Path) -> Result<LogReader, DeliveryError> {
+    Ok(tlog::open_own(home)?.ok_or(LogError::Empty)?)
+}

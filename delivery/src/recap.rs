@@ -1,0 +1,133 @@
+//! The account of a tenant according to its log and the roster, which can be newer than its file.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
+
+use cid::Cid;
+use libp2p_identity::PeerId;
+use protocol::log::{
+    entry::{Action, EntryFields, Outcome, UnverifiedEntry},
+    keys::Validity,
+};
+use store::log::BUNDLE_WIDTH;
+use tlog::LogError;
+
+use crate::{
+    DeliveryError, Fingerprint, History,
+    pause::{Pause, own_log},
+    roster::guard::{roster_of, size_in_roster},
+};
+
+/// Actions whose effect the log does not have, and whose loss can expose data.
+const UNREPEATABLE: [Action; 9] = [
+    Action::CONFIG,
+    Action::DELIVER_ERASURES,
+    Action::ERASE,
+    Action::HOLDER_ADD,
+    Action::HOLDER_REMOVE,
+    Action::RECIPIENTS_REMOVE,
+    Action::SUBJECT_ERASE,
+    Action::TOKEN_REVOKE,
+    Action::UNSHARE,
+];
+
+#[derive(Debug, Default)]
+pub(crate) struct Recap {
+    pub(crate) size: u64,
+    pub(crate) history: History,
+    /// Subscriptions that the log has not ended, by their nodes.
+    pub(crate) subscriptions: BTreeMap<String, Logged>,
+    /// Size of the log according to the roster, if the home lacks some of that.
+    pub(crate) size_in_roster: Option<u64>,
+    /// Those of [`UNREPEATABLE`] in the entries that have come back.
+    pub(crate) to_repeat: BTreeSet<String>,
+    /// Subscriptions that the roster or the operator has ended.
+    revoked: BTreeSet<Fingerprint>,
+    nodes_in_roster: BTreeSet<String>,
+}
+
+/// Entry of a subscription.
+#[derive(Debug)]
+pub(crate) struct Logged {
+    pub(crate) digest: Cid,
+    pub(crate) seq: u64,
+    pub(crate) time_ms: u64,
+}
+
+impl Recap {
+    pub(crate) fn read(home: &Path, pause: &Pause) -> Result<Self, DeliveryError> {
+        let log = own_log(home)?;
+        let keys = tlog::key_history(&log)?;
+        let size = log.head().size;
+        let mut recap = Self {
+            size,
+            history: History::read(&log)?,
+            size_in_roster: size_in_roster(home)?,
+            revoked: pause.revoked.clone(),
+            ..Self::default()
+        };
+        for first in (0..size).step_by(BUNDLE_WIDTH as usize) {
+            let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
+            for (index, bytes) in (first..).zip(entries) {
+                let entry = UnverifiedEntry::parse(&bytes)
+                    .map_err(|reason| LogError::Entry { index, reason })?;
+                let fields = entry.fields_unverified();
+                if fields.outcome == Outcome::Ok && keys.validity(index) == Validity::Valid {
+                    recap.add(fields, pause.from);
+                }
+            }
+        }
+        if recap.size_in_roster.is_some()
+            && let Some((roster, name)) = roster_of(home)
+        {
+            for one in roster.subscribers(&name)? {
+                if one.revoked_ms.is_some() {
+                    recap.revoked.insert(one.fingerprint);
+                } else {
+                    recap.nodes_in_roster.insert(one.node);
+                }
+            }
+        }
+        Ok(recap)
+    }
+
+    /// Returns the subscriptions that nothing has ended.
+    pub(crate) fn active(&self) -> impl Iterator<Item = (&String, Fingerprint)> {
+        let all = self.subscriptions.iter();
+        all.map(|(node, one)| (node, Fingerprint::of(&one.digest)))
+            .filter(|(_, fingerprint)| !self.revoked.contains(fingerprint))
+    }
+
+    pub(crate) fn is_active(&self, fingerprint: Fingerprint) -> bool {
+        self.active().any(|(_, other)| other == fingerprint)
+    }
+
+    /// Returns the nodes that follow the log.
+    pub(crate) fn nodes(&self) -> BTreeSet<&str> {
+        let logged = self.active().map(|(node, _)| node);
+        let all = logged.chain(&self.nodes_in_roster).map(String::as_str);
+        // A key from the portal has no peer id.
+        all.filter(|node| node.parse::<PeerId>().is_ok()).collect()
+    }
+
+    fn add(&mut self, fields: &EntryFields, returned_from: u64) {
+        if fields.seq >= returned_from && UNREPEATABLE.contains(&fields.action) {
+            self.to_repeat.insert(fields.action.to_string());
+        }
+        let Some(&digest) = fields.subject.first() else {
+            return;
+        };
+        if fields.action == Action::SUBSCRIBE {
+            let logged = Logged {
+                digest,
+                seq: fields.seq,
+                time_ms: fields.time_ms,
+            };
+            self.subscriptions.insert(fields.actor.clone(), logged);
+        } else if fields.action == Action::UNSUBSCRIBE {
+            self.subscriptions.retain(|_, one| one.digest != digest);
+        }
+    }
+}

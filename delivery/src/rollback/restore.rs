@@ -1,0 +1,195 @@
+//! Brings a paused home up to date, and ends its pause.
+
+use std::{fs::File, path::Path};
+
+use snapshot::home::Home;
+use tlog::{
+    LogError,
+    excerpt::{Excerpt, Relation},
+    hosted,
+};
+
+use super::{Review, is_stopped};
+use crate::{
+    Account, DeliveryError, Fingerprint, files,
+    pause::{Overruled, Pause, Reason, own_log},
+    recap::Recap,
+    roster::guard::{roster_of, show_in_roster},
+};
+
+/// The operator's answer to a [`Review`].
+#[derive(Clone, Debug, Default)]
+pub struct Decision {
+    pub revoke: Vec<Fingerprint>,
+    /// True to sign again although somebody may have further entries.
+    pub force: bool,
+}
+
+/// Confirms the restore of a home. It signs again as soon as nothing is awaited, now or later.
+pub fn confirm(
+    home: &Path,
+    session: [u8; 16],
+    actor: Option<&str>,
+    decision: &Decision,
+) -> Result<Review, DeliveryError> {
+    let mut restore = Restore::lock(home, session)?;
+    if !is_stopped(home)? {
+        return Err(DeliveryError::not_allowed(
+            "the tenant has no restore to confirm",
+            "`souverain tenant confirm-restore --dry-run` lists the tenants that have",
+        ));
+    }
+    let recap = restore.recap()?;
+    let subscribers = restore.account().state()?.subscribers;
+    for &fingerprint in &decision.revoke {
+        if !recap.is_active(fingerprint)
+            && !restore.pause.revoked.contains(&fingerprint)
+            && subscribers.iter().all(|one| one.fingerprint != fingerprint)
+        {
+            return Err(DeliveryError::UnknownFingerprint(fingerprint));
+        }
+    }
+    restore.pause.revoked.extend(&decision.revoke);
+    restore.pause.is_confirmed = true;
+    restore.pause.actor = actor.map(str::to_owned);
+    let mut review = restore.settle()?;
+    if decision.force && !review.awaited.is_empty() {
+        restore.overrule()?;
+        restore.resume()?;
+        review.awaited.clear();
+    }
+    Ok(review)
+}
+
+/// Takes the entries that a home lacks from a bundle of its log.
+pub fn take_bundle(home: &Path, session: [u8; 16], bundle: &Excerpt) -> Result<(), DeliveryError> {
+    let mut restore = Restore::lock(home, session)?;
+    restore.take(bundle)?;
+    if !is_stopped(home)? {
+        return Ok(());
+    }
+    // A bundle does not say who wrote it, so it can answer only for a single node.
+    let recap = restore.recap()?;
+    if bundle.size() == recap.size
+        && recap.size > restore.pause.from
+        && let [node] = Vec::from_iter(recap.nodes())[..]
+    {
+        restore.pause.hear(node, recap.size);
+    }
+    // The operator is about to see the list again.
+    restore.pause.is_confirmed = false;
+    restore.settle().map(drop)
+}
+
+/// Exclusive access to the pause of a home, which need not have begun.
+pub(super) struct Restore {
+    home: Home,
+    session: [u8; 16],
+    pub(super) pause: Pause,
+    /// Taken before the lock of the account.
+    _lock: File,
+}
+
+impl Restore {
+    pub(super) fn lock(home: &Path, session: [u8; 16]) -> Result<Self, DeliveryError> {
+        let lock = files::lock(&files::path(home, "restore.lock"))?;
+        Ok(Self {
+            home: Home::open(home)?,
+            session,
+            pause: Pause::read(home)?,
+            _lock: lock,
+        })
+    }
+
+    pub(super) fn account(&self) -> Account<'_> {
+        Account::new(&self.home, self.session).by(self.pause.actor.as_deref())
+    }
+
+    pub(super) fn recap(&self) -> Result<Recap, DeliveryError> {
+        Recap::read(self.home.path(), &self.pause)
+    }
+
+    /// Pauses the home if a copy proves that it lacks entries, and takes these. Returns the index of the next missing one.
+    pub(super) fn take(&mut self, copy: &Excerpt) -> Result<Option<u64>, DeliveryError> {
+        let home = self.home.path();
+        let relation = copy.compare(&own_log(home)?)?;
+        if matches!(relation, Relation::Unproven | Relation::Contained)
+            || Overruled::read(home)?.covers(copy)
+        {
+            return Ok(None);
+        }
+        self.pause.remember(copy);
+        if relation == Relation::Contradicts {
+            self.pause.is_forked = true;
+            return self.save().map(|()| None);
+        }
+        self.pause.proven = self.pause.proven.max(copy.size());
+        self.save()?;
+        Ok(Some(copy.append_to(home)?).filter(|next| *next < copy.size()))
+    }
+
+    /// Begins the pause, or records its changes.
+    pub(super) fn save(&self) -> Result<(), DeliveryError> {
+        let home = self.home.path();
+        if !hosted::pause_file(home).exists() {
+            let reason = self.pause.reason(home)?.text();
+            tracing::info!(home = %home.display(), reason, "signing nothing for a tenant");
+        }
+        self.pause.write(home)?;
+        show_in_roster(home);
+        Ok(())
+    }
+
+    /// Makes the account follow the log.
+    pub(super) fn replay(&mut self) -> Result<Recap, DeliveryError> {
+        let recap = self.recap()?;
+        let removed = self.account().replay(&recap)?;
+        self.pause.revoked.extend(removed);
+        Ok(recap)
+    }
+
+    /// Applies and saves all that is known. Ends the pause if it is confirmed, and nothing is awaited.
+    pub(super) fn settle(&mut self) -> Result<Review, DeliveryError> {
+        let recap = self.replay()?;
+        self.save()?;
+        let review = Review::new(&self.home, &self.pause, &recap)?;
+        if self.pause.is_confirmed && review.awaited.is_empty() {
+            self.resume()?;
+        }
+        Ok(review)
+    }
+
+    fn overrule(&self) -> Result<(), DeliveryError> {
+        let home = self.home.path();
+        let size = own_log(home)?.head().size;
+        let mut overruled = Overruled::read(home)?;
+        let claims = self.pause.heard.iter().filter(|(_, seen)| **seen > size);
+        overruled.nodes.extend(claims.map(|(node, _)| node.clone()));
+        if self.pause.is_forked || self.pause.proven > size {
+            overruled.checkpoints.extend(self.pause.checkpoints.clone());
+        }
+        overruled.write(home)
+    }
+
+    /// Each step can be repeated, and the last one ends the pause.
+    fn resume(&mut self) -> Result<(), DeliveryError> {
+        // Members of the federation can have further entries.
+        match tlog::confirm_log(&self.home) {
+            Ok(_) | Err(LogError::Paused | LogError::Copied) => {}
+            Err(error) => return Err(error.into()),
+        }
+        // An interrupted transfer can have left entries that revoke something.
+        tlog::OwnLog::new(&self.home, self.session).publish_returned(tlog::now_ms())?;
+        let recap = self.replay()?;
+        let home = self.home.path();
+        if self.pause.reason(home)? != Reason::Claim {
+            self.account().close_tickets()?;
+        }
+        if let Some((roster, name)) = roster_of(home) {
+            roster.accept_home(&name)?;
+        }
+        let resumed = self.account().resume_log(&recap);
+        show_in_roster(home);
+        resumed
+    }
+}

@@ -1,0 +1,128 @@
+//! Everything that the operator sees before it confirms a restore.
+
+use std::{collections::BTreeSet, fmt, path::Path};
+
+use snapshot::home::Home;
+
+use crate::{
+    DeliveryError, Fingerprint,
+    account::{State, Subscriber},
+    bucket,
+    pause::{Pause, Reason},
+    recap::Recap,
+};
+
+#[derive(Clone, Debug)]
+pub struct Review {
+    pub reason: &'static str,
+    /// Subscribers and keys that get the next delivery.
+    pub subscribers: Vec<Subscriber>,
+    pub recipients: Vec<String>,
+    /// Subscribers of the backup that were revoked or replaced later.
+    pub revoked: BTreeSet<Fingerprint>,
+    /// Later subscribers, whose keys the home does not know.
+    pub unknown: Vec<Fingerprint>,
+    /// Number of open tickets and pending requests that the confirmation revokes.
+    pub tickets: usize,
+    /// Number of entries that have come back.
+    pub returned: u64,
+    /// Number of further entries that the roster has counted.
+    pub missing: u64,
+    /// Actions of returned entries that the operator has to repeat.
+    pub to_repeat: BTreeSet<String>,
+    pub awaited: Vec<Awaited>,
+}
+
+/// Reason why the next signature could contradict a copy of the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Awaited {
+    Silent { node: String },
+    Claimed { node: String, entries: u64 },
+    Proven { entries: u64 },
+    Bucket,
+    Forked,
+}
+
+impl Review {
+    /// Describes a home for which [`is_stopped`](super::is_stopped) holds. Changes nothing.
+    pub fn read(home: &Path) -> Result<Self, DeliveryError> {
+        let pause = Pause::read(home)?;
+        Self::new(&Home::open(home)?, &pause, &Recap::read(home, &pause)?)
+    }
+
+    pub(super) fn new(home: &Home, pause: &Pause, recap: &Recap) -> Result<Self, DeliveryError> {
+        let state = State::read(home.path())?;
+        let reason = pause.reason(home.path())?;
+        let (subscribers, ended): (Vec<_>, Vec<_>) =
+            (state.subscribers.iter().cloned()).partition(|one| recap.is_active(one.fingerprint));
+        let mut recipients = Vec::new();
+        if !home.lacks_recipients() {
+            recipients.extend(home.default_recipients()?.strings().map(str::to_owned));
+        }
+        recipients.retain(|key| {
+            subscribers.iter().any(|one| one.recipients.contains(key))
+                || !ended.iter().any(|one| one.brought.contains(key))
+        });
+        let mut unknown = Vec::from_iter(recap.active().map(|(_, fingerprint)| fingerprint));
+        unknown.retain(|logged| subscribers.iter().all(|one| one.fingerprint != *logged));
+        let mut revoked = pause.revoked.clone();
+        revoked.extend(ended.iter().map(|one| one.fingerprint));
+        let open = state.revocable();
+        Ok(Self {
+            reason: reason.text(),
+            subscribers,
+            recipients,
+            revoked,
+            unknown,
+            tickets: if reason == Reason::Claim {
+                0
+            } else {
+                open.tickets + open.requests
+            },
+            returned: recap.size.saturating_sub(pause.from),
+            missing: recap.size_in_roster.unwrap_or(0).saturating_sub(recap.size),
+            to_repeat: recap.to_repeat.clone(),
+            awaited: awaited(home.path(), pause, recap)?,
+        })
+    }
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Silent { node } => write!(f, "the node {node} has not synced since"),
+            Self::Claimed { node, entries } => {
+                write!(f, "the node {node} claims further entries: {entries}")
+            }
+            Self::Proven { entries } => write!(f, "a checkpoint proves further entries: {entries}"),
+            Self::Bucket => f.write_str("the log in the tenant's bucket has not been read"),
+            Self::Forked => f.write_str("the two histories cannot be joined"),
+        }
+    }
+}
+
+fn awaited(home: &Path, pause: &Pause, recap: &Recap) -> Result<Vec<Awaited>, DeliveryError> {
+    if pause.is_forked {
+        return Ok(vec![Awaited::Forked]);
+    }
+    let mut awaited = Vec::new();
+    if pause.proven > recap.size {
+        let entries = pause.proven - recap.size;
+        awaited.push(Awaited::Proven { entries });
+    }
+    // A tenant that has left may never answer, and needs no further entry.
+    if recap.history.left.is_some() {
+        return Ok(awaited);
+    }
+    for node in recap.nodes().into_iter().map(str::to_owned) {
+        match (pause.heard.get(&node)).map(|size| size.saturating_sub(recap.size)) {
+            None => awaited.push(Awaited::Silent { node }),
+            Some(0) => {}
+            Some(entries) => awaited.push(Awaited::Claimed { node, entries }),
+        }
+    }
+    if !pause.has_read_bucket && bucket::find(home)?.is_some() {
+        awaited.push(Awaited::Bucket);
+    }
+    Ok(awaited)
+}

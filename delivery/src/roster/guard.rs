@@ -1,0 +1,122 @@
+//! Pauses a hosted home that is older than the roster, and shows each pause as a stop.
+
+use std::path::Path;
+
+use snapshot::clock::now_ms;
+use tlog::{LogError, excerpt, hosted};
+
+use super::{Roster, Stop, StopKind};
+use crate::{
+    DeliveryError,
+    pause::{Pause, Reason},
+};
+
+pub const HINT: &str = "keep the server running, so that the tenants' nodes can return what it lacks; `souverain tenant confirm-restore --yes` lists the subscribers and confirms the restore, and with --dry-run only lists them";
+
+/// Fails if a hosted home must not sign. Pauses one of which the roster knows a later state.
+pub fn check(home: &Path) -> Result<(), LogError> {
+    if !is_stopped(home)? {
+        return Ok(());
+    }
+    hosted::pause(home)?;
+    show_in_roster(home);
+    Err(LogError::Paused)
+}
+
+/// Returns true if [`check`] would fail. Changes nothing.
+pub fn is_stopped(home: &Path) -> Result<bool, LogError> {
+    Ok(hosted::is_paused(home)? || (hosted::is_hosted(home) && size_in_roster(home)?.is_some()))
+}
+
+/// Returns the stop of a paused home. Does not use the roster.
+pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryError> {
+    if !hosted::is_paused(home)? {
+        return Ok(None);
+    }
+    let pause = Pause::read(home)?;
+    let reason = pause.reason(home)?;
+    let kind = match reason {
+        Reason::Older | Reason::Forked => StopKind::Rollback,
+        Reason::Copy => StopKind::Copy,
+        Reason::Claim => StopKind::Claim,
+    };
+    let reason = reason.text();
+    let force = format!("`souverain tenant confirm-restore {name} --force --yes`");
+    let hint = if pause.is_forked {
+        format!(
+            "{force} continues with the history of this home; a node with the other one gets deliveries only after you remove the tenant and invite it again"
+        )
+    } else if pause.is_confirmed || kind == StopKind::Claim {
+        format!(
+            "let the tenant's nodes sync, or pass a bundle of their log with --bundle; if no node has more entries, {force} continues without them, which otherwise forks the log"
+        )
+    } else {
+        HINT.to_owned()
+    };
+    let text = if pause.is_confirmed && !pause.is_forked {
+        format!("{reason}; the confirmed restore waits for the tenant's copies of the log")
+    } else {
+        reason.to_owned()
+    };
+    Ok(Some(Stop {
+        kind,
+        text,
+        hint,
+        detail: String::new(),
+        since_ms: now_ms(),
+    }))
+}
+
+/// Returns the size of the checkpoint in the roster, if the home is older.
+pub(crate) fn size_in_roster(home: &Path) -> Result<Option<u64>, LogError> {
+    // The roster is read first, because it follows the log. One that cannot be read proves nothing.
+    let Some((roster, name)) = roster_of(home) else {
+        return Ok(None);
+    };
+    let read = || roster.tenant(&name).ok().flatten();
+    let Some(tenant) = read() else {
+        return Ok(None);
+    };
+    let (Some(known), Some(log)) = (tenant.checkpoint, tlog::open_own(home)?) else {
+        return Ok(None);
+    };
+    // The account alone can be old too, but the roster may not have seen its repair.
+    let is_behind = !excerpt::contains(&log, known.size, &known.root)?
+        || (tenant.is_behind
+            && roster.catch_up(home).is_ok()
+            && read().is_some_and(|now| now.is_behind));
+    Ok(is_behind.then_some(known.size))
+}
+
+pub(crate) fn roster_of(home: &Path) -> Option<(Roster, String)> {
+    Roster::of_hosted(home).ok().flatten()
+}
+
+/// Makes the stops in the roster those of the home. After a failure, the roster catches up later.
+pub(crate) fn show_in_roster(home: &Path) {
+    let Some((roster, name)) = roster_of(home) else {
+        return;
+    };
+    let show = || -> Result<(), DeliveryError> {
+        let Some(tenant) = roster.tenant(&name)? else {
+            return Ok(());
+        };
+        let stop = stop(home, &name)?;
+        if let Some(stop) = &stop
+            && tenant
+                .stop(stop.kind)
+                .is_none_or(|old| old.text != stop.text)
+        {
+            roster.stop(&name, stop)?;
+        }
+        for kind in [StopKind::Rollback, StopKind::Copy, StopKind::Claim] {
+            if tenant.stop(kind).is_some() && stop.as_ref().is_none_or(|stop| stop.kind != kind) {
+                roster.clear_stop(&name, kind)?;
+            }
+        }
+        roster.catch_up(home)
+    };
+    if let Err(error) = show() {
+        tracing::warn!(%error, "cannot record a restored home in the roster");
+    }
+}
