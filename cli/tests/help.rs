@@ -126,6 +126,7 @@ const PAGES: &[&str] = &[
     "tenant set",
     "tenant suspend",
     "tenant resume",
+    "tenant confirm-restore",
     "tenant register",
     "tenant leave",
     "tenant remove",

@@ -73,17 +73,21 @@ fn rolled_back_log_stops_deliveries_and_only_a_fork_is_an_accusation() {
     service.server = None;
     fs::remove_dir_all(&home).expect("removes");
     fs::rename(&earlier, &home).expect("renames");
-    service.restart();
-    service.redirect(&acme);
-    assert_ne!(run(&acme, "sync").code, Some(0));
+    assert_ne!(run(&service.operator, "run nightly").code, Some(0));
     run(&acme, "status").succeeded();
     assert_eq!(run(&acme, "log fork").stdout, "");
 
+    // The operator does not wait for the entries that the node has.
+    run(&service.operator, "tenant confirm-restore --force --yes").succeeded();
     service.add_note("forged");
     service.deliver();
+    service.restart();
+    // This command can already see the fork.
+    let _ = acme.run(&["subscribe", "--address", service.server().tcp()]);
     run(&acme, "sync").failed(3, "fork");
     run(&acme, "status").failed(1, "the operator's log for acme is forked");
     assert_ne!(run(&acme, "log fork").stdout, "");
+    run(&service.operator, "status").failed(1, "another history");
     assert_eq!(acme.snapshot_cids().len(), 3);
     assert_eq!(notes(&acme, "latest"), "anvil axe awl");
 }

@@ -107,6 +107,35 @@ fn bucket_gets_deliveries_and_the_log_with_only_the_key_of_its_tenant() {
     );
 }
 
+/// Slow, because S3 must start.
+#[test]
+fn longer_log_in_the_bucket_stops_a_server_whose_disk_was_reset() {
+    let s3 = S3::start();
+    s3.create_bucket("acme", false);
+    let endpoint = s3.endpoint();
+    let mut host = Host::delivering(&format!("bucket-endpoints = ['{endpoint}']"));
+    host.cli("--home node init");
+    host.cli("tenant add acme --id 1 --to node/recipients.txt");
+    host.server = Some(RunningAgent::run(&mut host.sandbox.command(&["serve"])));
+    host.call(&format!(
+        "PUT tenants/acme/bucket {{'bucket':'s3://acme','endpoint':'{endpoint}','key_id':'full','secret':'{SECRET}'}}"
+    ))
+    .ok();
+    host.server = None;
+    host.shell("mkdir backup && cp -a home tenants backup");
+    host.cli("run nightly");
+    host.shell("rm -r home tenants && mv backup/* . && rm tenants/acme/log/own/created");
+
+    let deliveries = || host.in_home("acme", "log show --action deliver").len();
+    assert_eq!(deliveries(), 0);
+    let refused = host.sandbox.run(&["run", "nightly"]);
+    assert!(refused.stderr.contains("confirm-restore"), "{refused:#?}");
+    assert_eq!(deliveries(), 1);
+    host.cli("tenant confirm-restore --yes");
+    host.cli("run nightly");
+    assert_eq!(deliveries(), 2);
+}
+
 #[test]
 fn only_the_operator_names_a_bucket_as_a_source() {
     let trap = Trap::start();

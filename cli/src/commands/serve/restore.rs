@@ -1,0 +1,189 @@
+//! `souverain tenant confirm-restore`.
+
+use std::{path::PathBuf, sync::Arc};
+
+use operations::Error;
+use serde_json::json;
+use serve::{
+    Service,
+    admin::Location,
+    deliveries::{
+        Fingerprint,
+        restore::{self, Decision, RestoreStatus},
+    },
+    tenants::Tenant,
+};
+
+use crate::{context::Context, output::is_confirmed};
+
+const EFFECT: &str = "lets the listed subscribers and keys have all later deliveries";
+
+/// List the subscribers of restored or copied homes, and let their deliveries continue
+///
+/// Check that the list has no key that you revoked after the backup. A tenant continues as soon as its nodes and its bucket
+/// have returned the entries that its log lacks. Its open tickets end. See docs/recover.md.
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Examples:\n  souverain tenant confirm-restore --dry-run\n  souverain tenant confirm-restore acme --bundle acme.car"
+)]
+pub(crate) struct ConfirmRestoreArgs {
+    /// Names of the tenants [default: all that need it]
+    #[arg(value_name = "NAME")]
+    names: Vec<String>,
+    #[command(flatten)]
+    location: Location,
+    /// Take missing log entries from this bundle; can be repeated
+    #[arg(long, value_name = "FILE")]
+    bundle: Vec<PathBuf>,
+    /// Revoke this subscriber first; can be repeated
+    #[arg(long, value_name = "FINGERPRINT")]
+    revoke: Vec<Fingerprint>,
+    /// Do not wait for nodes and buckets; if one has further entries, this forks the log for good
+    #[arg(long)]
+    force: bool,
+    /// Print the list, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask; required without a terminal
+    #[arg(long, short = 'y')]
+    yes: bool,
+}
+
+impl ConfirmRestoreArgs {
+    pub(super) fn run(&self, context: &Context) -> Result<(), Error> {
+        let service = self.location.open(context)?;
+        self.collect_entries(context, &service)?;
+        let mut listed = Vec::new();
+        let mut failure = None;
+        for tenant in self.tenants(&service)? {
+            match restore::describe(&tenant) {
+                Ok(status) => {
+                    print(context, &status)?;
+                    listed.push((tenant, status));
+                }
+                Err(error) => failure = Some(Error::from(error).within(tenant.name.clone())),
+            }
+        }
+        let is_listed = |one: &&Fingerprint| listed.iter().any(|(_, status)| has(status, **one));
+        if let Some(unknown) = self.revoke.iter().find(|one| !is_listed(one)) {
+            return Err(Error::usage(format!("{unknown} is not in the list"))
+                .with_hint("`souverain tenant revoke NAME FINGERPRINT` works for other tenants"));
+        }
+        if listed.is_empty() && failure.is_none() {
+            context.note("no restore needs a confirmation");
+        }
+        if !listed.is_empty() && !self.dry_run {
+            if !self.yes && !is_confirmed(&context.ui, EFFECT, "confirm") {
+                return Err(Error::failed("not confirmed; the deliveries stay stopped")
+                    .with_hint(format!("`--yes` {EFFECT}")));
+            }
+            self.confirm_all(context, &service, &listed)?;
+        }
+        failure.map_or(Ok(()), Err)
+    }
+
+    fn tenants(&self, service: &Service) -> Result<Vec<Arc<Tenant>>, Error> {
+        let mut tenants = restore::stopped(service)?;
+        tenants.retain(|tenant| self.names.is_empty() || self.names.contains(&tenant.name));
+        Ok(tenants)
+    }
+
+    fn collect_entries(&self, context: &Context, service: &Service) -> Result<(), Error> {
+        for name in &self.names {
+            service.tenants.find(name)?;
+        }
+        for path in &self.bundle {
+            let file = path.display();
+            let (name, count) = restore::take_bundle(service, path, self.dry_run)
+                .map_err(|error| Error::from(error).within(format!("cannot use {file}")))?;
+            context.note(format!("new log entries for {name} in {file}: {count}"));
+        }
+        if !self.dry_run {
+            restore::ask_buckets(service, &self.tenants(service)?);
+        }
+        Ok(())
+    }
+
+    /// Goes on after a tenant has failed.
+    fn confirm_all(
+        &self,
+        context: &Context,
+        service: &Service,
+        listed: &[(Arc<Tenant>, RestoreStatus)],
+    ) -> Result<(), Error> {
+        let mut waiting = 0;
+        let mut failure = None;
+        for (tenant, seen) in listed {
+            let name = &tenant.name;
+            match self.confirm(service, tenant, seen) {
+                Ok(resumed) => {
+                    waiting += usize::from(!resumed);
+                    let text = if resumed {
+                        format!("confirmed {name}: the next run delivers again")
+                    } else {
+                        format!("confirmed {name}: still waiting")
+                    };
+                    let object = json!({ "tenant": name, "resumed": resumed });
+                    context
+                        .ui
+                        .print_result("restore_confirmed", &object, text)?;
+                }
+                Err(error) => failure = Some(error.within(format!("cannot confirm {name}"))),
+            }
+        }
+        match failure {
+            Some(error) => Err(error),
+            None if waiting == 0 => Ok(()),
+            None => Err(Error::failed(format!(
+                "tenants that may have entries which the server lacks: {waiting}"
+            ))
+            .with_hint(
+                "keep the server running: each continues by itself when its nodes have synced. For a node of an earlier release, pass its log with `--bundle FILE`. If nobody has further entries, add `--force`; otherwise that forks the log for good",
+            )),
+        }
+    }
+
+    /// Returns true if the server signs for the tenant again.
+    fn confirm(
+        &self,
+        service: &Service,
+        tenant: &Tenant,
+        seen: &RestoreStatus,
+    ) -> Result<bool, Error> {
+        let recipients = restore::describe(tenant)?.recipients;
+        if recipients.iter().any(|key| !seen.recipients.contains(key)) {
+            return Err(
+                Error::failed("a key has come back since the list was printed")
+                    .with_hint("run this command again"),
+            );
+        }
+        let revoke = self.revoke.iter().copied();
+        let decision = Decision {
+            revoke: revoke.filter(|one| has(seen, *one)).collect(),
+            force: self.force,
+        };
+        Ok(restore::confirm(service, None, tenant, &decision)?.resumed)
+    }
+}
+
+fn has(status: &RestoreStatus, fingerprint: Fingerprint) -> bool {
+    let wanted = fingerprint.to_string();
+    let active = status.subscribers.iter().map(|one| &one.fingerprint);
+    active.chain(&status.revoked).any(|one| *one == wanted)
+}
+
+fn print(context: &Context, status: &RestoreStatus) -> Result<(), Error> {
+    let mut lines = vec![format!("{}: {}", status.tenant, status.reason)];
+    for one in &status.subscribers {
+        lines.push(format!("subscriber: {}  {}", one.fingerprint, one.node));
+    }
+    for (label, values) in [
+        ("key", &status.recipients),
+        ("stays revoked", &status.revoked),
+        ("waiting", &status.waits_for),
+    ] {
+        lines.extend(values.iter().map(|value| format!("{label}: {value}")));
+    }
+    lines.extend_from_slice(&status.notes);
+    (context.ui).print_result("restored_home", status, lines.join("\n  "))
+}

@@ -1,0 +1,138 @@
+//! Lists the tenants whose homes were restored, and confirms these restores.
+
+use std::{fs::File, path::Path, sync::Arc};
+
+pub use delivery::rollback::Decision;
+use delivery::{
+    DeliveryError,
+    rollback::{self, Review},
+};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::SubscriberStatus;
+use crate::{
+    Service,
+    error::{Refusal, Result, at},
+    tenants::Tenant,
+};
+
+/// Tenant for which the server signs nothing, because its home may have gone back in time.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+pub struct RestoreStatus {
+    pub tenant: String,
+    pub reason: String,
+    /// Subscribers that get the next delivery.
+    pub subscribers: Vec<SubscriberStatus>,
+    /// Keys that open the next delivery.
+    pub recipients: Vec<String>,
+    /// Fingerprints of subscribers in the backup that were revoked or replaced later.
+    pub revoked: Vec<String>,
+    /// Reasons for which deliveries do not continue with a confirmation alone.
+    pub waits_for: Vec<String>,
+    pub notes: Vec<String>,
+    /// True if the server signs again.
+    pub resumed: bool,
+}
+
+/// Describes all tenants that need a confirmation.
+pub fn list(service: &Service) -> Result<Vec<RestoreStatus>> {
+    let tenants = stopped(service)?;
+    let described = tenants.iter().map(|tenant| describe(tenant));
+    Ok(described
+        .filter_map(|one| service.report("read a restored home", one))
+        .collect())
+}
+
+/// Returns the tenants that need a confirmation.
+pub fn stopped(service: &Service) -> Result<Vec<Arc<Tenant>>> {
+    service.roster()?.refresh()?;
+    let mut tenants = service.tenants.all()?;
+    // A log that cannot be read is another problem, which must not hold up the other tenants.
+    tenants.retain(|tenant| rollback::is_stopped(&tenant.home).unwrap_or(false));
+    Ok(tenants)
+}
+
+pub fn describe(tenant: &Tenant) -> Result<RestoreStatus> {
+    Ok(RestoreStatus::new(tenant, Review::read(&tenant.home)?))
+}
+
+/// Takes missing entries from the buckets of these tenants.
+pub fn ask_buckets(service: &Service, tenants: &[Arc<Tenant>]) {
+    let homes = Vec::from_iter(tenants.iter().map(|tenant| tenant.home.as_path()));
+    rollback::ask_buckets(&homes, service.session());
+}
+
+/// Takes missing entries from a bundle. Returns the name of its tenant, and the number of these entries.
+pub fn take_bundle(service: &Service, path: &Path, dry_run: bool) -> Result<(String, u64)> {
+    let file = File::open(path).map_err(at(path))?;
+    let bundle = tlog::read_excerpt(file).map_err(DeliveryError::from)?;
+    let origin = format!("{}\n", bundle.origin());
+    let found = service.tenants.all()?.into_iter().find_map(|tenant| {
+        let log = tlog::open_own(&tenant.home).ok()??;
+        let is_it = tenant.account.id.is_some() && log.head().note.starts_with(origin.as_bytes());
+        is_it.then_some((tenant, log.head().size))
+    });
+    let hint = "on the tenant's node, `souverain log bundle --origin NAME FILE` writes the whole log of its deliveries";
+    let (tenant, size) = found
+        .ok_or_else(|| Refusal::Conflict.with("the bundle is not of the log of a tenant", hint))?;
+    let missing = bundle.size().saturating_sub(size);
+    let end = bundle.first + bundle.entries.len() as u64;
+    if missing > 0 && (bundle.first > size || end < bundle.size()) {
+        let last = bundle.size() - 1;
+        let what = format!("the bundle lacks some of the entries {size} to {last}");
+        return Err(Refusal::Conflict.with(what, hint));
+    }
+    if !dry_run {
+        rollback::take_bundle(&tenant.home, service.session(), &bundle)?;
+    }
+    Ok((tenant.name.clone(), missing))
+}
+
+/// Confirms a restore. If the result waits for something, the tenant continues by itself after that.
+pub fn confirm(
+    service: &Service,
+    token: Option<&str>,
+    tenant: &Tenant,
+    decision: &Decision,
+) -> Result<RestoreStatus> {
+    let review = rollback::confirm(&tenant.home, service.session(), token, decision)?;
+    let mut status = RestoreStatus::new(tenant, review.clone());
+    if review.awaited.contains(&rollback::Awaited::Bucket) {
+        rollback::ask_buckets(&[tenant.home.as_path()], service.session());
+        if !rollback::is_stopped(&tenant.home)? {
+            status.waits_for.clear();
+        }
+    }
+    status.resumed = status.waits_for.is_empty();
+    Ok(status)
+}
+
+impl RestoreStatus {
+    fn new(tenant: &Tenant, review: Review) -> Self {
+        let counts = [
+            ("log entries that have come back", review.returned),
+            ("log entries that only the roster has seen", review.missing),
+            ("tickets and requests that end", review.tickets as u64),
+        ];
+        let counts = counts.into_iter().filter(|(_, count)| *count > 0);
+        let mut notes = Vec::from_iter(counts.map(|(what, count)| format!("{what}: {count}")));
+        notes.extend(review.unknown.iter().map(|fingerprint| {
+            format!("{fingerprint} subscribed after the backup, and ends unless its node returns its key")
+        }));
+        if !review.to_repeat.is_empty() {
+            let actions = Vec::from_iter(review.to_repeat).join(", ");
+            notes.push(format!("lost changes that you must repeat: {actions}"));
+        }
+        Self {
+            tenant: tenant.name.clone(),
+            reason: review.reason.to_owned(),
+            subscribers: review.subscribers.iter().map(Into::into).collect(),
+            recipients: review.recipients,
+            revoked: review.revoked.iter().map(ToString::to_string).collect(),
+            waits_for: review.awaited.iter().map(ToString::to_string).collect(),
+            notes,
+            resumed: false,
+        }
+    }
+}

@@ -1,0 +1,264 @@
+//! A server that is restored from a backup, and subscribers that only say so.
+
+use std::{fs, sync::Arc};
+
+use delivery::{
+    DeliveryError,
+    client::Client,
+    format::wire::{Answer, Ask, Offer, Refusal},
+    subscription,
+};
+use protocol::log::entry::Action;
+use snapshot::home::Home;
+use souverain_tests::{
+    federation::copy,
+    program::{CommandOutput, Sandbox, of_type},
+};
+use tlog::{Event, OwnLog};
+
+use super::service::{Service, notes, run, sync};
+
+const ACME: &str = "tenants/acme";
+const ALL: [&str; 2] = ["home", "tenants"];
+
+impl Service {
+    fn without_files() -> Self {
+        let service = Self::start();
+        service.operator.write("uploads/1/scan.bin", "small");
+        service
+    }
+
+    fn back_up(&mut self, nodes: &[&Sandbox]) {
+        self.server = None;
+        fs::create_dir(self.operator.path("backup")).expect("creates");
+        for name in ALL {
+            copy(
+                &self.operator.path(name),
+                &self.operator.path("backup").join(name),
+            );
+        }
+        self.restart_for(nodes);
+    }
+
+    /// Leaves the server stopped.
+    fn go_back(&mut self, folders: &[&str]) {
+        self.server = None;
+        for name in folders {
+            let path = self.operator.path(name);
+            fs::remove_dir_all(&path).expect("removes");
+            copy(&self.operator.path("backup").join(name), &path);
+        }
+    }
+
+    /// Makes the home of acme look like one on a disk that was reset to a snapshot.
+    fn hide_copy(&self) {
+        fs::remove_file(self.operator.path(ACME).join("log/own/created")).expect("removes");
+    }
+
+    fn restart_for(&mut self, nodes: &[&Sandbox]) {
+        self.restart();
+        for node in nodes {
+            self.redirect(node);
+        }
+    }
+
+    fn confirm(&self, options: &str) -> CommandOutput {
+        run(&self.operator, &format!("tenant confirm-restore {options}"))
+    }
+
+    fn further_node(&self) -> (Sandbox, String) {
+        let node = Sandbox::empty();
+        let fingerprint = self.subscribe(&node, "acme");
+        self.operator
+            .ok(&["tenant", "confirm", "acme", &fingerprint]);
+        (node, fingerprint)
+    }
+
+    fn checkpoint(&self) -> String {
+        self.operator.read("tenants/acme/log/own/checkpoint")
+    }
+
+    fn encrypts_to(&self, node: &Sandbox) -> bool {
+        let keys = node.read("home/recipients.txt");
+        let key = keys.lines().find(|line| line.starts_with("age1"));
+        (self.operator.read("tenants/acme/recipients.txt")).contains(key.expect("a key"))
+    }
+
+    fn assert_delivers(&self, nodes: &[&Sandbox]) {
+        self.add_note("auger");
+        self.deliver();
+        for node in nodes {
+            sync(node);
+            assert!(notes(node, "latest").ends_with("auger"));
+            assert_eq!(node.ok(&["log", "fork"]), "");
+        }
+        run(&self.operator, "status").succeeded();
+    }
+}
+
+fn ask(node: &Sandbox, ask: Ask) -> Result<Answer, DeliveryError> {
+    let home = Home::open(&node.path("home")).expect("a home");
+    let subscription = &subscription::list(home.path()).expect("reads")[0];
+    Client::new(&home, subscription, Arc::default())?.ask(ask)
+}
+
+#[test]
+fn nodes_return_the_entries_with_their_revocations_and_subscriptions() {
+    let mut service = Service::without_files();
+    let acme = service.acme();
+    let (stolen, revoked) = service.further_node();
+    service.back_up(&[&acme, &stolen]);
+    service.deliver();
+    sync(&stolen);
+    service.operator.ok(&["tenant", "revoke", "acme", &revoked]);
+    let (later, _) = service.further_node();
+    // More than fit into one request.
+    let home = Home::open(&service.operator.path(ACME)).expect("a home");
+    let log = OwnLog::new(
+        &home,
+        *b"\x01\x9b\x7c\x5e\x9d\x08\x7c\xc3\x98\xc4\xdc\x0c\x0c\x07\x39\x8f",
+    );
+    (log.record(tlog::now_ms(), &vec![Event::success(Action::READ); 300])).expect("records");
+    sync(&acme);
+    sync(&later);
+    let newest = service.checkpoint();
+
+    service.go_back(&ALL);
+    run(&service.operator, "status").failed(1, "confirm-restore");
+    assert_ne!(run(&service.operator, "run nightly").code, Some(0));
+    service.restart_for(&[&acme, &stolen, &later]);
+    // This copy ends before the revocation.
+    sync(&stolen);
+    service.confirm("--yes").failed(1, "continues by itself");
+    sync(&acme);
+    sync(&later);
+    assert_eq!(service.checkpoint(), newest);
+    assert!(!service.encrypts_to(&stolen));
+    run(&stolen, "sync").failed(1, "does not know");
+
+    // The first confirmation has not listed the later node.
+    service.confirm("acme").failed(1, "not confirmed");
+    let objects = service.confirm("--yes --json").succeeded().objects();
+    let listed = &of_type(&objects, "restored_home")[0];
+    assert_eq!(listed["revoked"][0], revoked);
+    assert_eq!(listed["subscribers"].as_array().map(Vec::len), Some(2));
+    service.assert_delivers(&[&acme, &later]);
+}
+
+#[test]
+fn roster_stops_each_way_to_sign_and_keeps_revocations() {
+    let mut service = Service::without_files();
+    let acme = service.acme();
+    let (stolen, revoked) = service.further_node();
+    service.deliver();
+    service.back_up(&[]);
+    service.operator.ok(&["tenant", "revoke", "acme", &revoked]);
+    for line in [
+        "run nightly",
+        "tenant invite acme",
+        "tenant suspend acme",
+        "--home tenants/acme export uploads/1",
+        "--home tenants/acme log key rotate",
+    ] {
+        service.go_back(&[ACME]);
+        service.hide_copy();
+        let before = service.checkpoint();
+        let refused = run(&service.operator, line);
+        assert_ne!(refused.code, Some(0), "{line}");
+        assert!(refused.stderr.contains("confirm-restore"), "{refused:#?}");
+        assert_eq!(service.checkpoint(), before, "{line}");
+    }
+    let listed = service.confirm("--dry-run").succeeded().stdout;
+    assert!(listed.contains(&format!("stays revoked: {revoked}")));
+    assert!(service.encrypts_to(&stolen));
+    service.confirm("--yes").failed(1, "continues by itself");
+    service.restart_for(&[&acme]);
+    sync(&acme);
+    service.assert_delivers(&[&acme]);
+    assert!(!service.encrypts_to(&stolen));
+}
+
+#[test]
+fn bundle_returns_the_entries_and_the_operator_repeats_a_lost_revocation() {
+    let mut service = Service::without_files();
+    let acme = service.acme();
+    let (stolen, revoked) = service.further_node();
+    service.back_up(&[&acme]);
+    service.deliver();
+    sync(&acme);
+    let bundle = service.operator.path("acme.car").display().to_string();
+    acme.ok(&["log", "bundle", "--origin", "acme", &bundle]);
+    let newest = service.checkpoint();
+    service.go_back(&ALL);
+    service.hide_copy();
+    service.restart_for(&[&acme]);
+    // A node of an earlier release sends only this.
+    let size: u64 = newest
+        .lines()
+        .nth(1)
+        .expect("a size")
+        .parse()
+        .expect("a number");
+    ask(
+        &acme,
+        Ask::Log {
+            from: size - 1,
+            waits: false,
+        },
+    )
+    .expect("an answer");
+    service.confirm("--yes").failed(1, "--bundle");
+
+    service.operator.ok(&["log", "bundle", "other.car"]);
+    service
+        .confirm("--bundle other.car")
+        .failed(1, "not of the log of a tenant");
+    service.confirm("--bundle acme.car --dry-run").succeeded();
+    assert_ne!(service.checkpoint(), newest);
+    service
+        .confirm(&format!("--bundle acme.car --revoke {revoked} --yes"))
+        .succeeded();
+    service.assert_delivers(&[&acme]);
+    assert!(!service.encrypts_to(&stolen));
+}
+
+#[test]
+fn false_claim_pauses_only_its_tenant_and_only_once() {
+    let service = Service::without_files();
+    let acme = service.acme();
+    let birch = Sandbox::empty();
+    service.subscribe(&birch, "birch --id 2");
+    let (stolen, revoked) = service.further_node();
+    service.operator.ok(&["tenant", "revoke", "acme", &revoked]);
+    let claim = Ask::Log {
+        from: u64::MAX,
+        waits: false,
+    };
+    let forged = Ask::Restore(Offer {
+        checkpoint: service
+            .checkpoint()
+            .replacen('\n', "\n9", 1)
+            .into_bytes()
+            .into(),
+        first: u64::MAX,
+        entries: vec![vec![0].into()],
+        recipients: Vec::new(),
+    });
+    for request in [&claim, &forged] {
+        let refused = ask(&stolen, request.clone());
+        assert!(matches!(
+            refused,
+            Err(DeliveryError::Refused(Refusal::Unknown))
+        ));
+    }
+    ask(&acme, forged).expect("an answer");
+    assert_eq!(service.confirm("--dry-run").succeeded().stdout, "");
+
+    ask(&acme, claim.clone()).expect("an answer");
+    assert_ne!(run(&service.operator, "run nightly").code, Some(0));
+    assert_eq!((sync(&acme).len(), sync(&birch).len()), (0, 1));
+    run(&service.operator, "status").failed(1, "confirm-restore acme --force --yes");
+    service.confirm("acme --force --yes").succeeded();
+    ask(&acme, claim).expect("an answer");
+    service.assert_delivers(&[&acme]);
+}
