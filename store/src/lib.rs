@@ -29,6 +29,7 @@
 mod catalog;
 mod commit_counter;
 mod completion;
+mod decay;
 mod digests;
 mod disk;
 mod error;

@@ -252,9 +252,14 @@ impl Store {
             .map(|location| (location.pack, location.offset)))
     }
 
-    /// Returns a stored block, without checking it against its CID.
+    /// Returns a stored block, without checking it against its CID. Notes damage for [`Store::mark_damage`].
     pub fn get(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, StoreError> {
         let found = self.read(cid, |size| vec![0; size])?;
+        if let Some((location, bytes)) = &found
+            && location.checksum.is_some_and(|sum| sum != checksum(bytes))
+        {
+            self.note_damage(cid);
+        }
         Ok(found.map(|(_, bytes)| UnverifiedBlock { cid: *cid, bytes }))
     }
 
@@ -281,10 +286,11 @@ impl Store {
             Some(expected) => checksum(&bytes) == expected,
             None => check(cid, &bytes).is_ok(),
         };
-        match is_sound {
-            true => Ok(Some(bytes)),
-            false => Err(StoreError::DamagedBlock { cid: *cid }),
+        if !is_sound {
+            self.note_damage(cid);
+            return Err(StoreError::DamagedBlock { cid: *cid });
         }
+        Ok(Some(bytes))
     }
 
     /// Returns a value of a table, including staged changes.
@@ -418,6 +424,9 @@ impl Store {
                 Some(found) => location = found,
             }
             read = self.files.read(&location, |size| vec![0; size]);
+        }
+        if read.as_ref().is_err_and(StoreError::is_decay) {
+            self.note_damage(cid);
         }
         Ok(Some((location, read?)))
     }

@@ -230,6 +230,7 @@ pub fn export(
     if let Destination::Store(store) = &destination {
         // Other processes can only write to the store after the epoch of `keys` is committed.
         store.commit()?;
+        store.mark_damage(&progress.stop)?;
     }
     let store = destination.reusable_store().filter(|_| options.is_reusable);
     let recorded = sources
