@@ -2,6 +2,8 @@
 
 use std::{error::Error, io};
 
+use super::shortage::Shortage;
+
 pub const LATER_VERSION: &str = "use a later version of souverain";
 pub const MAKE_ROOM: &str = "free some disk space and run the same command again";
 pub const OTHER_COPY: &str = "`souverain verify --all --repair` repairs a home from its holders; otherwise, get an undamaged copy of the snapshot";
@@ -92,6 +94,9 @@ impl Explain for io::Error {
             }
             io::ErrorKind::NotADirectory => {
                 failed("a parent directory in this path is a file; choose another path")
+            }
+            _ if Shortage::of(self) == Some(Shortage::Descriptors) => {
+                failed(Shortage::MORE_DESCRIPTORS)
             }
             _ => NO_HINT,
         }

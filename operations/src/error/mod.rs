@@ -3,7 +3,9 @@
 pub mod advice;
 mod hints;
 mod redaction;
+mod shortage;
 mod value;
 
 pub use redaction::redact;
+pub(crate) use shortage::Shortage;
 pub use value::{EXIT_BUG, Error};

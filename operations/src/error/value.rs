@@ -12,6 +12,7 @@ use std::{
 use super::{
     advice::{Advice, ErrorKind, Explain},
     redaction::redact,
+    shortage::Shortage,
 };
 
 const EXIT_FAILED: u8 = 1;
@@ -30,6 +31,7 @@ pub struct Error {
     message: String,
     causes: Vec<String>,
     hint: Option<String>,
+    shortage: Option<Shortage>,
 }
 
 impl Error {
@@ -39,6 +41,7 @@ impl Error {
             message: redact(message.to_string()),
             causes: Vec::new(),
             hint: None,
+            shortage: None,
         }
     }
 
@@ -77,6 +80,7 @@ impl Error {
     pub fn with_cause(mut self, cause: &(dyn StdError + 'static)) -> Self {
         let chain = std::iter::successors(Some(cause), |&error| error.source());
         for error in chain.take(CAUSES_MAX) {
+            self.shortage = self.shortage.or(Shortage::of(error));
             let text = redact(error.to_string());
             // A transparent error has the same text as its source.
             if self.causes.last() != Some(&text) && self.message != text {
@@ -141,6 +145,10 @@ impl Error {
     /// Returns true if the work failed because the home has reached its quota.
     pub fn is_over_quota(&self) -> bool {
         self.kind == ErrorKind::OverQuota
+    }
+
+    pub(crate) fn shortage(&self) -> Option<Shortage> {
+        self.shortage
     }
 
     /// Returns true if the user asked to stop: see [`Error::interrupted_if`].
