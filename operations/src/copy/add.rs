@@ -83,6 +83,7 @@ fn add(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<()
             format!("a limit of {rate} B/s stalls a copy: add a unit, as in `--limit {rate}MiB`"),
         )?;
     }
+    super::shared::pass_on(session, &home, &settings.name)?;
     explain(session, &settings)
 }
 

@@ -37,13 +37,14 @@ pub fn list(session: &Session, on_event: OnEvent<'_>) -> Result<(), Error> {
         .try_for_each(|settings| on_event(Event::Holder(&Holder::of(&home, settings)?)))
 }
 
-/// Removes a holder from the home. Its copies stay where they are.
+/// Removes a holder from the home, and from the hosted tenants that share it. Its copies stay where they are.
 pub fn remove(session: &Session, name: &Name) -> Result<(), Error> {
     let home = session.open_home()?;
     match Settings::find(home.path(), name) {
-        Err(CopyError::Damaged(_)) => Ok(Settings::remove(home.path(), name)?),
-        found => Ok(super::open(session, &home, &found?)?.remove()?),
+        Err(CopyError::Damaged(_)) => Settings::remove(home.path(), name)?,
+        found => super::open(session, &home, &found?)?.remove()?,
     }
+    super::shared::pass_on(session, &home, name)
 }
 
 impl Holder {

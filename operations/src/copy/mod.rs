@@ -3,8 +3,10 @@
 pub mod add;
 mod list;
 mod release;
+pub(crate) mod shared;
 mod storage;
 pub mod test;
+mod test_tenants;
 
 use cid::Cid;
 use holders::copies::{Address, Copier, CopyError, Depth, Due, Records, Settings};
@@ -155,7 +157,16 @@ pub(crate) fn run_in_plan(
         if Due::find(home.path(), settings)?.needs_check {
             test::check(session, &mut copier, settings, Depth::Sample, on_event)?;
         }
-        send_wanted(session, &mut copier, settings, on_event)
+        for root in copier.due()?.copies {
+            match send(session, &mut copier, settings, &root, on_event) {
+                // A failure would keep the rules from ever forgetting the damaged delivery.
+                Err(error) if error.is_unverified() && session.is_in_round() => {
+                    session.caution("tenant-damage", error)?;
+                }
+                sent => sent?,
+            }
+        }
+        Ok(())
     })?;
     Ok(is_queued)
 }

@@ -31,6 +31,11 @@ pub(crate) struct TenantSessions {
 }
 
 impl Session {
+    /// Returns true for a session of [`TenantSessions`].
+    pub(crate) fn is_in_round(&self) -> bool {
+        self.log_entry.conceals_errors
+    }
+
     /// Returns the operator's side of the deliveries in the home of a tenant.
     pub(crate) fn account<'a>(&'a self, home: &'a Home) -> Account<'a> {
         Account::new(home, self.id.into_bytes()).by(self.actor.as_deref())
@@ -75,9 +80,5 @@ impl TenantSessions {
         for stop in stops.iter().filter_map(Weak::upgrade) {
             stop.store(true, Ordering::Relaxed);
         }
-    }
-
-    pub(crate) fn is_interrupted(&self) -> bool {
-        self.interrupted.load(Ordering::Relaxed)
     }
 }
