@@ -53,6 +53,11 @@ impl Options {
                 }
             }
         }
+        for (root, what) in &self.spared {
+            if let Some(place) = snapshots.iter().position(|one| one.root == *root) {
+                reasons[place].push(Reason::Newest(what.clone()));
+            }
+        }
         held::keep_complete(session, &snapshots, &mut reasons)?;
         let decisions = snapshots.iter().zip(reasons);
         let decisions = decisions.map(|(snapshot, reasons)| {

@@ -62,6 +62,10 @@ pub struct Options {
     #[arg(skip)]
     #[serde(skip)]
     pub(crate) series: Option<Vec<String>>,
+    /// Snapshots that stay, each with the data of which it is the newest.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) spared: Vec<(cid::Cid, String)>,
 }
 
 impl Options {
