@@ -105,6 +105,8 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
     let Some(settings) = find(home)? else {
         return Ok(());
     };
+    // A restored home must not overwrite a longer log.
+    crate::roster::guard::check(home)?;
     let log = tlog::open_own(home)?.ok_or(LogError::Empty)?;
     let (size, mut bundle) = (log.head().size, Vec::new());
     let range = size.saturating_sub(BUNDLE_ENTRIES_MAX)..=size - 1;
