@@ -144,6 +144,28 @@ pub(crate) fn free(
     )))
 }
 
+/// Frees the blocks of failed exports. Adds no entry to the log, because the disk can be full.
+pub(crate) fn free_leftovers(session: &Session) -> Result<(), Error> {
+    let options = &Options {
+        leftovers: true,
+        ..Options::default()
+    };
+    let store = session.open_store_to_write("prune")?;
+    prune::prune(&store, options.into(), &other_roots, &session.progress)?;
+    Ok(())
+}
+
+/// Returns a snapshot whose damaged directory makes each prune fail.
+pub(crate) fn obstacle(session: &Session) -> Option<Cid> {
+    let store = session.open_store_to_read("prune").ok()?;
+    let options = (&Options::default()).into();
+    let none = &BTreeSet::new();
+    match prune::dry_run(&store, options, &other_roots, none, &session.progress) {
+        Err(PruneError::Incomplete { root, .. }) => Some(root),
+        _ => None,
+    }
+}
+
 /// Prunes a store. If damage is in the way, repairs it from holders, and prunes again.
 fn prune_and_repair(
     session: &Session,

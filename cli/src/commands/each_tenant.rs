@@ -7,7 +7,7 @@ use operations::{
         deliver::{Outcome, TenantReport},
     },
     subject::rows,
-    text::{Printable, Size},
+    text::{Printable, Size, printable_lines},
 };
 
 use crate::context::Context;
@@ -31,7 +31,9 @@ fn print_tenant(context: &Context, report: &TenantReport) -> Result<(), Error> {
         Outcome::Suspended => "skipped: it is suspended".to_owned(),
         Outcome::Left => "skipped: it has left".to_owned(),
         _ => {
-            let error = Printable(report.error.as_deref().unwrap_or_default());
+            // Indented, so that no value in the error passes for the line of another tenant.
+            let error = printable_lines(report.error.as_deref().unwrap_or_default());
+            let error = error.replace('\n', "\n  ");
             match report.cid {
                 Some(_) => format!("FAILED after delivering {cid}: {error}"),
                 None => format!("FAILED: {error}"),

@@ -12,6 +12,7 @@ mod stages;
 use std::{path::PathBuf, time::Instant};
 
 use cid::Cid;
+use delivery::roster::Cause;
 use protocol::log::entry::Action;
 use snapshot::home::Home;
 
@@ -21,7 +22,7 @@ use self::{
     stages::{Stages, assess},
 };
 use crate::{
-    Error, Session, car, copy, drill,
+    Error, Session, car, drill,
     export::{self, ExportReport, OneTimeOptions, SizeUpdate},
     forget,
     input::{SnapshotRef, TimeLimit},
@@ -87,6 +88,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             began: Instant::now(),
             exported: None,
             has_delivered: false,
+            is_of_tenants: false,
         };
         run.run_stages();
         run.finish()
@@ -140,6 +142,8 @@ struct Run<'a> {
     began: Instant,
     exported: Option<ExportReport>,
     has_delivered: bool,
+    /// See [`LastRun::is_of_tenants`].
+    is_of_tenants: bool,
 }
 
 impl Run<'_> {
@@ -192,8 +196,11 @@ impl Run<'_> {
         if self.before() {
             self.stages
                 .run("deliver", |on_event| round.deliver(on_event));
+        } else if let Some(error) = self.stages.error.take() {
+            self.stages.error = Some(round.fail_all(Cause::Hook, error));
         }
         self.has_delivered = round.has_delivered();
+        self.is_of_tenants = round.is_explained();
     }
 
     /// Runs the stages after the export.
@@ -203,7 +210,7 @@ impl Run<'_> {
         if !self.stages.verify(root) {
             return;
         }
-        self.stages.copy(root, copy::automatic_holders(home));
+        self.stages.copy(root);
         if let Some(mut options) = plan.pin.clone() {
             options.snapshot = SnapshotRef::Cid(*root);
             self.stages.run("pin", |on_event| {
@@ -254,10 +261,12 @@ impl Run<'_> {
                 seconds: began.elapsed().as_secs_f64(),
             });
             if let Err(error) = done {
+                self.is_of_tenants = false;
                 self.stages.add_error(error);
             }
         }
         if let Err(error) = self.record() {
+            self.is_of_tenants = false;
             self.stages.add_error(error);
         }
         if let Err(error) = self.record_result() {
@@ -278,6 +287,7 @@ impl Run<'_> {
         self.lock.record(LastRun {
             delivered: self.has_delivered.then(|| time.clone()),
             time,
+            is_of_tenants: self.is_of_tenants,
             is_job: self.session.is_job(),
             error: self.stages.error.as_ref().map(ToString::to_string),
         })
@@ -307,6 +317,9 @@ impl Run<'_> {
             ),
         };
         let kept = match (self.plan.forget.is_some(), self.plan.car.is_some()) {
+            (true, _) if self.plan.delivers() => {
+                "; old snapshots were kept for the tenants concerned"
+            }
             (true, true) => "; old snapshots and the old CAR file were kept",
             (true, false) => "; old snapshots were kept",
             (false, true) => "; the old CAR file was kept",

@@ -1,9 +1,8 @@
-//! Stages of a plan in one home: that of the plan, or that of a tenant who gets a delivery.
+//! Stages of a plan in its home.
 
 use std::time::Instant;
 
 use cid::Cid;
-use holders::copies::Settings;
 use snapshot::{
     catalog::{circumstances, recovered, series},
     home::Home,
@@ -69,9 +68,10 @@ impl<'a> Stages<'a> {
         }
     }
 
-    /// Copies the snapshot to the holders that the plan names, and to the `automatic` ones.
-    pub(super) fn copy(&mut self, root: &Cid, automatic: Result<Vec<Settings>, Error>) {
+    /// Copies the snapshot to the holders that the plan names, and to those that get every export.
+    pub(super) fn copy(&mut self, root: &Cid) {
         let (session, home, plan) = (self.session, self.home, self.plan);
+        let automatic = copy::automatic_holders(home);
         if plan.copy.is_none() && automatic.as_ref().is_ok_and(Vec::is_empty) {
             return;
         }

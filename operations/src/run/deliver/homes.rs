@@ -1,13 +1,14 @@
-//! Chooses the homes of the tenants that a round serves.
+//! Chooses the tenants that a round serves.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
+use std::{collections::BTreeMap, path::PathBuf};
+
+use delivery::{
+    homes,
+    roster::{Cause, StopKind, Tenant},
 };
-
-use delivery::homes::{self, Hosted};
 use snapshot::home::Home;
 
+use super::{failure::Failure, turn::Turn};
 use crate::{Error, export::TenantOptions, text::Printable};
 
 pub(super) fn directory(home: &Home, options: &TenantOptions) -> Result<PathBuf, Error> {
@@ -17,15 +18,11 @@ pub(super) fn directory(home: &Home, options: &TenantOptions) -> Result<PathBuf,
     })
 }
 
-/// Returns the tenants with these names, or all. Each comes with the reason why it can get no delivery, if there is one.
-pub(super) fn choose(
-    directory: &Path,
-    only: &[String],
-) -> Result<Vec<(Hosted, Option<Error>)>, Error> {
-    let all = homes::list(directory)?;
+/// Returns the tenants with these names, or all. Those that share an id have failed already.
+pub(super) fn choose(all: Vec<Tenant>, only: &[String]) -> Result<Vec<Turn>, Error> {
     if let Some(name) = only
         .iter()
-        .find(|name| all.iter().all(|one| one.name != **name))
+        .find(|name| all.iter().all(|one| !is_named(one, name)))
     {
         return Err(
             Error::usage(format!("there is no tenant {} with an id", Printable(name)))
@@ -34,16 +31,30 @@ pub(super) fn choose(
     }
     let clashes = clashes(&all);
     let chosen = (all.into_iter().zip(clashes))
-        .filter(|(hosted, _)| only.is_empty() || only.contains(&hosted.name));
-    Ok(chosen.collect())
+        .filter(|(hosted, _)| only.is_empty() || only.iter().any(|name| is_named(hosted, name)));
+    let turns = chosen.map(|(tenant, clash)| {
+        let mut turn = Turn::new(tenant);
+        if let Some(error) = clash {
+            turn.fail(Failure::new(Cause::SameId, error));
+        }
+        turn
+    });
+    Ok(turns.collect())
 }
 
-pub(super) fn id(hosted: &Hosted) -> Option<&str> {
-    hosted.state.as_ref().ok()?.id.as_deref()
+fn is_named(tenant: &Tenant, name: &str) -> bool {
+    tenant.name == name || tenant.local_name() == name
+}
+
+/// Returns the id of a tenant that can still get rows by it.
+fn id(tenant: &Tenant) -> Option<&str> {
+    let is_served =
+        !tenant.has_left && tenant.defect.is_none() && tenant.stop(StopKind::Row).is_none();
+    tenant.id.as_deref().filter(|_| is_served)
 }
 
 /// Returns an error for each tenant whose id another one has too, as after a home was copied by hand.
-fn clashes(all: &[Hosted]) -> Vec<Option<Error>> {
+fn clashes(all: &[Tenant]) -> Vec<Option<Error>> {
     // Only ids with the same key can be equal, so that not all pairs are compared.
     let key = |id: &str| id.trim().trim_start_matches(['+', '-', '0']).to_lowercase();
     let mut similar: BTreeMap<String, Vec<(&str, &str)>> = BTreeMap::new();
@@ -52,7 +63,7 @@ fn clashes(all: &[Hosted]) -> Vec<Option<Error>> {
             similar.entry(key(id)).or_default().push((&hosted.name, id));
         }
     }
-    let clash = |hosted: &Hosted| {
+    let clash = |hosted: &Tenant| {
         let own = id(hosted)?;
         let (other, _) = (similar[&key(own)].iter())
             .find(|(name, id)| *name != hosted.name && homes::is_same_id(own, id))?;

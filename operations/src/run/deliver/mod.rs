@@ -1,38 +1,43 @@
 //! Delivers to each hosted tenant its own rows and files, from one state of the database.
 //!
 //! [`run`](super::run) does this for a plan with `each-tenant`. A round has two passes over the
-//! homes of the tenants. The first states the promise, and finds those that need a delivery. After the database was read, the
+//! tenants of the roster. The first states the promise, and finds those that need a delivery. After the database was read, the
 //! second runs the stages of the plan in each home. Errors and warnings can name any tenant, so only the operator gets them.
 
 mod attempts;
 mod copies;
+mod failure;
 mod homes;
+mod promise;
 mod report;
+mod retention;
+mod tally;
 mod tenant;
-mod workers;
+mod turn;
 
-use std::sync::atomic::Ordering;
+use std::mem;
 
-use delivery::homes::Hosted;
+use delivery::roster::{Cause, Roster};
 use snapshot::home::Home;
 
 pub use self::report::{Outcome, Summary, TenantReport};
 use self::{
     attempts::Attempts,
-    tenant::{Finished, Shared, Task},
+    failure::Failure,
+    promise::FirstPass,
+    retention::Knowledge,
+    tally::Tally,
+    tenant::SecondPass,
+    turn::{Step, Turn},
 };
 use super::{Event, OnEvent};
 use crate::{
-    Error, Session, Warning,
+    Error, Session,
     export::{self, Divided},
-    input::KeyOptions,
     plan::{Plan, promised, state},
     settings::required,
-    text::Printable,
+    workers::{self, Lane, Worker},
 };
-
-/// Maximum number of tenants that an error names.
-const NAMES_MAX: usize = 10;
 
 /// Delivers without a plan, and so without a promise. The events are [`Event::Tenant`] and [`Event::Tenants`].
 pub fn export(
@@ -62,20 +67,14 @@ pub(super) struct Round<'a> {
     session: &'a Session,
     home: &'a Home,
     plan: &'a Plan,
-    shared: Shared,
-    tenants: Vec<(Hosted, Task)>,
-    /// Ids of the tenants with [`Task::Deliver`].
-    ids: Vec<String>,
-    tally: Tally,
-}
-
-#[derive(Default)]
-struct Tally {
-    summary: Summary,
-    has_files: bool,
-    failures: Vec<(String, Error)>,
+    /// `None` unless the run is for all tenants.
+    attempts: Option<Attempts>,
+    /// Tenants that wait for the second pass, by name.
+    turns: Vec<Turn>,
+    tally: Tally<'a>,
     /// True if each tenant had its turn.
     is_complete: bool,
+    has_failed_for_all: bool,
 }
 
 impl<'a> Round<'a> {
@@ -87,191 +86,166 @@ impl<'a> Round<'a> {
     ) -> Result<Self, Error> {
         let options = &plan.export.tenant;
         let directory = homes::directory(home, options)?;
-        let hosted = homes::choose(&directory, &options.only)?;
+        let roster = if plan.export.dry_run {
+            Roster::open_read_only(home.path())?
+        } else {
+            Roster::open(home.path())?
+        };
+        let chosen = homes::choose(roster.for_round(&directory, &plan.name)?, &options.only)?;
         let promise = plan.promise().filter(|_| is_run(plan));
         if promise.is_some() {
             promised::remember(home.path(), &plan.name, &directory)?;
         }
         let file = state::path(home.path(), &plan.name, "round");
         let resumable = promise.filter(|_| options.only.is_empty());
-        let mut shared = Shared {
-            plan: plan.clone(),
+        let attempts = resumable.map(|promise| Attempts::read(file, promise.interval_s));
+        let pass = FirstPass {
+            plan,
+            roster: &roster,
             promise,
-            attempts: resumable.map(|promise| Attempts::read(file, promise.interval_s)),
-            server: home.path().to_owned(),
+            attempts: attempts.as_ref(),
         };
-        // The server has no key to a delivery.
-        if let Some(verify) = &mut shared.plan.verify {
-            (verify.keyless, verify.keys) = (true, KeyOptions::default());
-        }
-        let mut tasks = Vec::new();
-        let find_task =
-            |sessions: &_, position| (position, shared.find_task(sessions, &hosted[position]));
-        workers::run(session, hosted.len(), find_task, |task| {
-            tasks.push(task);
+        pass.ask_buckets(session, &chosen);
+        let visit = |worker: &Worker<'_>, turn: &mut Turn| {
+            pass.visit(worker, turn);
+            None
+        };
+        let jobs = chosen.into_iter().map(|turn| (Lane::Local, turn));
+        let mut turns = Vec::new();
+        workers::run(session, jobs, visit, |turn| {
+            turns.push(turn);
             Ok(())
         })?;
-        tasks.sort_by_key(|(position, _)| *position);
-        let tasks = tasks.into_iter().map(|(_, task)| task);
-        let mut tenants = Vec::from_iter(hosted.into_iter().map(|(hosted, _)| hosted).zip(tasks));
-        let mut ids = Vec::new();
-        for (hosted, task) in &mut tenants {
-            if let Task::Deliver(position) = task {
-                *position = ids.len();
-                ids.push(homes::id(hosted).expect("others have failed").to_owned());
-            }
-        }
-        let mut tally = Tally::default();
-        tally.summary.dry_run = plan.export.dry_run;
+        turns.sort_by(|a, b| a.tenant.name.cmp(&b.tenant.name));
         Ok(Self {
             session,
             home,
             plan,
-            shared,
-            tenants,
-            ids,
-            tally,
+            attempts,
+            turns,
+            tally: Tally::new(session, plan, roster),
+            is_complete: false,
+            has_failed_for_all: false,
         })
     }
 
     /// Reads the database, and runs the stages for each tenant. Fails at the end if any tenant has failed.
     pub(super) fn deliver(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
-        let (session, plan) = (self.session, self.plan);
-        if self.tenants.is_empty() {
+        let session = self.session;
+        if self.turns.is_empty() {
             session.note(
                 "no tenant has an id yet; `souverain tenant invite NAME --id VALUE` adds one",
             );
         }
-        if let Some(attempts) = &self.shared.attempts {
-            attempts.begin(session.id)?;
-        }
-        let ids = std::mem::take(&mut self.ids);
-        match ids.is_empty() {
-            true => self.serve(None, on_event)?,
-            false => (plan.export).with_divided(session, self.home, &ids, |divided| {
-                self.serve_from(divided, on_event)
-            })?,
-        }
-        self.tally.is_complete = true;
-        if let Some(attempts) = &self.shared.attempts {
+        let begun = self
+            .attempts
+            .iter()
+            .try_for_each(|one| one.begin(session.id));
+        begun.map_err(|error| self.fail_all(Cause::Other, error))?;
+        self.read_and_serve(on_event)
+            .map_err(|error| self.fail_all(Cause::Database, error))?;
+        self.is_complete = true;
+        if let Some(attempts) = &self.attempts {
             attempts.end()?;
         }
         session
             .log_entry
             .add_detail("tenants", &self.tally.summary.to_string());
         on_event(Event::Tenants(&self.tally.summary))?;
-        match self.failure() {
+        match self.tally.error() {
             None => session.log_entry.record_success(),
             Some(error) => Err(error),
         }
     }
 
+    /// Records an error for all tenants that still wait for their delivery, unless the user has asked to stop. Returns it.
+    pub(super) fn fail_all(&mut self, cause: Cause, error: Error) -> Error {
+        let failure = Failure::new(cause, error);
+        if self.session.stop_if_interrupted().is_ok() {
+            self.has_failed_for_all = self.turns.iter().any(|turn| turn.next == Step::Deliver);
+            self.tally.fail_all(mem::take(&mut self.turns), &failure);
+        }
+        failure.error
+    }
+
     /// Returns true if each tenant had its turn, and not all that needed a delivery have failed.
     pub(super) fn has_delivered(&self) -> bool {
         let summary = &self.tally.summary;
-        self.tally.is_complete && (summary.delivered > 0 || summary.failed == 0)
+        self.is_complete && (summary.delivered > 0 || summary.failed == 0)
     }
 
-    fn serve_from(&mut self, divided: &Divided<'_>, on_event: OnEvent<'_>) -> Result<(), Error> {
-        if is_run(self.plan) {
-            let json =
-                serde_json::to_vec(&divided.exportable()).expect("plain structures serialize");
-            state::keep(self.home.path(), &self.plan.name, "tables", &json)?;
-        }
-        self.serve(Some(divided), on_event)?;
-        // A part of the tenants may well have no file.
-        let has_seen_all = self.plan.export.tenant.only.is_empty()
-            && self.tally.failures.is_empty()
-            && self.shared.attempts.as_ref().is_none_or(Attempts::is_empty);
-        match has_seen_all {
-            true => divided.warn_of_unused(self.session, self.tally.has_files),
-            false => Ok(()),
-        }
+    /// Returns true if the roster has all that went wrong in the round, as failures of tenants.
+    pub(super) fn is_explained(&self) -> bool {
+        (self.is_complete || self.has_failed_for_all) && self.tally.has_recorded_failures()
     }
 
-    fn serve(&mut self, divided: Option<&Divided<'_>>, on_event: OnEvent<'_>) -> Result<(), Error> {
-        let (session, shared, tenants) = (self.session, &self.shared, &self.tenants);
-        // After a warning about the whole database, each tenant can lack data.
-        let may_forget = session.reporter.unaccepted_warnings() == 0;
-        let serve = |sessions: &_, position: usize| {
-            let (hosted, task) = &tenants[position];
-            shared.serve(sessions, hosted, task, divided, may_forget)
-        };
-        let _bar = session.step("delivering");
-        workers::run(session, tenants.len(), serve, |finished| {
-            self.tally.add(session, finished, on_event)
+    fn read_and_serve(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
+        let plan = self.plan;
+        let mut ids = Vec::new();
+        for turn in &mut self.turns {
+            if turn.next == Step::Deliver {
+                turn.position = Some(ids.len());
+                ids.push(turn.tenant.id.clone().expect("others have failed"));
+            }
+        }
+        if ids.is_empty() {
+            plan.export.without_deliveries(self.session, self.home)?;
+            return self.serve(None, on_event);
+        }
+        (plan.export).with_divided(self.session, self.home, &ids, |divided| {
+            if is_run(plan) {
+                let json =
+                    serde_json::to_vec(&divided.exportable()).expect("plain structures serialize");
+                state::keep(self.home.path(), &plan.name, "tables", &json)?;
+            }
+            self.serve(Some(divided), on_event)
         })
     }
 
-    /// Returns the error that names the tenants that have failed.
-    fn failure(&mut self) -> Option<Error> {
-        let Tally {
-            failures, summary, ..
-        } = &mut self.tally;
-        failures.sort_by(|a, b| a.0.cmp(&b.0));
-        let (first, error) = failures.first()?;
-        let mut names = Vec::from_iter(failures.iter().take(NAMES_MAX).map(|(name, _)| &**name));
-        names.extend((failures.len() > NAMES_MAX).then_some("…"));
-        let failed = Error::failed(format!(
-            "cannot deliver to {} of {}: {} ({first}: {error})",
-            failures.len(),
-            report::tenants(summary.tenants),
-            names.join(", "),
-        ));
-        let again = match is_run(self.plan) {
-            true => format!(
-                "`souverain run {} --only {first}` tries again for one tenant",
-                self.plan.name
-            ),
-            false => "the line of each tenant has its cause".to_owned(),
-        };
-        Some(
-            failed.with_hint(
-                error
-                    .hint()
-                    .map_or(again.clone(), |hint| format!("{hint}; {again}")),
-            ),
-        )
+    fn serve(&mut self, divided: Option<&Divided<'_>>, on_event: OnEvent<'_>) -> Result<(), Error> {
+        let session = self.session;
+        let mut pass = SecondPass::new(self.plan, self.home.path(), divided, &self.turns);
+        // After a warning about the whole database, each tenant can lack data.
+        self.tally.common_warnings = session.reporter.unaccepted_codes();
+        if !self.tally.common_warnings.is_empty() {
+            pass.retention.knowledge = Knowledge::LacksData;
+        }
+        let _bar = session.step("delivering");
+        self.serve_turns(&pass, on_event)?;
+        // A part of the tenants may well have no file.
+        let has_seen_all = self.plan.export.tenant.only.is_empty()
+            && self.tally.summary.failed == 0
+            && self.attempts.as_ref().is_none_or(Attempts::is_empty);
+        pass.retention.knowledge = Knowledge::Partial;
+        if let Some(divided) = divided.filter(|_| has_seen_all) {
+            let before = session.reporter.unaccepted_warnings();
+            divided.warn_of_unused(session, pass.retention.has_files())?;
+            pass.retention.knowledge = if session.reporter.unaccepted_warnings() == before {
+                Knowledge::Complete
+            } else {
+                self.tally.common_warnings.push("unused-pattern");
+                Knowledge::LacksData
+            };
+        }
+        self.serve_turns(&pass, on_event)
     }
-}
 
-impl Tally {
-    /// Counts a tenant, and shows its warnings and its result to the operator.
-    fn add(
+    /// Serves the waiting tenants. Those that depend on the exports of the others wait again.
+    fn serve_turns(
         &mut self,
-        session: &Session,
-        finished: Finished,
+        pass: &SecondPass<'_, '_>,
         on_event: OnEvent<'_>,
     ) -> Result<(), Error> {
-        let Finished {
-            report,
-            bytes_read,
-            has_files,
-            warnings,
-            error,
-        } = finished;
-        for Warning {
-            code,
-            text,
-            is_serious,
-        } in warnings
-        {
-            let text = format!("tenant {}: {text}", Printable(&report.tenant));
-            match is_serious {
-                true => session.warn(code, text)?,
-                false => session.caution(code, text)?,
+        let turns = mem::take(&mut self.turns);
+        let jobs = turns.into_iter().map(|turn| (pass.lane(&turn), turn));
+        let serve = |worker: &Worker<'_>, turn: &mut Turn| pass.serve(worker, turn);
+        workers::run(self.session, jobs, serve, |turn| {
+            if turn.next == Step::Done {
+                return self.tally.add(turn, on_event);
             }
-        }
-        let progress = &session.progress;
-        progress.bytes_read.fetch_add(bytes_read, Ordering::Relaxed);
-        progress
-            .bytes_written
-            .fetch_add(report.bytes_written, Ordering::Relaxed);
-        self.has_files |= has_files;
-        self.summary.count(report.outcome);
-        self.failures
-            .extend(error.map(|error| (report.tenant.clone(), error)));
-        on_event(Event::Tenant(&report))
+            self.turns.push(turn);
+            Ok(())
+        })
     }
 }
 

@@ -1,240 +1,249 @@
-//! Work in the home of one tenant, on the thread of a worker.
+//! Second pass of a round: the steps in the home of one tenant, on the threads of workers.
 
 use std::{
-    path::PathBuf,
-    sync::{Arc, Mutex},
-    time::Instant,
+    path::{Path, PathBuf},
+    sync::Once,
 };
 
 use cid::Cid;
-use delivery::{Account, Promise, homes::Hosted};
-use snapshot::home::Home;
-use uuid::Uuid;
+use delivery::roster::Cause;
+use holders::copies::Settings;
+use snapshot::{home::Home, name::Name};
 
-use super::{Attempts, Outcome, TenantReport, copies};
+use super::{
+    Outcome,
+    copies::{Copies, Silences},
+    retention::Retention,
+    turn::{Step, Turn},
+};
 use crate::{
-    Error, Session, Silent, Warning,
+    Error, Session, Silent,
+    copy::shared,
     export::{Divided, TenantExport},
+    input::{KeyOptions, SnapshotInput},
     plan::Plan,
-    run::stages::{Stages, assess},
-    session::TenantSessions,
+    prune,
+    run::stages::assess,
     verify,
+    workers::{Lane, Worker},
 };
 
-/// Settings that are the same for all tenants of a round.
-pub(super) struct Shared {
-    pub(super) plan: Plan,
-    /// `None` without a plan, and in a dry run.
-    pub(super) promise: Option<Promise>,
-    /// `None` unless the run is for all tenants.
-    pub(super) attempts: Option<Attempts>,
+pub(super) struct SecondPass<'a, 'b> {
+    plan: &'a Plan,
     /// Home of the server.
-    pub(super) server: PathBuf,
+    server: &'a Path,
+    /// `None` if no tenant needs a delivery.
+    divided: Option<&'a Divided<'b>>,
+    pub(super) retention: Retention<'a>,
+    silences: Silences,
+    /// Homes whose leftovers can go if a disk is full.
+    homes: Vec<PathBuf>,
+    cleanup: Once,
 }
 
-/// Work that a tenant needs.
-pub(super) enum Task {
-    /// A delivery of the share at this position in the divided database.
-    Deliver(usize),
-    /// The copies of a delivery that exists.
-    Copy(Cid, Outcome),
-    Skip(Outcome),
-    Fail(Error),
-}
-
-/// Everything that the operator learns about one tenant.
-pub(super) struct Finished {
-    pub(super) report: TenantReport,
-    pub(super) bytes_read: u64,
-    pub(super) has_files: bool,
-    pub(super) warnings: Vec<Warning>,
-    pub(super) error: Option<Error>,
-}
-
-impl Shared {
-    /// States the promise, and finds out what the tenant needs. The caller sets the position of a delivery.
-    pub(super) fn find_task(
-        &self,
-        sessions: &TenantSessions,
-        (hosted, clash): &(Hosted, Option<Error>),
-    ) -> Task {
-        let found = match (&hosted.state, clash) {
-            (_, Some(error)) => Err(error.clone()),
-            (Err(error), _) => {
-                Err(Error::failed("cannot read the state of the tenant").with_cause(error))
-            }
-            _ if hosted.is_suspended => Ok(Task::Skip(Outcome::Suspended)),
-            (Ok(state), _) if state.left().is_some() => Ok(Task::Skip(Outcome::Left)),
-            _ if !hosted.has_key => Ok(Task::Skip(Outcome::NoKey)),
-            _ => self.promise(&sessions.open(&hosted.path, Silent)),
-        };
-        found.unwrap_or_else(Task::Fail)
+impl<'a, 'b> SecondPass<'a, 'b> {
+    pub(super) fn new(
+        plan: &'a Plan,
+        server: &'a Path,
+        divided: Option<&'a Divided<'b>>,
+        turns: &[Turn],
+    ) -> Self {
+        let usable = turns.iter().filter(|turn| turn.tenant.obstacle().is_none());
+        Self {
+            plan,
+            server,
+            divided,
+            retention: Retention::new(plan),
+            silences: Silences::default(),
+            homes: usable.map(|turn| turn.tenant.path.clone()).collect(),
+            cleanup: Once::new(),
+        }
     }
 
-    /// Does a task. Without `may_forget`, keeps all old snapshots.
-    pub(super) fn serve(
-        &self,
-        sessions: &TenantSessions,
-        hosted: &Hosted,
-        task: &Task,
-        divided: Option<&Divided<'_>>,
-        may_forget: bool,
-    ) -> Finished {
-        let (began, warnings) = (Instant::now(), Arc::new(Mutex::new(Vec::new())));
-        let collected = warnings.clone();
-        let session = &sessions.open(&hosted.path, move |warning: &Warning| {
-            collected
-                .lock()
-                .expect("no panic while it is held")
-                .push(warning.clone());
-        });
-        session
-            .reporter
-            .accept_warnings(&self.plan.accepted_warnings);
-        (session.reporter).expect_warnings(self.plan.expected_warnings().chain(["no-key"]));
-        let mut finished = Finished {
-            report: TenantReport::new(&hosted.name, Outcome::Failed),
-            bytes_read: 0,
-            has_files: false,
-            warnings: Vec::new(),
-            error: None,
+    /// Returns the lane of the next step of a tenant.
+    pub(super) fn lane(&self, turn: &Turn) -> Lane {
+        let has_holders = || {
+            let names = Settings::names(&turn.tenant.path);
+            self.plan.copy.is_some() || names.is_ok_and(|names| !names.is_empty())
         };
-        let outcome = match task {
-            Task::Skip(outcome) => Ok(*outcome),
-            Task::Fail(error) => Err(error.clone()),
-            Task::Copy(root, outcome) => {
-                finished.report.cid = Some(root.to_string());
-                self.in_stages(session, |stages, home| {
-                    self.copy(stages, session, home, root)
-                })
-                .map(|()| *outcome)
-            }
-            Task::Deliver(position) => {
-                let share = (
-                    divided.expect("the database is read for any delivery"),
-                    *position,
-                );
-                self.deliver(session, share, may_forget, &mut finished)
-            }
-        };
-        let report = &mut finished.report;
-        report.seconds = began.elapsed().as_secs_f64();
-        match outcome {
-            Ok(outcome) => report.outcome = outcome,
-            Err(error) => (report.error, finished.error) = (Some(error.to_string()), Some(error)),
+        match turn.next {
+            Step::Copy(_) | Step::Forget if has_holders() => Lane::Remote,
+            _ => Lane::Local,
         }
-        finished.warnings =
-            std::mem::take(&mut warnings.lock().expect("no panic while it is held"));
-        finished
     }
 
-    fn promise(&self, session: &Session) -> Result<Task, Error> {
-        let (home, plan) = (session.open_home()?, &self.plan.name);
-        let account = session.account(&home);
-        if let Some(promise) = self.promise {
-            account.promise(plan, promise)?;
-        }
-        if let Some(attempts) = self
-            .attempts
-            .as_ref()
-            .filter(|attempts| !attempts.is_empty())
-            && let Some(newest) = account.settle_log().and_then(|()| account.newest(plan))?
-            && attempts.contains(Uuid::from_bytes(newest.session))
-        {
-            return Ok(Task::Copy(newest.root, Outcome::DeliveredBefore));
-        }
-        if account.needs_delivery(plan)? {
-            return Ok(Task::Deliver(0));
-        }
-        // The last delivery of a leaving tenant may not have reached its bucket.
-        let last = account.newest(plan)?.filter(|_| !self.plan.export.dry_run);
-        Ok(last.map_or(Task::Skip(Outcome::Left), |last| {
-            Task::Copy(last.root, Outcome::Left)
-        }))
-    }
-
-    fn deliver(
-        &self,
-        session: &Session,
-        (divided, position): (&Divided<'_>, usize),
-        may_forget: bool,
-        finished: &mut Finished,
-    ) -> Result<Outcome, Error> {
-        let plan = &self.plan;
-        if plan.export.dry_run {
-            finished.add(&divided.export(position, session, &session.open_home()?)?.1);
-            return Ok(Outcome::WouldDeliver);
-        }
-        self.in_stages(session, |stages, home| {
-            let (mut exported, mut is_verified) = (None, false);
-            stages.run("export", |_| {
-                let (store, export) = divided.export(position, session, home)?;
-                finished.add(&export);
-                assess(session, &store, plan, &export.report)?;
-                if let (Some(options), Some(root)) = (&plan.verify, export.report.root) {
-                    is_verified = verify::run_in_store(session, options, &store, root).is_ok();
+    /// Does the steps of a tenant until it needs another lane. Leaves out [`Step::Forget`] if that has to wait for the others.
+    pub(super) fn serve(&self, worker: &Worker<'_>, turn: &mut Turn) -> Option<Lane> {
+        if turn.next == Step::Deliver {
+            self.forget_first_attempt(worker, turn);
+            turn.in_session(worker, self.plan, |turn, session| {
+                self.deliver(session, turn);
+                if matches!(turn.cause(), Some(Cause::Quota | Cause::DiskFull)) {
+                    self.free_leftovers(&worker.open(&turn.tenant.path, Silent));
                 }
-                exported = export.report.root.map(|root| (root, export));
-                Ok(())
             });
-            let Some((root, export)) =
-                exported.filter(|(root, _)| is_verified || stages.verify(root))
-            else {
-                return;
-            };
-            let deliver = |account: Account<'_>| {
-                let (selection, reach) = (export.selection, export.reach);
-                Ok(account.deliver(&plan.name, root, &export.contents, selection, reach)?)
-            };
-            if !stages.run("deliver", |_| deliver(session.account(home))) {
-                return;
+            if self.lane(turn) == Lane::Remote {
+                return Some(Lane::Remote);
             }
-            finished.report.cid = Some(root.to_string());
-            self.copy(stages, session, home, &root);
-            if may_forget {
-                stages.forget();
-            }
-        })?;
-        Ok(Outcome::Delivered)
-    }
-
-    /// Offers the erasures, and copies a delivery to the holders of the plan and of the tenant.
-    fn copy(&self, stages: &mut Stages<'_>, session: &Session, home: &Home, root: &Cid) {
-        stages.run("erasures", |_| {
-            Ok(session.account(home).publish_erasures()?)
-        });
-        let named = self
-            .plan
-            .copy
-            .as_ref()
-            .map_or(&[][..], |copy| &copy.holders);
-        if stages.run("holders", |_| {
-            copies::share_holders(session, home, &self.server, named)
-        }) {
-            stages.copy(root, Ok(Vec::new()));
         }
-        stages.run("own copies", |_| {
-            copies::send_to_own(session, home, root, named)
-        });
+        if let Step::Copy(root) = turn.next {
+            turn.in_session(worker, self.plan, |turn, session| {
+                self.copy(session, turn, root);
+            });
+        }
+        if turn.next == Step::Forget {
+            self.retention.apply(worker, turn);
+        }
+        second_attempt(turn)
     }
 
-    /// Calls `work` with the stages of the tenant, and returns their first error.
-    fn in_stages(
+    fn forget_first_attempt(&self, worker: &Worker<'_>, turn: &mut Turn) {
+        let Some(failure) = turn.failure.take() else {
+            return;
+        };
+        // The second export compares its sizes with those of the first.
+        turn.warnings.retain(|warning| warning.code == "smaller");
+        match failure.cause {
+            // A run that was killed can have left blocks in any home.
+            Cause::DiskFull => self.cleanup.call_once(|| {
+                for home in &self.homes {
+                    self.free_leftovers(&worker.open(home, Silent));
+                }
+            }),
+            Cause::Damage => turn.report.cid = None,
+            _ => {}
+        }
+    }
+
+    fn free_leftovers(&self, session: &Session) {
+        if !self.plan.export.dry_run
+            && session.stop_if_interrupted().is_ok()
+            && let Err(error) = prune::free_leftovers(session)
+        {
+            tracing::info!(%error, "cannot free the leftovers of a delivery");
+        }
+    }
+
+    fn deliver(&self, session: &Session, turn: &mut Turn) -> Option<()> {
+        let home = &turn.check(session, Cause::Other, session.open_home())?;
+        let (root, export) = self.export(session, home, turn)?;
+        let delivered = session.stop_if_interrupted().and_then(|()| {
+            Ok(session.account(home).deliver(
+                &self.plan.name,
+                root,
+                &export.contents,
+                export.selection,
+                export.reach,
+            )?)
+        });
+        turn.check(session, Cause::Other, delivered)?;
+        turn.report.outcome = Outcome::Delivered;
+        turn.next = Step::Copy(root);
+        Some(())
+    }
+
+    /// Exports and verifies the share of a tenant. Returns `None` after a failure, and in a dry run.
+    fn export(
         &self,
         session: &Session,
-        work: impl FnOnce(&mut Stages<'_>, &Home),
-    ) -> Result<(), Error> {
-        let (home, on_event) = (session.open_home()?, &mut |_: crate::run::Event<'_>| Ok(()));
-        let mut stages = Stages::new(session, &home, &self.plan, on_event);
-        work(&mut stages, &home);
-        stages.error.map_or(Ok(()), Err)
+        home: &Home,
+        turn: &mut Turn,
+    ) -> Option<(Cid, TenantExport)> {
+        let share = self.divided.zip(turn.position);
+        let (divided, position) = share.expect("the database is read for any delivery");
+        if store::Store::has_seen_damage(home.path()) {
+            let text = "its home has a damaged block, which new deliveries do not use; earlier ones may be damaged";
+            turn.check(
+                session,
+                Cause::Other,
+                session.caution("tenant-damage", text),
+            )?;
+        }
+        let exported = session
+            .stop_if_interrupted()
+            .and_then(|()| divided.export(position, session, home));
+        let is_stopped = exported.is_err() && divided.is_stopped(position);
+        let cause = if is_stopped {
+            Cause::Row
+        } else {
+            Cause::Export
+        };
+        let (store, export) = turn.check(session, cause, exported)?;
+        let report = &export.report;
+        turn.report.rows = report.rows;
+        turn.report.bytes_written += report.bytes_written;
+        turn.bytes_read += report.bytes_read;
+        turn.has_files = export.has_files;
+        self.retention.count(turn);
+        let Some(root) = report.root.filter(|_| !self.plan.export.dry_run) else {
+            turn.skip(Outcome::WouldDeliver);
+            return None;
+        };
+        turn.check(session, cause, assess(session, &store, self.plan, report))?;
+        let Some(mut options) = self.plan.verify.clone() else {
+            return Some((root, export));
+        };
+        // The server has no key to a delivery.
+        options.keyless = true;
+        options.keys = KeyOptions::default();
+        if verify::run_in_store(session, &options, &store, root).is_err() {
+            drop(store);
+            // This records the damage. Another sample could miss it.
+            options.sample = None;
+            options.input = Some(SnapshotInput::from(root));
+            let verified = verify::run(session, &options, &mut |_| Ok(()));
+            let is_damaged = verified.as_ref().is_err_and(Error::is_unverified);
+            let cause = if is_damaged { Cause::Damage } else { cause };
+            turn.check(session, cause, verified)?;
+        }
+        Some((root, export))
+    }
+
+    /// Offers the erasures, and copies a delivery to the holders of the plan and of the tenant. Goes on after one has failed.
+    fn copy(&self, session: &Session, turn: &mut Turn, root: Cid) -> Option<()> {
+        turn.report.cid = Some(root.to_string());
+        turn.next = turn.position.map_or(Step::Done, |_| Step::Forget);
+        let home = &turn.check(session, Cause::Other, session.open_home())?;
+        let published = session.account(home).publish_erasures();
+        turn.check(session, Cause::Other, published.map_err(Error::from));
+        let copies = Copies {
+            session,
+            home,
+            root,
+        };
+        let mut check = |sent: Result<(), Error>| {
+            let is_damage = sent.as_ref().is_err_and(|error| copies.is_damage(error));
+            let cause = if is_damage {
+                Cause::Damage
+            } else {
+                Cause::Holder
+            };
+            turn.check(session, cause, sent)
+        };
+        let named: &[Name] = self.plan.copy.as_ref().map_or(&[], |copy| &copy.holders);
+        if check(shared::follow(session, home, self.server)).is_some() {
+            for name in named {
+                check(copies.send_to_named(self.server, name, &self.silences));
+            }
+        }
+        check(copies.send_to_own(named))
     }
 }
 
-impl Finished {
-    fn add(&mut self, export: &TenantExport) {
-        let report = &export.report;
-        (self.report.rows, self.report.bytes_written) = (report.rows, report.bytes_written);
-        (self.bytes_read, self.has_files) = (report.bytes_read, export.has_files);
+/// Returns the lane in which a tenant begins again, if the round can end the cause of its failure.
+fn second_attempt(turn: &mut Turn) -> Option<Lane> {
+    if turn.is_second_attempt || turn.position.is_none() {
+        return None;
     }
+    let lane = match turn.cause()? {
+        Cause::Damage => Lane::Local,
+        _ if turn.report.cid.is_some() => return None,
+        Cause::Quota => Lane::Local,
+        // Another tenant may have taken what was lacking.
+        Cause::DiskFull | Cause::Descriptors => Lane::Alone,
+        _ => return None,
+    };
+    turn.is_second_attempt = true;
+    turn.next = Step::Deliver;
+    Some(lane)
 }

@@ -26,6 +26,11 @@ fn rows_of_another_tenant_fail_one_tenant_and_stay_out_of_its_log() {
         [1, 0]
     );
     sandbox.run(&["status"]).exited(1, "acme");
+    let printed = sandbox.run(&["run", "nightly", "--only", "acme"]).stdout;
+    assert!(
+        printed.contains("\n  ") && !printed.contains("\\u{"),
+        "{printed}"
+    );
 
     sandbox.ok(&["plan", "set", "nightly", "export.foreign-rows=unlink"]);
     service.run(&[]).delivered_to_all();

@@ -1,0 +1,103 @@
+//! First pass of a round: states the promise to a tenant, and finds out what the tenant needs.
+
+use delivery::{
+    Promise, rollback,
+    roster::{Cause, Roster, StopKind, Tenant},
+};
+use store::Store;
+use uuid::Uuid;
+
+use super::{
+    Attempts, Outcome,
+    failure::Failure,
+    turn::{Step, Turn},
+};
+use crate::{Error, Session, plan::Plan, workers::Worker};
+
+pub(super) struct FirstPass<'a> {
+    pub(super) plan: &'a Plan,
+    pub(super) roster: &'a Roster,
+    /// `None` without a plan, and in a dry run.
+    pub(super) promise: Option<Promise>,
+    pub(super) attempts: Option<&'a Attempts>,
+}
+
+impl FirstPass<'_> {
+    /// Stops the tenants whose buckets have a longer log than their homes.
+    pub(super) fn ask_buckets(&self, session: &Session, turns: &[Turn]) {
+        let tenants = turns.iter().map(|turn| &turn.tenant);
+        let signing = tenants.filter(|tenant| self.signs_for(tenant));
+        let homes = Vec::from_iter(signing.map(|tenant| tenant.path.as_path()));
+        rollback::ask_buckets(&homes, session.id.into_bytes());
+    }
+
+    pub(super) fn visit(&self, worker: &Worker<'_>, turn: &mut Turn) {
+        if turn.next != Step::Promise {
+            return;
+        }
+        let tenant = &turn.tenant;
+        if let Some(failure) = self.check_rollback(tenant) {
+            return turn.fail(failure);
+        }
+        // A leaving tenant may have its last delivery, and then needs no row.
+        let may_be_done = tenant.is_leaving
+            && tenant.defect.is_none()
+            && !tenant.is_behind
+            && tenant.stops.iter().all(|stop| stop.kind == StopKind::Row);
+        match tenant.obstacle().map(Failure::of_obstacle) {
+            Some(obstacle) if !may_be_done => turn.fail(obstacle),
+            _ if tenant.is_suspended => turn.skip(Outcome::Suspended),
+            _ if tenant.has_left => turn.skip(Outcome::Left),
+            _ if !tenant.has_key => turn.skip(Outcome::NoKey),
+            obstacle => turn.in_session(worker, self.plan, |turn, session| {
+                let promised = self.promise(session, turn);
+                turn.check(session, Cause::Other, promised);
+                if let Some(obstacle) = obstacle.filter(|_| turn.next == Step::Deliver) {
+                    turn.fail(obstacle);
+                }
+            }),
+        }
+    }
+
+    fn signs_for(&self, tenant: &Tenant) -> bool {
+        let is_skipped = tenant.is_suspended || tenant.has_left || !tenant.has_key;
+        !self.plan.export.dry_run && tenant.defect.is_none() && !is_skipped
+    }
+
+    fn check_rollback(&self, tenant: &Tenant) -> Option<Failure> {
+        if !self.signs_for(tenant) {
+            return None;
+        }
+        let error = rollback::check(&tenant.path).err()?;
+        let stopped = self.roster.tenant(&tenant.name).ok().flatten();
+        Some(match stopped.and_then(|tenant| tenant.obstacle()) {
+            Some(obstacle) => Failure::of_obstacle(obstacle),
+            None => Failure::of_tenant(tenant, Cause::Other, error.into()),
+        })
+    }
+
+    fn promise(&self, session: &Session, turn: &mut Turn) -> Result<(), Error> {
+        let home = session.open_home()?;
+        let plan = &self.plan.name;
+        let account = session.account(&home);
+        if let Some(promise) = self.promise {
+            account.promise(plan, promise)?;
+        }
+        if let Some(attempts) = self.attempts.filter(|attempts| !attempts.is_empty())
+            && let Some(newest) = account.settle_log().and_then(|()| account.newest(plan))?
+            && attempts.contains(Uuid::from_bytes(newest.session))
+            && !Store::has_seen_damage(home.path())
+        {
+            turn.report.outcome = Outcome::DeliveredBefore;
+            turn.next = Step::Copy(newest.root);
+        } else if account.needs_delivery(plan)? {
+            turn.next = Step::Deliver;
+        } else {
+            // The last delivery of a leaving tenant may not have reached its bucket.
+            let last = account.newest(plan)?.filter(|_| !self.plan.export.dry_run);
+            turn.report.outcome = Outcome::Left;
+            turn.next = last.map_or(Step::Done, |last| Step::Copy(last.root));
+        }
+        Ok(())
+    }
+}

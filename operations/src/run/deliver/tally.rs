@@ -1,0 +1,174 @@
+//! Takes the result of each tenant to the operator, and to the roster.
+
+use std::sync::atomic::Ordering;
+
+use delivery::roster::{self, Attempt, Cause, Roster};
+use snapshot::clock::now_ms;
+
+use super::{
+    Outcome, Summary,
+    failure::Failure,
+    is_run, report,
+    turn::{Step, Turn},
+};
+use crate::{
+    Error, Session,
+    plan::Plan,
+    run::{Event, OnEvent},
+    text::Printable,
+};
+
+/// Maximum number of tenants that an error names.
+const NAMES_MAX: usize = 10;
+
+pub(super) struct Tally<'a> {
+    session: &'a Session,
+    plan: &'a Plan,
+    roster: Roster,
+    pub(super) summary: Summary,
+    /// Codes of the warnings that concern all tenants, and that the plan does not accept.
+    pub(super) common_warnings: Vec<&'static str>,
+    failures: Vec<(String, Error)>,
+    /// First error of the roster. It keeps no tenant from its delivery.
+    unrecorded: Option<Error>,
+    has_failed_attempts: bool,
+}
+
+impl<'a> Tally<'a> {
+    pub(super) fn new(session: &'a Session, plan: &'a Plan, roster: Roster) -> Self {
+        Self {
+            session,
+            plan,
+            roster,
+            summary: Summary {
+                dry_run: plan.export.dry_run,
+                ..Summary::default()
+            },
+            common_warnings: Vec::new(),
+            failures: Vec::new(),
+            unrecorded: None,
+            has_failed_attempts: false,
+        }
+    }
+
+    /// Counts and records a tenant, and shows its warnings and its result to the operator.
+    pub(super) fn add(&mut self, turn: Turn, on_event: OnEvent<'_>) -> Result<(), Error> {
+        self.record(std::slice::from_ref(&turn));
+        let mut report = turn.report;
+        for warning in turn.warnings {
+            let text = format!("tenant {}: {}", Printable(&report.tenant), warning.text);
+            if warning.is_serious {
+                self.session.warn(warning.code, text)?;
+            } else {
+                self.session.caution(warning.code, text)?;
+            }
+        }
+        let progress = &self.session.progress;
+        (progress.bytes_read).fetch_add(turn.bytes_read, Ordering::Relaxed);
+        (progress.bytes_written).fetch_add(report.bytes_written, Ordering::Relaxed);
+        if let Some(Failure { error, .. }) = turn.failure {
+            report.outcome = Outcome::Failed;
+            report.error = Some(error.to_string());
+            self.failures.push((report.tenant.clone(), error));
+        }
+        self.summary.count(report.outcome);
+        on_event(Event::Tenant(&report))
+    }
+
+    /// Records that these tenants get no delivery, because the round as a whole has failed.
+    pub(super) fn fail_all(&mut self, mut turns: Vec<Turn>, failure: &Failure) {
+        for turn in turns.iter_mut().filter(|turn| turn.next == Step::Deliver) {
+            turn.fail(failure.clone());
+        }
+        turns.retain(|turn| turn.failure.is_some());
+        self.record(&turns);
+    }
+
+    /// Returns the error that names the tenants that have failed.
+    pub(super) fn error(&mut self) -> Option<Error> {
+        self.failures.sort_by(|a, b| a.0.cmp(&b.0));
+        let failures = &self.failures;
+        let Some((first, error)) = failures.first() else {
+            return self.unrecorded.clone();
+        };
+        let mut names = Vec::from_iter(failures.iter().take(NAMES_MAX).map(|(name, _)| &**name));
+        names.extend((failures.len() > NAMES_MAX).then_some("…"));
+        let failed = Error::failed(format!(
+            "cannot deliver to {} of {}: {} ({first}: {error})",
+            failures.len(),
+            report::tenants(self.summary.tenants),
+            names.join(", "),
+        ));
+        let plan = &self.plan.name;
+        let again = match failures.len() {
+            _ if !is_run(self.plan) => "the line of each tenant has its cause".to_owned(),
+            1 => format!("`souverain run {plan} --only {first}` tries again for one tenant"),
+            _ => format!("`souverain run {plan}` tries again"),
+        };
+        let failed = error.hint().into_iter().fold(failed, Error::with_hint);
+        Some(failed.with_more_hints(&again))
+    }
+
+    pub(super) fn has_recorded_failures(&self) -> bool {
+        self.unrecorded.is_none() && (self.has_failed_attempts || !self.failures.is_empty())
+    }
+
+    fn record(&mut self, turns: &[Turn]) {
+        let attempts: Vec<_> = turns
+            .iter()
+            .filter_map(|turn| Some((turn.tenant.name.as_str(), self.attempt(turn)?)))
+            .collect();
+        let mut failures = attempts.iter().flat_map(|(_, attempt)| &attempt.failure);
+        self.has_failed_attempts |= failures.any(|failure| failure.cause != Cause::OwnBucket);
+        if !attempts.is_empty()
+            && let Err(error) = self.roster.record(&self.plan.name, &attempts)
+        {
+            let error = Error::from(error).within("cannot record the outcome of a delivery");
+            self.unrecorded.get_or_insert(error);
+        }
+    }
+
+    /// Returns `None` if the round has attempted nothing for a tenant.
+    fn attempt(&self, turn: &Turn) -> Option<Attempt> {
+        let failure = match &turn.failure {
+            Some(failure) if failure.is_obstacle => return None,
+            Some(failure) => Some(failure.for_roster()),
+            None if turn.report.cid.is_none() => return None,
+            None => self.incomplete(turn).or_else(|| own_bucket(turn)),
+        };
+        Some(Attempt {
+            time_ms: now_ms(),
+            failure,
+            rows: turn.report.rows,
+            bytes_read: turn.bytes_read,
+            bytes_written: turn.report.bytes_written,
+        })
+    }
+
+    fn incomplete(&self, turn: &Turn) -> Option<roster::Failure> {
+        let (code, text) = match turn.unaccepted() {
+            Some(warning) => (warning.code, warning.text.clone()),
+            None => {
+                let code = *turn.position.and(self.common_warnings.first())?;
+                (code, format!("the run gave the warning {code}"))
+            }
+        };
+        Some(roster::Failure {
+            cause: Cause::Incomplete,
+            text: format!("the delivery may lack data: {text}"),
+            hint: Some(format!(
+                "solve the problem, or add {code} to accept-warnings in plans.toml"
+            )),
+        })
+    }
+}
+
+fn own_bucket(turn: &Turn) -> Option<roster::Failure> {
+    let mut warnings = turn.warnings.iter();
+    let warning = warnings.find(|warning| warning.code == "tenant-holder")?;
+    Some(roster::Failure {
+        cause: Cause::OwnBucket,
+        text: warning.text.clone(),
+        hint: Some("ask the tenant to check its bucket".to_owned()),
+    })
+}
