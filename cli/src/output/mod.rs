@@ -7,6 +7,7 @@ mod lines;
 mod options;
 pub(crate) mod panic;
 mod progress_bar;
+mod short_list;
 mod terminal;
 mod ui;
 
@@ -16,5 +17,6 @@ pub(crate) use job::print_job_event;
 pub(crate) use lines::Lines;
 pub(crate) use options::OutputOptions;
 pub(crate) use progress_bar::ProgressBar;
+pub(crate) use short_list::ShortList;
 pub(crate) use terminal::{is_confirmed, terminal_prompt};
 pub(crate) use ui::{Ui, stderr_is_terminal};

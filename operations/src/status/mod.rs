@@ -5,6 +5,7 @@ mod exports;
 mod held;
 mod scrub;
 mod subscriptions;
+mod tenants;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +22,7 @@ use self::{copies::Copies, exports::Export};
 use crate::{
     Error, Session,
     erased_keys::{self, Unconfirmed},
+    hosted::Hosted,
     input::Age,
     plan::{self, LastRun, Plan},
     text::{Printable, SourceLabels},
@@ -33,7 +35,9 @@ pub use self::{
     exports::LastTimes,
     held::{Held, Unreadable},
     subscriptions::Subscribed,
+    tenants::{TenantProblem, TenantState, Tenants},
 };
+pub use crate::hosted::TenantDisk;
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -58,6 +62,8 @@ pub struct Subject {
     pub delivers: bool,
     /// `None` if the plan never ran, and for sources without a plan.
     pub last_run: Option<LastRun>,
+    /// Number of tenants to which the plan does not deliver as it should.
+    pub failing_tenants: usize,
 }
 
 /// Reason why a subject needs attention.
@@ -91,6 +97,8 @@ pub enum Event<'a> {
     },
     /// A member that has not confirmed an erasure.
     Unconfirmed(&'a Unconfirmed),
+    /// The tenants that this home hosts.
+    Tenants(&'a Tenants<'a>),
 }
 
 pub type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
@@ -109,12 +117,33 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     let home = session.open_home()?;
     let listed = catalog::snapshots(&session.open_store_to_read("status")?)?;
     let copies = Copies::read(&home, &listed)?;
-    let subjects = options.subjects(session, &copies)?;
+    let mut subjects = options.subjects(session, &copies)?;
+    let hosted = match options.plans.is_empty() || subjects.iter().any(|one| one.delivers) {
+        true => Hosted::find(home.path()),
+        false => Ok(None),
+    };
+    for subject in subjects.iter_mut().filter(|one| one.delivers) {
+        if let (Ok(Some(hosted)), Some(plan)) = (&hosted, &subject.plan) {
+            subject.last_run = hosted.amend(plan, subject.last_run.take());
+            subject.failing_tenants = hosted.failing(plan).count();
+        }
+    }
     let mut failing = Vec::new();
     for subject in &subjects {
         let problems = subject.problems();
         on_event(Event::Subject(subject, &problems))?;
         failing.extend(problems.into_iter().next().map(|first| (subject, first)));
+    }
+    let hosted = hosted?;
+    let mut groups = Vec::new();
+    if let Some(hosted) = &hosted {
+        groups = hosted.groups(&options.plans);
+        on_event(Event::Tenants(&Tenants::of(hosted, &groups)?))?;
+        hosted
+            .overview
+            .notes
+            .iter()
+            .for_each(|note| session.note(note));
     }
     let delivery_error = match options.plans.is_empty() {
         true => subscriptions::report(session, &home, on_event)?,
@@ -139,7 +168,10 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     });
     Ok(Report {
         free_bytes: free_space(home.path()),
-        problem: problem.or(delivery_error).or(held_error).or(copy_error),
+        problem: tenants::first_problem(&groups, problem)
+            .or(delivery_error)
+            .or(held_error)
+            .or(copy_error),
     })
 }
 
@@ -220,6 +252,7 @@ impl Options {
             delivers: plan.delivers(),
             last: LastTimes::of(exports),
             last_run,
+            failing_tenants: 0,
         }
     }
 
@@ -248,6 +281,7 @@ impl Options {
             ),
             delivers: false,
             last_run: None,
+            failing_tenants: 0,
         });
         let mut sources: Vec<Subject> = sources.collect();
         sources.sort_by(|a, b| a.sources.cmp(&b.sources));

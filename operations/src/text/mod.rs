@@ -90,6 +90,14 @@ pub fn snapshots(count: usize) -> String {
     }
 }
 
+/// Returns a number of tenants, such as `2 tenants`.
+pub fn tenants(count: usize) -> String {
+    match count {
+        1 => "1 tenant".to_owned(),
+        _ => format!("{count} tenants"),
+    }
+}
+
 /// Serialises a field of a report, such as a CID, as its text.
 pub(crate) fn as_text<S: Serializer>(value: &impl fmt::Display, to: S) -> Result<S::Ok, S::Error> {
     to.collect_str(value)

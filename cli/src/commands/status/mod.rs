@@ -1,6 +1,7 @@
 //! `souverain status`: says whether the last runs and exports worked.
 
 mod copies;
+pub(super) mod tenants;
 
 use jiff::Timestamp;
 use operations::{
@@ -21,6 +22,8 @@ use crate::context::Context;
 /// plans.toml. Without this key, the limit of a plan with a schedule is its interval and two hours. Sources that no plan exports have a line of their own.
 ///
 /// Damage that the scrubber could not repair also gives the exit code 1. Members that have not confirmed an erasure are listed.
+///
+/// A server also prints the states of its tenants. The exit code is 1 if one has failed, is stopped or is overdue, but not if it is only offline.
 ///
 /// Each subscription has a line. The exit code is 1 if its newest delivery is older than the operator has promised.
 ///
@@ -82,6 +85,7 @@ fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
             forgotten,
         } => copies::print_copy(context, copy, root, forgotten),
         Event::Subscription(subscription) => print_subscription(context, subscription),
+        Event::Tenants(all) => tenants::print(context, all),
         Event::Held(held) => copies::print_held(context, held),
         Event::Unconfirmed(member) => print_unconfirmed(context, member),
         Event::Unreadable(account) => {
@@ -115,7 +119,7 @@ fn print_subject(
     let status = JsonStatus {
         plan: subject.plan.as_deref(),
         sources: &subject.sources,
-        ok: problems.is_empty(),
+        ok: problems.is_empty() && subject.failing_tenants == 0,
         cid: export.as_ref().map(|(root, _)| root.to_string()),
         exported: subject.exported(),
         verified: verified.as_ref().map(|verified| verified.time.as_str()),
@@ -156,6 +160,10 @@ fn print_subject(
     {
         text.push_str(&format!("  after a gap from {} to {}", day(from), day(to)));
     }
+    if problems.is_empty() && subject.failing_tenants > 0 {
+        let count = operations::text::tenants(subject.failing_tenants);
+        text.push_str(&format!("  PROBLEMS with {count}"));
+    }
     for problem in problems {
         text.push_str(&match problem {
             Problem::RunFailed(error) => {
@@ -181,7 +189,8 @@ fn print_subscription(context: &Context, subscription: &Subscribed) -> Result<()
     let state = match due {
         _ if subscription.pending => "NOT CONFIRMED".to_owned(),
         Some(due) if due < clock::now() => format!("OVERDUE since {}", due.strftime("%FT%RZ")),
-        _ if !subscription.ok => "FORKED LOG".to_owned(),
+        _ if subscription.forked => "FORKED LOG".to_owned(),
+        _ if !subscription.ok => "NEEDS ATTENTION".to_owned(),
         Some(due) => format!("next one due by {}", due.strftime("%FT%RZ")),
         None if subscription.left => "has left".to_owned(),
         None => "no promise".to_owned(),

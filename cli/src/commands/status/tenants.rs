@@ -1,0 +1,39 @@
+//! Prints the states of the hosted tenants: their numbers, and one line for each cause.
+
+use operations::{
+    Error,
+    status::{TenantDisk, Tenants},
+    text::{Printable, Size},
+};
+
+use crate::{context::Context, output::ShortList};
+
+pub(super) fn print(context: &Context, all: &Tenants<'_>) -> Result<(), Error> {
+    let ui = &context.ui;
+    ui.print_result("tenants", all, &all.summary)?;
+    for problem in &all.problems {
+        let text = problem.text.replace('\n', "; ");
+        ui.print_result("tenant_problem", problem, format!("  {}", Printable(&text)))?;
+    }
+    let mut list = ShortList::default();
+    for one in all.each.iter().filter(|one| one.is_notable || ui.is_json()) {
+        if list.admits(ui) {
+            ui.print_result(
+                "tenant_status",
+                one,
+                format!("  {}  {}", one.tenant, Printable(one.text)),
+            )?;
+        }
+    }
+    list.finish(ui, "`souverain tenant list`")?;
+    let mut disks = all.disks.iter().filter(|disk| !disk.shared || ui.is_json());
+    disks.try_for_each(|disk| print_disk(context, disk))
+}
+
+pub(in crate::commands) fn print_disk(context: &Context, disk: &TenantDisk) -> Result<(), Error> {
+    let free = disk
+        .free_bytes
+        .map_or("unknown".to_owned(), |bytes| Size(bytes).to_string());
+    let text = format!("free space in {}: {free}", Printable(&disk.directory));
+    context.ui.print_result("tenant_disk", disk, text)
+}

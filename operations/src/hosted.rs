@@ -1,0 +1,242 @@
+//! Extends a command in the home of a server to the homes of its tenants.
+
+use std::{
+    collections::BTreeMap,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
+
+use delivery::roster::{Attempt, Cause, Failure, Overview, PlanRecord, Roster, Severity, Tenant};
+use serde::Serialize;
+use snapshot::clock;
+
+use crate::{
+    Error, Session, Silent, Warning,
+    text::tenants,
+    workers::{self, Lane},
+};
+
+/// Maximum number of tenants that a message names.
+const NAMES_MAX: usize = 10;
+
+/// Tenants of a server, as its roster has them.
+pub(crate) struct Hosted {
+    roster: Roster,
+    pub(crate) overview: Overview,
+}
+
+/// Parts of a hosted home that some work relies on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Needs {
+    Blocks,
+    /// A log that has not gone back in time.
+    Log,
+    /// Such a log, and the holders.
+    Holders,
+}
+
+/// Directory with the homes of tenants.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct TenantDisk {
+    pub directory: String,
+    /// `None` if the directory is gone.
+    pub free_bytes: Option<u64>,
+    /// True if the home of the server is on the same file system.
+    pub shared: bool,
+}
+
+/// Errors by the names of their tenants.
+#[derive(Default)]
+pub(crate) struct Failures(BTreeMap<String, Error>);
+
+impl Hosted {
+    /// Returns `None` for a home without tenants.
+    pub(crate) fn find(home: &Path) -> Result<Option<Self>, Error> {
+        let Some(roster) = Roster::current(home)? else {
+            return Ok(None);
+        };
+        let overview = roster.overview(clock::now_ms())?;
+        let is_empty = overview.tenants.is_empty() && overview.groups.is_empty();
+        Ok((!is_empty).then_some(Self { roster, overview }))
+    }
+
+    pub(crate) fn tenants(&self) -> impl Iterator<Item = &Tenant> {
+        self.overview.tenants.iter().map(|status| &status.tenant)
+    }
+
+    /// Fails if tenants are lost whose names the roster does not know.
+    pub(crate) fn require_known(&self) -> Result<(), Error> {
+        let mut groups = self.overview.groups.iter();
+        match groups.find(|group| group.tenants.is_empty() && group.severity == Severity::Problem) {
+            Some(group) => Err(Error::failed(&group.text).with_hint(&group.hint)),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn disks(&self) -> Result<Vec<TenantDisk>, Error> {
+        let device = |path: &Path| path.metadata().ok().map(|file| file.dev());
+        let disk = |path: PathBuf| TenantDisk {
+            directory: path.display().to_string(),
+            free_bytes: path.is_dir().then(|| store::free_space(&path)),
+            shared: device(&path) == device(self.roster.home()),
+        };
+        Ok(self.roster.directories()?.into_iter().map(disk).collect())
+    }
+
+    /// Calls `work` in the homes of several tenants at once, and `on_result` on this thread. Gives each kind of warning once.
+    pub(crate) fn visit<T: Send>(
+        &self,
+        session: &Session,
+        needs: Needs,
+        work: impl Fn(&Session, &Tenant) -> Result<T, Error> + Sync,
+        mut on_result: impl FnMut(&Tenant, Result<T, Error>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let lane = match needs {
+            Needs::Holders => Lane::Remote,
+            Needs::Blocks | Needs::Log => Lane::Local,
+        };
+        let mut warnings: BTreeMap<&str, BTreeMap<&str, Warning>> = BTreeMap::new();
+        workers::run(
+            session,
+            self.tenants().map(|tenant| (lane, (tenant, None))),
+            |worker, (tenant, outcome)| {
+                let session = worker.open(&tenant.path, Silent);
+                *outcome = Some(session.reporter.holding_warnings(|| {
+                    needs.check(tenant)?;
+                    session.logged(|| work(&session, tenant))
+                }));
+                None
+            },
+            |(tenant, outcome)| {
+                let (result, held) = outcome.expect("the step has run");
+                for warning in held {
+                    let of_code = warnings.entry(warning.code).or_default();
+                    of_code.entry(&tenant.name).or_insert(warning);
+                }
+                on_result(tenant, result)
+            },
+        )?;
+        session.stop_if_interrupted()?;
+        warnings.values().try_for_each(|all| warn(session, all))
+    }
+
+    /// Lets `status` and the alerts show a fault that a check has found, until the next run. An earlier failure stays.
+    pub(crate) fn record_fault(&self, name: &str, plan: &PlanRecord, cause: Cause, text: String) {
+        if failure_cause(plan).is_none() && plan.promise.is_some() {
+            let hint = None;
+            self.record(name, plan, Some(Failure { cause, text, hint }));
+        }
+    }
+
+    /// Ends a failure that has this cause.
+    pub(crate) fn record_repair(&self, name: &str, plan: &PlanRecord, cause: Cause) {
+        if failure_cause(plan) == Some(cause) {
+            self.record(name, plan, None);
+        }
+    }
+
+    fn record(&self, name: &str, plan: &PlanRecord, failure: Option<Failure>) {
+        let attempt = Attempt {
+            time_ms: clock::now_ms(),
+            failure,
+            // The roster adds these up.
+            bytes_written: 0,
+            ..plan.attempt.clone().unwrap_or_default()
+        };
+        let write = || {
+            // A run during the check knows better.
+            match self
+                .roster
+                .tenant(name)?
+                .as_ref()
+                .and_then(|now| now.plan(&plan.plan))
+            {
+                Some(now) if now.attempt == plan.attempt => {
+                    self.roster.record(&plan.plan, &[(name, attempt)])
+                }
+                _ => Ok(()),
+            }
+        };
+        // A check must also work on a full or read-only disk.
+        if let Err(error) = write() {
+            tracing::info!(%error, "`souverain status` will not show the result of this check");
+        }
+    }
+}
+
+impl Needs {
+    pub(crate) fn check(self, tenant: &Tenant) -> Result<(), Error> {
+        let matters = |failure: &Failure| {
+            tenant.defect.is_some() || (self != Self::Blocks && failure.cause == Cause::Rollback)
+        };
+        let Some(failure) = tenant.obstacle().filter(matters) else {
+            return Ok(());
+        };
+        Err(failure
+            .hint
+            .iter()
+            .fold(Error::failed(&failure.text), Error::with_hint))
+    }
+}
+
+impl Failures {
+    pub(crate) fn add(&mut self, tenant: &str, error: Error) {
+        self.0.entry(tenant.to_owned()).or_insert(error);
+    }
+
+    /// Returns one error for all, whose message begins with `start`. Damage decides its exit code and hint.
+    pub(crate) fn into_result(self, start: &str) -> Result<(), Error> {
+        let Some((name, error)) = self
+            .0
+            .iter()
+            .min_by_key(|(_, error)| !error.is_unverified())
+        else {
+            return Ok(());
+        };
+        let all = list(self.0.keys().map(String::as_str));
+        let example = match self.0.len() {
+            1 => String::new(),
+            _ => format!("; for example {name}"),
+        };
+        Err(error.clone().within(format!("{start} {all}{example}")))
+    }
+}
+
+/// Returns the cause for which the last attempt failed. The tenant's own bucket fails nothing.
+pub(crate) fn failure_cause(plan: &PlanRecord) -> Option<Cause> {
+    let cause = plan.attempt.as_ref()?.failure.as_ref()?.cause;
+    (cause != Cause::OwnBucket).then_some(cause)
+}
+
+/// Returns true if rounds deliver to a tenant.
+pub(crate) fn is_served(tenant: &Tenant) -> bool {
+    tenant.has_key && !tenant.is_suspended && !tenant.is_leaving && !tenant.has_left
+}
+
+fn warn(session: &Session, by_tenant: &BTreeMap<&str, Warning>) -> Result<(), Error> {
+    let Some((name, warning)) = by_tenant.first_key_value() else {
+        return Ok(());
+    };
+    let mut text = format!("tenant {name}: {}", warning.text);
+    if by_tenant.len() > 1 {
+        text += &format!("; likewise for {}", list(by_tenant.keys().copied().skip(1)));
+    }
+    // The error of a job repeats its first warning, also for tokens that may see no tenant.
+    if session.is_job() {
+        text = format!("{}: {}", tenants(by_tenant.len()), warning.code);
+    }
+    match warning.is_serious {
+        true => session.warn(warning.code, text),
+        false => session.caution(warning.code, text),
+    }
+}
+
+/// Returns a text such as `2 tenants (acme, birch)`.
+fn list<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
+    let count = names.len();
+    let shown = names
+        .take(NAMES_MAX)
+        .chain((count > NAMES_MAX).then_some("…"));
+    format!("{} ({})", tenants(count), Vec::from_iter(shown).join(", "))
+}

@@ -1,0 +1,175 @@
+//! Reports the states of the hosted tenants, as the roster has them.
+
+use std::collections::{BTreeMap, HashSet};
+
+use delivery::{
+    periods,
+    roster::{Cause, Group, Severity, State, TenantStatus},
+};
+use serde::Serialize;
+use snapshot::clock;
+
+use crate::{
+    Error,
+    hosted::{Hosted, TenantDisk, failure_cause, is_served},
+    plan::LastRun,
+    text::{in_seconds, tenants},
+};
+
+/// States of all tenants of a server.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct Tenants<'a> {
+    pub tenants: usize,
+    /// Number of tenants in each state.
+    pub states: BTreeMap<&'static str, usize>,
+    /// These numbers in words.
+    #[serde(skip)]
+    pub summary: String,
+    /// Worst first.
+    #[serde(skip)]
+    pub each: Vec<TenantState<'a>>,
+    #[serde(skip)]
+    pub problems: Vec<TenantProblem<'a>>,
+    #[serde(skip)]
+    pub disks: Vec<TenantDisk>,
+}
+
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct TenantState<'a> {
+    pub tenant: &'a str,
+    pub state: &'static str,
+    /// False if the operator must act.
+    pub ok: bool,
+    pub cause: Option<&'static str>,
+    pub text: &'a str,
+    pub hint: Option<&'a str>,
+    /// True for a state that is worth a line, and that no problem covers.
+    #[serde(skip)]
+    pub is_notable: bool,
+}
+
+/// One cause, with all tenants that it affects.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct TenantProblem<'a> {
+    pub cause: &'static str,
+    pub plan: Option<&'a str>,
+    /// False if the operator must act.
+    pub ok: bool,
+    pub tenants: &'a [String],
+    pub text: &'a str,
+    pub hint: &'a str,
+}
+
+impl Hosted {
+    /// Returns the last run for all tenants, corrected by what has happened to single tenants since.
+    pub(crate) fn amend(&self, plan: &str, last_run: Option<LastRun>) -> Option<LastRun> {
+        let mut run = last_run?;
+        if run.is_of_tenants && self.failing(plan).next().is_none() {
+            run.error = None;
+        }
+        let served = self.tenants().filter(|tenant| is_served(tenant));
+        let oldest = served
+            .map(|tenant| tenant.plan(plan)?.delivered_ms)
+            .min()
+            .flatten();
+        let oldest = oldest
+            .map(periods::time)
+            .filter(|time| !clock::is_ahead(*time, clock::now()));
+        run.delivered = run.delivered.max(oldest.map(in_seconds));
+        Some(run)
+    }
+
+    /// Iterates over the tenants for which the operator must act so that a plan keeps its promise.
+    pub(super) fn failing(&self, plan: &str) -> impl Iterator<Item = &TenantStatus> {
+        let now_ms = clock::now_ms();
+        self.overview.tenants.iter().filter(move |status| {
+            // The state names only one of the plans that have failed.
+            let record = status.tenant.plan(plan);
+            status.severity == Severity::Problem
+                && (status.plan.as_ref().is_none_or(|named| named == plan)
+                    || record
+                        .is_some_and(|one| failure_cause(one).is_some() || one.is_overdue(now_ms)))
+        })
+    }
+
+    /// Returns the groups that concern some plans, or all groups.
+    pub(super) fn groups(&self, plans: &[String]) -> Vec<&Group> {
+        let failing = plans.iter().flat_map(|plan| self.failing(plan));
+        let failing: HashSet<_> = failing.map(|status| &status.tenant.name).collect();
+        let groups = self.overview.groups.iter().filter(|group| {
+            plans.is_empty()
+                || group.plan.as_ref().is_none_or(|plan| plans.contains(plan))
+                || group.tenants.iter().any(|name| failing.contains(name))
+        });
+        groups.collect()
+    }
+}
+
+impl<'a> Tenants<'a> {
+    pub(super) fn of(hosted: &'a Hosted, groups: &[&'a Group]) -> Result<Self, Error> {
+        let all = &hosted.overview.tenants;
+        let counts = State::ALL.map(|state| (state, hosted.overview.count(state)));
+        let present = counts.iter().filter(|(_, count)| *count > 0);
+        let parts =
+            Vec::from_iter(present.map(|(state, count)| format!("{count} {}", describe(*state))));
+        let each = all.iter().map(|status| TenantState {
+            tenant: &status.tenant.name,
+            state: status.state.name(),
+            ok: status.severity != Severity::Problem,
+            cause: status.cause.map(|cause| cause.name()),
+            text: &status.text,
+            hint: status.hint.as_deref(),
+            is_notable: matches!(status.state, State::NoKey | State::NotFetched),
+        });
+        let problems = groups.iter().map(|group| TenantProblem {
+            cause: group.cause.name(),
+            plan: group.plan.as_deref(),
+            ok: group.severity != Severity::Problem,
+            tenants: &group.tenants,
+            text: &group.text,
+            hint: &group.hint,
+        });
+        Ok(Self {
+            tenants: all.len(),
+            states: counts.map(|(state, count)| (state.name(), count)).into(),
+            summary: match all.len() {
+                0 => "no tenant was found".to_owned(),
+                count => format!("{}: {}", tenants(count), parts.join(", ")),
+            },
+            each: each.collect(),
+            problems: problems.collect(),
+            disks: hosted.disks()?,
+        })
+    }
+}
+
+/// Chooses between the problems of the tenants and that of a plan. The first know a cause better, unless they are only overdue.
+pub(super) fn first_problem(groups: &[&Group], of_plan: Option<Error>) -> Option<Error> {
+    let serious = groups
+        .iter()
+        .filter(|group| group.severity == Severity::Problem);
+    match serious.min_by_key(|group| group.cause == Cause::Overdue) {
+        Some(group) if group.cause != Cause::Overdue || of_plan.is_none() => {
+            Some(Error::failed(&group.text).with_hint(&group.hint))
+        }
+        _ => of_plan,
+    }
+}
+
+fn describe(state: State) -> &'static str {
+    match state {
+        State::Stopped => "STOPPED",
+        State::Failed => "FAILED",
+        State::Overdue => "OVERDUE",
+        State::NoKey => "without a key",
+        State::NotFetched => "not fetched",
+        State::Waiting => "without a delivery yet",
+        State::Suspended => "suspended",
+        State::Delivered => "delivered",
+        State::Holds => "with the newest delivery",
+        State::Left => "left",
+    }
+}
