@@ -19,9 +19,13 @@ pub mod register;
 mod report;
 pub mod settings;
 pub mod statement;
+mod tenants;
 pub mod text;
 
 pub use error::AuditError;
-pub use evidence::{Inputs, Plan, quote};
+pub use evidence::{
+    Inputs, Plan, quote,
+    tenant::{Tenant, Tenants},
+};
 pub use finding::{Finding, Fix, Status};
 pub use report::{Change, RecordedAudit, Report, Scope, audit, holders};

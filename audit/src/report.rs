@@ -10,6 +10,7 @@ use crate::{
     AuditError, Finding, Inputs, Status, attachments,
     checks::CHECKS,
     evidence::Evidence,
+    tenants::Survey,
     text::{Language, Message, Text, message, rfc_3339},
 };
 
@@ -74,16 +75,17 @@ impl RecordedAudit {
     }
 }
 
-/// Audits a home, and changes nothing in it.
+/// Audits a home and those of its tenants, and changes nothing in them.
 pub fn audit(inputs: &Inputs<'_>) -> Result<Report, AuditError> {
     let evidence = Evidence::gather(inputs)?;
     // From the start of the day, so that all audits of one day have the same findings.
     let today =
         Timestamp::from_second(inputs.now.as_second() / DAY_S * DAY_S).unwrap_or(inputs.now);
     let expires = rfc_3339(evidence.settings.limits.audit.after(today).max(inputs.now));
+    let mut tenants = Survey::of(&evidence);
     let mut findings = Vec::new();
     for check in CHECKS {
-        for mut finding in (check.run)(&evidence) {
+        for mut finding in tenants.merge(check, (check.run)(&evidence)) {
             check.id.clone_into(&mut finding.check);
             finding.criteria = check.criteria.iter().map(|id| (*id).to_owned()).collect();
             if finding.expires.is_empty() {
@@ -99,6 +101,7 @@ pub fn audit(inputs: &Inputs<'_>) -> Result<Report, AuditError> {
         .map(|digests| RecordedAudit::read(inputs.home, digests).ok());
     let is_previous_lost = matches!(previous, Some(None));
     let previous = previous.flatten().map(|audit| audit.report);
+    tenants.holders.extend(evidence.copies.into_keys());
     Ok(Report {
         name: evidence.settings.name.clone(),
         signer: inputs.home.peer_id().to_string(),
@@ -106,8 +109,8 @@ pub fn audit(inputs: &Inputs<'_>) -> Result<Report, AuditError> {
         program: inputs.program.clone(),
         scope: Scope {
             plans: inputs.plans.len(),
-            snapshots: evidence.snapshots.len(),
-            holders: evidence.copies.len() + 1,
+            snapshots: evidence.snapshots.len() + tenants.snapshots,
+            holders: tenants.holders.len() + 1,
             log: evidence.log.origin.clone(),
             log_size: evidence.log.size,
             log_root: BASE64.encode(&evidence.log.root),
@@ -124,7 +127,10 @@ pub fn audit(inputs: &Inputs<'_>) -> Result<Report, AuditError> {
 
 /// Returns the holders that the log or the access rights name.
 pub fn holders(inputs: &Inputs<'_>) -> Result<Vec<String>, AuditError> {
-    Ok(Evidence::gather(inputs)?.copies.into_keys().collect())
+    let evidence = Evidence::gather(inputs)?;
+    let mut holders = Survey::of(&evidence).holders;
+    holders.extend(evidence.copies.into_keys());
+    Ok(holders.into_iter().collect())
 }
 
 impl Report {
@@ -132,6 +138,13 @@ impl Report {
         self.findings
             .iter()
             .filter(move |finding| finding.status == status)
+    }
+
+    /// Returns true for the audit of a server with tenants, which none of them may read.
+    #[must_use]
+    pub fn names_tenants(&self) -> bool {
+        let mut evidence = self.findings.iter().flat_map(|finding| &finding.evidence);
+        evidence.any(|line| line.key == "tenants.count")
     }
 
     /// Returns the time at which the first result expires.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{Finding, Status, evidence::Evidence, text::message};
 
 pub(super) const CHECK: Check = Check {
     id: "portability-completeness",
     criteria: &["gdpr-20", "data-act-retrieval", "secnumcloud-19.1"],
+    tenants: ForTenants::Merged,
     run,
 };
 
@@ -39,7 +40,13 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             failed.push((
                 share,
                 [
-                    evidence.command(format!("show {cid}{}", evidence.identity_option())),
+                    match evidence.lacks_tenant_key() {
+                        // A run prints the same warnings.
+                        true => export.clone(),
+                        false => {
+                            evidence.command(format!("show {cid}{}", evidence.identity_option()))
+                        }
+                    },
                     export,
                 ],
             ));

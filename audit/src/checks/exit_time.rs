@@ -2,7 +2,7 @@
 
 use tlog::statement::drill::HolderShare;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::Evidence,
@@ -18,6 +18,7 @@ pub(super) const CHECK: Check = Check {
         "csf-sov-4",
         "secnumcloud-19.1",
     ],
+    tenants: ForTenants::Apart,
     run,
 };
 
@@ -39,6 +40,7 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         .and_then(|measured| Some((evidence.valid_until(measured.0.time, limit)?, measured)));
     let Some((until, (entry, time, fits, holders))) = current else {
         return vec![match evidence.exports().next() {
+            Some(_) if evidence.lacks_tenant_key() => super::needs_tenant_key(),
             Some(_) => Finding::new(Status::NotChecked, message!("exit.unmeasured")).fixed_by(fix),
             None => Finding::new(Status::NotApplicable, message!("evidence.no-export")),
         }];

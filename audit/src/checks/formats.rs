@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use protocol::capsule::Mode;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::Evidence,
@@ -19,6 +19,7 @@ pub(super) const CHECK: Check = Check {
         "csf-sov-6",
         "secnumcloud-19.1",
     ],
+    tenants: ForTenants::Merged,
     run,
 };
 

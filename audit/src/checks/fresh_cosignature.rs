@@ -1,6 +1,6 @@
 //! A quorum of witnesses has recently cosigned the log.
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::{Evidence, log::Witnessed},
@@ -11,6 +11,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "fresh-cosignature",
     criteria: &["gdpr-5", "gdpr-30"],
+    tenants: ForTenants::Apart,
     run,
 };
 

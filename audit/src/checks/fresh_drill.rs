@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tlog::statement::drill::Drill;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::{Evidence, log::DrillEntry, series::Series},
@@ -14,6 +14,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "fresh-drill",
     criteria: &["gdpr-32", "nis2-4.2", "c3a-sov-4-09", "csf-sov-4"],
+    tenants: ForTenants::Apart,
     run,
 };
 
@@ -88,6 +89,9 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         faults.first().map(|(fault, ..)| *fault),
         passed.keys().next().copied(),
     ) {
+        (Some(Fault::Never | Fault::Stale), _) if evidence.lacks_tenant_key() => {
+            super::needs_tenant_key()
+        }
         (Some(fault), _) => {
             let key = match fault {
                 Fault::Failed => "drill.failed",

@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
-    Finding, Status,
+    Finding, Inputs, Status,
     evidence::{Evidence, series::Series},
     settings::Limit,
     text::{Message, Value, message},
@@ -13,10 +13,32 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "fresh-export",
     criteria: &["gdpr-32", "nis2-4.2"],
+    tenants: ForTenants::AtServer,
     run,
 };
 
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let own = of_home(evidence);
+    let Inputs { plans, tenants, .. } = evidence.inputs;
+    let only_delivers = !plans.is_empty() && plans.iter().all(|plan| plan.delivers);
+    let finding = if !tenants.problems.is_empty() {
+        let failed = match own.status {
+            Status::Fail => own,
+            _ => Finding::new(Status::Fail, message!("tenants.undelivered")),
+        };
+        let problems = tenants.problems.iter();
+        failed
+            .examples(problems.map(|text| message!("evidence.error", error = text.as_str())))
+            .fixed_by([evidence.command("status")])
+    } else if own.status == Status::Pass && only_delivers && !tenants.has_deliveries {
+        Finding::new(Status::NotChecked, message!("tenants.nothing"))
+    } else {
+        own
+    };
+    vec![finding]
+}
+
+fn of_home(evidence: &Evidence<'_>) -> Finding {
     let (mut fresh, mut stale) = (Vec::new(), Vec::new());
     for series in &evidence.series {
         let limit = series.max_age.unwrap_or(evidence.settings.limits.export);
@@ -47,16 +69,11 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     };
     // A node that only keeps copies for others has nothing to export.
     if evidence.series.is_empty() && !evidence.snapshots.is_empty() {
-        return vec![Finding::new(
-            Status::NotApplicable,
-            message!("evidence.no-export"),
-        )];
+        return Finding::new(Status::NotApplicable, message!("evidence.no-export"));
     }
-    vec![
-        failed_runs(evidence)
-            .filter(|_| finding.status == Status::Pass)
-            .unwrap_or(finding),
-    ]
+    failed_runs(evidence)
+        .filter(|_| finding.status == Status::Pass)
+        .unwrap_or(finding)
 }
 
 /// Returns the time of the last good export or delivery, and the sentence about it.

@@ -2,7 +2,7 @@
 
 use tlog::clear_details::abbreviated;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::{Evidence, quote},
@@ -12,6 +12,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "fresh-key-backup",
     criteria: &["gdpr-32", "nis2-4.2", "c3a-sov-3"],
+    tenants: ForTenants::Apart,
     run,
 };
 
@@ -39,6 +40,9 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
                 .because([line])
                 .until(until),
         ];
+    }
+    if evidence.lacks_tenant_key() {
+        return vec![super::needs_tenant_key()];
     }
     let copy = evidence
         .inputs

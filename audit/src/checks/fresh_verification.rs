@@ -4,7 +4,7 @@
 use holders::copies::Records;
 use snapshot::name::Name;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::{Evidence, snapshots::Snapshot},
@@ -14,6 +14,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "fresh-verification",
     criteria: &["gdpr-32", "nis2-4.2"],
+    tenants: ForTenants::Merged,
     run,
 };
 

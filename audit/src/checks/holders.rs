@@ -10,7 +10,7 @@ use holders::copies::{Settings, place_of};
 use snapshot::places::{HOME, Place};
 use tlog::CopyKind;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::{Evidence, copies::UNRECORDED, log::EntryRef, quote},
@@ -27,6 +27,7 @@ pub(super) const CHECK: Check = Check {
         "secnumcloud-19.2",
         "nis2-4.2",
     ],
+    tenants: ForTenants::Merged,
     run,
 };
 
@@ -39,13 +40,17 @@ struct Copy<'a> {
 }
 
 fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
+    let hosting = evidence.hosting.as_ref();
+    let home = hosting
+        .and_then(|hosting| hosting.place.as_deref())
+        .unwrap_or(HOME);
     // Places and unknown holders can have the same names.
     let key = |holder| match place_of(&evidence.places, holder) {
         Some(place) => (place.name.as_str(), true),
         None => (directory_or_name(evidence, holder), false),
     };
     let mut groups: BTreeMap<(&str, bool), Vec<Copy<'_>>> =
-        BTreeMap::from([(key(HOME), Vec::new())]);
+        BTreeMap::from([(key(home), Vec::new())]);
     for (holder, copies) in &evidence.copies {
         let copies = copies.iter().map(|(&(root, kind), &entry)| Copy {
             holder,
@@ -58,7 +63,7 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for ((name, is_declared), mut copies) in groups {
         copies.sort_by_key(|copy| std::cmp::Reverse(copy.entry));
-        let has_home = key(HOME) == (name, is_declared);
+        let has_home = key(home) == (name, is_declared);
         let place = evidence
             .places
             .iter()
@@ -67,7 +72,10 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             Some(place) => declared(evidence, place, &copies, has_home),
             None => unknown(evidence, name),
         };
-        let home = has_home.then(|| message!("place.home", n = evidence.snapshots.len()));
+        // The scope of a server's report counts the snapshots of all homes.
+        let is_alone = hosting.is_none() && evidence.inputs.tenants.homes.is_empty();
+        let home =
+            (has_home && is_alone).then(|| message!("place.home", n = evidence.snapshots.len()));
         findings.push(
             finding
                 .because(home)
@@ -107,6 +115,12 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
                 .until(until),
         )
     }));
+    if hosting.is_some_and(|hosting| hosting.has_own_copies) {
+        findings.push(Finding::new(
+            Status::NotChecked,
+            message!("tenants.own-copies"),
+        ));
+    }
     findings
 }
 

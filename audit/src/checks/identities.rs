@@ -13,9 +13,9 @@ use snapshot::keys::{Identities, NoPrompt};
 use tlog::clear_details::abbreviated;
 use zeroize::Zeroizing;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
-    Finding, Status,
+    Finding, Inputs, Status,
     evidence::{Evidence, quote, snapshots::Snapshot},
     text::{Value, message},
 };
@@ -23,6 +23,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "keys-identity",
     criteria: &["gdpr-32", "csf-sov-3", "c3a-sov-3"],
+    tenants: ForTenants::Merged,
     run,
 };
 
@@ -54,8 +55,11 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         .map(|recipient| abbreviated(recipient))
         .collect();
     let own = home.identity_path();
-    let files =
-        home_files(home.path()).chain(others.iter().flat_map(|directory| files_in(directory)));
+    let of_server = evidence
+        .hosting
+        .iter()
+        .flat_map(|hosting| hosting.key_files.clone());
+    let files = searched_files(evidence.inputs).chain(of_server);
     let found: BTreeSet<PathBuf> = files
         .filter(|path| is_identity(path, Some(path) == own.as_ref(), &recipients, &capsules))
         .collect();
@@ -68,7 +72,10 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             "identity.searched",
             directories = Value::code(searched.join(", "))
         );
-        return vec![Finding::new(Status::Pass, message!("identity.pass")).because([searched])];
+        return vec![
+            Finding::new(Status::Pass, message!("identity.pass"))
+                .because(evidence.hosting.is_none().then_some(searched)),
+        ];
     }
     let commands =
         found.iter().map(
@@ -90,6 +97,18 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         .fixed_by(commands)
         .note(message!("identity.note"));
     vec![finding]
+}
+
+/// Returns the files with secret keys, so that a server searches its directories once for all tenants.
+pub(crate) fn key_files(inputs: &Inputs<'_>) -> Vec<PathBuf> {
+    searched_files(inputs)
+        .filter(|path| read_keys(path, false).is_some())
+        .collect()
+}
+
+fn searched_files(inputs: &Inputs<'_>) -> impl Iterator<Item = PathBuf> {
+    let others = inputs.key_directories.iter();
+    home_files(inputs.home.path()).chain(others.flat_map(|directory| files_in(directory)))
 }
 
 /// Iterates over the files in a home, and in those of its directories that the program did not make.
@@ -122,21 +141,9 @@ fn is_identity(
     recipients: &BTreeSet<&str>,
     capsules: &BTreeSet<&[u8]>,
 ) -> bool {
-    if !path
-        .metadata()
-        .is_ok_and(|file| file.is_file() && (is_own || file.len() <= KEY_FILE_SIZE_MAX))
-    {
+    let Some(content) = read_keys(path, is_own) else {
         return false;
-    }
-    let bytes = Zeroizing::new(fs::read(path).unwrap_or_default());
-    // Without its zeros, a key in UTF-16 is ASCII. PowerShell also appends UTF-16 to files in other encodings.
-    let mut content = Zeroizing::new(Vec::with_capacity(2 * bytes.len() + 1));
-    content.extend(bytes.iter().chain(b"\n"));
-    content.extend(bytes.iter().filter(|byte| **byte != 0));
-    let has = |text: &str| memmem::find(&content, text.as_bytes()).is_some();
-    if !has(KEY_START) && !has("PRIVATE KEY-----") {
-        return false;
-    }
+    };
     // A key can be anywhere in a file, such as a note or the history of a shell.
     let mut words = memmem::find_iter(&content, KEY_START).filter_map(|at| {
         let word = content[at..]
@@ -151,7 +158,8 @@ fn is_identity(
         return true;
     }
     // Loading the identity of a plugin would start a program.
-    let identities = (!has("AGE-PLUGIN-"))
+    let identities = memmem::find(&content, b"AGE-PLUGIN-")
+        .is_none()
         .then(|| Identities::load(&[path], None, Arc::new(NoPrompt)).ok())
         .flatten();
     identities.is_some_and(|identities| {
@@ -159,4 +167,24 @@ fn is_identity(
             .iter()
             .any(|capsule| Capsule::open(identities.iter(), capsule).is_ok())
     })
+}
+
+/// Returns the content of a file if it seems to have a secret key.
+fn read_keys(path: &Path, is_own: bool) -> Option<Zeroizing<Vec<u8>>> {
+    if !path
+        .metadata()
+        .is_ok_and(|file| file.is_file() && (is_own || file.len() <= KEY_FILE_SIZE_MAX))
+    {
+        return None;
+    }
+    let bytes = Zeroizing::new(fs::read(path).unwrap_or_default());
+    // Without its zeros, a key in UTF-16 is ASCII. PowerShell also appends UTF-16 to files in other encodings.
+    let mut content = Zeroizing::new(Vec::with_capacity(2 * bytes.len() + 1));
+    content.extend(bytes.iter().chain(b"\n"));
+    content.extend(bytes.iter().filter(|byte| **byte != 0));
+    let has = |text: &str| memmem::find(&content, text.as_bytes()).is_some();
+    if !has(KEY_START) && !has("PRIVATE KEY-----") {
+        return None;
+    }
+    Some(content)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::{Evidence, snapshots::Snapshot},
@@ -12,6 +12,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "keys-epochs",
     criteria: &["gdpr-32", "csf-sov-3"],
+    tenants: ForTenants::Merged,
     run,
 };
 

@@ -1,15 +1,16 @@
 //! The log has a single history.
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::Evidence,
     text::{Value, message},
 };
 
-pub(super) const CHECK: Check = Check {
+pub(crate) const CHECK: Check = Check {
     id: "log-integrity",
     criteria: &["gdpr-5", "gdpr-30", "gdpr-32"],
+    tenants: ForTenants::Merged,
     run,
 };
 

@@ -9,9 +9,9 @@ mod fresh_export;
 mod fresh_key_backup;
 mod fresh_verification;
 mod holders;
-mod identities;
+pub(crate) mod identities;
 mod key_epochs;
-mod log_integrity;
+pub(crate) mod log_integrity;
 mod personal_data_map;
 mod post_quantum;
 mod public_snapshots;
@@ -22,14 +22,26 @@ mod register;
 mod statements;
 mod subject_requests;
 
-use crate::{Finding, evidence::Evidence};
+use crate::{Finding, Status, evidence::Evidence, text::message};
 
 pub(crate) struct Check {
     /// The catalogue has `check.ID` and `consequence.ID`; for a check that can fail, also `problem.ID` and `request.ID`.
     pub(crate) id: &'static str,
     /// Ids in `criteria.toml`.
     pub(crate) criteria: &'static [&'static str],
+    pub(crate) tenants: ForTenants,
     pub(crate) run: fn(&Evidence<'_>) -> Vec<Finding>,
+}
+
+/// Way in which a check covers the tenants of a server.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ForTenants {
+    /// The home of the server has the evidence for all.
+    AtServer,
+    /// It runs in each home, and the worst result counts.
+    Merged,
+    /// It runs in each home, but usually has no result there. That must not hide the result of the server.
+    Apart,
 }
 
 /// All checks, with the one whose failure is worst first.
@@ -63,12 +75,17 @@ pub(crate) const CHECKS: &[Check] = &[
     statements::RECORDS,
 ];
 
+/// Returns the result of a check that the operator cannot make pass.
+fn needs_tenant_key() -> Finding {
+    Finding::new(Status::NotChecked, message!("tenants.needs-key"))
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::{Status, criteria, statement::QUESTIONS, text::is_known};
+    use crate::{criteria, statement::QUESTIONS, text::is_known};
 
     #[test]
     fn every_check_cites_known_criteria_and_every_criterion_is_cited() {

@@ -2,7 +2,7 @@
 
 use privacy::subject::{self, Classification};
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::{Evidence, quote},
@@ -12,6 +12,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "subjects-map",
     criteria: &["gdpr-5", "gdpr-30", "gdpr-15", "gdpr-17"],
+    tenants: ForTenants::AtServer,
     run,
 };
 

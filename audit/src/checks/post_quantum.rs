@@ -1,6 +1,6 @@
 //! The snapshots have post-quantum keys, if the owner requires them.
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::{Evidence, snapshots::Snapshot},
@@ -10,6 +10,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "keys-post-quantum",
     criteria: &["gdpr-32", "csf-sov-3"],
+    tenants: ForTenants::Merged,
     run,
 };
 
@@ -36,6 +37,10 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         Finding::new(Status::Pass, message!("quantum.pass")).because(counts)
     } else if !evidence.settings.post_quantum {
         Finding::new(Status::NotApplicable, message!("quantum.optional")).because(counts)
+    } else if evidence.lacks_tenant_key() {
+        Finding::new(Status::Fail, message!("quantum.fail"))
+            .because(counts)
+            .note(message!("tenants.quantum-note"))
     } else {
         let is_outdated = |positions: &[usize]| {
             positions

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{Finding, Status, evidence::Evidence, text::message};
 
 pub(super) const CHECK: Check = Check {
@@ -16,6 +16,7 @@ pub(super) const CHECK: Check = Check {
         "c3a-sov-3",
         "secnumcloud-19.2",
     ],
+    tenants: ForTenants::Merged,
     run,
 };
 

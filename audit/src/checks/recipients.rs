@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tlog::{CopyKind, clear_details::abbreviated};
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::{
@@ -17,6 +17,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "keys-recipients",
     criteria: &["gdpr-32", "csf-sov-3", "c3a-sov-3"],
+    tenants: ForTenants::Merged,
     run,
 };
 
@@ -39,7 +40,7 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         .partition(|(recipient, _)| is_declared(recipient));
     let removals = others
         .iter()
-        .filter(|(_, snapshots)| !snapshots.is_empty())
+        .filter(|(_, snapshots)| !snapshots.is_empty() && !evidence.lacks_tenant_key())
         .map(|(recipient, _)| {
             evidence.command(format!(
                 "recipients remove --all {}{}",
@@ -60,6 +61,10 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let known = match others.is_empty() {
         true => Finding::new(Status::Pass, message!("readers.pass"))
             .examples(declared.iter().map(describe)),
+        false if evidence.lacks_tenant_key() && !defaults => {
+            Finding::new(Status::NotChecked, message!("tenants.former-key"))
+                .examples(others.iter().map(describe))
+        }
         false => Finding::new(Status::Fail, message!("readers.fail"))
             .examples(others.iter().map(describe))
             .fixed_by(edit.into_iter().chain(removals))

@@ -1,11 +1,12 @@
 //! Every snapshot contains `recover.sh`, and a drill has restored one with it.
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{Finding, Status, evidence::Evidence, text::message};
 
 pub(super) const CHECK: Check = Check {
     id: "portability-recover",
     criteria: &["data-act-retrieval", "csf-sov-6", "secnumcloud-19.1"],
+    tenants: ForTenants::Apart,
     run,
 };
 
@@ -40,6 +41,7 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
                 entry = logged.entry.seq
             ),
         ]),
+        None if evidence.lacks_tenant_key() => super::needs_tenant_key().because([present]),
         None => Finding::new(Status::NotChecked, message!("script.untried"))
             .because([present])
             .fixed_by(

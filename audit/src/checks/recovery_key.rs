@@ -1,12 +1,16 @@
 //! The recovery key of the log is not in the home.
 
-use std::{collections::BTreeSet, fs, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
 
 use protocol::log::keys::recovery_commitment;
 use snapshot::keys::log::LogKey;
 use zeroize::Zeroizing;
 
-use super::{Check, identities::home_files};
+use super::{Check, ForTenants, identities::home_files};
 use crate::{
     Finding, Status,
     evidence::{Evidence, quote},
@@ -16,6 +20,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "keys-recovery",
     criteria: &["gdpr-32", "c3a-sov-3"],
+    tenants: ForTenants::Merged,
     run,
 };
 
@@ -47,11 +52,20 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
                     .iter()
                     .map(|path| message!("recovery.found", file = Value::code(path.display()))),
             )
-            .fixed_by(
-                found
-                    .iter()
-                    .map(|path| format!("mv -n {} OFFLINE_DIRECTORY/", quote(path.display()))),
-            ),
+            .fixed_by(found.iter().map(|path| removal(evidence, path))),
     };
     vec![finding]
+}
+
+/// The keys of all tenants have the same name, so one command moves them, and adds the names of the tenants.
+fn removal(evidence: &Evidence<'_>, key: &Path) -> String {
+    let home = evidence.inputs.home.path();
+    match (&evidence.hosting, home.parent(), key.strip_prefix(home)) {
+        (Some(_), Some(all), Ok(file)) => format!(
+            r#"for home in {}/*; do key="$home"/{}; [ ! -e "$key" ] || mv -n "$key" OFFLINE_DIRECTORY/"${{home##*/}}-${{key##*/}}"; done"#,
+            quote(all.display()),
+            quote(file.display()),
+        ),
+        _ => format!("mv -n {} OFFLINE_DIRECTORY/", quote(key.display())),
+    }
 }

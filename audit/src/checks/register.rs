@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Plan, Status,
     evidence::Evidence,
@@ -18,6 +18,7 @@ pub(super) const CHECK: Check = Check {
         "data-act-register",
         "data-act-export",
     ],
+    tenants: ForTenants::AtServer,
     run,
 };
 

@@ -1,6 +1,6 @@
 //! Questions that only a person can answer. An answer is "stated", and never passes.
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::Evidence,
@@ -13,6 +13,7 @@ macro_rules! questions {
         $(pub(super) const $constant: Check = Check {
             id: concat!("statement-", $name),
             criteria: &$criteria,
+            tenants: ForTenants::AtServer,
             run: |evidence| vec![answer(evidence, $name)],
         };)*
     };

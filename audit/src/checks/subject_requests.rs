@@ -2,7 +2,7 @@
 
 use privacy::subject::{self, Request, RequestKind};
 
-use super::Check;
+use super::{Check, ForTenants};
 use crate::{
     Finding, Status,
     evidence::Evidence,
@@ -12,6 +12,7 @@ use crate::{
 pub(super) const CHECK: Check = Check {
     id: "subjects-requests",
     criteria: &["gdpr-12", "gdpr-15", "gdpr-17", "gdpr-20"],
+    tenants: ForTenants::Merged,
     run,
 };
 

@@ -4,6 +4,7 @@ pub(crate) mod copies;
 pub(crate) mod log;
 pub(crate) mod series;
 pub(crate) mod snapshots;
+pub(crate) mod tenant;
 
 use std::{collections::BTreeSet, fmt, path::PathBuf};
 
@@ -19,6 +20,7 @@ use self::{
     log::{DrillEntry, LogFacts},
     series::Series,
     snapshots::Snapshot,
+    tenant::{Hosting, Tenants},
 };
 use crate::{
     AuditError, register,
@@ -33,6 +35,7 @@ pub struct Inputs<'a> {
     pub plans: Vec<Plan>,
     /// True for the home of a tenant to which a server delivers.
     pub is_hosted: bool,
+    pub tenants: Tenants,
     /// Directories outside the home in which the user may keep identities.
     pub key_directories: Vec<PathBuf>,
     /// Command that runs this program on the home, quoted for a shell.
@@ -70,17 +73,22 @@ pub(crate) struct Evidence<'a> {
     pub(crate) copies: Copies,
     /// Holders from `souverain copy add`.
     pub(crate) holders: Vec<(holders::copies::Settings, Records)>,
+    /// `None` unless the audit of a server examines this home.
+    pub(crate) hosting: Option<Hosting>,
 }
 
 impl<'a> Evidence<'a> {
     pub(crate) fn gather(inputs: &'a Inputs<'a>) -> Result<Self, AuditError> {
         let home = inputs.home;
         let (settings, places) = (Settings::read(home.path())?, Places::read(home.path())?);
-        let default_recipients = home
-            .default_recipients()?
-            .strings()
-            .map(str::to_owned)
-            .collect();
+        let default_recipients = match inputs.is_hosted && home.lacks_recipients() {
+            true => BTreeSet::new(),
+            false => home
+                .default_recipients()?
+                .strings()
+                .map(str::to_owned)
+                .collect(),
+        };
         let mut log = LogFacts::read(home, &inputs.progress)?;
         let store = Store::open_read(home.path(), "audit")?;
         let snapshots = snapshots::read(&store, &log)?;
@@ -89,6 +97,7 @@ impl<'a> Evidence<'a> {
         log.transfers.add_unreleased(&holders);
         Ok(Self {
             holders,
+            hosting: None,
             series: series::find(&store, &inputs.plans, &snapshots)?,
             copies: std::mem::take(&mut log.transfers).into_copies(&snapshots, &sharing, &log),
             // Without it, findings only lack the names of peers.
@@ -105,7 +114,14 @@ impl<'a> Evidence<'a> {
 
     /// Returns a command of this program.
     pub(crate) fn command(&self, arguments: impl fmt::Display) -> String {
-        format!("{} {arguments}", self.inputs.program)
+        let hosting = self.hosting.as_ref();
+        let of_server = hosting.and_then(|hosting| hosting.command(&arguments.to_string()));
+        of_server.unwrap_or_else(|| format!("{} {arguments}", self.inputs.program))
+    }
+
+    /// Returns true if only a tenant can decrypt the snapshots.
+    pub(crate) fn lacks_tenant_key(&self) -> bool {
+        self.inputs.is_hosted && self.inputs.home.identity_path().is_none()
     }
 
     /// Returns the option that names an identity, if the home has none.

@@ -11,6 +11,7 @@ use std::{env, path::PathBuf};
 
 use audit::{Inputs, RecordedAudit, Report, Status, envelope, quote, text::Language};
 use cid::Cid;
+use delivery::roster::Severity;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{clock, home::Home};
@@ -18,6 +19,7 @@ use snapshot::{clock, home::Home};
 use self::files::ReportFiles;
 use crate::{
     Error, Session,
+    hosted::{Hosted, Needs},
     plan::{self, LastRun},
 };
 
@@ -184,10 +186,12 @@ fn inputs<'a>(
     let directories = user.iter().flat_map(|user| {
         KEY_DIRECTORIES.map(|name| user.join(name).components().collect::<PathBuf>())
     });
+    let hosted = Hosted::find(home.path())?;
     Ok(Inputs {
         home,
         now: clock::now(),
-        plans: read_plans(home.path())?,
+        plans: read_plans(home.path(), hosted.as_ref())?,
+        tenants: hosted.as_ref().map(tenants).unwrap_or_default(),
         is_hosted: delivery::account::State::read(home.path())
             .is_ok_and(|state| state.id.is_some()),
         key_directories: directories
@@ -201,9 +205,34 @@ fn inputs<'a>(
     })
 }
 
-fn read_plans(home: &std::path::Path) -> Result<Vec<audit::Plan>, Error> {
+fn tenants(hosted: &Hosted) -> audit::Tenants {
+    let mut homes = Vec::from_iter(hosted.tenants().map(|tenant| {
+        audit::Tenant {
+            name: tenant.name.clone(),
+            home: tenant.path.clone(),
+            defect: Needs::Log
+                .check(tenant)
+                .err()
+                .map(|error| error.to_string()),
+        }
+    }));
+    homes.sort_by(|a, b| a.name.cmp(&b.name));
+    let mut plans = hosted.tenants().flat_map(|tenant| &tenant.plans);
+    let groups = hosted.overview.groups.iter();
+    let serious = groups.filter(|group| group.severity == Severity::Problem);
+    audit::Tenants {
+        homes,
+        has_deliveries: plans.any(|plan| plan.deliveries > 0),
+        problems: serious.map(|group| group.text.clone()).collect(),
+    }
+}
+
+fn read_plans(home: &std::path::Path, hosted: Option<&Hosted>) -> Result<Vec<audit::Plan>, Error> {
     let plans = plan::read(home)?.into_iter().map(|plan| {
-        let last_run = LastRun::read(home, &plan.name)?;
+        let mut last_run = LastRun::read(home, &plan.name)?;
+        if let Some(hosted) = hosted {
+            last_run = hosted.amend(&plan.name, last_run);
+        }
         Ok(audit::Plan {
             delivered: last_run
                 .as_ref()

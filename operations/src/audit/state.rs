@@ -91,7 +91,10 @@ pub fn deleted(session: &Session, options: &DeletedOptions) -> Result<Stated, Er
 /// Returns the questions that have no valid answer.
 pub fn unanswered(session: &Session) -> Result<Vec<String>, Error> {
     let home = &open_home(session)?;
-    let report = audit::audit(&inputs(session, home, false)?)?;
+    let mut inputs = inputs(session, home, false)?;
+    // Only this home has the answers.
+    inputs.tenants.homes.clear();
+    let report = audit::audit(&inputs)?;
     let open = report
         .with_status(Status::NotChecked)
         .filter_map(|finding| finding.check.strip_prefix("statement-"));
