@@ -3,25 +3,81 @@
 use jiff::Timestamp;
 use operations::{
     Error,
-    log::deliveries::{self, Options, Period, State, describe_state, describe_time},
+    log::deliveries::{self, Options, Period, Report, State, Total, describe_state, describe_time},
     text::Printable,
 };
+use serde::Serialize;
 
-use crate::context::Context;
+use crate::{context::Context, output::ShortList};
+
+/// Maximum number of late and missing periods that people see of each hosted tenant.
+const PERIODS_MAX: usize = 3;
+
+#[derive(Serialize)]
+struct TenantPeriod<'a> {
+    tenant: &'a str,
+    #[serde(flatten)]
+    period: &'a Period,
+}
 
 pub(super) fn run(context: &Context, options: &Options) -> Result<(), Error> {
-    for report in deliveries::run(context, options)? {
+    let reports = deliveries::run(context, options)?;
+    for report in reports.iter().filter(|report| !report.hosted) {
         for period in &report.periods {
             context.ui.print_result("period", period, line(period))?;
         }
         let name = report.tenant.iter().map(|name| format!("{name}: "));
         let text = format!("{}{}", name.collect::<String>(), report.counts());
-        context.ui.print_result("deliveries", &report, text)?;
+        context.ui.print_result("deliveries", report, text)?;
         for remark in report.remarks() {
             context.note(Printable(&remark));
         }
     }
-    Ok(())
+    let Some(total) = Total::of(&reports) else {
+        return Ok(());
+    };
+    let mut list = ShortList::default();
+    for report in reports
+        .iter()
+        .filter(|report| report.hosted && list.admits(&context.ui))
+    {
+        print_tenant(context, report)?;
+    }
+    list.finish(&context.ui, "`--html FILE` or `--json`")?;
+    context
+        .ui
+        .print_result("deliveries_total", &total, &total)?;
+    context.note("`--origin NAME` prints all periods of one tenant");
+    total.require_complete()
+}
+
+fn print_tenant(context: &Context, report: &Report) -> Result<(), Error> {
+    let ui = &context.ui;
+    let tenant = report.tenant.as_deref().unwrap_or_default();
+    if let Some(error) = &report.error {
+        let body = serde_json::json!({ "tenant": tenant, "error": error });
+        return ui.print_result(
+            "deliveries_unchecked",
+            &body,
+            format!("{tenant}: NOT CHECKED: {}", Printable(error)),
+        );
+    }
+    ui.print_result(
+        "deliveries",
+        report,
+        format!("{tenant}: {}", report.counts()),
+    )?;
+    let first = match ui.is_json() {
+        true => 0,
+        false => report.periods.len().saturating_sub(PERIODS_MAX),
+    };
+    report.periods[first..].iter().try_for_each(|period| {
+        ui.print_result(
+            "period",
+            &TenantPeriod { tenant, period },
+            format!("  {}", line(period)),
+        )
+    })
 }
 
 fn line(period: &Period) -> String {

@@ -1,6 +1,7 @@
 //! Shows from a log alone whether the operator has kept its promise in each period.
 
 mod page;
+mod tenants;
 
 use std::{
     io::Write,
@@ -22,14 +23,17 @@ use snapshot::clock;
 use store::log::LogReader;
 use tlog::LogError;
 
-pub use self::page::{describe_state, describe_time};
+pub use self::{
+    page::{describe_state, describe_time},
+    tenants::Total,
+};
 use super::{LogOption, known_logs::is_known, verify::Requirements};
 use crate::{Error, Session, input::OrName, output_file::OutputFile, types::VerifierKey};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
 pub struct Options {
-    /// File of `souverain log bundle`, or log.car from the tenant's bucket [default: the subscriptions of this home, or its own log]
+    /// File of `souverain log bundle`, or log.car from the tenant's bucket [default: the tenants and subscriptions of this home, or its own log]
     #[arg(value_name = "BUNDLE", conflicts_with = "origin")]
     pub bundle: Option<PathBuf>,
     #[command(flatten)]
@@ -49,11 +53,17 @@ pub struct Options {
 }
 
 /// The deliveries in one log.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
 pub struct Report {
-    /// Name of the subscription, if this home has one to the log.
+    /// Name of the hosted tenant, or of the subscription of this home to the log.
     pub tenant: Option<String>,
+    /// True in the overview of all tenants of a server. Then `periods` has only the late and missing ones.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hosted: bool,
+    /// Reason why the log of a hosted tenant could not be judged. Then the other fields are empty.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
     pub vkey: String,
     /// False if nothing shows whose key this is.
     pub trusted: bool,
@@ -85,11 +95,15 @@ struct Evidence {
 
 /// Returns a report for each log. Needs no network and no identity, and for a bundle no home.
 pub fn run(session: &Session, options: &Options) -> Result<Vec<Report>, Error> {
+    let mut hosted = Vec::new();
     let logs = match &options.bundle {
         Some(path) => vec![options.read_bundle(session, path)?],
-        None => options.read_home(session)?,
+        None => {
+            hosted = options.judge_tenants(session)?;
+            options.read_home(session, !hosted.is_empty())?
+        }
     };
-    let reports = Vec::from_iter(logs.into_iter().map(|log| options.judge(log)));
+    let reports = Vec::from_iter(logs.into_iter().map(|log| options.judge(log)).chain(hosted));
     if let Some(path) = &options.html {
         let mut file = OutputFile::create(path)?;
         file.writer().write_all(page::render(&reports).as_bytes())?;
@@ -135,11 +149,11 @@ impl Options {
         })
     }
 
-    fn read_home(&self, session: &Session) -> Result<Vec<Evidence>, Error> {
+    fn read_home(&self, session: &Session, has_tenants: bool) -> Result<Vec<Evidence>, Error> {
         let mut subscriptions = subscription::list(session.open_home()?.path())?;
         let named = self.log.origin.as_deref();
         subscriptions.retain(|one| !one.is_pending && named.is_none_or(|name| one.has_name(name)));
-        if subscriptions.is_empty() {
+        if subscriptions.is_empty() && !has_tenants {
             let now = self.log.is_own().then(clock::now_ms);
             return Ok(vec![self.read_log(
                 session,
@@ -204,6 +218,8 @@ impl Options {
         };
         Report {
             tenant: log.tenant,
+            hosted: false,
+            error: None,
             vkey: log.vkey.to_string(),
             trusted: log.is_trusted,
             from: log.from,

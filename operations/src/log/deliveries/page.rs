@@ -5,7 +5,10 @@ use std::fmt::Write;
 use audit::output::html::{POLICY, STYLE, escape};
 use jiff::Timestamp;
 
-use super::{Period, Report, State, TimeSource};
+use super::{Period, Report, State, TimeSource, Total};
+
+/// Maximum number of periods that the overview lists for one tenant.
+const PERIODS_MAX: usize = 30;
 
 #[must_use]
 pub fn describe_state(period: &Period) -> String {
@@ -30,13 +33,70 @@ pub fn describe_time(period: &Period) -> &'static str {
 }
 
 pub(super) fn render(reports: &[Report]) -> String {
-    let articles: String = reports.iter().map(article).collect();
+    let overview = Total::of(reports).map(|total| overview(&total, reports));
+    let single = reports.iter().filter(|report| !report.hosted).map(article);
+    let articles: String = overview.into_iter().chain(single).collect();
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"{POLICY}\">\n\
          <link rel=\"icon\" href=\"data:,\">\n<title>Deliveries</title>\n<style>\n{STYLE}</style>\n</head>\n\
          <body>\n<main class=\"report\">\n{articles}</main>\n</body>\n</html>\n"
+    )
+}
+
+/// Returns one table for all tenants of a server.
+fn overview(total: &Total, reports: &[Report]) -> String {
+    let rows: String = reports
+        .iter()
+        .filter(|report| report.hosted)
+        .map(tenant_row)
+        .collect();
+    format!(
+        "<header class=\"verdict\"><p class=\"kind\">Deliveries</p><h1>{total}</h1></header>\n\
+         <section class=\"part\"><header><h2>Tenants</h2><p>worst first, until {} UTC</p></header><div><table>\n\
+         <thead><tr><th>Tenant</th><th>Periods</th></tr></thead>\n<tbody>\n{rows}</tbody></table></div></section>\n",
+        minute(
+            reports
+                .iter()
+                .filter(|one| one.error.is_none())
+                .map(|one| one.until)
+                .max()
+        ),
+    )
+}
+
+fn tenant_row(report: &Report) -> String {
+    let is_bad = report.error.is_some() || !report.periods.is_empty();
+    format!(
+        "<tr><th scope=\"row\"><span class=\"st{}\">{}</span></th><td>{}</td></tr>\n",
+        if is_bad { " bad" } else { "" },
+        escape(report.tenant.as_deref().unwrap_or_default()),
+        match &report.error {
+            Some(error) => format!("NOT CHECKED: {}", escape(error)),
+            None => details(report),
+        },
+    )
+}
+
+fn details(report: &Report) -> String {
+    let mut text = format!("<details><summary>{}</summary>", report.counts());
+    let newest = report.periods.iter().rev().take(PERIODS_MAX);
+    let periods = newest.map(|one| {
+        format!(
+            "{}, due {}: {}",
+            one.plan,
+            minute(one.due),
+            describe_state(one)
+        )
+    });
+    let more = (report.periods.len() > PERIODS_MAX).then(|| "…".to_owned());
+    for line in periods.chain(more).chain(report.remarks()) {
+        let _ = write!(text, "<p>{}</p>", escape(&line));
+    }
+    format!(
+        "{text}<p><code>{}</code></p></details>",
+        escape(&report.vkey)
     )
 }
 
