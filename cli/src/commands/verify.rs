@@ -3,14 +3,15 @@
 use operations::{
     Error,
     repair::Repaired,
-    text::{Printable, Size},
+    text::{Printable, Size, snapshots, tenants},
     verify::{
-        self, AuditResults, Claim, Event, MigrationStatement, Options, SignedStatement, Verified,
+        self, AuditResults, Claim, Event, MigrationStatement, Options, SignedStatement,
+        TenantsVerified, Verified,
     },
 };
 
 use super::{drill, log};
-use crate::context::Context;
+use crate::{context::Context, output::ShortList};
 
 /// Verify a snapshot, or any other file that this program wrote
 ///
@@ -28,8 +29,39 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        verify::run(context, &self.options, &mut |event| print(context, event))
+        let ui = &context.ui;
+        let mut failed = ShortList::default();
+        verify::run(context, &self.options, &mut |event| match event {
+            Event::Tenant(one) if ui.is_json() || (!one.ok && failed.admits(ui)) => {
+                let error = Printable(one.error.as_deref().unwrap_or_default());
+                ui.print_result(
+                    "tenant_verified",
+                    one,
+                    format!("{}  FAILED: {error}", one.tenant),
+                )
+            }
+            Event::Tenants(total) => {
+                failed.finish(ui, "`--json`")?;
+                ui.print_result("tenants_verified", total, describe_tenants(total))
+            }
+            event => print(context, event),
+        })
     }
+}
+
+fn describe_tenants(total: &TenantsVerified) -> String {
+    let mut text = format!(
+        "checked {} of {}, without a key",
+        snapshots(total.snapshots),
+        tenants(total.tenants)
+    );
+    if total.repaired > 0 {
+        text += &format!("; repaired {}", snapshots(total.repaired));
+    }
+    if total.failed > 0 {
+        text += &format!("; {} FAILED", tenants(total.failed));
+    }
+    text
 }
 
 pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {

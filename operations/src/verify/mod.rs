@@ -6,6 +6,7 @@ mod blocks;
 mod file_kind;
 mod repair;
 mod statement;
+mod tenants;
 
 use std::{cell::RefCell, collections::HashSet, path::Path};
 
@@ -14,7 +15,7 @@ use snapshot::{blocks::folder::SnapshotFolder, catalog, verify::Sample};
 use store::Store;
 use tlog::{LogFolder, statement::drill::Drill};
 
-use self::file_kind::FileKind;
+use self::{file_kind::FileKind, tenants::Chosen};
 use crate::{
     Error, Session, history,
     input::{KeyOptions, Located, Percentage, SnapshotInput},
@@ -33,6 +34,7 @@ pub use self::{
     audit_results::{AuditResults, SignedStatement},
     blocks::{Decrypted, Problem, Verified},
     statement::{DepartureStatement, MigrationStatement},
+    tenants::{TenantChoice, TenantVerified, TenantsVerified},
 };
 pub use audit::statement::{Claim, Statement};
 
@@ -44,7 +46,7 @@ pub struct Options {
     #[arg(value_name = "CID|FILE|DIR", required_unless_present = "all")]
     #[serde(deserialize_with = "text::option")]
     pub input: Option<SnapshotInput>,
-    /// Verify all snapshots in this home or at the holder; segments that several of them contain are read once
+    /// Verify all snapshots in this home and those of its tenants, or at the holder; segments that several of them contain are read once
     #[arg(long, conflicts_with = "input")]
     pub all: bool,
     /// Verify only the encrypted blocks, without a key
@@ -63,6 +65,9 @@ pub struct Options {
     #[command(flatten)]
     #[serde(skip)]
     pub place: PlaceOptions,
+    #[arg(skip)]
+    #[serde(skip)]
+    pub tenants: TenantChoice,
 }
 
 const REPAIR: &str = "`souverain verify --all --repair` repairs this home from its holders, and `souverain car import` from an undamaged copy; \
@@ -84,6 +89,8 @@ pub enum Event<'a> {
     Departure(&'a DepartureStatement),
     AuditResults(&'a AuditResults<'a>),
     Statement(&'a SignedStatement<'a>),
+    Tenant(&'a TenantVerified),
+    Tenants(&'a TenantsVerified),
 }
 
 type OnEvent<'a> = dyn FnMut(Event<'_>) -> Result<(), Error> + 'a;
@@ -95,18 +102,21 @@ pub fn run(
     on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     options.check()?;
+    let hosted = options.find_tenants(session);
     let verifier = Verifier {
         session,
         options,
+        hosted: hosted.as_ref().ok().and_then(Option::as_ref),
         on_event: RefCell::new(on_event),
     };
     if let Some(place) = options.place.open(session, &options.keys)? {
         return place.logged(session, "verify", || verifier.verify_place(&place));
     }
-    match options.repair {
+    let own = match options.repair {
         true => verifier.verify_and_repair(),
         false => verifier.verify(),
-    }
+    };
+    own.and(verifier.verify_tenants()).and(hosted.map(drop))
 }
 
 /// Verifies a new snapshot in the store that has written it, which saves opening the store twice more.
@@ -122,6 +132,7 @@ pub(crate) fn run_in_store(
     let verifier = Verifier {
         session,
         options,
+        hosted: None,
         on_event: RefCell::new(on_event),
     };
     verifier.verify_snapshot(store, root, &mut verifier.sample(), &mut Vec::new())?;
@@ -165,6 +176,7 @@ impl Options {
 struct Verifier<'a> {
     session: &'a Session,
     options: &'a Options,
+    hosted: Option<&'a Chosen>,
     on_event: RefCell<&'a mut OnEvent<'a>>,
 }
 
@@ -228,6 +240,7 @@ impl Verifier<'_> {
         let total = verified.len();
         let damaged = verified.iter().filter(|result| result.is_damaged);
         match damaged.count() {
+            0 if total == 0 && self.hosted.is_some() => Ok(()),
             0 => {
                 session.note(format!("verified {}", snapshots(total)));
                 Ok(())
@@ -245,7 +258,8 @@ impl Verifier<'_> {
 
     /// Returns false if the options leave out checks that could find damage.
     fn is_complete(&self) -> bool {
-        self.options.sample.is_none() && !self.options.keyless
+        // A server has no key to a delivery, so no other check could end the record of damage.
+        self.options.sample.is_none() && (!self.options.keyless || self.session.is_in_round())
     }
 
     /// Returns the selection of segments to verify.

@@ -1,10 +1,45 @@
 //! Turns the request for a job into the options of its use case.
 
 use network::fetch::GatewayUrl;
+use operations::verify::TenantChoice;
 use serde_json::{Value, json};
 
-use super::{JobRequest, work::Message};
-use crate::tenants::Tenant;
+use super::{Job, JobRequest, work::Message};
+use crate::{
+    Service,
+    error::Result,
+    tenants::{OWN_TENANT, Tenant},
+};
+
+impl Job {
+    /// Returns the message that starts the job. `sees_all` is false if its token is limited to one tenant.
+    pub(crate) fn message(
+        &self,
+        service: &Service,
+        tenant: &Tenant,
+        is_operator: bool,
+        sees_all: bool,
+    ) -> Result<Message> {
+        let mut message = self.request.message(tenant, is_operator);
+        if sees_all
+            && tenant.name == OWN_TENANT
+            && matches!(self.request, JobRequest::Verify { .. })
+        {
+            message.hosted = Some(match self.token {
+                Some(_) => TenantChoice::All,
+                // The schedule of the server leaves out the tenants that have their own.
+                None => {
+                    let mut all = service.tenants.all()?;
+                    all.retain(|one| {
+                        one.settings.maintenance.verify.is_some() && !one.settings.suspended
+                    });
+                    TenantChoice::Except(all.iter().map(|one| one.name.clone()).collect())
+                }
+            });
+        }
+        Ok(message)
+    }
+}
 
 impl JobRequest {
     /// Returns the options that the use case gets: those of the request, and those that the server chooses.

@@ -150,6 +150,8 @@ impl Job {
     pub(crate) fn seen_by(mut self, token: &Token) -> Self {
         if !token.is_operator() {
             self.request.retain_common();
+            let is_of_tenant = |result: &Value| result["type"] == "tenant_verified";
+            (self.results).take_if(|all| token.tenant.is_some() && all.iter().any(is_of_tenant));
             // The operator may have tried settings that select the rows of others.
             if matches!(self.request, JobRequest::Preview { .. })
                 && self.token.as_ref() != Some(&token.id)

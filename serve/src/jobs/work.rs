@@ -45,6 +45,9 @@ pub enum Work {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Message {
     pub(crate) command: String,
+    /// Hosted tenants that a verification includes. By default, a job stays in its home.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) hosted: Option<verify::TenantChoice>,
     /// Options of the use case, by name.
     #[serde(flatten)]
     pub(crate) settings: Settings,
@@ -99,7 +102,11 @@ impl Message {
         let work = match self.command.as_str() {
             "export" => Work::Export(read(settings)?),
             "run" => Work::Run(read(settings)?),
-            "verify" => Work::Verify(read(settings)?),
+            "verify" => {
+                let mut options: verify::Options = read(settings)?;
+                options.tenants = self.hosted.clone().unwrap_or(verify::TenantChoice::None);
+                Work::Verify(options)
+            }
             "pull" => Work::Pull(read(settings)?),
             "share" => Work::Share(read(settings)?),
             "pin" => Work::Pin(read(settings)?),

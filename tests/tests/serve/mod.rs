@@ -2,6 +2,7 @@
 
 mod access;
 mod alerts;
+mod all_tenants;
 mod audits;
 mod bucket;
 mod bucket_variables;
@@ -16,12 +17,14 @@ mod jobs;
 mod leaving;
 mod lists;
 mod mail;
+mod on_call;
 mod operation;
 mod pages;
 mod portal;
 mod previews;
 mod python;
 mod requests;
+mod roster;
 mod subscribers;
 mod tickets;
 mod variables;
