@@ -3,11 +3,12 @@
 use operations::{
     Error,
     copy::{self, Event, Holder, Name, add, test},
-    text::{Printable, Size, day},
+    plan,
+    text::{Printable, Size, day, tenants},
 };
 use serde_json::json;
 
-use crate::context::Context;
+use crate::{context::Context, output::ShortList};
 
 /// Copy snapshots to holders: peers, disks, buckets and IPFS services
 ///
@@ -62,7 +63,7 @@ enum Command {
     /// Check the copies at holders now, and send again what is missing or damaged
     ///
     /// A running agent, or `souverain run`, checks samples by itself about once a day. The exit code is 3 if a copy failed the
-    /// check, also if it is complete again.
+    /// check, also if it is complete again. A server also checks the copies of its tenants.
     Test(test::Options),
 }
 
@@ -77,7 +78,10 @@ impl Args {
             }
             Some(Command::Add(options)) => add::run(context, &options, on_event),
             Some(Command::List) => copy::list(context, on_event),
-            Some(Command::Test(options)) => test::run(context, &options, on_event),
+            Some(Command::Test(mut options)) => {
+                options.planned = planned_holders(context)?;
+                test::run(context, &options, on_event)
+            }
             Some(Command::Remove { name }) => {
                 copy::remove(context, &name)?;
                 let body = json!({ "name": name.as_str() });
@@ -104,15 +108,7 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
             );
             context.ui.print_result("copied", copied, text)
         }
-        Event::Checked(checked) => {
-            let (name, intact) = (&checked.holder, checked.intact);
-            let all = intact + checked.failed.len();
-            let mut text = format!("{name}  {intact} of {all} copies passed the check");
-            for test::Failed { cid, reason, .. } in &checked.failed {
-                text += &format!("\n{cid}  FAILED at {name}: {}", Printable(reason));
-            }
-            context.ui.print_result("checked", checked, text)
-        }
+        Event::Checked(checked) => print_checked(context, checked),
         Event::Holder(holder) => {
             context
                 .ui
@@ -120,6 +116,50 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         }
         _ => Ok(()),
     }
+}
+
+fn planned_holders(context: &Context) -> Result<Vec<(String, Name)>, Error> {
+    // A mistake in a plan must not prevent the check of the copies that exist.
+    let plans = plan::read(context.open_home()?.path()).inspect_err(|error| context.note(error));
+    let mut planned = Vec::new();
+    for plan in plans
+        .unwrap_or_default()
+        .iter()
+        .filter(|plan| plan.delivers())
+    {
+        let holders = plan.copy.iter().flat_map(|copy| &copy.holders);
+        planned.extend(holders.map(|name| (plan.name.clone(), name.clone())));
+    }
+    Ok(planned)
+}
+
+fn print_checked(context: &Context, checked: &test::Checked) -> Result<(), Error> {
+    let (name, intact) = (&checked.holder, checked.intact);
+    let all = intact + checked.failed.len();
+    let counts = format!("{name}  {intact} of {all} copies passed the check");
+    let mut text = match checked.tenants {
+        None => counts,
+        Some(_) if all == 0 => format!("{name}  no copy of this home or of a tenant was checked"),
+        Some(count) => format!("{counts}, for this home and {}", tenants(count)),
+    };
+    if checked.unchecked > 0 {
+        text += &format!("; {} NOT CHECKED", tenants(checked.unchecked));
+    }
+    let mut list = ShortList::default();
+    for failed in &checked.failed {
+        let whose = match &failed.tenant {
+            None => String::new(),
+            Some(tenant) if list.admits(&context.ui) => format!(" of {tenant}"),
+            Some(_) => continue,
+        };
+        text += &format!(
+            "\n{}{whose}  FAILED at {name}: {}",
+            failed.cid,
+            Printable(&failed.reason)
+        );
+    }
+    context.ui.print_result("checked", checked, text)?;
+    list.finish(&context.ui, "`--json`")
 }
 
 fn describe(context: &Context, holder: &Holder) -> String {

@@ -4,18 +4,21 @@ use std::collections::BTreeMap;
 
 use operations::{
     Error,
-    stats::{self, Report},
-    text::{Printable, Size},
+    stats::{self, Report, Sizes, Tenants},
+    text::{Printable, Size, snapshots, tenants},
 };
 use serde::Serialize;
 
-use crate::context::Context;
+use super::status::tenants::print_disk;
+use crate::{context::Context, output::ShortList};
 
 /// Print how much disk space the snapshots of this home take
 ///
 /// For each snapshot, prints the size of the data that no other snapshot shares: `souverain forget` and `souverain prune`
 /// free that much. `unused` is the size of data that no snapshot needs. The part of it that interrupted or running exports and
 /// pulls stored in the last 7 days is also printed as `leftovers`: only `souverain prune --leftovers` frees it. The last lines show how much data was added in each week, by its Monday.
+///
+/// A server also prints its largest tenants, and its sums include all tenants.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {}
 
@@ -39,9 +42,21 @@ struct OfSnapshot<'a> {
     unique: u64,
 }
 
+#[derive(Serialize)]
+struct OfTenant<'a> {
+    tenant: &'a str,
+    #[serde(flatten)]
+    sizes: &'a Sizes,
+}
+
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        let Report { stats, labels, .. } = stats::run(context)?;
+        let Report {
+            stats,
+            labels,
+            tenants,
+            ..
+        } = stats::run(context)?;
         for snapshot in &stats.snapshots {
             let record = &snapshot.record;
             let shown = OfSnapshot {
@@ -61,6 +76,9 @@ impl Args {
             context
                 .ui
                 .print_result("snapshot", &shown, line.trim_end())?;
+        }
+        if let Some(all) = &tenants {
+            print_tenants(context, all)?;
         }
         let is_known = stats.unknown == 0 || stats.unknown < stats.snapshots.len();
         let data = match stats.unknown {
@@ -87,6 +105,35 @@ impl Args {
             leftovers: stats.leftovers,
             weeks: stats.weeks,
         };
-        context.ui.print_result("stats", &total, lines.join("\n"))
+        context.ui.print_result("stats", &total, lines.join("\n"))?;
+        tenants.and_then(|all| all.problem).map_or(Ok(()), Err)
     }
+}
+
+fn print_tenants(context: &Context, all: &Tenants) -> Result<(), Error> {
+    let ui = &context.ui;
+    let line = |name: &str, sizes: &Sizes| {
+        format!(
+            "{name}  {}  {} on disk",
+            snapshots(sizes.snapshots),
+            Size(sizes.on_disk)
+        )
+    };
+    let mut list = ShortList::default();
+    for (tenant, sizes) in all.each.iter().filter(|_| list.admits(ui)) {
+        ui.print_result(
+            "tenant_stats",
+            &OfTenant { tenant, sizes },
+            line(tenant, sizes),
+        )?;
+    }
+    list.finish(ui, "`--json`")?;
+    ui.print_result(
+        "tenants_stats",
+        &all.total,
+        line(&tenants(all.each.len()), &all.total),
+    )?;
+    all.disks
+        .iter()
+        .try_for_each(|disk| print_disk(context, disk))
 }

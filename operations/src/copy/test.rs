@@ -2,10 +2,10 @@
 
 use holders::copies::{Copier, Depth, Settings};
 use serde::Serialize;
-use snapshot::name::Name;
+use snapshot::{home::Home, name::Name};
 
-use super::{Event, OnEvent, for_each_holder, open, send_wanted};
-use crate::{Error, Session};
+use super::{Event, OnEvent, for_each_holder, open, send_wanted, test_tenants};
+use crate::{Error, Session, hosted::Hosted};
 
 /// Holders to check.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -17,28 +17,41 @@ pub struct Options {
     /// Check every block instead of a sample
     #[arg(long)]
     pub all: bool,
+    /// Plans, each with a holder that must have its deliveries. Otherwise only the holders that a tenant already has are checked.
+    #[arg(skip)]
+    pub planned: Vec<(String, Name)>,
 }
 
 /// Result of the check of one holder.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
 pub struct Checked {
     pub holder: String,
     pub intact: usize,
     pub failed: Vec<Failed>,
+    /// Number of hosted tenants whose copies are included. `None` in a home without tenants.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tenants: Option<usize>,
+    /// Number of hosted tenants whose copies could not be checked.
+    pub unchecked: usize,
 }
 
 /// Copy that failed a check.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct Failed {
     pub cid: String,
     pub reason: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tenant: Option<String>,
 }
 
 /// Checks holders. Fails if a copy failed the check, also if it is complete again.
 pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
     let home = session.open_home()?;
+    if let Some(hosted) = Hosted::find(home.path())? {
+        return test_tenants::run(session, &home, &hosted, options, on_event);
+    }
     let holders = match options.names.as_slice() {
         [] => Settings::list(home.path())?,
         names => names
@@ -47,36 +60,54 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             .collect::<Result<_, _>>()?,
     };
     if holders.is_empty() {
-        return Err(
-            Error::failed("this home has no holders").with_hint("`souverain copy add` adds one")
-        );
+        return Err(no_holders());
     }
-    let depth = if options.all {
-        Depth::All
-    } else {
-        Depth::Sample
-    };
     for_each_holder(session, &holders, |settings| {
-        let name = &settings.name;
-        let mut copier = open(session, &home, settings)?;
-        let is_intact = check(session, &mut copier, settings, depth, on_event)?;
-        let warnings = copier
-            .test()
-            .map_err(|error| Error::from(error).within(format!("cannot use {name}")))?;
-        for warning in warnings {
-            session.warn("holder-setup", format!("{name}: {warning}"))?;
-        }
-        send_wanted(session, &mut copier, settings, on_event)?;
-        match is_intact {
-            true => Ok(()),
-            false => Err(Error::unverified(format!(
-                "{name} had lost or damaged copies; they are complete again"
-            ))
-            .with_hint(format!(
-                "find out why; `souverain copy test {name} --all` checks every block"
-            ))),
-        }
+        test_holder(session, &home, settings, options.depth(), on_event)
     })
+}
+
+impl Options {
+    pub(super) fn depth(&self) -> Depth {
+        if self.all { Depth::All } else { Depth::Sample }
+    }
+}
+
+pub(super) fn no_holders() -> Error {
+    Error::failed("this home has no holders").with_hint("`souverain copy add` adds one")
+}
+
+pub(super) fn test_holder(
+    session: &Session,
+    home: &Home,
+    settings: &Settings,
+    depth: Depth,
+    on_event: OnEvent<'_>,
+) -> Result<(), Error> {
+    let name = &settings.name;
+    let mut copier = open(session, home, settings)?;
+    let is_intact = check(session, &mut copier, settings, depth, on_event)?;
+    let warnings = copier
+        .test()
+        .map_err(|error| Error::from(error).within(format!("cannot use {name}")))?;
+    for warning in warnings {
+        session.warn("holder-setup", format!("{name}: {warning}"))?;
+    }
+    send_wanted(session, &mut copier, settings, on_event)?;
+    verdict(name, is_intact)
+}
+
+/// Returns the result for a holder that has got its missing copies.
+pub(super) fn verdict(name: &Name, is_intact: bool) -> Result<(), Error> {
+    match is_intact {
+        true => Ok(()),
+        false => Err(Error::unverified(format!(
+            "{name} had lost or damaged copies; they are complete again"
+        ))
+        .with_hint(format!(
+            "find out why; `souverain copy test {name} --all` checks every block"
+        ))),
+    }
 }
 
 /// Checks the copies at a holder, and reports the result. Returns true if all are intact.
@@ -98,11 +129,13 @@ pub(super) fn check(
     let failed = checked.failed.into_iter().map(|(root, reason)| Failed {
         cid: root.to_string(),
         reason,
+        tenant: None,
     });
     on_event(Event::Checked(&Checked {
         holder: name.to_string(),
         intact: checked.intact,
         failed: failed.collect(),
+        ..Checked::default()
     }))?;
     Ok(is_intact)
 }
