@@ -18,6 +18,7 @@ use crate::{
     database::Database,
     error::{Refusal, Result, at},
     lists::{Answers, ShownRows},
+    metrics::KnownHomes,
     tenants::{OWN_TENANT, Tenant, Tenants},
 };
 
@@ -42,6 +43,7 @@ pub struct Service {
     pub(crate) database: Database,
     pub(crate) shown_rows: ShownRows,
     pub(crate) answers: Answers,
+    pub(crate) known_homes: KnownHomes,
     /// Tells the runner that a job may be ready to start.
     pub(crate) wake: (Sender<()>, Receiver<()>),
 }
@@ -98,6 +100,7 @@ impl Service {
             database,
             shown_rows: ShownRows::default(),
             answers: Answers::default(),
+            known_homes: KnownHomes::default(),
             wake: bounded(1),
         })
     }
@@ -154,6 +157,8 @@ impl Service {
     pub(crate) fn command(&self, tenant: &Tenant) -> Command {
         let mut command = Command::new(&self.program);
         if tenant.name != OWN_TENANT {
+            // A confined job cannot read the roster. It finds the pause in the home, and reports it if it must sign.
+            let _ = delivery::rollback::check(&tenant.home);
             let inherited = ENVIRONMENT
                 .iter()
                 .filter_map(|name| Some((name, std::env::var_os(name)?)));
@@ -185,6 +190,7 @@ impl Service {
                 "use fewer or shorter values",
             ));
         }
+        delivery::rollback::check(home)?;
         let home = Home::open(home)?;
         let has_followers = tlog::confirm_log(&home)?;
         tlog::check_disk_space(&home)?;

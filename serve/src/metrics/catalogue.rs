@@ -34,8 +34,14 @@ macro_rules! metrics {
 metrics! {
     AGENT_RECEIVED_BYTES = Counter "agent_received_bytes" [tenant] "Bytes that the agent received";
     AGENT_SENT_BYTES = Counter "agent_sent_bytes" [tenant] "Bytes that the agent sent";
+    DELIVERIES = Counter "deliveries" [tenant, plan] "Deliveries to a hosted tenant";
+    DELIVERY_LAST_RECEIPT_TIMESTAMP_SECONDS = Gauge "delivery_last_receipt_timestamp_seconds" [tenant, plan] "Time of the newest receipt";
+    DELIVERY_LAST_TIMESTAMP_SECONDS = Gauge "delivery_last_timestamp_seconds" [tenant, plan] "Time of the newest delivery";
     DELIVERY_PROMISED_AGE_SECONDS = Gauge "delivery_promised_age_seconds" [tenant, plan] "Age that the newest delivery may reach";
+    DELIVERY_STATE = Gauge "delivery_state" [tenant, state, cause] "1 for the state that a tenant has in the roster";
     DELIVERY_SUBSCRIBERS = Gauge "delivery_subscribers" [tenant, state] "Nodes that fetch deliveries, or wait for a confirmation";
+    DELIVERY_TENANTS = Gauge "delivery_tenants" [state] "Tenants in the roster";
+    DISK_FREE_BYTES = Gauge "disk_free_bytes" [disk] "Free space for the home of the server, and for the directory of the tenants";
     EXPORTED_ROWS = Counter "exported_rows" [tenant] "Rows in new snapshots";
     HOLDER_COPIES = Gauge "holder_copies" [tenant, holder, state] "Copies of listed snapshots at a holder";
     JOB_DURATION_SECONDS = Counter "job_duration_seconds" [tenant] "Duration of finished jobs";
@@ -43,6 +49,7 @@ metrics! {
     JOBS = Counter "jobs" [tenant] "Finished jobs";
     LOG_COSIGNATURE_AGE_SECONDS = Gauge "log_cosignature_age_seconds" [tenant] "Age of the newest cosignature of the checkpoint";
     LOG_ENTRIES = Gauge "log_entries" [tenant] "Entries in the log";
+    OPEN_ALERTS = Gauge "open_alerts" [kind] "Causes of the open incidents";
     OPEN_INCIDENTS = Gauge "open_incidents" [tenant, kind] "Incidents that have not ended";
     PEERS = Gauge "peers" [tenant] "Peers that are connected to the agent";
     PENDING_ALERTS = Gauge "pending_alerts" [channel] "Alerts that a channel has not accepted yet";
@@ -58,7 +65,7 @@ metrics! {
     STORE_FREE_BYTES = Gauge "store_free_bytes" [tenant] "Free space on the disk of the home";
     STORE_QUOTA_BYTES = Gauge "store_quota_bytes" [tenant] "Limit for the size of the encrypted data";
     UNFINISHED_JOBS = Gauge "unfinished_jobs" [tenant, state] "Waiting and running jobs";
-    WRITTEN_BYTES = Counter "written_bytes" [tenant] "Encrypted bytes that exports added";
+    WRITTEN_BYTES = Counter "written_bytes" [tenant] "Encrypted bytes that exports and deliveries added";
 }
 
 /// Returns a JSON array that describes each metric.

@@ -1,107 +1,94 @@
-//! Metrics for Prometheus. Each scrape reads them from the database and the homes, so they survive a restart.
+//! Metrics for Prometheus. They come from the database, the roster and the homes, so they survive a restart.
 
 mod catalogue;
+mod deliveries;
+mod homes;
+mod text;
 
-use std::{collections::BTreeMap, sync::atomic::AtomicU64};
-
-use holders::copies::CopyState;
-use network::control::Client;
-use prometheus_client::{
-    encoding::text,
-    metrics::{counter::Counter, family::Family, gauge::Gauge},
-    registry::Registry,
+use std::{
+    collections::{BTreeMap, HashMap},
+    path::Path,
+    sync::Arc,
 };
-use serde::Serialize;
 
-use self::catalogue::{Kind, Metric};
+use serde::{Serialize, de::DeserializeOwned};
+
+use self::{homes::HomeFigures, text::Metrics};
 use crate::{
     Service, Time,
-    alerts::{Incident, outbox::ChannelStatus},
-    copies,
+    alerts::{LEADS, outbox::ChannelStatus},
+    database::Tables,
     error::Result,
-    jobs::{Job, usage::Usage},
-    logs,
+    jobs::{Reason, UNFINISHED, usage::Work},
     plan_changes::PLANS_MAX,
-    snapshots::StoreSummary,
     tasks,
     tenants::Tenant,
     tokens::Token,
 };
 
 pub use self::catalogue::describe_metrics;
+pub(crate) use self::{homes::KnownHomes, text::to_prometheus_text};
 
 /// Alert rules for Prometheus, in YAML.
 pub const ALERT_RULES: &str = include_str!("../../monitoring/rules.yml");
 /// Dashboard for Grafana, in JSON.
 pub const DASHBOARD: &str = include_str!("../../monitoring/dashboard.json");
 
-type Labels = Vec<(&'static str, String)>;
-
-#[derive(Default)]
-struct Metrics {
-    registry: Registry,
-    gauges: BTreeMap<&'static str, Family<Labels, Gauge<u64, AtomicU64>>>,
-    counters: BTreeMap<&'static str, Family<Labels, Counter>>,
-    /// Samples of the agents, by the lines that describe their metric.
-    libp2p: BTreeMap<String, String>,
-}
-
 /// Returns the metrics of the tenants that a token may see, in the text format of OpenMetrics.
 pub(crate) fn collect(service: &Service, token: &Token) -> Result<String> {
-    let mut metrics = Metrics {
-        registry: Registry::with_prefix(catalogue::PREFIX),
-        ..Metrics::default()
+    let mut metrics = Metrics::default();
+    let only = token.tenant.as_deref();
+    let rows = Rows {
+        tables: service.database.read(),
+        only,
     };
-    for tenant in service
-        .tenants
-        .matching(token.tenant.as_deref(), |_| true)?
-    {
-        metrics.add_plans(service, &tenant)?;
-        metrics.add_jobs(service, &tenant)?;
-        metrics.add_home(service, &tenant)?;
-        metrics.add_holders(&tenant);
-        metrics.add_deliveries(&tenant);
+    let homes = HomeFigures::matching(service, only);
+    for home in &homes {
+        if !home.tenant.plans.is_empty() {
+            metrics.add_plans(service, &home.tenant)?;
+        }
+        metrics.add_home(home);
     }
-    let tables = service.database.read();
-    for incident in tables.all::<Incident>(
-        "ended IS NULL AND (?1 IS NULL OR tenant = ?1)",
-        &[&token.tenant],
-    )? {
-        let (tenant, kind) = (incident.tenant.unwrap_or_default(), word(incident.kind));
-        metrics.add(&catalogue::OPEN_INCIDENTS, &[&tenant, &kind], Some(1));
+    metrics.add_jobs(rows, &homes)?;
+    metrics.add_stores(rows, &homes)?;
+    let open: Vec<(String, String, u64)> = rows.select(
+        "ifnull(tenant, ''), json ->> 'kind', count(*)",
+        "incidents",
+        "ended IS NULL GROUP BY tenant, json ->> 'kind'",
+    )?;
+    for (tenant, kind, count) in open {
+        metrics.add(&catalogue::OPEN_INCIDENTS, &[&tenant, &kind], Some(count));
     }
-    for (name, channel) in service
-        .config
-        .alerts
-        .iter()
-        .filter(|_| token.tenant.is_none())
-    {
-        let pending = ChannelStatus::of(tables, name, channel)?.pending;
-        metrics.add(&catalogue::PENDING_ALERTS, &[name], Some(pending));
+    if service.tenants_directory().is_some() {
+        // An unreadable roster has its incident.
+        service.report("read the roster", metrics.add_roster(service, only));
     }
-    let mut out: String = metrics
-        .libp2p
-        .into_iter()
-        .map(|(head, samples)| head + &samples)
-        .collect();
-    text::encode(&mut out, &metrics.registry).expect("a string accepts all writes");
-    Ok(out)
+    if only.is_none() {
+        metrics.add_server(service, rows)?;
+    }
+    Ok(metrics.finish())
 }
 
-/// Converts OpenMetrics to the older text format of Prometheus, in which the name of a counter includes its suffix.
-pub(crate) fn to_prometheus_text(text: &str) -> String {
-    let counters: Vec<&str> = text
-        .lines()
-        .filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"))
-        .collect();
-    let convert = |line: &str| match line
-        .strip_prefix("# ")
-        .and_then(|rest| rest.split(' ').nth(1))
-    {
-        Some(name) if counters.contains(&name) => line.replacen(name, &format!("{name}_total"), 1),
-        _ => line.to_owned(),
-    };
-    text.split_inclusive('\n').map(convert).collect()
+/// Rows of one tenant or of all. One query for each table keeps a scrape of many tenants fast.
+#[derive(Clone, Copy)]
+struct Rows<'a> {
+    tables: Tables<'a>,
+    only: Option<&'a str>,
+}
+
+impl Rows<'_> {
+    /// Returns the columns of each row as a tuple.
+    fn select<T: DeserializeOwned, C: FromIterator<T>>(
+        self,
+        columns: &str,
+        table: &str,
+        condition: &str,
+    ) -> Result<C> {
+        let of_tenant = self.only.map_or("?1 IS NULL", |_| "tenant = ?1");
+        let sql =
+            format!("SELECT json_array({columns}) FROM {table} WHERE {of_tenant} AND {condition}");
+        Ok(C::from_iter(self.tables.select(&sql, &[&self.only])?))
+    }
 }
 
 impl Metrics {
@@ -151,178 +138,88 @@ impl Metrics {
         Ok(())
     }
 
-    fn add_jobs(&mut self, service: &Service, tenant: &Tenant) -> Result<()> {
-        let (tables, own) = (service.database.read(), tenant.name.as_str());
-        let Usage {
-            total, failures, ..
-        } = Usage::of(tables, &tenant.name)?;
-        self.add(&catalogue::JOBS, &[own], Some(total.jobs));
-        self.add(
-            &catalogue::JOB_DURATION_SECONDS,
-            &[own],
-            Some(total.seconds.unsigned_abs()),
-        );
-        self.add(&catalogue::WRITTEN_BYTES, &[own], Some(total.written));
-        self.add(&catalogue::EXPORTED_ROWS, &[own], Some(total.rows));
-        for (reason, count) in failures {
-            self.add(&catalogue::JOB_FAILURES, &[own, &word(reason)], Some(count));
-        }
-        for state in ["waiting", "running"] {
-            let count = tables.count::<Job>("state = ? AND tenant = ?", &[&state, &tenant.name])?;
-            self.add(&catalogue::UNFINISHED_JOBS, &[own, state], Some(count));
-        }
-        Ok(())
-    }
-
-    fn add_home(&mut self, service: &Service, tenant: &Tenant) -> Result<()> {
-        let (store, labels) = (
-            StoreSummary::of(service.database.read(), tenant)?,
-            &[tenant.name.as_str()],
-        );
-        self.add(
-            &catalogue::STORE_BYTES,
-            labels,
-            store.is_known().then_some(store.bytes),
-        );
-        self.add(
-            &catalogue::STORE_QUOTA_BYTES,
-            labels,
-            tenant.settings.quota.bytes,
-        );
-        self.add(
-            &catalogue::STORE_FREE_BYTES,
-            labels,
-            Some(store::free_space(&tenant.home)),
-        );
-        self.add(
-            &catalogue::SNAPSHOTS,
-            labels,
-            store.is_known().then_some(store.snapshots),
-        );
-        // An unreadable log has its incident.
-        if let Ok((size, cosigned)) = logs::size_and_cosignature(&tenant.home) {
-            self.add(&catalogue::LOG_ENTRIES, labels, Some(size));
+    fn add_jobs(&mut self, rows: Rows<'_>, homes: &[Arc<HomeFigures>]) -> Result<()> {
+        let mut usage: HashMap<String, (Work, BTreeMap<Reason, u64>)> = rows.select(
+            "tenant, json_extract(json, '$.total', '$.failures')",
+            "usage",
+            "TRUE",
+        )?;
+        let unfinished: HashMap<String, (u64, u64)> = rows.select(
+            "tenant, json_array(sum(state = 'waiting'), sum(state = 'running'))",
+            "jobs",
+            &format!("{UNFINISHED} GROUP BY +tenant"),
+        )?;
+        for name in homes.iter().map(|home| home.tenant.name.as_str()) {
+            let (total, failures) = usage.remove(name).unwrap_or_default();
+            self.add(&catalogue::JOBS, &[name], Some(total.jobs));
             self.add(
-                &catalogue::LOG_COSIGNATURE_AGE_SECONDS,
-                labels,
-                cosigned.map(|time| (Time::now() - time).max(0)),
+                &catalogue::JOB_DURATION_SECONDS,
+                &[name],
+                Some(total.seconds),
             );
-        }
-        if let Some(Ok(status)) = Client::connect(&tenant.home).map(Client::status) {
-            self.add(&catalogue::PEERS, labels, Some(status.peers.len()));
-            self.add(
-                &catalogue::AGENT_SENT_BYTES,
-                labels,
-                Some(status.bytes_sent),
-            );
-            self.add(
-                &catalogue::AGENT_RECEIVED_BYTES,
-                labels,
-                Some(status.bytes_received),
-            );
-            self.add_libp2p(
-                tenant,
-                &Client::connect(&tenant.home)
-                    .and_then(|agent| agent.metrics().ok())
-                    .unwrap_or_default(),
-            );
-        }
-        Ok(())
-    }
-
-    fn add_deliveries(&mut self, tenant: &Tenant) {
-        let (account, name) = (&tenant.account, tenant.name.as_str());
-        for (state, count) in [
-            ("active", account.subscribers.len()),
-            ("pending", account.pending.len()),
-        ] {
-            let count = account.id.as_ref().map(|_| count);
-            self.add(&catalogue::DELIVERY_SUBSCRIBERS, &[name, state], count);
-        }
-        for (plan, (promise, _)) in account.promises.iter().take(PLANS_MAX) {
-            let age = Some(promise.max_age_s);
-            self.add(
-                &catalogue::DELIVERY_PROMISED_AGE_SECONDS,
-                &[name, plan],
-                age,
-            );
-        }
-    }
-
-    fn add_holders(&mut self, tenant: &Tenant) {
-        use CopyState::{Copied, Failed, Pending, Unconfirmed};
-
-        for (name, records) in copies::records(tenant) {
-            for state in [Pending, Copied, Failed, Unconfirmed] {
-                let copies = records.copies().filter(|(_, copy)| !copy.is_forgotten);
+            self.add(&catalogue::WRITTEN_BYTES, &[name], Some(total.written));
+            self.add(&catalogue::EXPORTED_ROWS, &[name], Some(total.rows));
+            for (reason, count) in failures {
                 self.add(
-                    &catalogue::HOLDER_COPIES,
-                    &[&tenant.name, &name, &word(state)],
-                    Some(
-                        copies
-                            .filter(|(_, copy)| records.state(copy) == state)
-                            .count(),
-                    ),
+                    &catalogue::JOB_FAILURES,
+                    &[name, &word(reason)],
+                    Some(count),
                 );
             }
+            let (waiting, running) = unfinished.get(name).copied().unwrap_or_default();
+            for (state, count) in [("waiting", waiting), ("running", running)] {
+                self.add(&catalogue::UNFINISHED_JOBS, &[name, state], Some(count));
+            }
         }
+        Ok(())
     }
 
-    /// Adds the metrics of an agent, with the label `tenant`. All samples of a metric must stay together.
-    fn add_libp2p(&mut self, tenant: &Tenant, text: &str) {
-        for metric in text.split("# HELP ").skip(1) {
-            let metric = format!("# HELP {metric}");
-            let (head, samples): (Vec<&str>, Vec<&str>) = metric
-                .split_inclusive('\n')
-                .partition(|line| line.starts_with('#'));
-            let labelled = samples.iter().map(|line| match line.contains('{') {
-                true => line.replacen('{', &format!("{{tenant=\"{}\",", tenant.name), 1),
-                false => line.replacen(' ', &format!("{{tenant=\"{}\"}} ", tenant.name), 1),
-            });
-            self.libp2p
-                .entry(head.concat())
-                .or_default()
-                .extend(labelled);
+    fn add_stores(&mut self, rows: Rows<'_>, homes: &[Arc<HomeFigures>]) -> Result<()> {
+        let stores: HashMap<String, (u64, u64)> = rows.select(
+            "tenant, json_extract(json, '$.bytes', '$.snapshots')",
+            "stores",
+            "TRUE",
+        )?;
+        let mut disks = HashMap::new();
+        for home in homes {
+            let labels = &[home.tenant.name.as_str()];
+            let (bytes, snapshots) = stores.get(&home.tenant.name).copied().unzip();
+            self.add(&catalogue::STORE_BYTES, labels, bytes);
+            self.add(&catalogue::SNAPSHOTS, labels, snapshots);
+            let free: &mut Option<u64> = disks.entry(home.device).or_default();
+            *free = free.or_else(|| free_space(&home.tenant.home));
+            self.add(&catalogue::STORE_FREE_BYTES, labels, *free);
         }
+        Ok(())
     }
 
-    /// Adds a sample, unless its value is unknown. `labels` are the values of the labels of the metric, in their order.
-    fn add(&mut self, metric: &Metric, labels: &[&str], value: Option<impl TryInto<u64>>) {
-        debug_assert_eq!(metric.labels.len(), labels.len(), "{}", metric.name);
-        // The text format would have to escape these characters.
-        let values = labels
-            .iter()
-            .map(|value| value.replace(['"', '\\', '\n'], "_"));
-        let labels: Labels = metric.labels.iter().copied().zip(values).collect();
-        let Some(Ok(value)) = value.map(TryInto::try_into) else {
-            return;
-        };
-        let registry = &mut self.registry;
-        match metric.kind {
-            Kind::Counter => self
-                .counters
-                .entry(metric.name)
-                .or_insert_with(|| register(registry, metric))
-                .get_or_create(&labels)
-                .inc_by(value),
-            // The encoder has only signed numbers.
-            Kind::Gauge => self
-                .gauges
-                .entry(metric.name)
-                .or_insert_with(|| register(registry, metric))
-                .get_or_create(&labels)
-                .inc_by(value.min(u64::MAX >> 2)),
-        };
+    fn add_server(&mut self, service: &Service, rows: Rows<'_>) -> Result<()> {
+        for (name, channel) in &service.config.alerts {
+            let pending = ChannelStatus::of(rows.tables, name, channel)?.pending;
+            self.add(&catalogue::PENDING_ALERTS, &[name], Some(pending));
+        }
+        let open: Vec<(String, u64)> = rows.select(
+            "json ->> 'kind', count(*)",
+            "incidents",
+            &format!("ended IS NULL AND {LEADS} GROUP BY json ->> 'kind'"),
+        )?;
+        for (kind, count) in open {
+            self.add(&catalogue::OPEN_ALERTS, &[&kind], Some(count));
+        }
+        let own_home = Some(service.tenants.own_home.as_path());
+        for (disk, path) in [("home", own_home), ("tenants", service.tenants_directory())] {
+            self.add(
+                &catalogue::DISK_FREE_BYTES,
+                &[disk],
+                path.and_then(free_space),
+            );
+        }
+        Ok(())
     }
 }
 
-fn register<M: prometheus_client::registry::Metric + Clone + Default>(
-    registry: &mut Registry,
-    metric: &Metric,
-) -> M {
-    let family = M::default();
-    registry.register(metric.name, metric.help, family.clone());
-    family
+fn free_space(path: &Path) -> Option<u64> {
+    Some(store::free_space(path)).filter(|bytes| *bytes < u64::MAX)
 }
 
 /// Returns the name of a variant in the API.

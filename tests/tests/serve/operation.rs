@@ -117,6 +117,11 @@ fn prometheus_accepts_the_metrics_and_answers_each_query_of_the_dashboard() {
         host.job("'run','plan':'p'", state);
     }
     host.in_home("a", "log cosign");
+    let rows = "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1)";
+    host.sandbox.sqlite("shop.db", rows);
+    host.cli("tenant add c --id 1 --to home/recipients.txt");
+    host.cli("plan add nightly sqlite:shop.db --each-tenant tenants.id");
+    host.cli("run nightly");
     let address = wait_until("an address", || {
         host.call("GET tenants/b").ok()["addresses"][0]
             .as_str()
