@@ -1,4 +1,4 @@
-//! Adds up the finished jobs of each tenant, for charts and metrics.
+//! Adds up the finished jobs and the deliveries of each tenant, for charts and metrics.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use super::{Job, Reason};
 use crate::{
-    Time,
+    Service, Time,
     database::{Record, Tables},
     error::Result,
     snapshots::Snapshot,
@@ -16,16 +16,19 @@ use crate::{
 
 const DAYS_MAX: i64 = 30;
 
-/// Work of the jobs of a tenant.
+/// Work of the jobs of a tenant, and of the deliveries to it.
 #[derive(Default, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Usage {
     pub(crate) tenant: String,
     pub(crate) total: Work,
-    /// Days with jobs, oldest first, up to 30 days before the last job.
+    /// Days with work, oldest first, up to 30 days before the last one.
     days: Vec<DayOfWork>,
     /// Number of failed jobs by reason.
     #[schema(value_type = BTreeMap<String, u64>)]
     pub(crate) failures: BTreeMap<Reason, u64>,
+    /// Encrypted bytes that deliveries added, by plan. `total` includes them.
+    #[serde(default)]
+    delivered: BTreeMap<String, u64>,
 }
 
 impl Record for Usage {
@@ -45,7 +48,7 @@ pub(crate) struct Work {
     pub(crate) jobs: u64,
     failed: u64,
     pub(crate) seconds: i64,
-    /// Encrypted bytes that exports added.
+    /// Encrypted bytes that exports and deliveries added.
     pub(crate) written: u64,
     pub(crate) rows: u64,
 }
@@ -61,36 +64,70 @@ impl Usage {
     }
 
     pub(crate) fn add(tables: Tables<'_>, job: &Job) -> Result<()> {
-        let (mut usage, start) = (
-            Self::of(tables, &job.tenant)?,
-            Time(Time::now().0 / DAY * DAY),
-        );
-        let snapshot: Option<Snapshot> = tables.first("job = ?", &[&job.id])?;
-        usage
-            .days
-            .retain(|day| (0..DAYS_MAX * DAY).contains(&(start - day.start)));
-        let mut today = usage
-            .days
-            .pop_if(|day| day.start == start)
-            .map(|day| day.work)
-            .unwrap_or_default();
-        for work in [&mut usage.total, &mut today] {
+        let mut usage = Self::of(tables, &job.tenant)?;
+        let snapshot: Option<Snapshot> =
+            tables.first("job = ? AND tenant = ?", &[&job.id, &job.tenant])?;
+        usage.count(Time::now(), |work| {
             work.jobs += 1;
             work.failed += u64::from(job.reason.is_some());
             work.seconds += job.seconds().max(0);
-            work.written += snapshot
-                .as_ref()
-                .and_then(|snapshot| snapshot.written)
-                .unwrap_or(0);
-            work.rows += snapshot
-                .as_ref()
-                .and_then(|snapshot| snapshot.rows)
-                .unwrap_or(0);
-        }
-        usage.days.push(DayOfWork { start, work: today });
+            if let Some(snapshot) = &snapshot {
+                work.written += snapshot.written.unwrap_or(0);
+                work.rows += snapshot.rows.unwrap_or(0);
+            }
+        });
         if let Some(reason) = job.reason {
             *usage.failures.entry(reason).or_default() += 1;
         }
         tables.put(&usage)
+    }
+
+    /// Counts the deliveries that the roster has got since the last call. Of several, it has only the rows of the last one.
+    pub(crate) fn add_deliveries(service: &Service) -> Result<()> {
+        let roster = service.roster()?;
+        service.database.write(|tables| {
+            // Within the transaction, so that no older totals follow newer ones.
+            for tenant in roster.tenants()? {
+                let mut usage = Self::of(tables, &tenant.name)?;
+                let totals = tenant
+                    .plans
+                    .iter()
+                    .map(|one| (one.plan.clone(), one.bytes_total));
+                let counted = std::mem::replace(&mut usage.delivered, totals.collect());
+                if counted == usage.delivered {
+                    continue;
+                }
+                for record in &tenant.plans {
+                    let before = counted.get(&record.plan).copied().unwrap_or(0);
+                    if let Some(last) = record
+                        .attempt
+                        .as_ref()
+                        .filter(|_| record.bytes_total > before)
+                    {
+                        usage.count(Time::from_ms(last.time_ms).min(Time::now()), |work| {
+                            work.written += record.bytes_total - before;
+                            work.rows += last.rows;
+                        });
+                    }
+                }
+                tables.put(&usage)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Changes the total and the day of `time`.
+    fn count(&mut self, time: Time, change: impl Fn(&mut Work)) {
+        let start = Time(time.0 / DAY * DAY);
+        let position = self.days.partition_point(|day| day.start < start);
+        if self.days.get(position).is_none_or(|day| day.start != start) {
+            let work = Work::default();
+            self.days.insert(position, DayOfWork { start, work });
+        }
+        change(&mut self.days[position].work);
+        change(&mut self.total);
+        let now = Time::now();
+        self.days
+            .retain(|day| (0..DAYS_MAX * DAY).contains(&(now - day.start)));
     }
 }
