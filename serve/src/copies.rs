@@ -8,9 +8,9 @@ use holders::{
 };
 
 use crate::{
-    Failure, ServeError,
-    alerts::{Finding, Kind},
-    tenants::{self, Stamp, Tenant},
+    Failure, ServeError, Service,
+    alerts::{Cause, Finding, Kind},
+    tenants::{self, OWN_TENANT, Stamp, Tenant},
 };
 
 /// Returns values that change whenever the settings or the records of a holder do.
@@ -37,12 +37,8 @@ pub(crate) fn records(tenant: &Tenant) -> Vec<(String, Records)> {
 }
 
 /// Returns one finding for each holder at which a copy or a check has failed.
-pub(crate) fn findings(tenant: &Tenant) -> Vec<Finding> {
-    let finding = |subject, failure| Finding {
-        kind: Kind::CopyFailed,
-        subject,
-        failure,
-    };
+pub(crate) fn findings(service: &Service, tenant: &Tenant) -> Vec<Finding> {
+    let finding = |subject, failure| Finding::new(Kind::CopyFailed, subject, failure);
     let names = match Settings::names(&tenant.home) {
         Ok(names) => names,
         Err(error) => return vec![finding(None, ServeError::from(error).failure())],
@@ -59,7 +55,10 @@ pub(crate) fn findings(tenant: &Tenant) -> Vec<Finding> {
             ),
             Err(error) => ServeError::from(error).failure(),
         };
-        Some(finding(Some(name.to_string()), failure))
+        let is_shared = (tenant.name == OWN_TENANT || tenant.account.id.is_some())
+            && Settings::find(&service.tenants.own_home, name).is_ok();
+        let cause = is_shared.then(|| Cause::Holder(name.to_string()));
+        Some(finding(Some(name.to_string()), failure).caused_by(cause))
     };
     names.iter().filter_map(check).collect()
 }

@@ -12,14 +12,16 @@ use protocol::log::entry::Outcome;
 use snapshot::home::Home;
 
 use crate::{
-    Service, Time, copies,
+    Service, Time,
+    alerts::{Cause, causes},
+    copies,
     error::{Refusal, Result},
     jobs::{self, Job, JobRequest, JobState, Reason, confine, usage::Usage},
     monitor,
     process::{self, Process},
     snapshots, subjects,
     tasks::{self, Task},
-    tenants::Tenant,
+    tenants::{OWN_TENANT, Tenant},
     tokens::Token,
 };
 
@@ -59,6 +61,8 @@ pub(crate) fn spawn(service: Arc<Service>) -> Result<()> {
         let service = service.clone();
         thread::spawn(move || follow(&service, job));
     }
+    // Before the monitor begins, so that a downtime is known as the cause of the promises that it has broken.
+    service.report("queue the missed runs", queue_due(&service));
     thread::spawn(move || {
         loop {
             service.report(
@@ -79,9 +83,13 @@ fn queue_due(service: &Service) -> Result<()> {
     service.database.write(|tables| {
         // The incident must begin before the run that catches up can end it.
         let tenants = tasks::queue_due(tables, now)?;
-        tenants
-            .iter()
-            .try_for_each(|name| monitor::check_tasks(service, tables, name))
+        if tenants.is_empty() {
+            return Ok(());
+        }
+        for name in &tenants {
+            monitor::check_tasks(service, tables, name)?;
+        }
+        causes::settle(service, tables, Some(&Cause::Downtime))
     })
 }
 
@@ -140,13 +148,14 @@ fn start(service: &Service, job: &Job) -> Result<()> {
         return subjects::start(service, job, token);
     }
     let tenant = service.tenants.find(&job.tenant)?;
+    let sees_all = token.as_ref().is_none_or(|token| token.tenant.is_none());
     // The server itself chooses the options of an order.
     let is_operator = token.map_or(job.is_order(), |token| token.is_operator());
     let is_confined = jobs::authorize(service, &tenant, &job.request, is_operator)?;
     let (process, mut command) = (job.process(service), service.command(&tenant));
     let (arguments, message) = (
         ["job".to_owned()],
-        job.request.message(&tenant, is_operator),
+        job.message(service, &tenant, is_operator, sees_all)?,
     );
     command.args(job.token.iter().map(|id| format!("--actor={id}")));
     process.prepare()?;
@@ -220,6 +229,9 @@ fn follow(service: &Service, mut job: Job) {
     let tenant = service.tenants.find(&job.tenant);
     if let Ok(tenant) = &tenant {
         service.report("read the snapshots", snapshots::refresh(service, tenant));
+    }
+    if job.tenant == OWN_TENANT && service.tenants_directory().is_some() {
+        service.report("count the deliveries", Usage::add_deliveries(service));
     }
     if job.state != JobState::Done && stopped.is_some() && is_late() {
         let hint = format!(

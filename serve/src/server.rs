@@ -19,10 +19,13 @@ use tokio::{
 
 use crate::{
     Failure, Service,
-    alerts::{outbox, transport},
+    alerts::outbox,
     api,
     config::{Config, read_text},
-    deliveries::node::{self, Node},
+    deliveries::{
+        node::{self, Node},
+        terms,
+    },
     error::{Refusal, Result, at},
     http::{guard::Guard, listener},
     jobs::{self, JobRequest, confine},
@@ -75,6 +78,7 @@ impl Server {
         })?;
         let url = url(&service.config, socket.local_addr()?);
         let node = runtime.block_on(Node::start(&service))?;
+        terms::offer(&service, &node, &url);
         service.remember_start(Some(url.clone()), node.announced(&service.config, &url))?;
         service.report(
             "mark the directory of the tenants",
@@ -91,10 +95,7 @@ impl Server {
         // No other server may start while a thread of this one still runs.
         std::mem::forget(locks);
         runner::spawn(service.clone())?;
-        for name in service.config.alerts.keys() {
-            let (service, name) = (service.clone(), name.clone());
-            thread::spawn(move || outbox::run(&service, &name));
-        }
+        outbox::spawn(&service, || true);
         let guard = Guard::new(service.clone(), api::router(), node.server.clone());
         runtime.spawn(listener::serve(socket, tls, Arc::new(guard)));
         warn_of_risks(&service.config, address);
@@ -162,14 +163,7 @@ pub(crate) fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
 
 /// Returns the address to listen on.
 fn check_config(config: &Config) -> Result<SocketAddr> {
-    for (name, channel) in &config.alerts {
-        transport::check(&channel.transport).map_err(|reason| {
-            Refusal::Invalid.with(
-                format!("the channel {name} is invalid: {reason}"),
-                "correct it in serve.toml: see docs/serve.md",
-            )
-        })?;
-    }
+    outbox::check(config)?;
     if config.hosts.iter().any(|host| host.contains([':', '/'])) {
         return Err(Refusal::Invalid.with(
             "a host has a scheme or a port",

@@ -15,7 +15,7 @@ pub(crate) enum Command {
     /// Run the node of this home until Ctrl-C
     ///
     /// Prints `listening MULTIADDR` for each address, `http URL` with --http, and then `ready`. Other commands on the same home
-    /// work while the agent runs.
+    /// work while the agent runs. It sends alerts to the channels in serve.toml, unless a server runs in the home.
     Run(Box<agent::Options>),
     /// Print the peers, addresses, transferred bytes and uptime of the running agent
     Status,
@@ -55,6 +55,10 @@ fn run(context: &Context, options: agent::Options) -> Result<(), Error> {
     let home = context.open_home()?;
     let stop = signals::pipe()?;
     let daemon = options.start(context, &home)?;
+    // A server sends the alerts of the agents that it starts.
+    if !context.ui.is_job() {
+        serve::admin::send_alerts_of_agent(context)?;
+    }
     for address in daemon.addresses() {
         let listening = Listening {
             address: address.to_string(),

@@ -25,12 +25,13 @@ use jiff::Span;
 use protocol::manifest::WarningKind;
 
 pub use self::{
+    deliveries::DatabaseTenant,
     edit::{Planned, prepare_add, prepare_set},
     removal::{Removal, prepare_remove},
     schedule::{Schedule, ScheduleError},
     setting::Setting,
     stage::Stage,
-    state::LastRun,
+    state::{LastRun, is_running},
 };
 use crate::{
     Error, Session, copy, drill, export, forget,
@@ -139,7 +140,7 @@ impl Plan {
     /// Checks that the sources can be opened.
     pub fn check_sources(&self, session: &Session) -> Result<(), Error> {
         if self.delivers() {
-            return self.exportable_tables(session).map(drop);
+            return self.check_database(session);
         }
         self.export.check_sources(session, &session.open_home()?)
     }

@@ -32,6 +32,9 @@ pub struct LastRun {
     /// True if `souverain serve` started the run, and so knows more about it.
     #[serde(default)]
     pub is_job: bool,
+    /// True if the roster has the whole error as failures of tenants, so that it ends with them.
+    #[serde(default)]
+    pub is_of_tenants: bool,
     /// End of the last run that delivered to tenants, which can be an earlier one. RFC 3339 in UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delivered: Option<String>,
@@ -46,6 +49,7 @@ impl LastRun {
                 time,
                 error,
                 is_job: false,
+                is_of_tenants: false,
                 delivered: last_delivery(&path(home, plan, "json")),
             }));
         }
@@ -63,6 +67,14 @@ impl LastRun {
 fn last_delivery(result: &Path) -> Option<String> {
     let text = fs::read(result).ok()?;
     serde_json::from_slice::<LastRun>(&text).ok()?.delivered
+}
+
+/// Returns true while a plan runs, in any process.
+#[must_use]
+pub fn is_running(home: &Path, plan: &str) -> bool {
+    let lock = path(home, plan, "lock");
+    lock.metadata().is_ok_and(|found| found.len() > 0)
+        && try_lock(&lock).is_ok_and(|(_, is_locked)| !is_locked)
 }
 
 /// Returns the start of the last run if it ended without a result.

@@ -1,6 +1,7 @@
 //! Use cases of the operator, which work with or without a running server.
 
 pub mod deliveries;
+pub mod enrolment;
 pub mod hosted;
 pub mod install;
 mod options;
@@ -60,6 +61,30 @@ pub fn check(session: &Session, service: &Service) -> Result<Counts, Error> {
         channels: service.config.alerts.len(),
         plans: all.iter().map(|tenant| tenant.plans.len()).sum(),
         tenants: all.len(),
+    })
+}
+
+/// Lets this process, an agent, send the alerts of its home until it ends. Does nothing without a channel.
+pub fn send_alerts_of_agent(session: &Session) -> Result<(), Error> {
+    let start = || -> Result<(), Error> {
+        let file = std::env::var_os("SOUVERAIN_CONFIG").filter(|path| !path.is_empty());
+        let location = Location {
+            config: file.map(Into::into),
+            tenants: None,
+        };
+        let mut config = location.config(session)?;
+        if !config.alerts.is_empty() {
+            alerts::outbox::check(&config)?;
+            // Only a server may create this directory.
+            config.tenants = None;
+            crate::monitor::agent::spawn(Service::open(&session.open_home()?, config, session.id)?);
+        }
+        Ok(())
+    };
+    // A wrong channel must not keep a node from fetching its deliveries.
+    start().or_else(|error| {
+        let text = format!("the agent sends no alerts: {}", with_hint(&error.into()));
+        session.warn("alert-failed", Printable(&text))
     })
 }
 

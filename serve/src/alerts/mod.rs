@@ -1,24 +1,23 @@
-//! Turns problems into incidents. Each incident causes one alert when it begins, and one when it ends.
+//! Turns problems into incidents. Each cause gives one alert when its first incident begins, and one when its last one ends.
 
+pub(crate) mod causes;
 mod mail;
 pub(crate) mod outbox;
+mod tracking;
 pub(crate) mod transport;
 mod webhook;
+
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub(crate) use self::outbox::send_test;
-use crate::{
-    Failure, Service, Time,
-    config::Severity,
-    database::{Record, Tables},
-    error::Result,
-    time::{DAY, new_id},
+pub(crate) use self::{
+    causes::Cause,
+    outbox::send_test,
+    tracking::{Key, LEADS, Tracked, clean_up, update, update_where},
 };
-
-/// Time for which ended incidents are kept, in seconds.
-const KEPT_TIME: i64 = 30 * DAY;
+use crate::{Failure, Time, config::Severity, database::Record, tenants::OWN_TENANT, time::new_id};
 
 /// Kind of an incident. `log_conflict` is a fork, a rollback or the loss of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -35,6 +34,7 @@ pub(crate) enum Kind {
     AgentFailed,
     CopyFailed,
     DeliveryMissed,
+    DeliveryStopped,
     TicketReused,
     Test,
 }
@@ -44,10 +44,31 @@ pub(crate) struct Finding {
     pub(crate) kind: Kind,
     pub(crate) subject: Option<String>,
     pub(crate) failure: Failure,
+    pub(crate) cause: Option<Cause>,
+    pub(crate) key: Option<Key>,
+    /// Names of the tenants for which a finding of the roster stands.
+    pub(crate) tenants: BTreeSet<String>,
+}
+
+impl Finding {
+    pub(crate) fn new(kind: Kind, subject: Option<String>, failure: Failure) -> Self {
+        Self {
+            kind,
+            subject,
+            failure,
+            cause: None,
+            key: None,
+            tenants: BTreeSet::new(),
+        }
+    }
+
+    pub(crate) fn caused_by(self, cause: Option<Cause>) -> Self {
+        Self { cause, ..self }
+    }
 }
 
 /// Problem from its beginning to its end.
-#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Incident {
     pub(crate) id: String,
     pub(crate) kind: Kind,
@@ -55,7 +76,7 @@ pub(crate) struct Incident {
     /// Incidents of the server have none.
     pub(crate) tenant: Option<String>,
     /// Name of the plan or the holder, or id of the token.
-    subject: Option<String>,
+    pub(crate) subject: Option<String>,
     failure: Failure,
     began: Time,
     ended: Option<Time>,
@@ -66,14 +87,7 @@ impl Record for Incident {
 }
 
 impl Incident {
-    fn new(
-        tenant: Option<&str>,
-        Finding {
-            kind,
-            subject,
-            failure,
-        }: Finding,
-    ) -> Self {
+    fn new(tenant: Option<&str>, kind: Kind, subject: Option<String>, failure: Failure) -> Self {
         let severity = match kind {
             Kind::Damage | Kind::LogConflict => Severity::Critical,
             Kind::LowDiskSpace | Kind::TokenExpires | Kind::Test => Severity::Warning,
@@ -83,6 +97,7 @@ impl Incident {
             | Kind::AgentFailed
             | Kind::CopyFailed
             | Kind::DeliveryMissed
+            | Kind::DeliveryStopped
             | Kind::TicketReused => Severity::Error,
         };
         Self {
@@ -106,10 +121,11 @@ impl Incident {
             Kind::LowDiskSpace => "disk space is low",
             Kind::LogConflict => "a log is forked, rolled back or unreadable",
             Kind::TokenExpires => "a token expires",
-            Kind::InvalidSettings => "settings cannot be read",
+            Kind::InvalidSettings => "a home or its settings cannot be read",
             Kind::AgentFailed => "the agent failed",
             Kind::CopyFailed => "a copy or its check failed",
             Kind::DeliveryMissed => "a delivery was missed",
+            Kind::DeliveryStopped => "deliveries have stopped",
             Kind::TicketReused => "a ticket was used again",
             Kind::Test => "test alert",
         };
@@ -144,78 +160,7 @@ impl Incident {
         }
     }
 
-    /// Stores the incident, and queues its alerts.
-    fn announce(&self, service: &Service, tables: Tables<'_>) -> Result<()> {
-        tracing::warn!(
-            incident = self.id,
-            error = self.failure.error,
-            "{}",
-            self.title()
-        );
-        tables.put(self)?;
-        outbox::queue(service, tables, self)
+    fn is_hosted(&self) -> bool {
+        self.tenant.as_ref().is_some_and(|name| name != OWN_TENANT)
     }
-}
-
-/// Begins an incident for each new finding, and ends the other open incidents of these kinds.
-pub(crate) fn update(
-    service: &Service,
-    tables: Tables<'_>,
-    tenant: Option<&str>,
-    kinds: &[Kind],
-    mut findings: Vec<Finding>,
-) -> Result<()> {
-    let open: Vec<Incident> = tables.all("ended IS NULL AND tenant IS ?", &[&tenant])?;
-    for incident in open
-        .into_iter()
-        .filter(|incident| kinds.contains(&incident.kind))
-    {
-        // A plan that first misses a run and then fails has one incident.
-        let is_same = |finding: &mut Finding| {
-            finding.subject == incident.subject
-                && (finding.subject.is_some() || finding.kind == incident.kind)
-        };
-        if findings.extract_if(.., is_same).count() == 0 {
-            Incident {
-                ended: Some(Time::now()),
-                ..incident
-            }
-            .announce(service, tables)?;
-        }
-    }
-    if let Some(tenant) = tenant
-        .filter(|name| *name != crate::tenants::OWN_TENANT)
-        .and_then(|name| service.tenants.find(name).ok())
-    {
-        // Otherwise, the operator would run the command in the home of the server.
-        for hint in findings
-            .iter_mut()
-            .filter_map(|finding| finding.failure.hint.as_mut())
-            .filter(|hint| !hint.contains("`souverain tenant ") && !hint.contains("--home"))
-        {
-            *hint = hint.replace(
-                "`souverain ",
-                &format!("`souverain --home {} ", tenant.home.display()),
-            );
-        }
-    }
-    findings
-        .into_iter()
-        .try_for_each(|finding| Incident::new(tenant, finding).announce(service, tables))
-}
-
-/// Ends the incidents of removed tenants, and deletes old incidents with their undelivered alerts.
-pub(crate) fn clean_up(service: &Service, tables: Tables<'_>, now: Time) -> Result<()> {
-    for incident in tables.all::<Incident>("ended IS NULL AND tenant LIKE '% (removed)'", &[])? {
-        Incident {
-            ended: Some(now),
-            ..incident
-        }
-        .announce(service, tables)?;
-    }
-    tables.delete::<Incident>("ended < ?", &[&(now + -KEPT_TIME)])?;
-    tables.execute(
-        "DELETE FROM deliveries WHERE json ->> '$.incident.id' NOT IN (SELECT id FROM incidents)",
-        &[],
-    )
 }

@@ -1,15 +1,15 @@
 //! Delivers the alerts of each channel in order, and retries until the channel accepts them.
 
-use std::{thread, time::Duration};
+use std::{sync::Arc, thread, time::Duration};
 
 use network::retry::Backoff;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Finding, Incident, Kind, transport};
+use super::{Incident, Kind, transport};
 use crate::{
     Failure, Service, Time,
-    config::{Channel, Severity},
+    config::{Channel, Config, Severity},
     database::{Record, Tables},
     error::{Refusal, Result},
     time::new_id,
@@ -66,9 +66,31 @@ impl ChannelStatus {
     }
 }
 
-pub(super) fn queue(service: &Service, tables: Tables<'_>, incident: &Incident) -> Result<()> {
+/// Channels that get an alert, as far as their own settings let them.
+#[derive(Clone, Copy)]
+pub(super) enum Audience {
+    All,
+    Operator,
+    Tenant,
+    /// Channels that had no alert while the incident had this severity.
+    Above(Severity),
+}
+
+pub(super) fn queue(
+    service: &Service,
+    tables: Tables<'_>,
+    incident: &Incident,
+    audience: Audience,
+) -> Result<()> {
     for (name, channel) in &service.config.alerts {
-        if incident.severity >= channel.severity
+        let is_addressed = match audience {
+            Audience::All => true,
+            Audience::Operator => channel.tenant.is_none(),
+            Audience::Tenant => channel.tenant.is_some(),
+            Audience::Above(severity) => channel.severity > severity,
+        };
+        if is_addressed
+            && incident.severity >= channel.severity
             && (channel.tenant.is_none() || channel.tenant == incident.tenant)
         {
             tables.put(&Delivery {
@@ -82,10 +104,36 @@ pub(super) fn queue(service: &Service, tables: Tables<'_>, incident: &Incident) 
     Ok(())
 }
 
-/// Delivers the alerts of a channel until the process ends.
-pub(crate) fn run(service: &Service, channel: &str) {
+/// Checks the settings and secrets of all channels, without the network.
+pub(crate) fn check(config: &Config) -> Result<()> {
+    config.alerts.iter().try_for_each(|(name, channel)| {
+        transport::check(&channel.transport).map_err(|reason| {
+            Refusal::Invalid.with(
+                format!("the channel {name} is invalid: {reason}"),
+                "correct it in serve.toml: see docs/serve.md",
+            )
+        })
+    })
+}
+
+/// Delivers the alerts of all channels until the process ends, whenever `is_responsible` returns true.
+pub(crate) fn spawn(
+    service: &Arc<Service>,
+    is_responsible: impl Fn() -> bool + Clone + Send + 'static,
+) {
+    for name in service.config.alerts.keys() {
+        let (service, name) = (service.clone(), name.clone());
+        let is_responsible = is_responsible.clone();
+        thread::spawn(move || run(&service, &name, is_responsible));
+    }
+}
+
+fn run(service: &Service, channel: &str, is_responsible: impl Fn() -> bool) {
     let mut backoff = Backoff::new(POLL_INTERVAL, RETRY_DELAY_MAX);
     loop {
+        while !is_responsible() {
+            thread::sleep(POLL_INTERVAL);
+        }
         let delivered = service.report("deliver an alert", deliver_all(service, channel));
         if delivered.is_some() {
             backoff.reset();
@@ -121,14 +169,7 @@ fn deliver_all(service: &Service, channel: &str) -> Result<()> {
 /// Sends a test alert at once, whatever the minimum severity of the channel.
 pub(crate) fn send_test(service: &Service, channel: &str) -> Result<()> {
     let failure = Failure::new("none; this is a test", "nothing needs to be done");
-    let incident = Incident::new(
-        None,
-        Finding {
-            kind: Kind::Test,
-            subject: None,
-            failure,
-        },
-    );
+    let incident = Incident::new(None, Kind::Test, None, failure);
     send(
         service,
         &Delivery {

@@ -7,7 +7,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::page::{OfTenant, Page, Paging, Written, of_tenant};
 use crate::{
-    alerts::{self, Incident, outbox::ChannelStatus},
+    alerts::{self, Incident, LEADS, outbox::ChannelStatus},
     error::Result,
     http::{
         caller::{Caller, blocking},
@@ -34,7 +34,7 @@ struct IncidentFilter {
 
 /// Lists incidents, newest first.
 ///
-/// Needs the scope `read`. The server keeps ended incidents for 30 days.
+/// Needs the scope `read`. The server keeps ended incidents for 30 days. Without a tenant, the list has one incident for each cause.
 #[utoipa::path(
     get, path = "/incidents", tag = "alerts",
     params(OfTenant, IncidentFilter, Paging),
@@ -50,7 +50,7 @@ async fn list_incidents(
  let (caller, service) = (&caller, &caller.service);
             let tenant = caller.list_of(of.tenant)?;
             let sql = format!(
-                "SELECT rowid, json FROM incidents WHERE {} AND (?2 IS NULL OR ?2 = (ended IS NULL)) AND id < ?3 ORDER BY id DESC LIMIT ?4",
+                "SELECT rowid, json FROM incidents WHERE {} AND (?1 NOT NULL OR {LEADS}) AND (?2 IS NULL OR ?2 = (ended IS NULL)) AND id < ?3 ORDER BY id DESC LIMIT ?4",
                 of_tenant(tenant.as_ref())
             );
             let rows = service.database.rows(

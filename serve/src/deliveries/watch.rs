@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::Path,
     sync::Arc,
     thread,
     time::Duration,
@@ -12,16 +13,16 @@ use delivery::{Promise, account::Departure, subscription};
 use super::{bucket, leaving, with_account};
 use crate::{
     Failure, Refusal, ServeError, Service, Time,
-    alerts::{Finding, Kind},
+    alerts::{Finding, Key, Kind},
     error::Result,
     plans,
-    tenants::{OWN_TENANT, Stamp, Tenant, stamps},
+    tenants::{Stamp, Tenant, stamps},
 };
 
 /// Interval for checking a home with subscriptions, and that of a tenant that leaves. The server has few of them.
 const SHORT_INTERVAL: Duration = Duration::from_secs(15);
 /// Interval for checking a home that only gets deliveries. The server can have thousands.
-const LONG_INTERVAL: Duration = Duration::from_secs(60 * 60);
+const LONG_INTERVAL: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// Promises of the plans in the home of the server, at one time.
 #[derive(Default)]
@@ -64,7 +65,10 @@ impl Promises {
         }));
         let ended = self.ended.iter();
         let ended = Vec::from_iter(ended.filter(|plan| are_new && stated.contains_key(*plan)));
-        if changed.is_empty() && ended.is_empty() {
+        // A paused home signs nothing. Its next run states the promise.
+        if (changed.is_empty() && ended.is_empty())
+            || delivery::rollback::check(&tenant.home).is_err()
+        {
             return Ok(());
         }
         with_account(service, None, tenant, |account| {
@@ -92,29 +96,18 @@ pub(crate) fn promises(service: &Service) -> Result<BTreeMap<String, Promise>> {
 }
 
 /// Returns the time after which a home needs another check, although none of its files has changed.
-pub(crate) fn interval(service: &Service, tenant: &Tenant, usual: Duration) -> Duration {
+pub(crate) fn interval(tenant: &Tenant, usual: Duration) -> Duration {
     if tenant.has_subscriptions || is_leaving(tenant) {
-        return SHORT_INTERVAL;
+        SHORT_INTERVAL
+    } else if only_gets_deliveries(tenant) {
+        LONG_INTERVAL
+    } else {
+        usual
     }
-    if tenant.account.promises.is_empty() {
-        return usual;
-    }
-    let until_a_promise_passes = with_account(service, None, tenant, |account| {
-        let mut interval = if tenant.plans.is_empty() {
-            LONG_INTERVAL
-        } else {
-            usual
-        };
-        for (plan, (promise, since_ms)) in &tenant.account.promises {
-            let newest_ms = account.newest(plan)?.map_or(0, |newest| newest.time_ms);
-            let age_s = tlog::now_ms().saturating_sub(newest_ms.max(*since_ms)) / 1000;
-            if let Some(rest_s) = promise.max_age_s.checked_sub(age_s) {
-                interval = interval.min(Duration::from_secs(rest_s));
-            }
-        }
-        Ok(interval)
-    });
-    until_a_promise_passes.unwrap_or(usual)
+}
+
+pub(crate) fn only_gets_deliveries(tenant: &Tenant) -> bool {
+    tenant.account.id.is_some() && tenant.plans.is_empty()
 }
 
 /// Returns the finding for a ticket that a second node has tried.
@@ -124,47 +117,38 @@ pub(crate) fn reused_ticket(tenant: &Tenant) -> Option<Finding> {
     let first = tickets.rev().find(|ticket| !ticket.refused.is_empty());
     let first = first.and_then(|ticket| ticket.used_by);
     let first = first.map_or("FINGERPRINT".to_owned(), |by| by.to_string());
-    Some(Finding {
-        kind: Kind::TicketReused,
-        subject: None,
-        failure: Failure::new(
+    Some(Finding::new(
+        Kind::TicketReused,
+        None,
+        Failure::new(
             format!("a ticket that {first} had used was tried again at {time}, and refused"),
             format!(
                 "ask the tenant for its fingerprint; if it is {first}, `souverain tenant revoke {name}` ends this incident; \
                  otherwise the ticket was stolen, and `souverain tenant revoke {name} {first}` removes the thief"
             ),
         ),
-    })
+    ))
 }
 
-/// Returns a finding for each promise that has passed: one to a hosted tenant, or one to a subscription of the own home.
-pub(crate) fn missed_deliveries(service: &Service, tenant: &Tenant) -> Result<Vec<Finding>> {
-    let finding = |subject, failure| Finding {
-        kind: Kind::DeliveryMissed,
-        subject,
-        failure,
-    };
-    if tenant.name == OWN_TENANT {
-        let failure = match subscription::problem(&tenant.home) {
-            Ok(problem) => problem.map(|problem| Failure::new(problem.what, problem.hint)),
-            Err(error) => Some(ServeError::from(error).failure()),
+/// Returns a finding for each subscription of a home that has a problem.
+pub(crate) fn failing_subscriptions(home: &Path) -> Vec<Finding> {
+    let finding = |failure| Finding::new(Kind::DeliveryMissed, None, failure);
+    let check = |one: &subscription::Subscription| {
+        let failure = match one.health(home) {
+            Ok(health) => health
+                .problem
+                .map(|problem| Failure::new(problem.what, problem.hint))?,
+            Err(error) => ServeError::from(error).failure(),
         };
-        return Ok(Vec::from_iter(
-            failure.map(|failure| finding(None, failure)),
-        ));
-    }
-    if tenant.account.promises.is_empty() || tenant.settings.suspended {
-        return Ok(Vec::new());
-    }
-    // The cause can concern other tenants, so only the job of the operator has it.
-    let missed = |plan: String| {
-        let hint =
-            format!("the operator can read the last job of the plan {plan}, and run it again");
-        let error = "the newest delivery is older than the operator has promised";
-        finding(Some(plan), Failure::new(error, hint))
+        Some(Finding {
+            key: Some(Key::Subscription(one.origin().to_owned())),
+            ..finding(failure)
+        })
     };
-    let overdue = with_account(service, None, tenant, |account| account.overdue())?;
-    Ok(overdue.into_iter().map(missed).collect())
+    match subscription::list(home) {
+        Ok(all) => all.iter().filter_map(check).collect(),
+        Err(error) => vec![finding(ServeError::from(error).failure())],
+    }
 }
 
 /// Signs the statement for a tenant that leaves, once its last deliveries are confirmed.

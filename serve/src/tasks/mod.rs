@@ -32,10 +32,15 @@ pub(crate) struct Task {
     time_zone: Option<String>,
     /// Seconds by which runs start after their time.
     offset: i64,
-    due: Option<Time>,
+    pub(crate) due: Option<Time>,
     interval: Option<i64>,
     pub(crate) missed: Option<MissedRun>,
+    /// True if the run in `missed` did not start because no server ran.
+    #[serde(default)]
+    pub(crate) was_down: bool,
     pub(crate) last_run: Option<LastRun>,
+    /// End of the last failed run whose causes the roster had. Its alerts end with these causes.
+    pub(crate) explained: Option<Time>,
 }
 
 impl Record for Task {
@@ -45,7 +50,7 @@ impl Record for Task {
 /// Scheduled run that did not start in time. The next successful run clears it.
 #[derive(Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub(crate) struct MissedRun {
-    time: Time,
+    pub(crate) time: Time,
     pub(crate) failure: Failure,
 }
 
@@ -54,7 +59,7 @@ pub(crate) struct MissedRun {
 pub(crate) struct LastRun {
     /// Id of the job. Runs on the command line have none.
     job: Option<String>,
-    finished: Time,
+    pub(crate) finished: Time,
     pub(crate) seconds: Option<i64>,
     pub(crate) failure: Option<Failure>,
     pub(crate) reason: Option<Reason>,
@@ -85,7 +90,7 @@ pub(crate) struct PlanStatus {
     pub(crate) interval_seconds: Option<i64>,
     pub(crate) next_run: Option<Time>,
     /// Id of a waiting or running job.
-    job: Option<String>,
+    pub(crate) job: Option<String>,
 }
 
 impl PlanStatus {
@@ -96,7 +101,7 @@ impl PlanStatus {
 }
 
 impl Task {
-    fn find(tables: Tables<'_>, tenant: &str, name: &str, now: Time) -> Result<Self> {
+    pub(crate) fn find(tables: Tables<'_>, tenant: &str, name: &str, now: Time) -> Result<Self> {
         let found = tables.first("tenant = ? AND name = ?", &[&tenant, &name])?;
         Ok(found.unwrap_or_else(|| Self {
             tenant: tenant.to_owned(),
@@ -198,7 +203,8 @@ pub(crate) fn queue_due(tables: Tables<'_>, now: Time) -> Result<Vec<String>> {
     let mut tenants = Vec::new();
     for mut task in tables.all::<Task>("due <= ? ORDER BY due", &[&now])? {
         let time = task.due.unwrap_or(now);
-        let failure = match task.unfinished_job(tables)? {
+        let unfinished = task.unfinished_job(tables)?;
+        let failure = match &unfinished {
             Some(job) => Some(Failure::new(
                 format!(
                     "the run of {time} did not start, because the job {} has not ended",
@@ -221,6 +227,7 @@ pub(crate) fn queue_due(tables: Tables<'_>, now: Time) -> Result<Vec<String>> {
         };
         if let Some(failure) = failure {
             task.missed = Some(MissedRun { time, failure });
+            task.was_down = unfinished.is_none();
             tenants.push(task.tenant.clone());
         }
         task.reschedule(now);
@@ -287,13 +294,15 @@ pub(crate) fn plan_statuses(
             .filter(|_| delivers);
         let newest = delivered.or(last_good.as_ref().map(|snapshot| snapshot.created));
         let age = now - newest.unwrap_or(task.since);
-        let elsewhere = recorded.and_then(Recorded::on_command_line).filter(|run| {
-            job.is_none()
-                && task
-                    .last_run
-                    .as_ref()
-                    .is_none_or(|own| run.finished > own.finished)
-        });
+        let elsewhere = recorded
+            .and_then(|run| run.on_command_line(name))
+            .filter(|run| {
+                job.is_none()
+                    && task
+                        .last_run
+                        .as_ref()
+                        .is_none_or(|own| run.finished > own.finished)
+            });
         Ok(PlanStatus {
             tenant: task.tenant,
             name: task.name,
@@ -336,10 +345,10 @@ impl Recorded {
         serde_json::from_slice(&fs::read(tenant.home.join(format!("plans/{plan}.json"))).ok()?).ok()
     }
 
-    fn on_command_line(self) -> Option<LastRun> {
+    fn on_command_line(self, plan: &str) -> Option<LastRun> {
         let failure = self
             .error
-            .map(|error| Failure::new(error, "run the plan again"));
+            .map(|error| Failure::new(error, format!("`souverain run {plan}` tries again")));
         (!self.is_job).then_some(LastRun {
             job: None,
             finished: self.time,

@@ -1,0 +1,127 @@
+//! Turns the groups of failing tenants in the roster into findings for the operator.
+
+use std::collections::BTreeSet;
+
+use delivery::{
+    account::State,
+    roster::{self, Group, Overview},
+};
+
+use crate::{
+    Failure, Service,
+    alerts::{Cause, Finding, Key, Kind, Tracked},
+    copies,
+    tenants::Tenant,
+    time::new_id,
+};
+
+/// Returns the findings of a group. `open` has the open incidents of the server.
+pub(super) fn findings(
+    service: &Service,
+    overview: &Overview,
+    group: &Group,
+    open: &[Tracked],
+) -> Vec<Finding> {
+    let finding = |(wave, tenants): (String, BTreeSet<String>)| {
+        let cause =
+            shared_cause(service, group).unwrap_or_else(|| Cause::Group(group.key() + &wave));
+        let failure = describe(overview, group, &tenants);
+        Finding {
+            cause: Some(cause),
+            key: Some(Key::Roster {
+                group: group.key(),
+                wave,
+            }),
+            tenants,
+            ..Finding::new(kind(group.cause), group.plan.clone(), failure)
+        }
+    };
+    waves(group, open).into_iter().map(finding).collect()
+}
+
+/// Returns the cause that a home with an unreadable account shares with its group in the roster.
+pub(super) fn damaged_account(tenant: &Tenant) -> Option<Cause> {
+    (tenant.problem.is_some() && State::read(&tenant.home).is_err()).then_some(Cause::Accounts)
+}
+
+fn kind(cause: roster::Cause) -> Kind {
+    use roster::Cause::{
+        AccountDamaged, AccountGone, Damage, Holder, HomeGone, Overdue, Rollback, Row,
+    };
+
+    match cause {
+        HomeGone | AccountGone | AccountDamaged => Kind::InvalidSettings,
+        Row | Rollback => Kind::DeliveryStopped,
+        Damage => Kind::Damage,
+        Holder => Kind::CopyFailed,
+        Overdue => Kind::DeliveryMissed,
+        _ => Kind::RunFailed,
+    }
+}
+
+/// Returns the cause of a group if other checks can find it too.
+fn shared_cause(service: &Service, group: &Group) -> Option<Cause> {
+    match group.cause {
+        roster::Cause::HomeGone => Some(Cause::MissingHomes),
+        roster::Cause::AccountDamaged => Some(Cause::Accounts),
+        roster::Cause::Rollback => Some(Cause::Restore),
+        roster::Cause::DiskFull => Some(Cause::DiskSpace),
+        roster::Cause::Damage => Some(Cause::Damage),
+        roster::Cause::Overdue => group.plan.clone().map(Cause::Plan),
+        roster::Cause::Holder => {
+            let tenant = service.tenants.find(group.tenants.first()?).ok()?;
+            copies::findings(service, &tenant)
+                .into_iter()
+                .find_map(|finding| finding.cause)
+        }
+        _ => None,
+    }
+}
+
+/// Divides a group by the time at which its tenants joined it, if each can have a cause of its own.
+///
+/// Otherwise, a tenant that waits for a decision for weeks would hide the next one.
+fn waves(group: &Group, open: &[Tracked]) -> Vec<(String, BTreeSet<String>)> {
+    use roster::Cause::{Export, Incomplete, Other, Quota, Row, SameId};
+
+    let mut rest = BTreeSet::from_iter(group.tenants.iter().cloned());
+    if rest.is_empty()
+        || !matches!(
+            group.cause,
+            Export | Incomplete | Other | Quota | Row | SameId
+        )
+    {
+        return vec![(String::new(), rest)];
+    }
+    let mut waves = Vec::new();
+    for earlier in open {
+        if let Some(Key::Roster { group: key, wave }) = &earlier.key
+            && *key == group.key()
+        {
+            let tenants = earlier.tenants.iter().filter_map(|name| rest.take(name));
+            waves.push((wave.clone(), BTreeSet::from_iter(tenants)));
+        }
+    }
+    waves.push((new_id(), rest));
+    waves.retain(|(_, tenants)| !tenants.is_empty());
+    waves
+}
+
+fn describe(overview: &Overview, group: &Group, tenants: &BTreeSet<String>) -> Failure {
+    let first = overview
+        .tenants
+        .iter()
+        .find(|one| tenants.contains(&one.tenant.name));
+    match first.filter(|_| tenants.len() < group.tenants.len()) {
+        Some(first) => Failure {
+            error: format!(
+                "tenants affected: {}, such as {}: {}",
+                tenants.len(),
+                first.tenant.name,
+                first.text
+            ),
+            hint: first.hint.clone(),
+        },
+        None => Failure::new(&group.text, &group.hint),
+    }
+}
