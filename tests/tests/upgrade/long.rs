@@ -1,10 +1,13 @@
-//! Tenants keep the program and the reader of a release, while their operator upgrades.
+//! Tenants keep the program and the reader of a release, while their operator upgrades, and the reverse.
 
-use std::path::PathBuf;
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use souverain_tests::{
-    child, npm,
+    child, loopback, npm,
     program::{CommandOutput, Sandbox, pipe, program},
     running::RunningAgent,
     web::curl,
@@ -13,6 +16,7 @@ use souverain_tests::{
 use super::repository;
 
 const COMMIT: &str = "1f65b96e";
+const SERVE: &str = "serve --tenants tenants --listen 127.0.0.1:0 --p2p /ip4/127.0.0.1/tcp/0";
 
 /// Today's server with the database and the map of `tests/homes/service`, and the old program.
 struct Service {
@@ -56,11 +60,66 @@ fn old_program_and_old_reader_in_chromium_open_new_deliveries_and_erasures() {
     service.open_first_delivery_in_old_reader();
 }
 
+#[test]
+#[ignore = "long: builds the program of 1f65b96e"]
+fn new_subscriber_gets_deliveries_and_changes_its_key_at_an_old_server() {
+    let build = old_build();
+    let operator = Sandbox::empty();
+    let old =
+        |line: &str| CommandOutput::run(&mut old_command(&build, &operator, line)).succeeded();
+    operator.sqlite(
+        "app.sqlite",
+        "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1), (2);
+        CREATE TABLE notes (tenant_id INT REFERENCES tenants, text TEXT);
+        INSERT INTO notes VALUES (1, 'of acme'), (2, 'of birch')",
+    );
+    old("init");
+    old("plan add nightly sqlite:app.sqlite --each-tenant tenants.id");
+    let server = RunningAgent::run(&mut old_command(&build, &operator, SERVE));
+    for (name, id, address) in [("acme", 1, server.tcp()), ("birch", 2, &server.url(""))] {
+        let tenant = Sandbox::empty();
+        let subscribe = || {
+            let ticket = old(&format!(
+                "tenant invite {name} --id {id} --address {address}"
+            ));
+            tenant.write("ticket", ticket.stdout);
+            tenant.ok(&["subscribe", "ticket"]);
+        };
+        let night = || {
+            old("run nightly");
+            for line in ["sync", "verify latest", "status", "log deliveries"] {
+                tenant.ok(&words(line));
+            }
+            let rows = tenant.objects(&words("dump latest notes --format jsonl"));
+            assert_eq!(
+                rows,
+                [json!({ "rowid": id, "tenant_id": id, "text": format!("of {name}") })]
+            );
+        };
+        subscribe();
+        tenant
+            .run_at("+30d", &["status"])
+            .failed(1, "souverain sync");
+        night();
+
+        let new = Sandbox::new();
+        for file in ["home/recipients.txt", "home/identity.txt"] {
+            tenant.write(file, new.read(file));
+        }
+        tenant
+            .run(&["sync"])
+            .exited(0, "the server runs an earlier version");
+        tenant.run(&["status"]).failed(1, "a new ticket");
+        subscribe();
+        night();
+        let periods = old(&format!("--home tenants/{name} log deliveries"));
+        assert_eq!(periods.stdout.matches("delivered and confirmed").count(), 2);
+    }
+}
+
 impl Service {
     fn start() -> Self {
         let homes = repository().join("tests/homes");
-        let built = CommandOutput::run(child::command(homes.join("build")).arg(COMMIT));
-        let old_build = built.succeeded().stdout.trim_end().into();
         let read = |name| std::fs::read_to_string(homes.join("service").join(name)).expect(name);
         let files = Sandbox::new();
         let database = files.path("app.sqlite");
@@ -80,12 +139,13 @@ impl Service {
         ));
         files.ok(&words("plan set nightly accept-warnings=source-differs"));
         let token = files.ok(&words("token create --scope admin"));
-        let serve =
-            words("serve --tenants tenants --listen 127.0.0.1:0 --p2p /ip4/127.0.0.1/tcp/0");
+        // The logs then have entries with addresses, which the old program does not know.
+        let announced = loopback::closed_multiaddr();
+        let serve = [words(SERVE), vec!["--announce", &announced]].concat();
         Self {
             server: RunningAgent::run(&mut files.command(&serve)),
             files,
-            old_build,
+            old_build: old_build(),
             authorization: format!("Authorization: Bearer {token}"),
         }
     }
@@ -95,9 +155,7 @@ impl Service {
     }
 
     fn old(&self, line: &str) -> CommandOutput {
-        let mut command = child::command(self.old_build.join("souverain"));
-        command.env_clear().env("HOME", self.files.path(""));
-        CommandOutput::run(command.current_dir(self.files.path("")).args(words(line))).succeeded()
+        CommandOutput::run(&mut old_command(&self.old_build, &self.files, line)).succeeded()
     }
 
     fn subscribe(&self, tenant: &str, id: u32, address: &str) {
@@ -156,6 +214,19 @@ impl Service {
         let output = CommandOutput::run(&mut node).succeeded().stdout;
         assert!(output.contains("# pass 2"), "{output}");
     }
+}
+
+fn old_build() -> PathBuf {
+    let script = repository().join("tests/homes/build");
+    let built = CommandOutput::run(child::command(script).arg(COMMIT));
+    built.succeeded().stdout.trim_end().into()
+}
+
+fn old_command(build: &Path, files: &Sandbox, line: &str) -> Command {
+    let mut command = child::command(build.join("souverain"));
+    command.env_clear().env("HOME", files.path(""));
+    command.current_dir(files.path("")).args(words(line));
+    command
 }
 
 fn words(line: &str) -> Vec<&str> {
