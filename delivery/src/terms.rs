@@ -46,7 +46,8 @@ impl Terms {
             Ok(true) => {
                 stated().insert(home.to_owned());
             }
-            Ok(false) => {}
+            // A paused log has its own alert.
+            Ok(false) | Err(DeliveryError::Log(tlog::LogError::Paused)) => {}
             Err(error) => {
                 tracing::warn!(%error, home = %home.display(), "cannot state promises and addresses");
             }
