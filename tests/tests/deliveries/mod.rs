@@ -3,9 +3,12 @@
 mod each_tenant;
 mod erasures;
 mod faults;
+mod key_changes;
 mod proxies;
 mod readme;
 mod register;
+mod restores;
 mod retention;
 mod service;
 mod subscribers;
+mod unattended;
