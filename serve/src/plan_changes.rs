@@ -11,7 +11,7 @@ use crate::{
     plans::{self, Plan, PlanSettings},
     service::event,
     tenants::{
-        Tenant,
+        OWN_TENANT, Tenant,
         access::Resources,
         check_name,
         databases::{Databases, Export},
@@ -114,8 +114,33 @@ fn changed_file(
             changed.try_for_each(|plan| plan.check_change(&before))
         });
         checked.map_err(|error| ServeError::Refused(Refusal::Invalid, error.into()))?;
+        // The text also has the options that the request has kept.
+        let saved = &plans::parse(&text)?[name].settings;
+        if tenant.name != OWN_TENANT {
+            refuse_deliveries_of_hosted(saved)?;
+        } else if service.tenants_directory().is_none() && needs_own_tenants(saved) {
+            return Err(Refusal::Invalid.with(
+                "the plan cannot deliver to each tenant: the server has no directory of tenants",
+                "start it with `souverain serve --tenants DIR`, or set `tenants` in serve.toml",
+            ));
+        }
     }
     Ok(text)
+}
+
+/// Fails if a plan in the home of a hosted tenant would look for tenants of its own in each run.
+pub(crate) fn refuse_deliveries_of_hosted(plan: &PlanSettings) -> Result<()> {
+    if needs_own_tenants(plan) {
+        return Err(Refusal::Invalid.with(
+            "the plan of one tenant cannot deliver to each tenant",
+            "add the plan to the home of the server, which is the tenant `default` in the console and the API",
+        ));
+    }
+    Ok(())
+}
+
+fn needs_own_tenants(plan: &PlanSettings) -> bool {
+    plan.delivers() && !plan.export.is_set("tenants")
 }
 
 fn authorize(

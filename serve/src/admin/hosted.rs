@@ -5,11 +5,17 @@ use std::path::Path;
 use operations::{Error, Session};
 
 use super::warn_of_databases;
-use crate::tenants::databases::HostedHome;
+use crate::{plan_changes, plans, tenants::databases::HostedHome};
 
-/// Fails if the plan in `text` would give a hosted tenant a whole shared database, and does not say so.
+/// Fails if the plan in `text` belongs to the server, or would give a hosted tenant a whole shared database and does not say so.
 pub fn admit(home: &Path, text: &str) -> Result<(), Error> {
-    HostedHome::find(home)?.map_or(Ok(()), |hosted| Ok(hosted.admit(text)?))
+    let Some(hosted) = HostedHome::find(home)? else {
+        return Ok(());
+    };
+    for plan in plans::parse(text)?.values() {
+        plan_changes::refuse_deliveries_of_hosted(&plan.settings)?;
+    }
+    Ok(hosted.admit(text)?)
 }
 
 /// Warns of each shared database of these plans that a tenant gets whole.

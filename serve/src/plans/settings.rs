@@ -79,6 +79,11 @@ impl PlanSettings {
         ]
     }
 
+    /// Returns true if the plan delivers to each tenant.
+    pub(crate) fn delivers(&self) -> bool {
+        self.export.is_set("each_tenant")
+    }
+
     /// Returns true if these settings give a plan a file or a drill that it did not have.
     pub(crate) fn adds_car_or_drill(&self, old: Option<&Self>) -> bool {
         let adds_car =
