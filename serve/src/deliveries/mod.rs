@@ -3,9 +3,13 @@
 //! The state of each tenant is in its home, and the crate `delivery` changes it. `token` is `None` on the command line.
 
 pub(crate) mod bucket;
+pub mod enrolment;
 pub(crate) mod leaving;
 pub(crate) mod node;
+pub mod restore;
+pub mod rows;
 mod status;
+pub(crate) mod terms;
 pub(crate) mod tickets;
 pub(crate) mod watch;
 
@@ -32,16 +36,33 @@ pub(crate) fn set_id(
 ) -> Result<()> {
     let _lock = lock_file(&service.path("tenants.lock"))?;
     require_free_id(service, &tenant.name, id)?;
-    with_account(service, token, tenant, |account| account.set_id(id))
+    with_account(service, token, tenant, |account| account.set_id(id))?;
+    service.roster()?.catch_up(&tenant.home)?;
+    if tenant
+        .account
+        .id
+        .as_deref()
+        .is_some_and(|old| !homes::is_same_id(old, id))
+    {
+        rows::unbind(service, &tenant.name)?;
+    }
+    Ok(())
 }
 
-/// Fails if another tenant has an id. The caller holds `tenants.lock`.
+/// Fails if another tenant has an id, unless that one can release it. The caller holds `tenants.lock`.
 pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result<()> {
     let has_it = |other: &Tenant| {
         (other.account.id.as_deref()).is_some_and(|taken| homes::is_same_id(taken, id))
     };
-    let mut others = service.tenants.matching(None, |other| other != name)?;
+    let names = service.roster()?.names_with_id(id)?;
+    let mut others = names
+        .iter()
+        .filter(|other| *other != name)
+        .filter_map(|other| service.tenants.find(other).ok());
     match others.find(|other| has_it(other)) {
+        Some(other) if other.has_spare_id() => with_account(service, None, &other, |account| {
+            account.release_id(&other.name)
+        }),
         Some(other) => Err(Refusal::Conflict.with(
             format!("the id belongs to the tenant {}", other.name),
             "check the id: each tenant gets all rows that have its id",

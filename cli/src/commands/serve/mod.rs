@@ -1,7 +1,10 @@
 //! `souverain serve`, and the commands that manage its tenants, tokens and alerts.
 
+mod add;
 pub(super) mod alert;
 mod deliveries;
+mod restore;
+mod resume;
 pub(super) mod tenant;
 pub(super) mod token;
 
