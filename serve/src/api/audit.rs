@@ -154,5 +154,11 @@ fn find(caller: &Caller, tenant: &str) -> Result<(Home, RecordedAudit)> {
             "the job `audit`, or `souverain --home HOME audit`, makes one",
         )
     })?;
+    if caller.token.tenant.is_some() && audit.report.names_tenants() {
+        return Err(Refusal::Forbidden.with(
+            "this audit covers other tenants",
+            "use a token for all tenants",
+        ));
+    }
     Ok((home, audit))
 }

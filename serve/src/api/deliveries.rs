@@ -44,7 +44,7 @@ pub(super) fn routes() -> OpenApiRouter {
 /// Delivery of a plan, or the time at which one was due and did not come.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Delivery)]
-struct Period {
+pub(super) struct Period {
     /// Key of the item in the list.
     id: String,
     plan: String,

@@ -12,6 +12,7 @@ mod plans;
 mod portal;
 mod register;
 pub(crate) mod requests;
+mod roster;
 mod snapshots;
 mod subscribers;
 mod tenants;
@@ -44,7 +45,7 @@ const TAGS: [(&str, &str); 10] = [
     ("alerts", "Incidents, and the channels that report them."),
     (
         "deliveries",
-        "Tickets, subscribers, buckets and departures of tenants.",
+        "States, tickets, subscribers, buckets and departures of tenants.",
     ),
     ("holders", "Places that keep copies of snapshots."),
     ("jobs", "Commands that run in the background."),
@@ -71,6 +72,7 @@ fn operations() -> OpenApiRouter {
         portal::routes(),
         register::routes(),
         requests::routes(),
+        roster::routes(),
         snapshots::routes(),
         subscribers::routes(),
         tenants::routes(),

@@ -275,7 +275,12 @@ async fn change(
 async fn remove_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<RemovedTenant>> {
     caller
         .run(move |caller, service| {
-            let tenant = caller.tenant(&name, Scope::Admin)?;
+            let tenant = if caller.token.is_operator() {
+                // Its home may be gone.
+                service.tenant_to_remove(&name)?
+            } else {
+                caller.tenant(&name, Scope::Admin)?
+            };
             caller.token.require_operator()?;
             Ok(RemovedTenant {
                 moved_to: hosting::remove_tenant(service, Some(&caller.token.id), &tenant)?

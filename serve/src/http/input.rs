@@ -15,8 +15,8 @@ use crate::{
 };
 
 /// Names of all parameters of queries. A misspelt filter must not return the items of all tenants.
-const PARAMETERS: [&str; 7] = [
-    "language", "cursor", "limit", "open", "state", "task", "tenant",
+const PARAMETERS: [&str; 9] = [
+    "language", "cursor", "limit", "open", "search", "sort", "state", "task", "tenant",
 ];
 
 pub(crate) struct Path<T>(pub(crate) T);

@@ -1,0 +1,168 @@
+//! The roster in the API, and adding all tenants of a database.
+
+use serde_json::{Value, json};
+
+use super::{Host, column, text};
+
+/// Returns a running server without tenants, whose plan `nightly` reads these rows of `(id, name)`.
+fn start(rows: &str) -> Host {
+    let host = Host::new(&[], "");
+    let tables = "CREATE TABLE tenants (id TEXT PRIMARY KEY, name TEXT)";
+    (host.sandbox).sqlite(
+        "shop.db",
+        &format!("{tables}; INSERT INTO tenants VALUES {rows}"),
+    );
+    host.cli("plan add nightly sqlite:shop.db --each-tenant tenants.id");
+    host
+}
+
+fn members(list: &Value, name: &str) -> Value {
+    column(list.as_array().expect("a list"), name)
+}
+
+fn names(host: &Host, query: &str) -> Value {
+    members(
+        &host.call(&format!("GET roster?{query}")).ok()["items"],
+        "name",
+    )
+}
+
+#[test]
+fn all_tenants_of_a_database_get_free_names_once() {
+    let host = start(
+        "('1', 'Old'), ('2', 'Société Générale & Co.'), ('3', 'ACME'), ('4', '../acme'), ('5', 'Default'), ('6', '東京'), ('7', NULL)",
+    );
+    host.cli("tenant add first --id 01");
+    let all = "POST roster/tenants {'plan':'nightly'}";
+    let expected = json!([
+        "societe-generale-co",
+        "acme",
+        "acme-4",
+        "default-5",
+        "tenant-6",
+        "tenant-7"
+    ]);
+    let tried = host
+        .call("POST roster/tenants {'plan':'nightly','dry_run':true}")
+        .ok();
+    assert_eq!(members(&tried["tenants"], "name"), expected);
+    let printed = host.cli("tenant add --from-plan nightly --name-by-id --dry-run");
+    assert!(
+        printed.starts_with("tenant-2  would add  id: 2\n"),
+        "{printed}"
+    );
+    for wrong in [
+        "one --id 9 --dry-run",
+        "--from-plan nightly --to home/recipients.txt",
+    ] {
+        assert_eq!(host.run(&format!("tenant add {wrong}")).code, Some(2));
+    }
+    assert_eq!(names(&host, ""), json!(["first"]));
+
+    assert!((0..6).any(|_| host.call(all).ok()["remaining"] == 0));
+    assert_eq!(
+        host.call(all).ok(),
+        json!({ "tenants": [], "known": 7, "remaining": 0 })
+    );
+    assert_eq!(host.call("GET tenants/acme-4").ok()["id"], "4");
+
+    (host.sandbox).sqlite(
+        "shop.db",
+        "INSERT INTO tenants VALUES (' x', 'Spaced'), ('8', 'Acme')",
+    );
+    host.run("tenant add --from-plan nightly --max-jobs 3")
+        .failed(1, "cannot add 1 of 2");
+    assert_eq!(
+        host.call("GET tenants/acme-8").ok()["settings"]["quota"]["jobs"],
+        3
+    );
+    host.call("POST roster/tenants {'plan':'weekly'}")
+        .refused(409, "no plan weekly");
+}
+
+#[test]
+fn roster_lists_the_worst_first_and_a_tenant_sees_only_itself() {
+    let host = start("('1', 'a'), ('2', 'b'), ('X3', 'c'), ('4', 'd')");
+    for tenant in ["acme --id 1", "cedar --id X3", "dune --id 4"] {
+        host.cli(&format!("tenant add {tenant} --to home/recipients.txt"));
+    }
+    host.cli("tenant add birch --id 2");
+    host.cli("run nightly");
+    assert_eq!(host.call("GET roster/summary").ok()["healthy"], true);
+    (host.sandbox).sqlite("shop.db", "UPDATE tenants SET id = '5' WHERE id = '4'");
+    host.run("run nightly").failed(1, "dune");
+    host.shell("mv tenants/cedar cedar");
+
+    let all = host.call("GET roster").ok()["items"].take();
+    assert_eq!(
+        members(&all, "state"),
+        json!(["stopped", "failed", "no_key", "delivered"])
+    );
+    assert_eq!(
+        members(&all, "cause"),
+        json!(["row", "home_gone", null, null])
+    );
+    assert_eq!(
+        members(&all[3]["periods"], "state"),
+        json!(["unconfirmed", "unconfirmed"])
+    );
+    let cursor = text(&host.call("GET roster?limit=2").ok()["next"]);
+    for (query, expected) in [
+        (
+            format!("cursor={cursor}").as_str(),
+            json!(["birch", "acme"]),
+        ),
+        ("sort=name&limit=3", json!(["acme", "birch", "cedar"])),
+        ("search=+x3", json!(["cedar"])),
+        ("search=E&state=stopped", json!(["dune"])),
+        ("search=%25", json!([])),
+        ("tenant=cedar", json!(["cedar"])),
+    ] {
+        assert_eq!(names(&host, query), expected, "{query}");
+    }
+    host.call("GET roster?state=fine").refused(400, "fine");
+    let summary = host.call("GET roster/summary").ok();
+    assert_eq!(summary["healthy"], false);
+    assert_eq!(members(&summary["causes"], "tenants"), json!([1, 1]));
+
+    let token = host.token("dune", "admin");
+    for route in ["roster", "roster/summary"] {
+        let own = host
+            .call_as(&token, &format!("GET {route}"))
+            .ok()
+            .to_string();
+        assert!(own.contains("ask the operator"), "{own}");
+        for secret in ["acme", "birch", "cedar", "row"] {
+            assert!(!own.contains(secret), "{own}");
+        }
+        let missing = host.call(&format!("GET {route}?tenant=nobody"));
+        let other = host.call_as(&token, &format!("GET {route}?tenant=acme"));
+        assert_eq!((other.status, other), (404, missing));
+    }
+    let decision = "POST roster/rows {'tenants':['dune'],'decision':'move','id':'5'}";
+    for call in [
+        decision,
+        "POST roster/tenants {'plan':'nightly'}",
+        "GET roster/restores",
+        "POST roster/restores {'tenants':[{'tenant':'dune'}]}",
+    ] {
+        host.call_as(&token, call).refused(403, "operator");
+    }
+    host.call("POST roster/rows {'tenants':[],'decision':'accept'}")
+        .refused(422, "does not fit");
+    host.call(decision).ok();
+    host.shell("mv cedar tenants/cedar");
+    host.cli("run nightly");
+    assert_eq!(host.call("GET roster/summary").ok()["healthy"], true);
+}
+
+#[test]
+fn plan_that_delivers_is_refused_in_the_home_of_a_tenant() {
+    let host = start("('1', 'a')");
+    host.cli("tenant add acme --id 1 --to home/recipients.txt");
+    host.call("PUT tenants/acme/plans/p {'sources':['sqlite:~/shop.db'],'export':{'each_tenant':'tenants.id'}}")
+        .refused(422, "cannot deliver to each tenant");
+    host.run("--home tenants/acme plan add p sqlite:shop.db --each-tenant tenants.id")
+        .failed(2, "cannot deliver to each tenant");
+    assert_eq!(host.call("GET plans?tenant=acme").ok()["items"], json!([]));
+}
