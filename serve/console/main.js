@@ -1,6 +1,7 @@
 // Draws the frame, logs in, and keeps the current screen up to date.
 //
 // A screen has a `title`, the `scope` that it needs, perhaps `needsTenants`, `load` to read from the API, and `draw` to describe the result.
+// A screen with `pagesTenants` has its own search for tenants, and does not wait for the list of all.
 
 import { actionButton, closeDialogs } from './actions.js';
 import { call, forgetSession, hasSecret, list, logIn, may, path, readSession, session } from './api.js';
@@ -85,7 +86,8 @@ async function update() {
   try {
     if (!session.token) await readSession();
     readAddress();
-    const [known, loaded] = await Promise.all([may('read') ? list('/tenants') : [], SCREENS[view.screen].load()]);
+    const { pagesTenants, load } = SCREENS[view.screen];
+    const [known, loaded] = await Promise.all([may('read') && !pagesTenants ? list('/tenants') : [], load()]);
     if (turn !== state.turn) return;
     view.tenants = known;
     Object.assign(state, { loaded, loadedAt: Date.now(), error: null });

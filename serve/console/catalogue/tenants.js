@@ -3,7 +3,6 @@
 export default {
   // Deliveries
   'Deliveries': 'Livraisons',
-  'Each tenant has its own deliveries.': 'Chaque client a ses propres livraisons.',
   'Its id in the database is {id}.': 'Son identifiant dans la base est {id}.',
   '{n} ticket is open.|{n} tickets are open.': '{n} ticket est ouvert.|{n} tickets sont ouverts.',
   '{name} has left.': '{name} est parti.',
@@ -60,8 +59,6 @@ export default {
   'Ticket used again': 'Ticket réutilisé',
   'Nodes that fetch the deliveries, and keys from the portal.': 'Nœuds qui récupèrent les livraisons, et clés du portail.',
   'Key from the portal; signs no receipts': 'Clé du portail ; ne signe pas de reçus',
-  'No delivery yet. Create a plan of `default` that delivers to each tenant.':
-    'Pas encore de livraison. Créez un plan de `default` qui livre chaque client.',
   'This key will read all later deliveries. Ask the tenant if the portal showed this fingerprint.':
     'Cette clé lira toutes les livraisons suivantes. Demandez au client si le portail a affiché cette empreinte.',
   'Later deliveries are not encrypted to this key. It still opens the earlier ones.':

@@ -41,6 +41,14 @@ export function planOptions() {
   return { common, groups, all: [...Object.values(common).flat(), ...groups.flatMap(({ options }) => options)] };
 }
 
+/** Returns the options of a plan that delivers to each tenant. */
+export function deliveryOptions() {
+  const options = planOptions();
+  options.common.rows = options.common.rows.filter(({ key }) => !['export.tenant', 'whole_database'].includes(key))
+    .map((option) => (option.key === 'export.each_tenant' ? { ...option, attributes: { required: true } } : option));
+  return options;
+}
+
 const commonOptions = () => ({
   sources: [
     list('sources', t('Sources'), {

@@ -1,8 +1,10 @@
-// Shows the age of the last good snapshot of each plan, worst first, and the open incidents.
+// Shows the age of the last good snapshot of each plan, worst first, the failing deliveries, and the open incidents.
 
 import { actionButton, retryButtons, startJob } from '../actions.js';
-import { list, may, secondsSince } from '../api.js';
+import { isOperator, list, may, read, secondsSince, session } from '../api.js';
 import { age, chart, errorWithHint, hidden, longTable, part, sentences, status, timeUntil } from '../components.js';
+import { causePart } from '../deliveries/remedies.js';
+import { problems as deliveryProblems } from '../deliveries/states.js';
 import { h } from '../dom.js';
 import { duration, size, t } from '../text.js';
 import { address, chosenTenant, shownTenants, view } from '../view.js';
@@ -20,30 +22,35 @@ export const title = () => t('Overview');
 export async function load() {
   const filter = { tenant: chosenTenant() };
   const lists = [list('/plans', filter), list('/usage', filter), list('/incidents', { ...filter, open: true })];
-  const [plans, usage, incidents] = await Promise.all(lists);
+  // The plans of the server's own home deliver to all tenants.
+  const summary = session.hosted && read('/roster/summary', filter.tenant === 'default' ? {} : filter);
+  const [plans, usage, incidents, roster] = await Promise.all([...lists, summary]);
+  for (const plan of plans) plan.failsTenants = Boolean(roster) && failsTenants(plan, roster);
   plans.sort((a, b) => b.overdue - a.overdue || Boolean(failureOf(b)) - Boolean(failureOf(a)) || shareOfLimit(b) - shareOfLimit(a));
-  return { plans, usage, incidents, isBusy: plans.some((plan) => plan.job) };
+  return { plans, usage, incidents, roster, isBusy: plans.some((plan) => plan.job) };
 }
 
-export function draw({ plans, usage, incidents }) {
+export function draw({ plans, usage, incidents, roster }) {
   const tenants = shownTenants();
   const broken = tenants.filter((tenant) => tenant.problem);
-  const groups = { failed: [], missed: [], overdue: [], suspended: [], unused: [], good: [] };
+  const groups = { failed: [], missed: [], overdue: [], partial: [], suspended: [], unused: [], good: [] };
   for (const plan of plans) groups[conditionOf(plan)].push(plan);
-  const urgent = plans.filter((plan) => plan.overdue || failureOf(plan));
+  const urgent = plans.filter((plan) => plan.overdue || plan.failsTenants || failureOf(plan));
   const disclosing = plans.filter((plan) => plan.warnings.length > 0);
   const others = (group) => group.filter((plan) => plan.warnings.length === 0);
   const isExplained = ({ tenant, subject, failure }) =>
-    urgent.some((plan) => plan.tenant === tenant && plan.name === subject && failureOf(plan)?.error === failure.error);
+    urgent.some((plan) => plan.tenant === tenant && plan.name === subject && failureOf(plan)?.error === failure.error)
+    || (roster && roster.causes.some((cause) => cause.failure.error === failure.error));
   const further = incidents.every(isExplained) ? 0 : incidents.length;
   return {
     verdict: sentences(
       disclosing.length && t('{n} plan gives its tenant a whole shared database.|{n} plans give their tenants a whole shared database.',
         { n: disclosing.length }),
-      verdict(groups, broken),
+      verdict(groups, broken, roster),
       further && t('{n} open incident.|{n} open incidents.', { n: further })),
     summary: sentences(t('{n} tenant.|{n} tenants.', { n: tenants.length }), t('{n} plan.|{n} plans.', { n: plans.length })),
     content: [
+      roster && causePart(roster, h('p.pad', h('a', { href: address('deliveries') }, t('Show the deliveries')))),
       broken.length > 0 && part({ title: t('Unreadable settings') },
         broken.map(({ name, problem }) => h('div.empty', h('h3', name), errorWithHint(problem)))),
       planPart(disclosing, t('Shared database'), t('Snapshots of these plans can contain the rows of other tenants.')),
@@ -53,12 +60,15 @@ export function draw({ plans, usage, incidents }) {
       planPart(others(groups.good), t('On time'), t('Closest to its limit first.')),
       planPart(others(groups.suspended), t('Suspended')),
       h('p.row.create', { key: 'create' },
+        roster && isOperator() && plans.length === 0 && h('a.button', { href: address('deliveries', { tenant: null }) }, t('Set up deliveries')),
         tenants.length === 0 && addTenantButton('main'), createButton(plans.length === 0 && tenants.length > 0 ? 'main' : '')),
       tenants.length > 0 && trends(tenants, usage),
     ],
   };
 }
 
+const failsTenants = ({ tenant, name }, { plans, causes }) =>
+  tenant === 'default' && plans.includes(name) && causes.some(({ plan, severity }) => severity === 'problem' && (plan ?? name) === name);
 const failureOf = (plan) => plan.last_run?.failure ?? plan.missed?.failure;
 /** The snapshots of a plan that delivers are in the homes of the tenants. */
 const lastSuccess = (plan) => plan.delivered ?? plan.last_good?.created;
@@ -74,12 +84,14 @@ function conditionOf(plan) {
   if (plan.last_run?.failure) return 'failed';
   if (plan.missed) return 'missed';
   if (plan.overdue) return 'overdue';
+  if (plan.failsTenants) return 'partial';
   if (view.tenants.find(({ name }) => name === plan.tenant)?.settings.suspended) return 'suspended';
   return lastSuccess(plan) ? 'good' : 'unused';
 }
 
-function verdict({ failed, missed, overdue, suspended, unused, good }, broken) {
+function verdict({ failed, missed, overdue, suspended, unused, good }, broken, roster) {
   const problems = sentences(
+    roster && deliveryProblems(roster),
     broken.length && t('{n} tenant has unreadable settings.|{n} tenants have unreadable settings.', { n: broken.length }),
     failed.length && t('{n} plan failed.|{n} plans failed.', { n: failed.length }),
     missed.length && t('{n} plan missed a run.|{n} plans missed a run.', { n: missed.length }),
@@ -136,6 +148,7 @@ function lastRun(plan) {
   if (plan.last_run?.failure) return status('bad', t('Failed'));
   if (plan.missed) return status('warn', t('Missed'));
   if (plan.overdue) return status('bad', t('Too old'));
+  if (plan.failsTenants) return status('bad', t('Incomplete'));
   return plan.last_run ? status('ok', t('Done')) : status('none', t('None'));
 }
 

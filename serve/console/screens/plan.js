@@ -5,14 +5,15 @@ import { call, find, isOperator, may, path, read, session } from '../api.js';
 import { button, errorWithHint, field, input, select } from '../components.js';
 import { h } from '../dom.js';
 import { control, controls, folded, withChanges } from '../forms.js';
-import { planOptions } from '../plans/options.js';
+import { deliveryOptions, planOptions } from '../plans/options.js';
 import { Preview } from '../plans/preview.js';
 import { t } from '../text.js';
-import { announce, chosenTenant, shownTenants } from '../view.js';
+import { announce, shownTenants } from '../view.js';
 
 /**
  * @typedef {import('../forms.js').Settings} Settings
  * @typedef {{tenant: string, name: string, settings: Settings}} Plan
+ * @typedef {ReturnType<typeof planOptions>} Options
  */
 
 /** Name of the server's own home, to which the plans that deliver belong. */
@@ -31,17 +32,27 @@ export function editButton(plan, label, attributes) {
 }
 
 function create() {
+  const offersOwn = session.hosted && isOperator();
+  const tenants = shownTenants().map(({ name }) => [name]).filter(([name]) => !offersOwn || name !== OWN_TENANT);
+  if (offersOwn) tenants.push([OWN_TENANT, t('default (delivers to all)')]);
+  openNew(field(t('Tenant'), select({ name: 'tenant' }, tenants)), planOptions());
+}
+
+export function createDeliveryPlan() {
+  openNew(input('tenant', OWN_TENANT, { type: 'hidden' }), deliveryOptions());
+}
+
+/** @param {unknown} tenantField @param {Options} options */
+function openNew(tenantField, options) {
   // `souverain plan add` verifies the same share.
   const defaults = {
     sources: [], schedule: may('run') ? '15 3 * * *' : null, time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone, max_age: '26h',
     verify: { sample: '5%' },
   };
-  const offersOwn = session.hosted && isOperator() && (chosenTenant() ?? OWN_TENANT) === OWN_TENANT;
-  const tenants = shownTenants().map(({ name }) => [name]).filter(([name]) => !offersOwn || name !== OWN_TENANT);
-  if (offersOwn) tenants.push([OWN_TENANT, t('default (delivers to all)')]);
   openForm({
     title: t('Create plan'),
-    first: h('div.fields', field(t('Name'), input('name', '', { required: true })), field(t('Tenant'), select({ name: 'tenant' }, tenants))),
+    first: h('div.fields', field(t('Name'), input('name', '', { required: true })), tenantField),
+    options,
     shown: defaults,
     async current(fields) {
       const plan = { tenant: String(fields.get('tenant')), name: String(fields.get('name')).trim(), settings: defaults };
@@ -64,10 +75,11 @@ function edit(plan) {
 
 /**
  * Opens the form with the `shown` settings. `current` returns the plan to which the changed fields apply.
- * @param {{title: string, first?: unknown, shown: Settings, current: (fields: FormData) => Promise<Plan>, extra?: unknown}} form
+ * @param {{title: string, first?: unknown, shown: Settings, current: (fields: FormData) => Promise<Plan>, extra?: unknown,
+ *   options?: Options}} form
  */
-function openForm({ title, first, shown, current, extra }) {
-  const { common, groups, all } = planOptions();
+function openForm({ title, first, shown, current, extra, options = planOptions() }) {
+  const { common, groups, all } = options;
   const form = { opened: new Set(), redraw: () => dialog.redraw() };
   /** @param {FormData} fields */
   async function changed(fields) {

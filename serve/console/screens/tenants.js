@@ -77,8 +77,8 @@ function condition({ problem, has_key: hasKey, settings, leaving }) {
   return hasKey ? status('ok', t('Active')) : status('warn', t('No key yet'));
 }
 
-/** @param {Tenant} tenant */
-function portalPart({ name, has_key: hasKey }) {
+/** @param {{name: string, has_key: boolean}} tenant */
+export function portalPart({ name, has_key: hasKey }) {
   const create = async () => choose({ link: await call('POST', '/portal-links', { tenant: name, language: language() }) });
   const { link } = view.local;
   return part({ title: t('Portal') }, link

@@ -6,7 +6,7 @@ import { button, consequences, quote, withCode } from '../components.js';
 import { h } from '../dom.js';
 import { control, controls, count, folded, list, text, withChanges } from '../forms.js';
 import { size, t } from '../text.js';
-import { address, announce } from '../view.js';
+import { address, announce, view } from '../view.js';
 
 /**
  * Parts of a tenant of the API.
@@ -69,7 +69,7 @@ function add() {
       tenant.recipients = tenant.recipients.map((/** @type {string} */ key) => key.trim());
       const { name } = await call('POST', '/tenants', { ...tenant, settings: withChanges(settingOptions(), fields) });
       announce(t('The tenant is added.'));
-      location.assign(address('tenants', { tenant: name }));
+      if (view.screen !== 'deliveries' || !tenant.tenant_id) location.assign(address('tenants', { tenant: name }));
     },
   });
 }
