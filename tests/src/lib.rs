@@ -25,7 +25,7 @@ pub mod npm;
 pub mod packs;
 pub mod peer;
 pub mod pinning;
-mod ports;
+pub mod ports;
 pub mod postgres;
 pub mod program;
 pub mod python;

@@ -16,7 +16,8 @@ const KEPT_MAX: usize = 128;
 
 /// Returns a port that this process holds until it ends, so that no other test gets it while its server is down.
 /// The server must set `SO_REUSEADDR`.
-pub(crate) fn reserve() -> u16 {
+#[must_use]
+pub fn reserve() -> u16 {
     static HELD: Mutex<Vec<OwnedFd>> = Mutex::new(Vec::new());
     // SeaweedFS names sockets in `/tmp` after its ports, and network namespaces share that folder.
     let mut ports = if namespace::is_isolated() {

@@ -155,9 +155,13 @@ impl Drop for RunningAgent {
         tcp.chain(http)
             .filter_map(|port| port.parse().ok())
             .for_each(ports::keep);
-        // After a kill, libfaketime leaves these behind, and `faketime` fails when it gets the same process id.
-        for name in ["sem.faketime_sem", "faketime_shm"] {
-            let _ = std::fs::remove_file(format!("/dev/shm/{name}_{}", self.child.id()));
-        }
+        remove_false_clock(self.child.id());
+    }
+}
+
+/// Removes what libfaketime leaves behind after a kill. Otherwise `faketime` fails when it gets the same process id.
+pub fn remove_false_clock(process: u32) {
+    for name in ["sem.faketime_sem", "faketime_shm"] {
+        let _ = std::fs::remove_file(format!("/dev/shm/{name}_{process}"));
     }
 }

@@ -51,6 +51,7 @@ type User = (&'static str, &'static str, &'static [&'static str]);
 
 const FULL: User = ("full", "full-s3cret", &["Admin", "Read", "Write", "List"]);
 const WITHOUT_LIST: User = ("nolist", "nolist-s3cret", &["Read", "Write"]);
+const ANYBODY: User = ("anonymous", "unused", FULL.2);
 
 /// A running server. Dropping it stops the server and removes its files.
 #[derive(Debug)]
@@ -64,10 +65,20 @@ impl S3 {
     /// Starts a server without buckets, and waits until it listens.
     #[must_use]
     pub fn start() -> Self {
+        Self::start_with(&[FULL, WITHOUT_LIST])
+    }
+
+    /// Starts a server that also serves requests without a signature.
+    #[must_use]
+    pub fn start_public() -> Self {
+        Self::start_with(&[FULL, ANYBODY])
+    }
+
+    fn start_with(users: &[User]) -> Self {
         let program = tools::installed("weed");
         let directory = tempfile::Builder::new().prefix("s3-").tempdir();
         let directory = directory.expect("a temporary directory").keep();
-        write_users(&directory);
+        write_users(&directory, users);
         let ports = PORTS.map(|_| ports::reserve());
         let options = PORTS.iter().zip(&ports);
         let guard = child::command("sh")
@@ -174,8 +185,8 @@ impl Drop for S3 {
 }
 
 /// Writes the list of users for the server, and a file of credentials for each user.
-fn write_users(directory: &Path) {
-    let identities = [FULL, WITHOUT_LIST].map(|(key, secret, actions)| {
+fn write_users(directory: &Path, users: &[User]) {
+    let identities = users.iter().map(|(key, secret, actions)| {
         let mut options = fs::OpenOptions::new();
         options.write(true).create_new(true).mode(0o600);
         let mut file = options.open(directory.join(key)).expect("creates");
@@ -184,7 +195,7 @@ fn write_users(directory: &Path) {
         let credentials = serde_json::json!([{ "accessKey": key, "secretKey": secret }]);
         serde_json::json!({ "name": key, "credentials": credentials, "actions": actions })
     });
-    let users = serde_json::json!({ "identities": identities });
+    let users = serde_json::json!({ "identities": Vec::from_iter(identities) });
     fs::write(directory.join("users.json"), users.to_string()).expect("writes");
 }
 

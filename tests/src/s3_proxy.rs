@@ -43,6 +43,18 @@ impl S3Proxy {
         Self { server, state }
     }
 
+    /// Starts a proxy that removes signatures, so that a public server accepts programs with a false clock.
+    #[must_use]
+    pub fn start_unsigned(upstream: SocketAddr) -> Self {
+        let proxy = Self::start(upstream);
+        proxy.answer(move |request, _| {
+            let mut unsigned = request.clone();
+            unsigned.headers_mut().remove("authorization");
+            forward(upstream, &unsigned)
+        });
+        proxy
+    }
+
     #[must_use]
     pub fn endpoint(&self) -> String {
         format!("http://{}", self.server.address)

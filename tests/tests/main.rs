@@ -30,6 +30,7 @@ mod kubo_backend;
 mod kubo_hostile;
 mod kubo_interop;
 mod library;
+mod life;
 mod log;
 mod log_archive;
 mod log_hostile;

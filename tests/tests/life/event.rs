@@ -1,0 +1,71 @@
+//! What can happen to a service.
+
+use souverain_tests::program::Random;
+
+macro_rules! events {
+    ($($(#[$comment:meta])* $name:ident,)*) => {
+        #[derive(Clone, Copy, Debug)]
+        pub(super) enum Event {
+            $($(#[$comment])* $name,)*
+        }
+
+        const ALL: &[Event] = &[$(Event::$name,)*];
+    };
+}
+
+events! {
+    Quiet,
+    Arrival,
+    /// The application gives a customer another id.
+    Renaming,
+    Merger,
+    Departure,
+    /// The application deletes a customer, and nobody tells the server.
+    Deletion,
+    /// Between two runs, a new customer gets the id and the primary key of a deleted one.
+    ReusedId,
+    EmptiedCart,
+    KeyChange,
+    Revocation,
+    Silence,
+    DoubledNode,
+    HolderChange,
+    AddressChange,
+    FullDisk,
+    VanishedDisk,
+    VanishedUploads,
+    VanishedDatabase,
+    /// The homes of the tenants come back from a backup.
+    OlderDisk,
+    /// The home of the server comes back with them.
+    OlderServer,
+    Rot,
+    /// The operator deletes all deliveries of a tenant.
+    Purge,
+    ClockAhead,
+    ClockBack,
+    KilledRun,
+    KilledSync,
+    KilledServer,
+}
+
+impl Event {
+    pub(super) fn named(name: &str) -> Self {
+        let found = ALL.iter().find(|event| format!("{event:?}") == name);
+        *found.expect("the name of an event")
+    }
+
+    pub(super) fn shuffled(random: &mut Random) -> Vec<Self> {
+        let mut all = ALL.to_vec();
+        all.sort_by_cached_key(|_| random.below(u64::MAX));
+        all
+    }
+
+    pub(super) fn drawn(random: &mut Random, count: usize) -> Vec<Self> {
+        (0..count).map(|_| ALL[index(random, ALL.len())]).collect()
+    }
+}
+
+pub(super) fn index(random: &mut Random, len: usize) -> usize {
+    usize::try_from(random.below(len as u64)).expect("below a length")
+}
