@@ -97,7 +97,7 @@ impl Database {
         let empty = || {
             let mut connection = Connection::open_in_memory()?;
             configure(&connection)?;
-            create(&mut connection, has_existed(home))?;
+            create(&mut connection, files::path(home, CREATED).exists())?;
             Ok::<_, Error>(connection)
         };
         let copied = |source: rusqlite::Result<Connection>| {

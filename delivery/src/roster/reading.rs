@@ -9,6 +9,7 @@ use std::{
 };
 
 use cid::Cid;
+use memchr::memmem;
 use protocol::log::{
     entry::{Action, EntryFields, Outcome, UnverifiedEntry},
     keys::Validity,
@@ -133,16 +134,19 @@ impl News {
     fn read(log: &LogReader, from: u64) -> Result<Self> {
         let mut news = Self::default();
         let size = log.head().size;
-        if from == size {
-            return Ok(news);
-        }
-        let keys = tlog::key_history(log)?;
+        // Most entries need no parsing, and most readings no keys.
+        let words = ["deliver", "promise", "subscribe"].map(memmem::Finder::new);
+        let mut keys = None;
         for first in (from..size).step_by(BUNDLE_WIDTH as usize) {
             let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
             for (index, bytes) in (first..).zip(entries) {
+                if words.iter().all(|word| word.find(&bytes).is_none()) {
+                    continue;
+                }
+                let known = keys.take().map_or_else(|| tlog::key_history(log), Ok)?;
                 let entry = UnverifiedEntry::parse(&bytes)
                     .map_err(|reason| LogError::Entry { index, reason })?;
-                if keys.validity(index) == Validity::Valid {
+                if keys.insert(known).validity(index) == Validity::Valid {
                     news.add(entry.cid(), entry.fields_unverified());
                 }
             }
