@@ -4,7 +4,20 @@ use super::OldHome;
 
 #[test]
 fn continues_the_deliveries_of_an_earlier_release() {
-    let home = OldHome::unpack("deliveries-1");
+    continue_deliveries(&OldHome::unpack("deliveries-1"));
+}
+
+#[test]
+fn continues_with_a_stored_roster() {
+    let home = OldHome::unpack("deliveries-2");
+    let listed = home.shell("mv tenants/birch away; souverain tenant list; mv away tenants/birch");
+    for text in ["holds the newest delivery", "/srv/tenants/birch is gone"] {
+        assert!(listed.stdout.contains(text), "{}", listed.stdout);
+    }
+    continue_deliveries(&home);
+}
+
+fn continue_deliveries(home: &OldHome) {
     home.assert_same_json("--home nowhere log deliveries acme.car", "periods.jsonl");
     let dumped = home.shell(
         r#"/proc/self/fd/9 serve --tenants tenants --listen 127.0.0.1:0 --p2p /ip4/127.0.0.1/tcp/0 > started &
