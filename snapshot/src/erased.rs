@@ -39,6 +39,18 @@ impl RowChanges {
         let change = Change { new, count: 0 };
         self.0.entry(old.to_owned()).or_insert(change).count += 1;
     }
+
+    /// Appends the next bytes of a table to `output`, with its rows changed. `line` keeps a row until its end arrives.
+    pub(crate) fn apply(&self, bytes: &[u8], line: &mut Vec<u8>, output: &mut Vec<u8>) {
+        for part in bytes.split_inclusive(|&byte| byte == b'\n') {
+            line.extend_from_slice(part);
+            if part.ends_with(b"\n") {
+                let change = self.0.get(&line[..]);
+                output.extend_from_slice(change.map_or(&line[..], |change| &change.new));
+                line.clear();
+            }
+        }
+    }
 }
 
 impl fmt::Debug for RowChanges {

@@ -7,9 +7,9 @@ use protocol::{
     capsule::Mode,
     chunker::{Boundary, CHUNK_SIZE_MAX, Chunker},
     content::ContentKey,
-    keys::ClassIdentity,
+    keys::{ClassIdentity, KeyKind},
     list::{Extent, List, ListBuilder, Segment},
-    manifest::{ListRef, Manifest, Stream, StreamKind},
+    manifest::{Format, ListRef, Manifest, Stream, StreamKind},
     paths::PathEntry,
     seal::{LEVEL_DEFAULT, Sealer},
     snapshot::{Object, SnapshotParts, assemble},
@@ -19,10 +19,12 @@ use zeroize::Zeroizing;
 
 use crate::{
     access::{RecipientsError, kept_capsule},
-    catalog::{self, SnapshotRecord, SourceId},
+    catalog::{self, Circumstances, SnapshotRecord, SourceId},
+    clock,
+    erased::RowChanges,
     format1,
     keys::{
-        Identities,
+        Identities, RecipientSet,
         keyring::{Change, Keyring, KeyringError},
     },
     open::{self, OpenSnapshot, OpenSnapshotError},
@@ -54,8 +56,57 @@ pub fn copy(
     let capsule = open::layout(store, root)?.capsule.or(kept);
     let capsule = capsule.ok_or(OpenSnapshotError::NoCapsule { root: *root })?;
     let kind = original.identities[0].to_public().kind();
-    let copy_id = SourceId::new(&[b"copy\0".as_slice(), &root.to_bytes()].concat());
-    let keys = Keyring::new(store).for_copy(&capsule, record.mode, kind, change, copy_id)?;
+    let recipients = Keyring::new(store).recipients_after(&capsule, change)?;
+    let (copied, record) = write(store, &original, &recipients, kind, record, progress)?;
+    catalog::set_copy(store, root, &copied, &record)?;
+    store.commit()?;
+    Ok(copied)
+}
+
+/// Writes a portable copy of a snapshot of another node, without its erased rows, and returns the root of the copy.
+///
+/// The copy is listed like an imported snapshot, so retention never takes it for the original. It is durable on return.
+pub fn hand_on(
+    store: &Store,
+    original: &OpenSnapshot,
+    recipients: &RecipientSet,
+    progress: &Progress,
+) -> Result<Cid, RecipientsError> {
+    // The first format has no hashes from which erased rows could be subtracted.
+    if original.manifest.format() == Format::V1 {
+        return Err(KeyringError::UnknownRecipients.into());
+    }
+    let kind = recipients
+        .kind()
+        .unwrap_or(original.identities[0].to_public().kind());
+    let record = SnapshotRecord::new(&clock::now_text(), Mode::Portable, 0);
+    let (copied, record) = write(store, original, recipients, kind, record, progress)?;
+    let circumstances = Circumstances {
+        arrived_ms: Some(clock::now().as_millisecond()),
+        ..Circumstances::default()
+    };
+    catalog::add_snapshot(
+        store,
+        &copied,
+        &SnapshotRecord { epoch: 0, ..record },
+        circumstances,
+    )?;
+    catalog::describe_imported(store, &copied, &original.manifest)?;
+    store.commit()?;
+    Ok(copied)
+}
+
+/// Stores the blocks of a copy. Returns its root, and `record` with its epoch and size.
+fn write(
+    store: &Store,
+    original: &OpenSnapshot,
+    recipients: &RecipientSet,
+    kind: KeyKind,
+    record: SnapshotRecord,
+    progress: &Progress,
+) -> Result<(Cid, SnapshotRecord), RecipientsError> {
+    let copy_id = SourceId::new(&[b"copy\0".as_slice(), &original.root.to_bytes()].concat());
+    let keys = Keyring::new(store).for_copy(recipients, record.mode, kind, copy_id)?;
     // Other processes can only write to the store after the epoch is committed.
     store.commit()?;
     let mut secret = Zeroizing::new([0; 32]);
@@ -68,9 +119,9 @@ pub fn copy(
         objects: Vec::new(),
         uncommitted: 0,
     };
-    let mut manifest = copier.manifest(&original, progress)?;
+    let mut manifest = copier.manifest(original, progress)?;
     let key = ContentKey::new(blake3::derive_key("souverain 2 content hashes", &*secret));
-    format1::complete_copy(store, &original, &mut manifest, &key, progress, |plain| {
+    format1::complete_copy(store, original, &mut manifest, &key, progress, |plain| {
         copier.segment(plain)
     })?;
     let sealed_manifest = copier.sealer.seal(manifest.encode().as_bytes())?;
@@ -92,16 +143,15 @@ pub fn copy(
     })?;
     // Commit the blocks first: after a crash between the two commits, there are only unreferenced blocks.
     store.commit()?;
-    catalog::set_copy(store, root, &copied, &record)?;
-    store.commit()?;
-    Ok(copied)
+    Ok((copied, record))
 }
 
 /// Content of a stream, which determines where it can be divided.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Content {
+#[derive(Clone, Copy)]
+enum Content<'a> {
     Tree,
-    Sql,
+    /// Statements or rows, with the erased ones among them.
+    Sql(Option<&'a RowChanges>),
     PathIndex,
 }
 
@@ -128,9 +178,12 @@ impl Copier<'_> {
             }
             let content = match stream.meta.kind {
                 StreamKind::Tree => Content::Tree,
-                StreamKind::Before | StreamKind::Table | StreamKind::After => Content::Sql,
+                StreamKind::Before | StreamKind::Table | StreamKind::After => {
+                    Content::Sql(original.changes(stream))
+                }
             };
             stream.lists = self.stream(stream, content, identities, progress)?;
+            stream.meta = original.restored_meta(stream).into_owned();
         }
         Ok(manifest)
     }
@@ -139,7 +192,7 @@ impl Copier<'_> {
     fn stream(
         &mut self,
         stream: &Stream,
-        content: Content,
+        content: Content<'_>,
         identities: &[ClassIdentity],
         progress: &Progress,
     ) -> Result<Vec<ListRef>, RecipientsError> {
@@ -157,22 +210,29 @@ impl Copier<'_> {
     fn parts(
         &mut self,
         parts: &mut PartReader,
-        content: Content,
+        content: Content<'_>,
     ) -> Result<Vec<ListRef>, RecipientsError> {
         let boundary = match content {
             Content::Tree => Boundary::Byte,
-            Content::Sql | Content::PathIndex => Boundary::Row,
+            Content::Sql(_) | Content::PathIndex => Boundary::Row,
         };
         let (mut builder, mut lists) = (ListBuilder::default(), Vec::new());
         let mut buffer = Vec::new();
+        let mut line = Vec::new();
         loop {
             let is_last = match parts.next_item()? {
                 Some(Item::Data { bytes, .. }) => {
-                    buffer.extend_from_slice(&bytes);
+                    match content {
+                        Content::Sql(Some(erased)) => erased.apply(&bytes, &mut line, &mut buffer),
+                        _ => buffer.extend_from_slice(&bytes),
+                    }
                     false
                 }
                 Some(Item::Damaged(damage)) => return Err(RecipientsError::Damaged(damage)),
-                Some(Item::End) => true,
+                Some(Item::End) => {
+                    buffer.append(&mut line);
+                    true
+                }
                 Some(Item::Skipped(_)) | None => return Err(RecipientsError::Interrupted),
             };
             let mut rest = &buffer[..];
@@ -180,7 +240,7 @@ impl Copier<'_> {
                 let (chunk, after) = rest.split_at(self.chunker.first_len(rest, boundary));
                 let covers = match content {
                     Content::PathIndex => covers(chunk)?,
-                    Content::Tree | Content::Sql => 0,
+                    Content::Tree | Content::Sql(_) => 0,
                 };
                 let extent = Extent {
                     covers,

@@ -18,6 +18,8 @@ pub(crate) enum Command {
     ///
     /// This writes only a few KiB, whatever the size of the snapshot. But the new recipients can also read earlier snapshots
     /// that share its keys, and data that was deleted from the sources before the export. `--isolate` prevents this.
+    ///
+    /// A delivery, or another snapshot of another node, is always copied, with keys of its own and without erased persons.
     Add(AddOptions),
     /// Remove recipients of a snapshot, and print the new CID
     ///

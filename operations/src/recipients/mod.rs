@@ -1,13 +1,13 @@
 //! Lists and changes who can decrypt a snapshot.
 
 pub mod all;
+mod hand_on;
 
 use cid::Cid;
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::{
-    access::{self, RecipientsError},
-    isolation,
+    access, isolation,
     keys::{Identities, RecipientSet, keyring::Change},
 };
 use store::Store;
@@ -87,28 +87,37 @@ pub fn list(session: &Session, snapshot: &SnapshotRef) -> Result<Vec<Recipient>,
 pub fn add(session: &Session, options: &AddOptions, on_event: OnEvent<'_>) -> Result<(), Error> {
     let AddOptions { change, isolate } = options;
     let action = Action::RECIPIENTS_ADD;
-    if *isolate {
-        if change.snapshot.is_none() {
-            return Err(Error::usage("`--isolate` needs one snapshot"));
-        }
-        return change.run(
-            session,
-            action,
-            on_event,
-            |store, root, identities, more| {
-                let _step = session.step("copying");
-                let _held = store.hold(root);
-                let change = Change::Add(more);
-                isolation::copy(store, root, identities, &change, &session.progress)
-            },
-        );
+    if *isolate && change.snapshot.is_none() {
+        return Err(Error::usage("`--isolate` needs one snapshot"));
     }
+    let mut has_own_keys = *isolate;
     change.run(
         session,
         action,
         on_event,
-        |store, root, identities, more| access::change(store, root, identities, &Change::Add(more)),
+        |store, root, identities, more| {
+            if hand_on::is_foreign(session, store, root, identities)? {
+                has_own_keys = true;
+                return hand_on::copy(session, store, root, &change.keys, identities, more);
+            }
+            let change = Change::Add(more);
+            if !*isolate {
+                return Ok(access::change(store, root, identities, &change)?);
+            }
+            let _step = session.step("copying");
+            let _held = store.hold(root);
+            Ok(isolation::copy(
+                store,
+                root,
+                identities,
+                &change,
+                &session.progress,
+            )?)
+        },
     )?;
+    if has_own_keys {
+        return Ok(());
+    }
     session.warn(
         "shared-keys",
         "the new recipients can also read data that was deleted before the export, and earlier snapshots that share its \
@@ -128,7 +137,12 @@ pub fn remove(
         action,
         on_event,
         |store, root, identities, gone| {
-            access::change(store, root, identities, &Change::Remove(gone))
+            Ok(access::change(
+                store,
+                root,
+                identities,
+                &Change::Remove(gone),
+            )?)
         },
     )
 }
@@ -139,7 +153,7 @@ impl ChangeOptions {
         session: &Session,
         action: Action,
         on_event: OnEvent<'_>,
-        change: impl FnOnce(&Store, &Cid, &Identities, RecipientSet) -> Result<Cid, RecipientsError>,
+        change: impl FnOnce(&Store, &Cid, &Identities, RecipientSet) -> Result<Cid, Error>,
     ) -> Result<(), Error> {
         let Some(snapshot) = &self.snapshot else {
             return all::prepare(session, action, &self.all, &self.keys)?.apply(on_event);

@@ -8,7 +8,7 @@ use protocol::{capsule::Mode, manifest::Manifest};
 use serde::{Deserialize, Serialize};
 use store::{Store, StoreError, Table};
 
-use self::circumstances::Circumstances;
+pub(crate) use self::circumstances::Circumstances;
 pub use self::{
     sources::{SourceId, record_source, source_identity, source_location},
     unlisted::{

@@ -68,7 +68,7 @@ impl OpenSnapshot {
         }
     }
 
-    fn changes(&self, stream: &Stream) -> Option<&RowChanges> {
+    pub(crate) fn changes(&self, stream: &Stream) -> Option<&RowChanges> {
         let meta = &stream.meta;
         let changes = self.erased.0.get()?.get(&(meta.source, meta.name.clone()));
         changes.filter(|_| meta.kind == StreamKind::Table)

@@ -110,7 +110,7 @@ impl Keyring<'_> {
     }
 
     /// Returns the recipients after a change.
-    pub(super) fn recipients_after(
+    pub(crate) fn recipients_after(
         &self,
         capsule: &[u8],
         change: &Change,

@@ -220,14 +220,12 @@ impl<'a> Keyring<'a> {
     /// `capsule` after a change. Exports never use the epoch, because `copy` is none of their sources.
     pub(crate) fn for_copy(
         &self,
-        capsule: &[u8],
+        recipients: &RecipientSet,
         mode: Mode,
         kind: KeyKind,
-        change: &Change,
         copy: SourceId,
     ) -> Result<ExportKeys, KeyringError> {
         let _turn = self.store.keep_turn()?;
-        let recipients = self.recipients_after(capsule, change)?;
         let class = mode.into();
         let epoch = Epoch {
             class,
@@ -235,7 +233,7 @@ impl<'a> Keyring<'a> {
         };
         let audience = Audience {
             kind,
-            recipients: &recipients,
+            recipients,
             sources: BTreeSet::from([copy]),
         };
         self.begin(epoch, &audience, Capsule::default(), epoch.number)
