@@ -1,5 +1,7 @@
 //! Questions for an engine with a server: about its addresses, and about the private server of a drill.
 
+use snapshot::source::SourceError;
+
 use super::{ScratchError, ScratchOptions, ScratchServer};
 
 /// Engine whose databases have addresses instead of paths.
@@ -17,6 +19,11 @@ pub trait Server: Sync {
     /// Makes the paths of certificates and other files in an address absolute. Returns `None` if none is relative, or if the
     /// address is malformed or has a password.
     fn with_absolute_paths(&self, address: &str) -> Option<String>;
+
+    /// Returns true if an error certainly means that the server has no such database.
+    fn lacks_database(&self, _error: &SourceError) -> bool {
+        false
+    }
 
     /// Returns the address for a location that a home has recorded.
     fn recorded_address(&self, location: &str) -> Option<String>;

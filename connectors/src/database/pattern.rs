@@ -44,6 +44,13 @@ impl DatabasePattern {
             .filter(|id| is_plain(id))
     }
 
+    /// Returns true if the database of a tenant could not be opened because it does not exist.
+    #[must_use]
+    pub fn is_missing(&self, error: &SourceError) -> bool {
+        let server = registry::by_address(self.address.as_ref()).and_then(|found| found.server());
+        server.is_some_and(|server| server.lacks_database(error))
+    }
+
     /// Returns the address of the database of a tenant. Fails for an id that could change other parts of the address.
     pub fn address(&self, id: &str) -> Result<String, SourceError> {
         match is_plain(id) {

@@ -143,6 +143,10 @@ impl Dbms for Mysql {
 }
 
 impl Server for Mysql {
+    fn lacks_database(&self, error: &SourceError) -> bool {
+        super::failure::lacks_database(error)
+    }
+
     fn is_address(&self, text: &str) -> bool {
         address::is_url(text)
     }

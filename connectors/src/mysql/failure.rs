@@ -14,6 +14,7 @@ pub(crate) mod code {
     pub(crate) const LOCK_TIMEOUT: u16 = 1205;
     pub(crate) const NEEDS_PRIVILEGE: u16 = 1227;
     pub(crate) const NO_SUCH_COLUMN: u16 = 1054;
+    pub(crate) const NO_SUCH_DATABASE: u16 = 1049;
     pub(crate) const NO_SUCH_DEFINER: u16 = 1449;
     pub(crate) const NO_SUCH_TABLE: u16 = 1146;
     /// The binary log has statements, and this one may give another result on a replica.
@@ -39,7 +40,7 @@ const HINTS: [(&[u16], &str); 18] = [
         "grant the missing privilege to the account; docs/mysql.md lists those that each command needs",
     ),
     (
-        &[1049],
+        &[code::NO_SUCH_DATABASE],
         "check its name with `SHOW DATABASES`; create a new target with `CREATE DATABASE`",
     ),
     (
@@ -170,6 +171,13 @@ pub(crate) fn failed(what: impl Into<String>) -> impl FnOnce(Failure) -> SourceE
         hint: failure.hint.clone(),
         cause: Box::new(failure),
     }
+}
+
+pub(crate) fn lacks_database(error: &SourceError) -> bool {
+    let SourceError::Database { cause, .. } = error else {
+        return false;
+    };
+    (cause.downcast_ref::<Failure>()).is_some_and(|failure| failure.is(&[code::NO_SUCH_DATABASE]))
 }
 
 /// Returns the conversion of a failure while a target does `what`.

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, hash_map::Entry};
 
-use super::{Tenant, paths::spread};
+use super::{
+    Tenant,
+    paths::{forward_references, spread},
+};
 use crate::{
     Problem,
     map::{Map, Reference, ResolvedMap},
@@ -132,6 +135,34 @@ fn pairs(reference: &Reference) -> impl Iterator<Item = (ColumnId, ColumnId)> {
         let columns = child.columns.iter().zip(&parent.columns);
         columns.map(move |(from, to)| ((child.table, *from), (parent.table, *to)))
     })
+}
+
+/// Returns the columns that a name such as `tenant_id` stands for, and the key of the tenants. Reads no row.
+pub(crate) fn find_named(
+    schema: &Schema,
+    map: &Map,
+    resolved: &ResolvedMap,
+    name: &str,
+) -> Result<(Vec<ColumnId>, Option<ColumnId>), Problem> {
+    let references = forward_references(schema, &resolved.references);
+    let search = Search {
+        schema,
+        map,
+        resolved,
+        groups: Groups::new(schema, &references),
+        references,
+        tenant: &Tenant {
+            column: name.to_owned(),
+            value: "ID".to_owned(),
+        },
+        in_tenant_schema: &vec![false; schema.tables.len()],
+    };
+    let denied = (map.not_tenant.iter()).flat_map(|name| schema.columns_named(name));
+    search.named(
+        &denied
+            .map(|(table, column)| (table.index, column))
+            .collect(),
+    )
 }
 
 /// Search for the tenant columns.

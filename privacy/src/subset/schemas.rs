@@ -92,7 +92,7 @@ impl<'a> Schemas<'a> {
     }
 
     /// Fails unless a name can be that of the schema of a tenant.
-    pub(super) fn check(&self, own: &str) -> Result<(), Problem> {
+    pub(crate) fn check(&self, own: &str) -> Result<(), Problem> {
         if let Some(name) = &self.schema.name {
             return (name == own).then_some(()).ok_or_else(|| Problem::new(
 format!("the source is the database {name}, but that of the tenant is {own}"),
@@ -160,7 +160,7 @@ format!("the source is the database {name}, but that of the tenant is {own}"),
     /// Finds the column outside the schemas of tenants that names `own` and its `twins`.
     ///
     /// Returns all of the most likely ones, each in another table.
-    pub(super) fn registries(
+    pub(crate) fn registries(
         &self,
         input: &mut Input<'_>,
         model: &Model<'_>,

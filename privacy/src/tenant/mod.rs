@@ -1,5 +1,6 @@
 //! Exports the rows, large objects and files of one tenant.
 
+mod census;
 pub(crate) mod conceal;
 mod division;
 mod draft;
@@ -25,6 +26,7 @@ use snapshot::{
     writing::{SnapshotWriter, StreamWriter},
 };
 
+pub use census::{Census, CensusRequest, RowMark, RowState, TenantRow};
 pub use division::{Division, EachTenant, ExportableTable, describe};
 pub use draft::{MapDraft, draft};
 pub use files::{FileClaims, FilePattern, SelectedFiles, Tree};

@@ -1,0 +1,204 @@
+//! Facts of a row that an application does not change: its primary key, and its time of creation.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::creation::{self, Creation};
+use crate::{
+    PrivacyError,
+    input::Row,
+    schema::{ColumnType, Cursor, Schema, Table, is_uuid},
+};
+
+/// Identifies the row of a tenant. Only the columns that two marks share are compared, so that a migration changes nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RowMark {
+    /// Column with the id, such as `tenants.slug`. `None` if the tenant has no row.
+    pub column: Option<String>,
+    /// Columns of the primary key, without that of the id.
+    key: BTreeMap<String, KeyPart>,
+    created: BTreeMap<String, Option<Creation>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct KeyPart {
+    /// A key can be personal data.
+    hash: String,
+    is_number: bool,
+    sql_type: String,
+}
+
+/// Positions of the columns of a mark in one table.
+pub(super) struct MarkColumns {
+    id: usize,
+    key: Vec<usize>,
+    created: Vec<usize>,
+}
+
+impl RowMark {
+    /// Returns true if the row was created after a time in milliseconds since 1970, in any time zone.
+    #[must_use]
+    pub fn is_created_after(&self, time_ms: u64) -> bool {
+        self.created
+            .values()
+            .flatten()
+            .any(|time| time.is_after(time_ms))
+    }
+
+    pub(super) fn contradicts(&self, earlier: &Self) -> bool {
+        let is_other_key = |(now, then): (&KeyPart, &KeyPart)| {
+            // A migration from numbers to UUIDs gives each row a new key.
+            let is_migrated = now.sql_type != then.sql_type && now.is_number != then.is_number;
+            now.hash != then.hash && !is_migrated
+        };
+        common(&self.key, &earlier.key).any(is_other_key)
+            || common(&self.created, &earlier.created).any(|times| match times {
+                (Some(now), Some(then)) => !now.can_be(then),
+                (None, Some(_)) => true,
+                (_, None) => false,
+            })
+    }
+
+    pub(super) fn has_key_of(&self, earlier: &Self) -> bool {
+        common(&self.key, &earlier.key).any(|(now, then)| now.hash == then.hash)
+    }
+
+    pub(super) fn has_gained_time(&self, earlier: &Self) -> bool {
+        earlier.is_undated()
+            && common(&self.created, &earlier.created).any(|(now, _)| now.is_some())
+    }
+
+    /// Returns true if the row has a column for its time of creation, but no time.
+    pub(super) fn is_undated(&self) -> bool {
+        !self.created.is_empty() && self.created.values().all(Option::is_none)
+    }
+
+    pub(super) fn keep_common(&mut self, other: &Self) {
+        self.key
+            .retain(|name, part| other.key.get(name) == Some(&*part));
+        self.created
+            .retain(|name, time| other.created.get(name) == Some(&*time));
+    }
+}
+
+impl MarkColumns {
+    pub(super) fn find(schema: &Schema, table: &Table, id: usize) -> Self {
+        // A time or a period in a key tells the versions of one row apart.
+        let is_key = |column: &usize| {
+            *column != id
+                && table.columns[*column].domain.kind != ColumnType::Date
+                && table
+                    .temporal_keys
+                    .iter()
+                    .all(|key| key.last() != Some(column))
+        };
+        let is_creation = |column: &usize| {
+            let found = &table.columns[*column];
+            creation::is_name(&found.name)
+                && found.domain.kind != ColumnType::Boolean
+                && !declares(schema, table, *column, "ON UPDATE")
+        };
+        Self {
+            id,
+            key: table.primary.iter().copied().filter(is_key).collect(),
+            created: (0..table.columns.len()).filter(is_creation).collect(),
+        }
+    }
+
+    pub(super) fn positions(&self) -> impl Iterator<Item = usize> {
+        self.key
+            .iter()
+            .chain(&self.created)
+            .copied()
+            .chain([self.id])
+    }
+
+    pub(super) fn blind_spot(&self, schema: &Schema, table: &Table) -> Option<String> {
+        if !self.created.is_empty() {
+            return None;
+        }
+        let reason = match self.key[..] {
+            [] => format!("no primary key other than {}", table.columns[self.id].name),
+            // Such a key is one more than the greatest one in the table.
+            [key]
+                if !schema.syntax.features().row_number_names.is_empty()
+                    && table.columns[key]
+                        .domain
+                        .sql
+                        .eq_ignore_ascii_case("integer")
+                    && !declares(schema, table, key, "AUTOINCREMENT") =>
+            {
+                "a primary key that can be used again".to_owned()
+            }
+            _ => return None,
+        };
+        Some(format!(
+            "the table {} has no time of creation, such as created_at, and {reason}",
+            table.name()
+        ))
+    }
+
+    pub(super) fn read(&self, row: Row<'_>) -> Result<RowMark, PrivacyError> {
+        let mut mark = RowMark {
+            column: Some(row.table.label(self.id)),
+            ..RowMark::default()
+        };
+        for &position in &self.key {
+            let column = &row.table.columns[position];
+            let text = row
+                .value(position)?
+                .map(|value| value.text)
+                .unwrap_or_default();
+            let part = KeyPart::new(&text, &column.domain.sql);
+            mark.key.insert(column.name.to_lowercase(), part);
+        }
+        for &position in &self.created {
+            let column = &row.table.columns[position];
+            let time = row
+                .value(position)?
+                .map(|value| Creation::new(&value.text, &column.domain.sql));
+            mark.created.insert(column.name.to_lowercase(), time);
+        }
+        Ok(mark)
+    }
+}
+
+impl KeyPart {
+    /// Gives a number or a UUID the same hash in each type that can hold it.
+    fn new(text: &str, sql_type: &str) -> Self {
+        let text = text.trim_end().trim_start_matches("\\x");
+        let plain = if is_uuid(text) || text.len() == 32 {
+            text.replace('-', "").to_ascii_lowercase()
+        } else {
+            text.to_owned()
+        };
+        let (whole, fraction) = plain.split_once('.').unwrap_or((&plain, ""));
+        let number = whole
+            .parse::<i128>()
+            .ok()
+            .filter(|_| fraction.bytes().all(|digit| digit == b'0'));
+        let is_number = number.is_some() && plain.len() < 32;
+        let plain = number.map_or(plain, |number| number.to_string());
+        Self {
+            hash: blake3::hash(plain.as_bytes()).to_hex()[..32].to_owned(),
+            is_number,
+            sql_type: sql_type.to_owned(),
+        }
+    }
+}
+
+fn declares(schema: &Schema, table: &Table, column: usize, words: &str) -> bool {
+    let definition = (schema.declarations).column(table.own_name(), &table.columns[column].name);
+    definition.is_some_and(|found| Cursor(&found.tokens).find(words))
+}
+
+/// Iterates over the values that two maps have for the same key.
+fn common<'a, T>(
+    a: &'a BTreeMap<String, T>,
+    b: &'a BTreeMap<String, T>,
+) -> impl Iterator<Item = (&'a T, &'a T)> {
+    a.iter()
+        .filter_map(|(name, value)| Some((value, b.get(name)?)))
+}
