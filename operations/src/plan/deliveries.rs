@@ -5,12 +5,21 @@ use jiff::Span;
 use privacy::tenant::ExportableTable;
 
 use super::{Plan, Schedule};
-use crate::{Error, Session, input::Age, settings::InvalidOption};
+use crate::{Error, Session, input::Age, settings::InvalidOption, text::Printable};
 
 const HOUR: u64 = 3600;
 const DAY: u64 = 24 * HOUR;
 /// Time in seconds that a promise allows for the run itself.
 const RUN_TIME: u64 = 2 * HOUR;
+
+/// Tenant in the database of a plan. It need not be hosted.
+#[derive(Clone, Debug, serde::Serialize)]
+#[non_exhaustive]
+pub struct DatabaseTenant {
+    pub id: String,
+    /// Slug or name in its row.
+    pub label: Option<String>,
+}
 
 impl Plan {
     /// Returns true if the plan has `each-tenant`, so that its snapshots are in the homes of the tenants.
@@ -47,6 +56,31 @@ impl Plan {
     ) -> Result<Vec<ExportableTable>, Error> {
         self.export
             .exportable_tables(session, &session.open_home()?)
+    }
+
+    /// Lists the tenants in the database of a plan that delivers.
+    pub fn database_tenants(&self, session: &Session) -> Result<Vec<DatabaseTenant>, Error> {
+        if !self.delivers() || self.export.database_pattern().is_some() {
+            return Err(Error::usage(format!("cannot list the tenants: the plan {} delivers from no database that has all of them", self.name))
+                .with_hint("add each one with `souverain tenant invite NAME --id VALUE`"));
+        }
+        let (_, census) = self.export.census(session, &[], None)?;
+        let tenants = census.tenants().map(|row| DatabaseTenant {
+            id: row.id.clone(),
+            label: row.label.clone(),
+        });
+        Ok(tenants.collect())
+    }
+
+    /// Fails if no tenant could get a delivery, and warns if the reuse of an id cannot be seen.
+    pub(super) fn check_database(&self, session: &Session) -> Result<(), Error> {
+        let trial = self.export.trial(session, &session.open_home()?);
+        trial.check(session)?;
+        trial.blind_spot.iter().try_for_each(|reason| {
+            session.caution("reuse-unseen", format!(
+                "the plan {} cannot see the reuse of an id between two runs: {}; let a tenant leave before a new customer gets its id",
+                self.name, Printable(reason)))
+        })
     }
 
     /// Refuses keys that need the snapshot in the home of the plan, or a key to it.

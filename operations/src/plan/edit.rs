@@ -155,7 +155,15 @@ impl Planned {
             .sources
             .iter()
             .filter_map(|source| split_source(source));
-        for (_, path) in paths.filter(|(_, path)| !Path::new(path).exists()) {
+        let missing = Vec::from_iter(paths.filter(|(_, path)| !Path::new(path).exists()));
+        // The snapshot of `from` usually comes later.
+        if missing.is_empty() && self.plan.delivers() && self.plan.export.tenant.from.is_none() {
+            self.plan
+                .export
+                .trial(session, &session.open_home()?)
+                .warn(session)?;
+        }
+        for (_, path) in missing {
             let path = Printable(path);
             let text = format!("{path} does not exist; runs of the plan fail until it does");
             session.warn("missing-source", text)?;

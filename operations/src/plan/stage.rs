@@ -117,6 +117,7 @@ impl Plan {
                 table.insert("sources".to_owned(), json!(self.sources));
                 self.export = settings::read(&table)?;
                 self.export.tenant.is_of_plan = true;
+                self.export.tenant.plan.clone_from(&self.name);
                 // The tag says which snapshots belong to the plan.
                 self.export.encryption.tags.push(self.name.clone());
                 if self.export.tenant.from.is_some() && !self.delivers() {

@@ -31,7 +31,7 @@ pub struct FileClaims {
     /// True if a pattern that names no tenant may select the directories of several.
     pub(super) tolerates_unnamed: bool,
     /// Names in braces that stand for the tenant.
-    names: Vec<String>,
+    pub(super) names: Vec<String>,
     ids: Ids,
     /// Number of the rows of all tenants that name a file, by the hash of its tree and its path.
     mentions: HashMap<blake3::Hash, u64>,

@@ -1,6 +1,7 @@
 //! Selects the files of a tenant by patterns such as `uploads/{tenant_id}/**` and `uploads/{attachments.path}`.
 
 mod claims;
+mod expanded;
 mod template;
 mod tree;
 
@@ -29,10 +30,10 @@ use snapshot::{
     writing::SnapshotWriter,
 };
 
-use self::tree::Glob;
 pub use self::{claims::FileClaims, tree::Tree};
+use self::{expanded::Expanded, tree::Glob};
 use super::TenantSource;
-use crate::{PrivacyError, Problem};
+use crate::PrivacyError;
 
 /// Characters with a special meaning in patterns.
 const SPECIAL: [char; 5] = ['*', '?', '[', '{', '\\'];
@@ -273,53 +274,28 @@ impl<'a> TenantSource<'a> {
         pattern: &str,
         wanted: &mut Wanted,
     ) -> Result<(), PrivacyError> {
-        let names = self.placeholders();
-        let name = &names[0].0;
-        let replaced = |encode: fn(&str) -> String| {
-            let start = pattern.to_owned();
-            (names.iter()).fold(start, |text, (name, value)| {
-                text.replace(name, &encode(value))
-            })
+        let (before, column, after) = match Expanded::new(tree, pattern, &self.placeholders())? {
+            Expanded::Glob(glob) => {
+                wanted.globs.push(glob);
+                return Ok(());
+            }
+            Expanded::Column {
+                before,
+                column,
+                after,
+            } => (before, column, after),
         };
-        let invalid = |what: &str| {
-            Problem::new(
-                format!("cannot select files with {pattern:?}: {what}"),
-                format!(
-                    "write a pattern such as 'uploads/{name}/**' or 'uploads/{{TABLE.COLUMN}}'"
-                ),
-            )
-        };
-        if names.iter().any(|(name, value)| {
-            pattern.contains(name)
-                && (value.contains(['/', '{', '}', '\\']) || value == "." || value == "..")
-        }) {
-            return Err(invalid("the tenant is not the name of a file").into());
-        }
-        if !is_inside(Path::new(pattern)) {
-            return Err(invalid(&format!("it is not below {}", tree.name())).into());
-        }
-        let plain = replaced(str::to_owned);
-        let Some((before, column, after)) = split_column(&plain) else {
-            let glob = Glob::new(&replaced(globset::escape));
-            wanted
-                .globs
-                .push(glob.map_err(|error| invalid(&error.kind().to_string()))?);
-            return Ok(());
-        };
-        if !column.contains('.') || before.contains(SPECIAL) || after.contains(SPECIAL) {
-            return Err(invalid("it has an unknown name, or a column and another wildcard").into());
-        }
         // A table of the tenant's schema needs no qualifier, so that a pattern serves each tenant.
         let own = self.subset.scope.own_schema.iter();
         let mut own =
             own.filter_map(|own| self.schema.find_column(&format!("{own}.{column}")).ok());
         for (table, column) in own
             .next()
-            .map_or_else(|| self.schema.find_column(column), Ok)?
+            .map_or_else(|| self.schema.find_column(&column), Ok)?
         {
             self.subset.rows(&mut self.input, table, &[column], |row| {
                 if let Some(value) = row.value(column)? {
-                    match tree.path_of(before, &value.text, after) {
+                    match tree.path_of(&before, &value.text, &after) {
                         Some(path) => *wanted.files.entry(path).or_default() += 1,
                         None => wanted.outside += 1,
                     }

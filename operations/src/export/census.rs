@@ -1,0 +1,207 @@
+//! Looks at the database of `each-tenant` without an export: lists its tenants, and finds the settings that cannot work.
+
+use connectors::database::{Database, DatabasePattern};
+use delivery::homes;
+use privacy::{
+    PrivacyError,
+    subset::Request,
+    tenant::{self, Census, CensusRequest, FileClaims},
+};
+use snapshot::home::Home;
+
+use super::{
+    Options, TenantOptions,
+    binding::{Bindings, database_name},
+    databases,
+};
+use crate::{Error, Session};
+
+/// Result of trying the options without a tenant.
+#[derive(Default)]
+pub(crate) struct Trial {
+    pub(crate) problems: Vec<Error>,
+    /// See [`Census::blind_spot`].
+    pub(crate) blind_spot: Option<String>,
+}
+
+impl Trial {
+    /// Fails with the first problem, after a warning for each other one.
+    pub(crate) fn check(&self, session: &Session) -> Result<(), Error> {
+        let Some((first, others)) = self.problems.split_first() else {
+            return Ok(());
+        };
+        warn_of(session, others)?;
+        Err(first.clone())
+    }
+
+    pub(crate) fn warn(&self, session: &Session) -> Result<(), Error> {
+        warn_of(session, &self.problems)
+    }
+}
+
+impl Options {
+    /// Returns the name of the database for bindings, and its tenants. See [`CensusRequest`] for the arguments.
+    pub(crate) fn census(
+        &self,
+        session: &Session,
+        ids: &[String],
+        known_column: Option<&str>,
+    ) -> Result<(String, Census), Error> {
+        if let Some(pattern) = self.database_pattern() {
+            return databases::census(&pattern, ids);
+        }
+        let options = self.source_options(session, Some(&session.open_home()?))?;
+        self.tenant
+            .with_database(session, &self.sources, &options, |mut database, _| {
+                let (request, _) = self.tenant.request(session, &*database, &options)?;
+                self.tenant
+                    .census(session, &mut *database, &request, ids, known_column)
+            })
+    }
+
+    /// Takes the place of a round in which no tenant needs a delivery.
+    pub(crate) fn without_deliveries(&self, session: &Session, home: &Home) -> Result<(), Error> {
+        if self.dry_run {
+            return self.trial(session, home).check(session);
+        }
+        let bindings = Bindings::read(home, self)?;
+        let ids = bindings.ids();
+        if ids.is_empty() {
+            return Ok(());
+        }
+        match self.census(session, &ids, bindings.known_column()) {
+            Ok((database, census)) => bindings.compare(&database, &census, None),
+            // No tenant misses anything.
+            Err(error) => warn_of(session, &[error]),
+        }
+    }
+
+    /// Tries the tables, folders and patterns. Needs no tenant, and reads only few rows.
+    pub(crate) fn trial(&self, session: &Session, home: &Home) -> Trial {
+        let mut trial = Trial::default();
+        let ids = self.tenant.hosted_ids(home).unwrap_or_else(|error| {
+            // A server creates its own directory with the first tenant.
+            let is_new = self.tenant.tenants.is_none()
+                && homes::directory(home.path(), None)
+                    .is_ok_and(|path| path.is_some_and(|path| !path.exists()));
+            trial.problems.extend((!is_new).then_some(error));
+            Vec::new()
+        });
+        if let Err(error) = self.try_sources(session, home, &ids, &mut trial) {
+            trial.problems.insert(0, error);
+        }
+        trial
+    }
+
+    pub(crate) fn database_pattern(&self) -> Option<DatabasePattern> {
+        self.sources
+            .iter()
+            .find_map(|source| DatabasePattern::parse(source))
+    }
+
+    fn try_sources(
+        &self,
+        session: &Session,
+        home: &Home,
+        ids: &[String],
+        trial: &mut Trial,
+    ) -> Result<(), Error> {
+        self.check_selection()?;
+        let tenant = &self.tenant;
+        let each = tenant.each();
+        let options = self.source_options(session, Some(home))?;
+        if self.database_pattern().is_some() && each.is_schema() {
+            trial.blind_spot = Census::of_databases(ids).blind_spot().map(str::to_owned);
+            if ids.is_empty() {
+                session.note("the database is not checked: no tenant has an id yet");
+                let trees = tenant.live_trees(&self.sources, &options)?;
+                let request = each.request(Request::default(), "");
+                let claims =
+                    FileClaims::new(&tenant.files, &request).with_shared(&tenant.shared_files);
+                trial.problems.extend(
+                    claims
+                        .problems(None, &request, &trees)
+                        .into_iter()
+                        .map(of_files),
+                );
+                return Ok(());
+            }
+        }
+        let example = self.example(ids)?;
+        tenant.with_database_and_trees(
+            session,
+            &example.sources,
+            &options,
+            |mut database, trees| {
+                let (request, _) = tenant.request(session, &*database, &options)?;
+                let of_any = each.request(request.clone(), "");
+                let claims =
+                    FileClaims::new(&tenant.files, &of_any).with_shared(&tenant.shared_files);
+                let problems = claims.problems(Some(database.description()), &of_any, trees);
+                trial.problems.extend(problems.into_iter().map(of_files));
+                let (_, census) = tenant.census(session, &mut *database, &request, ids, None)?;
+                trial.blind_spot = trial
+                    .blind_spot
+                    .take()
+                    .or(census.blind_spot().map(str::to_owned));
+                let id = (ids.iter().find(|id| census.find(id).is_some()))
+                    .or(example.id.as_ref())
+                    .or(census.tenants().next().map(|row| &row.id));
+                if id.is_none() && each.is_schema() {
+                    session.note(
+                        "the tables are not checked: the database has no schema of a tenant yet",
+                    );
+                    return Ok(());
+                }
+                tenant::describe(
+                    database,
+                    request,
+                    each,
+                    id.map(String::as_str),
+                    &session.progress,
+                )?;
+                Ok(())
+            },
+        )
+    }
+}
+
+impl TenantOptions {
+    /// Does the same as [`Options::census`] in an open transaction.
+    pub(super) fn census(
+        &self,
+        session: &Session,
+        database: &mut dyn Database,
+        request: &Request,
+        ids: &[String],
+        known_column: Option<&str>,
+    ) -> Result<(String, Census), Error> {
+        let wanted = CensusRequest {
+            each: self.each(),
+            map: &request.map,
+            ids,
+            known_column,
+        };
+        let name = database_name(&database.description().identity);
+        Ok((name, Census::read(database, wanted, &session.progress)?))
+    }
+}
+
+fn of_files(problem: PrivacyError) -> Error {
+    if matches!(problem, PrivacyError::Rules(_)) {
+        return problem.into();
+    }
+    Error::from(problem)
+        .with_hint("create or mount the folder, or correct the pattern of `--files`")
+}
+
+fn warn_of(session: &Session, problems: &[Error]) -> Result<(), Error> {
+    problems.iter().try_for_each(|error| {
+        let hint = error
+            .hint()
+            .map(|hint| format!("; {hint}"))
+            .unwrap_or_default();
+        let text = format!("the plan cannot deliver yet: {error}{hint}");
+        session.caution("unworkable-plan", crate::text::printable_lines(&text))
+    })
+}

@@ -1,0 +1,117 @@
+//! Puts a tenant into a pattern, and refuses patterns that cannot work.
+
+use std::{fs, path::Path};
+
+use connectors::database::Description;
+use snapshot::source::SourceError;
+
+use super::{FileClaims, SPECIAL, Tree, is_inside, split_column, tree::Glob};
+use crate::{PrivacyError, Problem, schema::Schema, subset::Request};
+
+/// Pattern for one tenant.
+pub(super) enum Expanded {
+    Glob(Glob),
+    Column {
+        before: String,
+        column: String,
+        after: String,
+    },
+}
+
+impl Expanded {
+    /// `pattern` is relative to the tree. `names` has the names in braces that stand for the tenant, each with its value.
+    pub(super) fn new(
+        tree: &Tree<'_>,
+        pattern: &str,
+        names: &[(String, String)],
+    ) -> Result<Self, Problem> {
+        let name = &names[0].0;
+        let replaced = |encode: fn(&str) -> String| {
+            let start = pattern.to_owned();
+            (names.iter()).fold(start, |text, (name, value)| {
+                text.replace(name, &encode(value))
+            })
+        };
+        let invalid = |what: &str| {
+            Problem::new(
+                format!("cannot select files with {pattern:?}: {what}"),
+                format!(
+                    "write a pattern such as 'uploads/{name}/**' or 'uploads/{{TABLE.COLUMN}}'"
+                ),
+            )
+        };
+        if names.iter().any(|(name, value)| {
+            pattern.contains(name)
+                && (value.contains(['/', '{', '}', '\\']) || value == "." || value == "..")
+        }) {
+            return Err(invalid("the tenant is not the name of a file"));
+        }
+        if !is_inside(Path::new(pattern)) {
+            return Err(invalid(&format!("it is not below {}", tree.name())));
+        }
+        let plain = replaced(str::to_owned);
+        let Some((before, column, after)) = split_column(&plain) else {
+            let glob = Glob::new(&replaced(globset::escape));
+            return glob
+                .map(Self::Glob)
+                .map_err(|error| invalid(&error.kind().to_string()));
+        };
+        if !column.contains('.') || before.contains(SPECIAL) || after.contains(SPECIAL) {
+            return Err(invalid(
+                "it has an unknown name, or a column and another wildcard",
+            ));
+        }
+        Ok(Self::Column {
+            before: before.to_owned(),
+            column: column.to_owned(),
+            after: after.to_owned(),
+        })
+    }
+}
+
+impl FileClaims {
+    /// Returns the errors that the folders and patterns would cause for any tenant. `request` names one.
+    #[must_use]
+    pub fn problems(
+        &self,
+        database: Option<&Description>,
+        request: &Request,
+        trees: &[Tree<'_>],
+    ) -> Vec<PrivacyError> {
+        let has_schema = (request.tenant.as_ref())
+            .is_none_or(|tenant| tenant.column.to_ascii_lowercase().contains("schema"));
+        let names = self
+            .names
+            .iter()
+            .filter(|name| has_schema || *name != "{schema}");
+        let names = Vec::from_iter(names.map(|name| (name.clone(), "ID".to_owned())));
+        let check = |tree: &Tree<'_>, pattern: &str| -> Result<(), PrivacyError> {
+            if let Expanded::Column { column, .. } = Expanded::new(tree, pattern, &names)?
+                && let Some(database) = database
+            {
+                let schema = Schema::read(database)?;
+                if !has_schema || schema.columns_named(&format!("*.{column}")).is_empty() {
+                    schema.find_column(&column)?;
+                }
+            }
+            Ok(())
+        };
+        let mut problems = Vec::new();
+        for tree in trees {
+            if let Tree::Live(root) = tree
+                && let Err(cause) = fs::read_dir(root)
+            {
+                problems.push(SourceError::unreadable(root)(cause).into());
+            }
+            for patterns in [&self.patterns, &self.shared] {
+                let patterns = tree.relative(patterns, trees);
+                problems.extend(
+                    patterns
+                        .iter()
+                        .filter_map(|pattern| check(tree, pattern).err()),
+                );
+            }
+        }
+        problems
+    }
+}
