@@ -7,7 +7,7 @@ use std::{
     path::{self, Path},
 };
 
-use delivery::{Account, homes};
+use delivery::{Account, homes, roster::Roster};
 use snapshot::home::Home;
 
 use super::state;
@@ -20,9 +20,10 @@ const PROMISED: &str = "tenants";
 ///
 /// `home` is that of the plan, and `session` the id for the log entries. Does nothing if the plan has promised nothing.
 pub(super) fn end_promises(home: &Path, plan: &str, session: [u8; 16]) -> Result<(), Error> {
+    let forget = || Roster::current(home)?.map_or(Ok(()), |roster| roster.forget_plan(plan));
     let file = state::path(home, plan, PROMISED);
     let directory = match fs::read(&file) {
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(()),
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(forget()?),
         read => read.map_err(|cause| Error::cannot_read(&file, &cause))?,
     };
     let mut outcome = Ok(());
@@ -33,7 +34,33 @@ pub(super) fn end_promises(home: &Path, plan: &str, session: [u8; 16]) -> Result
         outcome = outcome.and(end().map_err(within));
     }
     outcome?;
+    forget()?;
     Ok(fs::remove_file(file)?)
+}
+
+/// Fails if the promise of a plan could not be ended, so that a tenant would become overdue once its home is back.
+pub(super) fn require_homes(home: &Path, plan: &str) -> Result<(), Error> {
+    if !state::path(home, plan, PROMISED).exists() {
+        return Ok(());
+    }
+    let tenants = Roster::current(home)?
+        .map(|roster| roster.tenants())
+        .transpose()?;
+    for tenant in tenants.into_iter().flatten() {
+        if tenant.defect.is_some()
+            && tenant
+                .plan(plan)
+                .is_some_and(|record| record.promise.is_some())
+            && let Some(failure) = tenant.obstacle()
+        {
+            let error = Error::failed(format!(
+                "cannot end the promise to {}, so the plan stays: {}",
+                tenant.name, failure.text
+            ));
+            return Err(failure.hint.into_iter().fold(error, Error::with_hint));
+        }
+    }
+    Ok(())
 }
 
 /// Keeps the directory for [`end_promises`], because only the command line of a run may name it.

@@ -68,6 +68,9 @@ impl Removal {
                     .with_hint("run the same command again"),
             );
         }
+        if is_tag(name) {
+            super::promised::require_homes(home.path(), name)?;
+        }
         write(&path, &in_form_of(&path, &after))?;
         // A later plan of this name must not inherit the result of a run, or the mark of a killed one.
         self.results = existing(home.path(), name, &state::RESULTS);
