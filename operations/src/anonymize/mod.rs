@@ -242,6 +242,9 @@ impl Options {
                 ..SourceOptions::default()
             };
             let mut database = connectors::open_database_with(&self.input, &options)?;
+            if self.rows.has_tenant() {
+                crate::export::binding::admit(session, &mut *database, &self.request()?)?;
+            }
             self.csv.require_real_header(&*database)?;
             self.csv.require_real_names(&mut *database)?;
             self.csv

@@ -11,10 +11,14 @@ use connectors::{
 };
 use privacy::{
     subset::Request,
-    tenant::{ExportableTable, TenantSource},
+    tenant::{Census, ExportableTable, TenantSource},
 };
+use snapshot::home::Home;
 
-use super::Options;
+use super::{
+    Options,
+    binding::{Bindings, database_name},
+};
 use crate::{Error, Session};
 
 /// Time after which the search for any database of a tenant ends. Each attempt waits for a server that does not answer.
@@ -113,6 +117,8 @@ impl Databases {
     pub(super) fn select(
         &self,
         session: &Session,
+        home: &Home,
+        bindings: &Bindings,
         ids: &[String],
         position: usize,
     ) -> Result<TenantSource<'static>, Error> {
@@ -129,8 +135,43 @@ impl Databases {
             ))
             .with_hint("give the tenants ids that differ in more than their case"));
         }
-        let database = connectors::open_database(self.pattern.address(id)?.as_ref())?;
+        let database = connectors::open_database(self.pattern.address(id)?.as_ref());
+        let found = match &database {
+            Ok(_) => Some(std::slice::from_ref(id)),
+            Err(error) => self.pattern.is_missing(error).then_some(&[][..]),
+        };
+        if let Some(found) = found {
+            bindings.compare(
+                &name_of(&self.pattern),
+                &Census::of_databases(found),
+                Some(id),
+            )?;
+        }
+        bindings.admit(home, id)?;
         let request = self.requests[position].clone();
-        Ok(TenantSource::select(database, request, &session.progress)?.with_id(id))
+        Ok(TenantSource::select(database?, request, &session.progress)?.with_id(id))
     }
+}
+
+/// Returns the name of the databases for bindings, and those of some tenants that have one.
+pub(super) fn census(pattern: &DatabasePattern, ids: &[String]) -> Result<(String, Census), Error> {
+    let mut found = Vec::new();
+    for id in ids {
+        let Ok(address) = pattern.address(id) else {
+            continue;
+        };
+        match connectors::open_database(address.as_ref()) {
+            Ok(_) => found.push(id.clone()),
+            Err(error) if pattern.is_missing(&error) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok((name_of(pattern), Census::of_databases(&found)))
+}
+
+fn name_of(pattern: &DatabasePattern) -> String {
+    let location = pattern
+        .address("ID")
+        .and_then(|address| Location::parse(&address));
+    database_name(&location.map(|found| found.identity).unwrap_or_default())
 }

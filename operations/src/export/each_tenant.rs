@@ -17,7 +17,7 @@ use store::Store;
 
 use super::{
     ExportReport, ForeignRowsAction, KeyMode, Options, RowOptions, TenantOptions,
-    databases::Databases, report, tenant::OpenSources,
+    binding::Bindings, databases::Databases, report, tenant::OpenSources,
 };
 use crate::{
     Error, Session,
@@ -31,6 +31,7 @@ pub(crate) struct Divided<'a> {
     /// Options of the export of one tenant.
     options: Options,
     ids: &'a [String],
+    bindings: &'a Bindings,
     shares: Shares<'a>,
     trees: &'a [Tree<'a>],
     claims: FileClaims,
@@ -132,7 +133,16 @@ impl Options {
                 entry.add_detail("source", &location::redact(&source.to_string_lossy()));
             }
         }
-        let example = self.example(ids)?;
+        let bindings = &Bindings::read(home, self)?;
+        let example = self.example(ids);
+        // No database of a tenant has opened, but the server may say that they are gone.
+        if example.is_err()
+            && let Ok((name, census)) = self.census(session, ids, None)
+        {
+            ids.iter()
+                .try_for_each(|id| bindings.compare(&name, &census, Some(id)))?;
+        }
+        let example = example?;
         let sources = &example.sources;
         tenant.with_database_and_trees(session, sources, source_options, |mut database, trees| {
             let (request, _) = tenant.request(session, &*database, source_options)?;
@@ -143,6 +153,10 @@ impl Options {
                 hosted.extend(Vec::from_iter(hosted.iter().map(|id| pattern.name(id))));
                 claims.assume(&hosted);
             } else {
+                let known = bindings.known_column();
+                let (name, census) =
+                    tenant.census(session, &mut *database, &request, &bindings.ids(), known)?;
+                bindings.compare(&name, &census, None)?;
                 claims.read(&mut *database, &of_any, trees, &session.progress)?;
             }
             let shares = match example.pattern {
@@ -167,6 +181,7 @@ impl Options {
             f(&Divided {
                 options,
                 ids,
+                bindings,
                 shares,
                 trees,
                 claims,
@@ -201,7 +216,7 @@ impl TenantOptions {
         Ok(division)
     }
 
-    fn hosted_ids(&self, home: &Home) -> Result<Vec<String>, Error> {
+    pub(super) fn hosted_ids(&self, home: &Home) -> Result<Vec<String>, Error> {
         let Some(directory) = homes::directory(home.path(), self.tenants.as_deref())? else {
             return Ok(Vec::new());
         };
@@ -246,7 +261,7 @@ impl Divided<'_> {
                 .add_to_log(session);
         }
         let recipients = options.encryption.recipients(session, Some(home))?;
-        let mut source = self.select(position, session)?;
+        let mut source = self.select(position, session, home)?;
         let files = source.select_files(self.trees, &self.claims, self.source_options)?;
         session.progress.reset();
         let files = super::tenant_files::undisputed(session, files)?;
@@ -307,10 +322,25 @@ impl Divided<'_> {
         ))
     }
 
-    fn select(&self, position: usize, session: &Session) -> Result<TenantSource<'_>, Error> {
+    /// Returns true if the tenant at a position has lost its row.
+    pub(crate) fn is_stopped(&self, position: usize) -> bool {
+        self.bindings.is_stopped(&self.ids[position])
+    }
+
+    fn select(
+        &self,
+        position: usize,
+        session: &Session,
+        home: &Home,
+    ) -> Result<TenantSource<'_>, Error> {
         match &self.shares {
-            Shares::Rows(division) => Ok(division.select(position, &session.progress)?),
-            Shares::Databases(databases) => databases.select(session, self.ids, position),
+            Shares::Rows(division) => {
+                self.bindings.admit(home, &self.ids[position])?;
+                Ok(division.select(position, &session.progress)?)
+            }
+            Shares::Databases(databases) => {
+                databases.select(session, home, self.bindings, self.ids, position)
+            }
         }
     }
 

@@ -1,7 +1,9 @@
 //! Encrypts directories, files and databases into a snapshot.
 
 mod before_import;
+pub(crate) mod binding;
 mod car_file;
+mod census;
 mod csv;
 mod databases;
 mod draft;
@@ -136,7 +138,7 @@ impl Options {
     pub fn check_sources(&self, session: &Session, home: &Home) -> Result<(), Error> {
         self.check_selection()?;
         if self.tenant.each_tenant.is_some() {
-            return self.exportable_tables(session, home).map(drop);
+            return self.trial(session, home).check(session);
         }
         self.encryption.recipients(session, Some(home))?;
         self.with_sources(session, Some(home), |_, _| Ok(()))

@@ -16,7 +16,7 @@ use privacy::{
 };
 use snapshot::source::Source;
 
-use super::RowOptions;
+use super::{RowOptions, binding};
 use crate::{
     Error, Session,
     erasures::ErasureOptions,
@@ -58,6 +58,10 @@ pub struct TenantOptions {
     #[arg(skip)]
     #[serde(skip)]
     pub(crate) is_of_plan: bool,
+    /// Name of that plan.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) plan: String,
     /// Read the rows and files from this snapshot or CAR file, instead of a SOURCE
     #[arg(
         long,
@@ -174,19 +178,9 @@ impl TenantOptions {
         options: &SourceOptions,
         f: impl for<'a> FnOnce(Box<dyn Database + 'a>, &[Tree<'a>]) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let directories = given.iter().filter(|source| !has_prefix(source));
-        let live = self.roots(directories.collect());
         self.with_database(session, given, options, |database, stored| {
             let trees = match &self.from {
-                None => {
-                    let open = |root: PathBuf| match is_bucket(root.as_os_str()) {
-                        true => {
-                            BucketTree::open(root.as_os_str(), &options.buckets).map(Tree::Bucket)
-                        }
-                        false => Ok(Tree::Live(root)),
-                    };
-                    live?.into_iter().map(open).collect::<Result<Vec<_>, _>>()?
-                }
+                None => self.live_trees(given, options)?,
                 Some(_) if stored.is_empty() && self.has_files() => {
                     return Err(Error::usage("cannot select files: the snapshot has none")
                         .with_hint("leave out `--files`"));
@@ -195,6 +189,27 @@ impl TenantOptions {
             };
             f(database, &trees)
         })
+    }
+
+    pub(super) fn live_trees<'a>(
+        &self,
+        given: &[OsString],
+        options: &SourceOptions,
+    ) -> Result<Vec<Tree<'a>>, Error> {
+        let directories = given.iter().filter(|source| !has_prefix(source));
+        let open = |root: PathBuf| {
+            if is_bucket(root.as_os_str()) {
+                return Ok(Tree::Bucket(BucketTree::open(
+                    root.as_os_str(),
+                    &options.buckets,
+                )?));
+            }
+            Ok(Tree::Live(root))
+        };
+        self.roots(directories.collect())?
+            .into_iter()
+            .map(open)
+            .collect()
     }
 
     /// Opens the database with the rows of all tenants, and calls `f` with it and with the files of its snapshot.
@@ -300,6 +315,9 @@ impl TenantOptions {
         trees: &[Tree<'a>],
         options: &SourceOptions,
     ) -> Result<OpenSources<'a>, Error> {
+        if self.from.is_none() {
+            binding::admit(session, &mut *database, &request)?;
+        }
         let mut claims = self.file_claims(session, &request)?;
         let bar = session.step("selecting rows");
         claims.read(&mut *database, &request, trees, &session.progress)?;

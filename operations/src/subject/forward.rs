@@ -2,7 +2,11 @@
 
 use std::{fmt::Display, path::Path};
 
-use delivery::{Account, DeliveryError, account::Reaches, homes};
+use delivery::{
+    Account, DeliveryError,
+    account::{Binding, Reaches},
+    homes,
+};
 use privacy::subject::{Addressee, Forwarded};
 use snapshot::home::Home;
 
@@ -32,8 +36,20 @@ impl Tenants {
             Vec::new()
         });
         for hosted in all {
-            match hosted.state {
-                Ok(state) => {
+            match hosted
+                .state
+                .and_then(|state| Ok((state, Binding::of_home(&hosted.path)?)))
+            {
+                // An erasure by the id of this tenant can describe a person of another customer.
+                Ok((state, binding)) if binding.loss.is_some() => {
+                    if state.left().is_none() && !state.selections.is_empty() {
+                        let error = Error::failed("its id no longer leads to its row");
+                        tenants
+                            .failures
+                            .push((format!("the tenant {}", hosted.name), error));
+                    }
+                }
+                Ok((state, binding)) => {
                     // The tenant still gets the erasure of its own rows.
                     let reaches = Reaches::read(&hosted.path).unwrap_or_else(|error| {
                         let whom = format!("the tenant {}", hosted.name);
@@ -45,6 +61,7 @@ impl Tenants {
                         reach: reaches.of(&selection.database),
                         database: selection.database,
                         tenant: selection.tenant,
+                        former_ids: binding.former_ids.clone(),
                     });
                     tenants.addressees.extend(addressees);
                 }

@@ -52,7 +52,20 @@ impl fmt::Display for TenantName {
 }
 
 impl TenantName {
-    pub(super) fn value(&self) -> &str {
+    /// Returns the name of the same kind for another id.
+    #[must_use]
+    pub fn with_value(&self, value: &str) -> Self {
+        match self {
+            Self::Key { column, .. } => Self::Key {
+                column: column.clone(),
+                value: value.to_owned(),
+            },
+            Self::Schema(_) => Self::Schema(value.to_owned()),
+        }
+    }
+
+    #[must_use]
+    pub fn value(&self) -> &str {
         match self {
             Self::Key { value, .. } | Self::Schema(value) => value,
         }

@@ -53,6 +53,10 @@ pub(crate) fn create(
     let listener = service.last_start()?.url.unwrap_or_default();
     let tenant = choose_tenant(service, creator, request)?;
     tenant.require_id()?;
+    // The user may be one of a new customer with the same id.
+    if request.tenant_id.is_some() {
+        tenant.require_row()?;
+    }
     let link = tokens::portal::create_link(service, creator, id, &tenant.name)?;
     let language = match request.language {
         None => "",
@@ -108,7 +112,7 @@ fn find_or_add(
 ) -> Result<Arc<Tenant>> {
     let find = || -> Result<_> {
         let mut all = service.tenants.matching(None, |_| true)?;
-        Ok(all.find(|tenant| has_id(tenant, id)))
+        Ok(all.find(|tenant| has_id(tenant, id) && !tenant.has_spare_id()))
     };
     if let Some(tenant) = find()? {
         return Ok(tenant);

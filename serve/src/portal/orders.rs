@@ -59,6 +59,7 @@ impl Orders {
 /// Queues a run of each plan that delivers, for this tenant alone. Does nothing while an earlier order runs.
 pub(crate) fn place(service: &Service, tenant: &Tenant) -> Result<()> {
     tenant.require_active()?;
+    tenant.require_row()?;
     let plans = watch::promises(service)?;
     if !tenant.has_key || tenant.account.leaving.is_some() || plans.is_empty() {
         return Err(Refusal::Conflict.with(

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use connectors::database::{DatabasePattern, schema_name};
+use delivery::account::Binding;
 use operations::subject::{
     Tenant as RowFilter, TenantName,
     map::{self, Mapped},
@@ -179,11 +180,14 @@ impl Target {
 impl Customer {
     fn find(service: &Service, coverage: &Coverage) -> Result<Option<Self>> {
         let hosted = match (&coverage.tenant, &coverage.tenant_id) {
-            (Some(name), _) => Some(service.tenants.find(name)?),
-            (None, None) => return Ok(None),
-            (None, id) => {
-                (service.tenants.all()?.into_iter()).find(|tenant| tenant.account.id == *id)
+            (Some(name), _) => {
+                let tenant = service.tenants.find(name)?;
+                tenant.require_row()?;
+                Some(tenant)
             }
+            (None, None) => return Ok(None),
+            (None, id) => (service.tenants.all()?.into_iter())
+                .find(|tenant| tenant.account.id == *id && tenant.require_row().is_ok()),
         };
         if let Some(problem) = hosted.as_ref().and_then(|tenant| tenant.problem.clone()) {
             return Err(ServeError::Refused(Refusal::Conflict, problem));
@@ -239,6 +243,10 @@ impl Customer {
             .filter(|plan| !plan.is_restricted)
             .filter_map(filter_of)
             .collect();
+        if let Some(tenant) = &self.hosted {
+            let former = Binding::of_home(&tenant.home)?.former_ids;
+            filters.retain(|filter| former.iter().all(|id| id != filter.value()));
+        }
         let delivering =
             plans_of(server, mapped).find_map(|plan| plan.settings.export.row_filter()?[2]);
         let by_id = match delivering {

@@ -91,6 +91,34 @@ fn tenant_gets_its_rows_and_no_count_of_others() {
 }
 
 #[test]
+fn reuse_between_two_runs_stops_a_tenant_and_a_migration_does_not() {
+    for engine in [Engine::Sqlite, Engine::Postgres, Engine::Mariadb] {
+        let sandbox = Sandbox::new();
+        let database = engine.create(&sandbox, SAAS);
+        host(&sandbox, &[["acme", "1"]]);
+        let source = database.with_prefix();
+        sandbox.ok(&words(&format!(
+            "plan add nightly {source} --each-tenant tenants.id --tenants tenants"
+        )));
+        let run_after = |sql: &str| {
+            database.execute(sql);
+            sandbox.run(&["run", "nightly"])
+        };
+        sandbox.ok(&["run", "nightly"]);
+        run_after("ALTER TABLE tenants ADD created_at timestamp DEFAULT '2020-01-02 03:04:05'")
+            .succeeded();
+        run_after(match engine {
+            Engine::Sqlite => "UPDATE tenants SET created_at = strftime('%s', created_at)",
+            Engine::Postgres => "SET timezone = 'Asia/Kolkata'; ALTER TABLE tenants ALTER created_at TYPE timestamptz",
+            _ => "ALTER TABLE tenants MODIFY created_at datetime(6)",
+        }).succeeded();
+        run_after("UPDATE tenants SET created_at = '2021-01-01 00:00:00'").exited(1, "another row");
+        sandbox.ok(&words("tenant resume --all --accept-row --tenants tenants"));
+        sandbox.ok(&["run", "nightly"]);
+    }
+}
+
+#[test]
 fn partitions_views_definers_and_sequences_of_mysql_name_no_other_tenant() {
     const OBJECTS: &str = "
         CREATE TABLE events (tenant_id int) PARTITION BY LIST (tenant_id) (PARTITION acme VALUES IN (1, 7654), PARTITION globex VALUES IN (2));
@@ -205,6 +233,12 @@ fn each_tenant_gets_its_own_database_with_its_erasures() {
         sandbox
             .run(&["export", &acme.url, "--tenant-schema", &bolt.name])
             .failed(2, "but that of the tenant is");
+        for verb in ["DROP", "CREATE"] {
+            acme.execute(&format!("{verb} DATABASE {}", bolt.name));
+            sandbox
+                .run(&words("run nightly --only acme --only bolt"))
+                .exited(1, "has vanished");
+        }
     }
 }
 

@@ -36,6 +36,8 @@ pub struct Addressee {
     /// Engine and name of the database, with a NUL between them.
     pub database: String,
     pub tenant: TenantName,
+    /// Ids that the tenant has in earlier deliveries.
+    pub former_ids: Vec<String>,
     pub reach: Reach,
 }
 
@@ -146,7 +148,17 @@ impl<'a> Forwarding<'a> {
         limit: Option<&TenantName>,
     ) {
         let erasure = before.erasure_for(&addressee.tenant, known, limit);
-        if let Err(error) = erasure.and_then(|erasure| self.pack(before, addressee, &erasure)) {
+        let packed = erasure.and_then(|mut erasure| {
+            self.pack(before, addressee, &erasure)?;
+            if limit == Some(&addressee.tenant) {
+                for id in &addressee.former_ids {
+                    erasure.tenant = Some(addressee.tenant.with_value(id));
+                    self.pack(before, addressee, &erasure)?;
+                }
+            }
+            Ok(())
+        });
+        if let Err(error) = packed {
             self.failures.insert(addressee.home.clone(), error);
         }
     }

@@ -38,6 +38,26 @@ fn admin_of_a_tenant_neither_has_nor_gives_the_scopes_of_an_application() {
 }
 
 #[test]
+fn id_of_a_stopped_tenant_opens_no_request_and_no_portal() {
+    let mut host = Host::of_clinics();
+    let change = |sql| host.sandbox.sqlite("app/clinics.db", sql);
+    let export = "export sqlite:app/clinics.db --each-tenant clinics.id --tenants tenants";
+    change("ALTER TABLE clinics ADD created_at DEFAULT '2020-01-01'");
+    host.cli(export);
+    change("UPDATE clinics SET created_at = '2021-01-01' WHERE id = 1");
+    host.run(export).exited(1, "another row");
+    let application = host.open_to_application();
+    let north = host.token("north", "subject");
+    for route in ["exports", "erasures"] {
+        host.call_as(&north, &format!("POST requests/{route} {{{LOU}}}"))
+            .refused(409, "ask the operator");
+    }
+    host.call("POST portal-links {'tenant_id':'1'}")
+        .refused(409, "its row");
+    host.export(&application, &format!("{LOU},'tenant_id':'1'"), "done");
+}
+
+#[test]
 fn token_of_a_tenant_learns_nothing_about_the_persons_and_requests_of_others() {
     let mut host = Host::of_clinics();
     let application = host.open_to_application();

@@ -1,0 +1,151 @@
+//! The row that a tenant is bound to.
+//!
+//! The roster has the binding. `HOME/delivery/row.json` has a copy, for jobs that cannot reach the roster and for a new roster.
+
+use std::{collections::BTreeMap, path::Path};
+
+use privacy::tenant::RowMark;
+use protocol::log::entry::Action;
+use serde::{Deserialize, Serialize};
+use tlog::Event;
+
+use super::{Account, Selection};
+use crate::{
+    DeliveryError, files,
+    roster::{Roster, Tenant},
+};
+
+const FILE: &str = "row.json";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Binding {
+    /// Row by the name of the plan that has read it, which is empty for an export without one.
+    pub rows: BTreeMap<String, BoundRow>,
+    /// Ids that the tenant has in earlier deliveries.
+    pub former_ids: Vec<String>,
+    /// Set until the operator decides.
+    pub loss: Option<RowLoss>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BoundRow {
+    /// Hash of the address of the database.
+    pub database: String,
+    pub mark: RowMark,
+}
+
+/// Finding that the id of a tenant no longer leads to its row.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RowLoss {
+    pub plan: String,
+    /// See [`BoundRow::database`].
+    pub database: String,
+    pub change: RowChange,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RowChange {
+    Vanished,
+    Replaced,
+    /// The row has another id.
+    Renamed,
+}
+
+impl RowChange {
+    /// Returns the `detail` of the stop in the roster.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Vanished => "vanished",
+            Self::Replaced => "replaced",
+            Self::Renamed => "renamed",
+        }
+    }
+}
+
+impl Binding {
+    pub fn of(tenant: &Tenant) -> Result<Self, DeliveryError> {
+        let known = tenant
+            .row
+            .as_deref()
+            .and_then(|text| serde_json::from_str(text).ok());
+        known.map_or_else(|| Self::read_copy(&tenant.path), Ok)
+    }
+
+    /// Returns the default for a home that is not hosted.
+    pub fn of_home(home: &Path) -> Result<Self, DeliveryError> {
+        let tenant = Roster::of_hosted(home)?.map(|(roster, name)| roster.tenant(&name));
+        (tenant.transpose()?.flatten())
+            .map_or_else(|| Self::read_copy(home), |tenant| Self::of(&tenant))
+    }
+
+    /// Returns the mark that a plan has read, or else one from the same database.
+    #[must_use]
+    pub fn mark(&self, plan: &str, database: &str) -> Option<&RowMark> {
+        let own = self.rows.get(plan).filter(|_| !plan.is_empty());
+        let row = own.or_else(|| self.rows.values().rfind(|row| row.database == database));
+        row.map(|row| &row.mark)
+    }
+
+    /// Writes bindings to the roster, in one transaction, and then to the homes that can be written.
+    pub fn store(roster: &Roster, bindings: &[(&Tenant, Self)]) -> Result<(), DeliveryError> {
+        if bindings.is_empty() {
+            return Ok(());
+        }
+        let rows = bindings.iter().map(|(tenant, binding)| {
+            let text = serde_json::to_string(binding).expect("plain structures serialize");
+            (tenant.name.as_str(), Some(text))
+        });
+        roster.bind(&Vec::from_iter(rows))?;
+        for (tenant, binding) in bindings
+            .iter()
+            .filter(|(tenant, _)| tenant.defect.is_none())
+        {
+            if let Err(error) = files::write_state(&files::path(&tenant.path, FILE), binding) {
+                tracing::warn!(%error, "cannot copy the binding of a tenant to its home");
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the copy in a home, which can be older than the roster.
+    pub fn read_copy(home: &Path) -> Result<Self, DeliveryError> {
+        Ok(files::read_state(&files::path(home, FILE))?.unwrap_or_default())
+    }
+}
+
+impl Account<'_> {
+    /// Logs a decision about the row of the tenant, and gives the tenant this id. The caller makes sure that no other one keeps it.
+    pub fn decide_row(&self, decision: &str, id: &str) -> Result<(), DeliveryError> {
+        self.change(|state| {
+            self.record(vec![Event {
+                details: vec![("id", id.to_owned()), ("row", decision.to_owned())],
+                ..self.event(Action::CONFIG, Vec::new())
+            }])?;
+            let old = state.id.replace(id.to_owned());
+            let renamed = |mut selection: Selection| {
+                if Some(selection.tenant.value()) == old.as_deref() {
+                    selection.tenant = selection.tenant.with_value(id);
+                }
+                selection
+            };
+            state.selections = std::mem::take(&mut state.selections)
+                .into_iter()
+                .map(renamed)
+                .collect();
+            // A tenant that has a row again can get a new last delivery.
+            if let Some(leaving) = state.leaving.as_mut().filter(|one| one.left.is_none()) {
+                leaving.since = self.log()?.head().size;
+            }
+            Ok(())
+        })
+    }
+
+    /// Frees the id of a tenant that has left and lost its row. The tenant can still fetch its last delivery.
+    pub fn release_id(&self, name: &str) -> Result<(), DeliveryError> {
+        let id = self.state()?.id.unwrap_or_default();
+        self.decide_row("released", &format!("{id} (until {name} left)"))
+    }
+}

@@ -1,0 +1,262 @@
+//! Compares the hosted tenants with their rows in a round, and stops those that have lost them.
+
+use std::{
+    collections::BTreeMap,
+    path,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use delivery::{
+    account::{Binding, BoundRow, RowChange, RowLoss, State},
+    homes,
+    roster::{Roster, Stop, StopKind, Tenant},
+};
+use privacy::tenant::{Census, RowState};
+use snapshot::{clock::now_ms, home::Home};
+
+use crate::{Error, export::Options, text::shell_quoted};
+
+/// The bindings of all tenants in the directory of a plan, also of those that get no delivery in this round.
+pub(crate) struct Bindings {
+    /// `None` in a dry run.
+    roster: Option<Roster>,
+    plan: String,
+    /// Option by which a command in a hint finds the tenants, if it needs one.
+    location: String,
+    tenants: Vec<Bound>,
+    /// Errors of the tenants that must get nothing, by their ids.
+    refusals: Mutex<BTreeMap<String, Error>>,
+}
+
+struct Bound {
+    id: String,
+    tenant: Tenant,
+    binding: Binding,
+}
+
+impl Bindings {
+    pub(crate) fn read(home: &Home, options: &Options) -> Result<Self, Error> {
+        let roster = if options.dry_run {
+            Roster::open_read_only(home.path())?
+        } else {
+            Roster::open(home.path())?
+        };
+        let plan = options.tenant.plan.clone();
+        let mut location = String::new();
+        let mut listed = Vec::new();
+        if let Some(directory) = homes::directory(home.path(), options.tenant.tenants.as_deref())? {
+            listed = roster.for_round(&directory, &plan)?;
+            if options.tenant.tenants.is_some() {
+                let directory = path::absolute(directory)?;
+                location = format!(" --tenants {}", shell_quoted(&directory.to_string_lossy()));
+            }
+        }
+        let mut tenants = Vec::new();
+        let mut refusals = BTreeMap::new();
+        for tenant in listed {
+            let Some(id) = tenant.id.clone() else {
+                continue;
+            };
+            match Binding::of(&tenant) {
+                Ok(binding) => tenants.push(Bound {
+                    id,
+                    tenant,
+                    binding,
+                }),
+                Err(error) => drop(refusals.insert(id, error.into())),
+            }
+        }
+        Ok(Self {
+            roster: (!options.dry_run).then_some(roster),
+            plan,
+            location,
+            tenants,
+            refusals: Mutex::new(refusals),
+        })
+    }
+
+    /// Returns the ids of the tenants that are not stopped.
+    pub(crate) fn ids(&self) -> Vec<String> {
+        let open = self.tenants.iter().filter(|one| one.binding.loss.is_none());
+        open.map(|one| one.id.clone()).collect()
+    }
+
+    /// Returns the column in which the plan has found the ids before.
+    pub(crate) fn known_column(&self) -> Option<&str> {
+        (self.tenants.iter())
+            .find_map(|one| one.binding.rows.get(&self.plan)?.mark.column.as_deref())
+    }
+
+    /// Binds or stops each tenant, or `only` the one with an id. Durable on return.
+    pub(crate) fn compare(
+        &self,
+        database: &str,
+        census: &Census,
+        only: Option<&str>,
+    ) -> Result<(), Error> {
+        let mut changed = Vec::new();
+        let mut stops = Vec::new();
+        for bound in self
+            .tenants
+            .iter()
+            .filter(|one| only.is_none_or(|id| id == one.id))
+        {
+            let mut binding = bound.binding.clone();
+            if binding.loss.is_none() {
+                let plan = self.plan.clone();
+                let database = database.to_owned();
+                if let Some(change) = bound.change(&plan, &database, census) {
+                    binding.loss = Some(RowLoss {
+                        plan,
+                        database,
+                        change,
+                    });
+                } else if let Some(row) = census.find(&bound.id) {
+                    binding.rows.insert(
+                        plan,
+                        BoundRow {
+                            database,
+                            mark: row.mark,
+                        },
+                    );
+                }
+            }
+            let mut is_outdated = binding != bound.binding
+                || (bound.tenant.row.is_none() && !binding.rows.is_empty());
+            if let Some(loss) = &binding.loss {
+                let known = bound.tenant.stop(StopKind::Row).cloned();
+                let stop = known
+                    .clone()
+                    .unwrap_or_else(|| self.stop(bound, loss, census));
+                let error = Error::failed(&stop.text).with_hint(&stop.hint);
+                self.refusals().insert(bound.id.clone(), error);
+                stops.extend(known.is_none().then_some((&bound.tenant.name, stop)));
+                is_outdated |=
+                    !Binding::read_copy(&bound.tenant.path).is_ok_and(|copy| copy == binding);
+            }
+            if is_outdated {
+                changed.push((&bound.tenant, binding));
+            }
+        }
+        if let Some(roster) = &self.roster {
+            // After a kill between the two, the next round finds the loss, and adds its stop.
+            Binding::store(roster, &changed)?;
+            stops
+                .iter()
+                .try_for_each(|(name, stop)| roster.stop(name, stop))?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_stopped(&self, id: &str) -> bool {
+        self.refusals().contains_key(id)
+    }
+
+    /// Fails unless the tenant of a home may get the rows with an id.
+    pub(crate) fn admit(&self, home: &Home, id: &str) -> Result<(), Error> {
+        if let Some(error) = self.refusals().get(id) {
+            return Err(error.clone());
+        }
+        if State::read(home.path())?.id.as_deref() != Some(id) {
+            return Err(Error::failed(
+                "the id of the tenant has changed during the run",
+            ));
+        }
+        Ok(())
+    }
+
+    fn refusals(&self) -> MutexGuard<'_, BTreeMap<String, Error>> {
+        self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn stop(&self, bound: &Bound, loss: &RowLoss, census: &Census) -> Stop {
+        let Bound {
+            id,
+            tenant,
+            binding,
+        } = bound;
+        let command = |verb: &str, option: &str| {
+            format!(
+                "`souverain tenant {verb} {} {option}{}`",
+                tenant.name, self.location
+            )
+        };
+        let end = if tenant.plans.iter().any(|plan| plan.deliveries > 0) {
+            format!(
+                "{} lets it leave with its last delivery",
+                command("leave", "--without-receipt")
+            )
+        } else {
+            format!("{} removes it with its tokens", command("remove", "--yes"))
+        };
+        let accept = format!(
+            "if the customer is gone, {end}; if the data with this id is certainly its own, {} delivers it",
+            command("resume", "--accept-row")
+        );
+        let (what, hint) = match loss.change {
+            RowChange::Vanished => (
+                format!("the id {id:?} has vanished from the database"),
+                accept,
+            ),
+            RowChange::Replaced => (
+                format!(
+                    "the id {id:?} now belongs to another row, with another primary key or time of creation"
+                ),
+                accept,
+            ),
+            RowChange::Renamed => {
+                let row = binding
+                    .mark(&loss.plan, &loss.database)
+                    .and_then(|mark| census.follow(mark));
+                let new = row.map_or("another id".to_owned(), |row| {
+                    format!("the id {:?}", row.id)
+                });
+                let doubt = census
+                    .blind_spot()
+                    .map_or("", |_| ", but a new customer can have got that key");
+                (
+                    format!("the row with the primary key of {id:?} now has {new}{doubt}"),
+                    format!(
+                        "if that is the same customer, {} gives it the new id; if not, {end}",
+                        command("resume", "--follow-row")
+                    ),
+                )
+            }
+        };
+        Stop {
+            kind: StopKind::Row,
+            text: format!("deliveries are stopped: {what}"),
+            hint,
+            detail: loss.change.name().to_owned(),
+            since_ms: now_ms(),
+        }
+    }
+}
+
+impl Bound {
+    fn change(&self, plan: &str, database: &str, census: &Census) -> Option<RowChange> {
+        let Some(mark) = self.binding.mark(plan, database) else {
+            // An earlier version has delivered without a binding.
+            let record = self
+                .tenant
+                .plan(plan)
+                .filter(|_| self.tenant.row.is_none() || !plan.is_empty());
+            let delivered_ms = record?.delivered_ms?;
+            return match census.find(&self.id) {
+                Some(row) => row
+                    .mark
+                    .is_created_after(delivered_ms)
+                    .then_some(RowChange::Replaced),
+                None => Some(RowChange::Vanished),
+            };
+        };
+        match census.compare(&self.id, mark) {
+            RowState::Same => None,
+            _ if census.follow(mark).is_some_and(|row| row.id != self.id) => {
+                Some(RowChange::Renamed)
+            }
+            RowState::Vanished => Some(RowChange::Vanished),
+            RowState::Replaced => Some(RowChange::Replaced),
+        }
+    }
+}
