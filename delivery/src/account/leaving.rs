@@ -10,8 +10,8 @@ use tlog::{
     statement::migration::{sign_text, verifier},
 };
 
-use super::{Account, Leaving, Left, bucket};
-use crate::{DeliveryError, History, files, history::Delivery, periods::time};
+use super::{Account, Binding, Leaving, Left, bucket};
+use crate::{DeliveryError, History, Promise, files, history::Delivery, periods::time};
 
 /// First line of the statement.
 pub const DEPARTURE_HEADER: &str = "souverain departure 1";
@@ -44,7 +44,8 @@ pub enum Departure {
 impl Account<'_> {
     /// Makes the next delivery of each plan the last one. A second call only changes the retrieval period.
     pub fn begin_leaving(&self, keep: Duration) -> Result<(), DeliveryError> {
-        if self.home.lacks_recipients() || self.state()?.id.is_none() {
+        let needs_key = Binding::of_home(self.home.path())?.loss.is_none();
+        if (needs_key && self.home.lacks_recipients()) || self.state()?.id.is_none() {
             return Err(DeliveryError::not_allowed(
                 "cannot make a last delivery: the tenant has no id or no key",
                 "`souverain tenant invite NAME --id VALUE` prints a ticket with which it sends its key",
@@ -60,6 +61,33 @@ impl Account<'_> {
             };
             state.leaving.get_or_insert(new).keep_s = keep_s;
             Ok(())
+        })
+    }
+
+    /// Makes the newest deliveries of a leaving tenant its last ones, and ends its promises. Does nothing without a delivery.
+    pub fn leave_with_newest(&self) -> Result<(), DeliveryError> {
+        self.change(|state| {
+            let Some(leaving) = state.leaving.as_mut().filter(|one| one.left.is_none()) else {
+                return Ok(());
+            };
+            let deliveries = self.history()?.deliveries;
+            let newest = |plan: &String| deliveries.iter().rfind(|one| one.plan == *plan);
+            let last = state
+                .promises
+                .keys()
+                .filter_map(newest)
+                .chain(deliveries.last());
+            let Some(since) = last.map(|one| one.seq).min() else {
+                return Ok(());
+            };
+            leaving.since = leaving.since.min(since);
+            let end = |plan: String| self.event(Action::PROMISE, Promise::subjects(None, &plan));
+            self.record(
+                std::mem::take(&mut state.promises)
+                    .into_keys()
+                    .map(end)
+                    .collect(),
+            )
         })
     }
 
@@ -110,8 +138,10 @@ impl Account<'_> {
             return Ok(Vec::new());
         };
         let mut roots = Vec::new();
-        for delivery in History::read_from(&self.log()?, leaving.since)?.deliveries {
-            let confirmation = self.confirmation(&leaving, &delivery)?;
+        let deliveries = History::read_from(&self.log()?, leaving.since)?.deliveries;
+        let last = BTreeMap::from_iter(deliveries.iter().map(|one| (&one.plan, one)));
+        for delivery in last.into_values() {
+            let confirmation = self.confirmation(&leaving, delivery)?;
             roots.extend(confirmation.is_none().then_some(delivery.root));
         }
         Ok(roots)

@@ -77,7 +77,16 @@ pub fn leave(
         let mut options = run::Options::default();
         (options.name, options.only) = (plan, vec![tenant.name.clone()]);
         options.tenants = service.tenants_directory().map(ToOwned::to_owned);
-        run::run(session, &options, &mut |_| Ok(()))?;
+        let ran = run::run(session, &options, &mut |_| Ok(()));
+        if leaving::is_gone(&tenant)? && !tenant.account.selections.is_empty() {
+            break;
+        }
+        ran?;
+    }
+    if tenant.row_change()?.is_some() {
+        session.note(format!(
+            "{name} has lost its row, and leaves with the newest delivery that exists"
+        ));
     }
     let limit = wait.unwrap_or(RECEIPT_TIMEOUT);
     wait_for_statement(session, service, &tenant, terms, limit)?;

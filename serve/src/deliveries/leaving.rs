@@ -1,6 +1,6 @@
 //! Begins and ends the departure of a tenant. The command line runs the last deliveries itself, and the API queues them.
 
-use delivery::account::Departure;
+use delivery::account::{Departure, RowChange};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
@@ -41,6 +41,18 @@ pub(crate) fn last_plans(service: &Service, tenant: &Tenant, terms: &Terms) -> R
         return Ok(Vec::new());
     }
     tenant.require_id()?;
+    if tenant.row_change()?.is_some() {
+        if tenant.account.selections.is_empty() {
+            return Err(Refusal::Conflict.with(
+                "cannot make a last delivery: the tenant has lost its row before its first one",
+                format!(
+                    "`souverain tenant remove {} --yes` removes it with its tokens",
+                    tenant.name
+                ),
+            ));
+        }
+        return Ok(Vec::new());
+    }
     tenant.require_active()?;
     if !tenant.has_key {
         return Err(Refusal::Conflict.with(
@@ -85,6 +97,13 @@ pub(crate) fn begin(
             "retrieval period",
         )?,
     };
+    if tenant.row_change()?.is_some() {
+        with_account(service, token, tenant, |account| {
+            account.begin_leaving(keep)?;
+            account.leave_with_newest()
+        })?;
+        return Ok(open);
+    }
     let plans = promises(service)?;
     with_account(service, token, tenant, |account| {
         // The statement waits for a delivery of exactly the plans with a promise.
@@ -106,9 +125,20 @@ pub(crate) fn finish(
     tenant: &Tenant,
     without_receipt: bool,
 ) -> Result<Departure> {
+    let is_gone = is_gone(tenant)?;
     with_account(service, token, tenant, |account| {
+        if is_gone {
+            account.leave_with_newest()?;
+        }
         account.finish_leaving(without_receipt)
     })
+}
+
+/// Returns true if the database no longer has the row of a tenant, under any id.
+pub(crate) fn is_gone(tenant: &Tenant) -> Result<bool> {
+    Ok(tenant
+        .row_change()?
+        .is_some_and(|change| change != RowChange::Renamed))
 }
 
 /// Queues a run of a plan of the server for one tenant, unless one is unfinished. Returns the id of the job.

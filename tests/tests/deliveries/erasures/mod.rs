@@ -1,6 +1,8 @@
 //! An erasure in the home of the server reaches the tenants of the person, and tells them nothing about others.
 
 mod foreign_rows;
+mod hand_on;
+mod new_ids;
 
 use std::{fs, sync::Arc};
 

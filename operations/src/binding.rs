@@ -1,0 +1,334 @@
+//! Ends the stops of tenants whose ids no longer lead to their rows, as the operator decides.
+
+use std::collections::{BTreeMap, btree_map::Entry};
+
+use delivery::{
+    account::{Binding, BoundRow, RowChange, RowLoss},
+    homes::is_same_id,
+    roster::{Roster, StopKind, Tenant},
+};
+use privacy::tenant::{Census, RowMark};
+use protocol::log::entry::Action;
+use serde::Serialize;
+use snapshot::home::Home;
+
+use crate::{
+    Error, Session,
+    plan::{self, Plan},
+    text::Printable,
+};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Decision {
+    /// The tenant takes the id that its row has now.
+    Follow,
+    /// The row that has the id of the tenant now is its own.
+    Accept,
+    /// The row with this id is that of the tenant.
+    Move(String),
+}
+
+/// Tenant that gets deliveries again.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Decided {
+    pub tenant: String,
+    pub id: String,
+    pub former_id: String,
+    /// Slug or name in the row that the tenant is now bound to.
+    pub label: Option<String>,
+}
+
+/// Applies a decision to the tenants with these names, or to all stopped ones that it fits, and logs it in each home.
+///
+/// The session is that of the server. The caller keeps other commands from giving out ids meanwhile.
+pub fn decide(
+    session: &Session,
+    names: &[String],
+    decision: &Decision,
+    dry_run: bool,
+) -> Result<Vec<Decided>, Error> {
+    let home = session.open_home()?;
+    let roster = if dry_run {
+        Roster::open_read_only(home.path())?
+    } else {
+        Roster::open(home.path())?
+    };
+    roster.refresh()?;
+    let all = roster.tenants()?;
+    let mut search = Search {
+        session,
+        decision,
+        all: &all,
+        plans: plan::read(home.path())?,
+        censuses: BTreeMap::new(),
+    };
+    let mut changes = if names.is_empty() {
+        search.all_that_fit()?
+    } else {
+        search.named(names)?
+    };
+    let departed = search.make_room(&mut changes)?;
+    if !dry_run && !changes.is_empty() {
+        session.logged(|| {
+            session.log_entry.begin(&home, Action::CONFIG)?;
+            for tenant in departed {
+                session
+                    .account(&Home::open(&tenant.path)?)
+                    .release_id(&tenant.name)?;
+            }
+            apply(session, &roster, decision, &changes)?;
+            session.log_entry.record_success()
+        })?;
+    }
+    Ok(changes.into_iter().map(|change| change.decided).collect())
+}
+
+struct Change<'a> {
+    tenant: &'a Tenant,
+    binding: Binding,
+    decided: Decided,
+}
+
+/// Finds the rows that a decision gives to the tenants.
+struct Search<'a> {
+    session: &'a Session,
+    decision: &'a Decision,
+    all: &'a [Tenant],
+    plans: Vec<Plan>,
+    /// Name and tenants of the database of each plan that was read.
+    censuses: BTreeMap<String, Result<(String, Census), Error>>,
+}
+
+impl<'a> Search<'a> {
+    fn named(&mut self, names: &[String]) -> Result<Vec<Change<'a>>, Error> {
+        let all = self.all;
+        if let Some(name) = names
+            .iter()
+            .find(|name| all.iter().all(|one| one.name != **name))
+        {
+            return Err(
+                Error::usage(format!("there is no tenant {} with an id", Printable(name)))
+                    .with_hint("`souverain tenant list` prints the tenants"),
+            );
+        }
+        let named = all.iter().filter(|one| names.contains(&one.name));
+        named.map(|tenant| self.change(tenant)).collect()
+    }
+
+    fn all_that_fit(&mut self) -> Result<Vec<Change<'a>>, Error> {
+        let mut changes = Vec::new();
+        let mut errors = Vec::new();
+        for tenant in self.all.iter().filter(|tenant| !tenant.has_left) {
+            let Some(loss) = Binding::of(tenant)?.loss else {
+                continue;
+            };
+            // After a swap of two slugs, each tenant would get the data of the other.
+            if loss.change == RowChange::Renamed && *self.decision != Decision::Follow {
+                errors.push(
+                    Error::failed(format!(
+                        "cannot resume {}: its row has another id",
+                        tenant.name
+                    ))
+                    .with_hint("pass `--follow-row`, or name the tenant"),
+                );
+                continue;
+            }
+            match self.change(tenant) {
+                Ok(change) => changes.push(change),
+                Err(error) => errors.push(error),
+            }
+        }
+        if changes.is_empty() && !errors.is_empty() {
+            return Err(errors.swap_remove(0));
+        }
+        errors
+            .iter()
+            .try_for_each(|error| self.session.caution("tenant", error))?;
+        Ok(changes)
+    }
+
+    /// Lets the holders of the new ids follow their rows too. Returns those that have left, and so give their ids up.
+    fn make_room(&mut self, changes: &mut Vec<Change<'a>>) -> Result<Vec<&'a Tenant>, Error> {
+        let mut departed = Vec::new();
+        let mut position = 0;
+        while let Some(change) = changes.get(position) {
+            let own = change.tenant;
+            let id = change.decided.id.clone();
+            position += 1;
+            if id == change.decided.former_id {
+                continue;
+            }
+            let taken = |other: &Tenant| {
+                Error::failed(format!("cannot resume {}: the id {id:?} belongs to the tenant {}", own.name, other.name))
+                    .with_hint("decide about that tenant first: `souverain status` says how; nothing was changed")
+            };
+            let is_neighbour =
+                |other: &Tenant| other.name != own.name && other.path.parent() == own.path.parent();
+            if let Some(rival) = changes
+                .iter()
+                .find(|one| is_neighbour(one.tenant) && is_same_id(&one.decided.id, &id))
+            {
+                return Err(taken(rival.tenant));
+            }
+            for other in self.all {
+                let has_id = other.id.as_deref().is_some_and(|its| is_same_id(its, &id));
+                if !has_id
+                    || !is_neighbour(other)
+                    || changes.iter().any(|one| one.tenant.name == other.name)
+                {
+                    continue;
+                }
+                if other.has_left && Binding::of(other)?.loss.is_some() {
+                    departed.push(other);
+                    continue;
+                }
+                let moved = self
+                    .change(other)
+                    .ok()
+                    .filter(|moved| !is_same_id(&moved.decided.id, &id));
+                changes.push(moved.ok_or_else(|| taken(other))?);
+            }
+        }
+        Ok(departed)
+    }
+
+    fn change(&mut self, tenant: &'a Tenant) -> Result<Change<'a>, Error> {
+        let name = &tenant.name;
+        let refuse = |why: &str| Error::failed(format!("cannot resume {name}: {why}"));
+        let mut binding = Binding::of(tenant)?;
+        let (Some(loss), Some(former_id), false) =
+            (binding.loss.take(), tenant.id.clone(), tenant.has_left)
+        else {
+            return Err(refuse("no decision about its row is open")
+                .with_hint("`souverain tenant list` prints the state of each tenant"));
+        };
+        let mark = binding
+            .mark(&loss.plan, &loss.database)
+            .cloned()
+            .unwrap_or_default();
+        let decision = self.decision;
+        let found = self.census(&loss, &binding, &mark)?;
+        let id = match decision {
+            Decision::Accept => former_id.clone(),
+            Decision::Move(id) => id.clone(),
+            Decision::Follow => {
+                let row = found.and_then(|(_, census)| census.follow(&mark));
+                let hint =
+                    format!("name its new id with `souverain tenant resume {name} --id VALUE`");
+                row.ok_or_else(|| {
+                    refuse("no plan finds a row with its primary key").with_hint(hint)
+                })?
+                .id
+                .clone()
+            }
+        };
+        // Without a plan, the next export binds the tenant to the row that it finds.
+        let mut bound = BoundRow {
+            database: loss.database.clone(),
+            mark: RowMark::default(),
+        };
+        let mut label = None;
+        if let Some((database, census)) = found {
+            let row = census.find(&id).ok_or_else(|| {
+                refuse(&format!("the database has no tenant with the id {id:?}")).with_hint(
+                    format!("`souverain tenant leave {name}` lets it leave with its last delivery"),
+                )
+            })?;
+            bound = BoundRow {
+                database: database.clone(),
+                mark: row.mark,
+            };
+            label = row.label;
+        }
+        for row in binding
+            .rows
+            .values_mut()
+            .filter(|row| row.database == loss.database)
+        {
+            row.clone_from(&bound);
+        }
+        binding.rows.insert(loss.plan, bound);
+        binding
+            .former_ids
+            .retain(|former| *former != id && *former != former_id);
+        binding
+            .former_ids
+            .extend((id != former_id).then(|| former_id.clone()));
+        let decided = Decided {
+            tenant: name.clone(),
+            id,
+            former_id,
+            label,
+        };
+        Ok(Change {
+            tenant,
+            binding,
+            decided,
+        })
+    }
+
+    /// Reads the database in which a row was lost, once. Returns `None` if no plan names it.
+    fn census(
+        &mut self,
+        loss: &RowLoss,
+        binding: &Binding,
+        mark: &RowMark,
+    ) -> Result<Option<&(String, Census)>, Error> {
+        let reads_it = |plan: &&Plan| {
+            let row = binding.rows.get(&plan.name);
+            plan.delivers()
+                && (plan.name == loss.plan || row.is_some_and(|row| row.database == loss.database))
+        };
+        let Some(plan) = self.plans.iter().find(reads_it) else {
+            return Ok(None);
+        };
+        let read = match self.censuses.entry(plan.name.clone()) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => {
+                let mut ids = Vec::from_iter(self.all.iter().filter_map(|one| one.id.clone()));
+                if let Decision::Move(id) = self.decision {
+                    ids.push(id.clone());
+                }
+                new.insert(
+                    plan.export
+                        .census(self.session, &ids, mark.column.as_deref()),
+                )
+            }
+        };
+        read.as_ref().map(Some).map_err(Error::clone)
+    }
+}
+
+/// Changes all ids before it ends any stop, so that a kill in the middle of a swap leaves both tenants stopped.
+fn apply(
+    session: &Session,
+    roster: &Roster,
+    decision: &Decision,
+    changes: &[Change<'_>],
+) -> Result<(), Error> {
+    let verb = if *decision == Decision::Follow {
+        "followed"
+    } else {
+        "accepted"
+    };
+    session.log_entry.add_detail("row", verb);
+    for Change {
+        tenant, decided, ..
+    } in changes
+    {
+        session.log_entry.add_detail("tenants", &tenant.name);
+        session
+            .account(&Home::open(&tenant.path)?)
+            .decide_row(verb, &decided.id)?;
+    }
+    // Until its binding is stored, the next round would stop a tenant again.
+    for change in changes {
+        roster.clear_stop(&change.tenant.name, StopKind::Row)?;
+    }
+    let bindings = changes
+        .iter()
+        .map(|change| (change.tenant, change.binding.clone()));
+    Ok(Binding::store(roster, &Vec::from_iter(bindings))?)
+}

@@ -1,0 +1,186 @@
+//! A tenant is bound to its row, and a plan is tried before its first tenant.
+
+use std::fs;
+
+use souverain_tests::program::CommandOutput;
+
+use super::Service;
+use crate::postgres::SERVER;
+
+const SHOP: &str = "
+    CREATE TABLE tenants (id INTEGER PRIMARY KEY, slug TEXT UNIQUE);
+    CREATE TABLE orders (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, item TEXT);
+    INSERT INTO tenants VALUES (1, 'a'), (2, 'b');
+    INSERT INTO orders VALUES (1, 1, 'acme-item'), (2, 2, 'bolt-item')";
+
+impl Service {
+    /// Returns a server that has delivered to acme and bolt.
+    fn bound(source: &str, each: &str, ids: [&str; 2]) -> Self {
+        let service = Self::without_tenants();
+        service.change_shop(SHOP);
+        service.add("acme", ids[0]);
+        service.add("bolt", ids[1]);
+        service
+            .typed(&format!(
+                "plan add nightly {source} --each-tenant {each} --tenants tenants"
+            ))
+            .succeeded();
+        service.run(&[]).ended(0, &["delivered"; 2]);
+        service
+    }
+
+    fn change_shop(&self, sql: &str) {
+        self.sandbox.sqlite("shop.db", sql);
+    }
+
+    fn typed(&self, line: &str) -> CommandOutput {
+        let args = Vec::from_iter(line.split(' '));
+        self.sandbox
+            .run_with(&[("SOUVERAIN_TENANTS", "tenants")], &args)
+    }
+
+    fn orders(&self, name: &str) -> String {
+        self.as_tenant(
+            name,
+            &["dump", "latest", "orders", "-i", "reader/identity.txt"],
+        )
+    }
+}
+
+#[test]
+fn deleted_tenant_gets_nothing_of_its_successor_and_leaves_its_id() {
+    let service = Service::bound("sqlite:shop.db", "tenant_id", ["1", "2"]);
+    service
+        .typed("plan check")
+        .exited(0, "cannot see the reuse");
+    service.change_shop("DELETE FROM orders WHERE id = 2; DELETE FROM tenants WHERE id = 2");
+    service
+        .run(&[])
+        .ended(1, &["delivered", "failed"])
+        .assert_says("tenant leave bolt");
+    service
+        .typed("tenant resume bolt --accept-row")
+        .exited(1, "no tenant with the id");
+    service.change_shop(
+        "INSERT INTO tenants VALUES (2, 'c'); INSERT INTO orders VALUES (2, 2, 'cora-item')",
+    );
+    service
+        .typed("tenant resume bolt")
+        .exited(1, "--accept-row");
+    service
+        .typed("--home tenants/bolt export sqlite:shop.db --tenant tenants.id=2")
+        .exited(1, "no longer leads to its row");
+    fs::remove_dir_all(service.sandbox.path("home/delivery")).expect("removes the roster");
+    service.run(&["--only", "bolt"]).ended(1, &["failed"]);
+    service
+        .typed("tenant leave bolt --without-receipt")
+        .succeeded();
+    service.add("cora", "2");
+    service
+        .run(&[])
+        .ended(0, &["delivered", "left", "delivered"]);
+    assert!(service.orders("bolt").contains("bolt-item"));
+    assert!(service.orders("cora").contains("cora-item"));
+
+    service.change_shop("UPDATE orders SET tenant_id = 2; DELETE FROM tenants WHERE id = 1");
+    let left = service
+        .typed("tenant leave acme --without-receipt")
+        .succeeded();
+    assert_eq!(left.stdout.matches("\ndelivery ").count(), 1);
+}
+
+#[test]
+fn tenants_with_swapped_slugs_follow_their_rows() {
+    let service = Service::bound("sqlite:shop.db", "tenants.slug", ["a", "b"]);
+    service.change_shop(
+        "UPDATE tenants SET slug = NULL; UPDATE tenants SET slug = iif(id = 1, 'b', 'a')",
+    );
+    service
+        .run(&[])
+        .ended(1, &["failed"; 2])
+        .assert_says("--follow-row");
+    service
+        .typed("tenant resume --all --accept-row")
+        .exited(1, "another id");
+    service
+        .typed("tenant resume acme --id b")
+        .exited(1, "belongs to the tenant bolt");
+    let tried = service.typed("tenant resume --all --follow-row --dry-run");
+    assert_eq!(tried.succeeded().stdout.matches("would resume").count(), 2);
+    service.typed("tenant resume acme --follow-row").succeeded();
+    service.run(&[]).ended(0, &["delivered"; 2]);
+    for name in ["acme", "bolt"] {
+        assert!(service.orders(name).contains(&format!("{name}-item")));
+        assert!(service.log(name).contains("followed"));
+    }
+    service
+        .typed("--home tenants/acme export sqlite:shop.db --tenant tenants.slug=a")
+        .exited(1, "its new id");
+}
+
+#[test]
+fn tenant_with_a_schema_is_bound_to_the_row_that_names_it() {
+    let url = SERVER.create_database("bound_schemas");
+    SERVER.psql(
+        &url,
+        "CREATE TABLE clients (id serial PRIMARY KEY, schema_name text UNIQUE);
+        INSERT INTO clients (schema_name) VALUES ('a'), ('b');
+        CREATE SCHEMA a CREATE TABLE orders (id int); CREATE SCHEMA b CREATE TABLE orders (id int)",
+    );
+    let service = Service::bound(&url, "schema", ["a", "b"]);
+    SERVER.psql(&url, "ALTER TABLE clients ALTER id TYPE bigint; DELETE FROM clients WHERE id = 2; INSERT INTO clients (schema_name) VALUES ('b')");
+    service
+        .run(&[])
+        .ended(1, &["delivered", "failed"])
+        .assert_says("another row");
+    SERVER.psql(&url, "DROP SCHEMA a CASCADE");
+    service
+        .typed("tenant leave acme --without-receipt")
+        .succeeded();
+}
+
+#[test]
+fn plan_stays_while_its_promise_cannot_be_ended() {
+    let service = Service::bound("sqlite:shop.db", "tenants.id", ["1", "2"]);
+    let [home, away] = ["tenants/bolt", "away"].map(|path| service.sandbox.path(path));
+    fs::rename(&home, &away).expect("moves");
+    service
+        .typed("plan remove nightly --yes")
+        .exited(1, "the promise to bolt");
+    fs::rename(&away, &home).expect("moves");
+    service.typed("plan remove nightly --yes").succeeded();
+    assert_eq!(service.entries("bolt", "promise"), 2);
+}
+
+#[test]
+fn plan_that_cannot_work_is_named_before_the_first_tenant() {
+    let service = Service::without_tenants();
+    service.change_shop(SHOP);
+    service.sandbox.write("uploads/1/logo", "a");
+    let cases = [
+        ("customers.id", "customers"),
+        ("tenants.id --files media/{id}/**", "media"),
+        ("tenants.id --files uploads/{name}/**", "unknown name"),
+        ("tenants.id --files uploads/{orders.scan}", "scan"),
+        ("schema", "PostgreSQL"),
+    ];
+    for (number, (options, cause)) in cases.into_iter().enumerate() {
+        service
+            .typed(&format!(
+                "plan add p{number} sqlite:shop.db --each-tenant {options}"
+            ))
+            .exited(0, cause);
+        for line in [
+            format!("plan check p{number}"),
+            format!("run p{number} --dry-run"),
+        ] {
+            let output = service.typed(&line);
+            assert_ne!(output.code, Some(0), "{options}: {line}");
+            output.assert_stderr_has(cause);
+        }
+    }
+    let added = service
+        .typed("plan add good sqlite:shop.db --each-tenant tenants.id --files uploads/{id}/**");
+    assert!(!added.succeeded().stderr.contains("cannot"));
+    service.typed("run good --dry-run").succeeded();
+}
