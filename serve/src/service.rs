@@ -17,8 +17,8 @@ use crate::{
     config::{Config, parse_toml, read_text},
     database::Database,
     error::{Refusal, Result, at},
+    known_homes::KnownHomes,
     lists::{Answers, ShownRows},
-    metrics::KnownHomes,
     tenants::{OWN_TENANT, Tenant, Tenants},
 };
 

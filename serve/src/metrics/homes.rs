@@ -1,10 +1,6 @@
 //! Metrics from the files of homes.
 
-use std::{
-    collections::HashMap,
-    os::unix::fs::MetadataExt,
-    sync::{Arc, Mutex},
-};
+use std::{collections::HashMap, os::unix::fs::MetadataExt, sync::Arc};
 
 use holders::copies::CopyState;
 use network::control::{Client, SOCKET};
@@ -12,46 +8,27 @@ use network::control::{Client, SOCKET};
 use super::{catalogue, text::Metrics, word};
 use crate::{
     Service, Time, copies,
-    database::lock,
     deliveries::watch,
+    known_homes::HomeFigures,
     logs,
     tenants::{OWN_TENANT, Tenant},
 };
 
-/// Figures of one home at one time.
-pub(super) struct HomeFigures {
-    pub(super) tenant: Arc<Tenant>,
-    pub(super) device: Option<u64>,
-    /// Number of entries, and time of the newest cosignature. An unreadable log has its incident.
-    log: Option<(u64, Option<Time>)>,
-    /// Number of copies by holder and state.
-    copies: Vec<(String, String, usize)>,
-    has_socket: bool,
-}
-
-/// Figures of the homes that only get deliveries. The monitor keeps them current, so that a scrape opens none of these homes.
-#[derive(Default)]
-pub(crate) struct KnownHomes(Mutex<HashMap<String, Arc<HomeFigures>>>);
-
-impl KnownHomes {
-    pub(crate) fn refresh(&self, tenant: &Arc<Tenant>) {
-        if watch::only_gets_deliveries(tenant) {
-            let figures = HomeFigures::read(tenant.clone());
-            lock(&self.0).insert(tenant.name.clone(), figures);
-        } else {
-            lock(&self.0).remove(&tenant.name);
-        }
-    }
-
-    pub(crate) fn retain(&self, exists: impl Fn(&str) -> bool) {
-        lock(&self.0).retain(|name, _| exists(name));
+/// Reads the figures of a home for later scrapes, if it only gets deliveries. Each scrape reads the other homes itself.
+pub(crate) fn remember_home(service: &Service, tenant: &Arc<Tenant>) {
+    if watch::only_gets_deliveries(tenant) {
+        service
+            .known_homes
+            .insert(HomeFigures::read(tenant.clone()));
+    } else {
+        service.known_homes.remove(&tenant.name);
     }
 }
 
 impl HomeFigures {
     /// Returns the figures of one tenant or of all, in the order of their names.
     pub(super) fn matching(service: &Service, only: Option<&str>) -> Vec<Arc<Self>> {
-        let known = only.map_or_else(|| lock(&service.known_homes.0).clone(), |_| HashMap::new());
+        let known = only.map_or_else(|| service.known_homes.all(), |_| HashMap::new());
         let others = match service
             .tenants
             .matching(only, |name| !known.contains_key(name))

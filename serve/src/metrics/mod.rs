@@ -13,13 +13,14 @@ use std::{
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use self::{homes::HomeFigures, text::Metrics};
+use self::text::Metrics;
 use crate::{
     Service, Time,
     alerts::{LEADS, outbox::ChannelStatus},
     database::Tables,
     error::Result,
     jobs::{Reason, UNFINISHED, usage::Work},
+    known_homes::HomeFigures,
     plan_changes::PLANS_MAX,
     tasks,
     tenants::Tenant,
@@ -27,7 +28,7 @@ use crate::{
 };
 
 pub use self::catalogue::describe_metrics;
-pub(crate) use self::{homes::KnownHomes, text::to_prometheus_text};
+pub(crate) use self::{homes::remember_home, text::to_prometheus_text};
 
 /// Alert rules for Prometheus, in YAML.
 pub const ALERT_RULES: &str = include_str!("../../monitoring/rules.yml");

@@ -17,7 +17,7 @@ use crate::{
     copies,
     deliveries::watch::{self, Promises},
     error::Result,
-    logs,
+    logs, metrics,
     snapshots::{self, StoreSummary},
     tenants::{OWN_TENANT, Stamp, Tenant, stamps},
 };
@@ -83,7 +83,7 @@ impl Homes {
             self.promises.state(service, tenant, are_new),
         );
         service.report("end a departure", watch::end_departure(service, tenant));
-        service.known_homes.refresh(tenant);
+        metrics::remember_home(service, tenant);
         if let Ok(found) = tenant.home.metadata() {
             self.disks.insert(found.dev(), tenant.home.clone());
         }
