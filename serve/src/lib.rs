@@ -31,6 +31,7 @@ mod plan_changes;
 pub mod plans;
 mod portal;
 mod process;
+pub mod roster;
 mod runner;
 mod server;
 mod service;

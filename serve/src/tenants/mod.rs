@@ -2,7 +2,6 @@
 
 pub(crate) mod access;
 pub(crate) mod databases;
-mod roster;
 mod settings;
 
 use std::{
@@ -20,10 +19,7 @@ use snapshot::name::Name;
 use store::private_file;
 
 pub(crate) use self::settings::refuse_password;
-pub use self::{
-    roster::Listing,
-    settings::{Maintenance, Quota, TenantSettings},
-};
+pub use self::settings::{Maintenance, Quota, TenantSettings};
 use crate::{
     Failure, ServeError,
     config::read_text,
@@ -82,7 +78,7 @@ pub struct Tenants {
     pub(crate) own_home: PathBuf,
     pub(crate) directory: Option<PathBuf>,
     loaded: Mutex<HashMap<String, Arc<Tenant>>>,
-    roster: Mutex<Option<Roster>>,
+    pub(crate) roster: Mutex<Option<Roster>>,
 }
 
 impl Tenants {
@@ -165,7 +161,7 @@ impl Tenants {
         entries.filter_map(load).collect()
     }
 
-    fn load(&self, name: &str, home: PathBuf) -> Result<Arc<Tenant>> {
+    pub(crate) fn load(&self, name: &str, home: PathBuf) -> Result<Arc<Tenant>> {
         let stamps = stamps(
             &home,
             &[
