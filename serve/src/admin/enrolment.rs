@@ -4,7 +4,7 @@ use operations::{Error, Session, text::Printable};
 
 use super::{Location, tenants::Changes, with_hint};
 use crate::{
-    deliveries::enrolment::{self, FoundTenant},
+    enrolment::{self, FoundTenant},
     tenants::TenantSettings,
 };
 

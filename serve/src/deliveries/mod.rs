@@ -3,7 +3,6 @@
 //! The state of each tenant is in its home, and the crate `delivery` changes it. `token` is `None` on the command line.
 
 pub(crate) mod bucket;
-pub mod enrolment;
 pub(crate) mod leaving;
 pub(crate) mod node;
 pub mod restore;

@@ -15,10 +15,10 @@ use crate::{
         subscribers,
     },
     deliveries::{
-        enrolment::{self, FoundTenant},
         restore::{self, RestoreStatus},
         rows,
     },
+    enrolment::{self, FoundTenant},
     error::{Refusal, Result},
     http::{
         caller::Caller,

@@ -9,9 +9,9 @@ use snapshot::name::Name;
 use unicode_normalization::{UnicodeNormalization, char::is_combining_mark};
 use utoipa::ToSchema;
 
-use super::watch;
 use crate::{
     Failure, ServeError, Service,
+    deliveries::watch,
     error::{Refusal, Result},
     hosting::{self, Keys},
     tenants::{OWN_TENANT, TenantSettings},
