@@ -5,7 +5,7 @@ use delivery::roster::{PlanRecord, Roster, State, TenantStatus};
 use serde::{Deserialize, Serialize};
 use utoipa::{
     IntoParams, OpenApi, ToSchema,
-    openapi::{Object, ObjectBuilder, Type},
+    openapi::{ObjectBuilder, RefOr, Schema, Type},
 };
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -24,7 +24,7 @@ const PERIODS_MAX: usize = 30;
 
 pub(super) fn routes() -> OpenApiRouter {
     #[derive(OpenApi)]
-    #[openapi(components(schemas(RosterEntry)))]
+    #[openapi(components(schemas(RosterEntry, RosterState)))]
     struct Items;
     OpenApiRouter::with_openapi(Items::openapi()).routes(routes!(list_roster))
 }
@@ -36,7 +36,7 @@ struct RosterEntry {
     /// Value that names the tenant in the database. Null if it cannot be read.
     id: Option<String>,
     has_key: bool,
-    #[schema(schema_with = state_schema, required = true)]
+    #[schema(value_type = RosterState)]
     state: State,
     /// `ok`, `notice`, or `problem` if somebody must act.
     severity: String,
@@ -64,7 +64,7 @@ struct RosterEntry {
 struct Selection {
     /// Part of the name or of the id, in any case.
     search: Option<String>,
-    #[param(schema_with = state_schema)]
+    #[param(value_type = Option<RosterState>)]
     state: Option<State>,
     /// The default is `worst`.
     #[param(inline)]
@@ -161,8 +161,15 @@ fn entry(roster: &Roster, running: &Running, status: &TenantStatus) -> Result<Ro
     })
 }
 
-fn state_schema() -> Object {
-    let names = State::ALL.map(State::name);
-    let schema = ObjectBuilder::new().schema_type(Type::String);
-    schema.enum_values(Some(names)).build()
+/// Describes [`State`], whose crate does not know OpenAPI.
+struct RosterState;
+
+impl ToSchema for RosterState {}
+
+impl utoipa::PartialSchema for RosterState {
+    fn schema() -> RefOr<Schema> {
+        let names = State::ALL.map(State::name);
+        let schema = ObjectBuilder::new().schema_type(Type::String);
+        schema.enum_values(Some(names)).into()
+    }
 }
