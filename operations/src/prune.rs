@@ -129,8 +129,11 @@ pub(crate) fn free(
         .add_detail("bytes", &pruned.freed.to_string());
     session.log_entry.record_success()?;
     on_event(Event::Freed(freed(&pruned)))?;
-    let store = Store::open_read(home.path(), "prune")?;
-    explain_rest(session, &store, &pruned, options, &BTreeSet::new())?;
+    explain_rest(session, &pruned, options);
+    if !pruned.damaged.is_empty() {
+        let store = Store::open_read(home.path(), "prune")?;
+        warn_of_damage(session, &store, &pruned, &BTreeSet::new())?;
+    }
     if pruned.lacks_space == 0 {
         return Ok(());
     }
@@ -230,7 +233,8 @@ pub(crate) fn dry_run(
     )?;
     drop(bar);
     on_event(Event::WouldFree(freed(&pruned)))?;
-    explain_rest(session, store, &pruned, options, forgetting)?;
+    explain_rest(session, &pruned, options);
+    warn_of_damage(session, store, &pruned, forgetting)?;
     if pruned.lacks_space == 0 {
         return Ok(());
     }
@@ -242,13 +246,7 @@ pub(crate) fn dry_run(
 }
 
 /// Explains why some data stays.
-fn explain_rest(
-    session: &Session,
-    store: &Store,
-    pruned: &Pruned,
-    options: &Options,
-    forgetting: &BTreeSet<Cid>,
-) -> Result<(), Error> {
+fn explain_rest(session: &Session, pruned: &Pruned, options: &Options) {
     if pruned.in_use > 0 {
         session.note(format!(
             "{} of other data stay while running commands use them; run `souverain prune` again later",
@@ -269,6 +267,14 @@ fn explain_rest(
             options.max_unused
         ));
     }
+}
+
+fn warn_of_damage(
+    session: &Session,
+    store: &Store,
+    pruned: &Pruned,
+    forgetting: &BTreeSet<Cid>,
+) -> Result<(), Error> {
     for damaged in pruned.damaged.iter().take(DAMAGED_NAMED_MAX) {
         let unused = Size(damaged.unused);
         session.warn("unused-beside-damage", match snapshot_with(store, damaged, forgetting)? {

@@ -155,10 +155,12 @@ impl<'a> Planned<'a> {
             true => None,
             false => Some(lock(session, &home)?),
         };
-        if !options.dry_run {
+        let mut store = Store::open_read(home.path(), "forget")?;
+        if !options.dry_run && forget::has_keys_to_destroy(&store)? {
+            drop(store);
             finish_erasing(session, &home, on_event)?;
+            store = Store::open_read(home.path(), "forget")?;
         }
-        let store = Store::open_read(home.path(), "forget")?;
         let mut decisions = options.decide(session, &store)?;
         let forgotten = decisions.iter().filter(|decision| !decision.keep);
         let roots = forgotten.map(|decision| decision.cid).collect();
@@ -346,11 +348,6 @@ impl<'a> Planned<'a> {
 
 /// Destroys and reports the keys that a killed `forget` has left.
 fn finish_erasing(session: &Session, home: &Home, on_event: OnEvent<'_>) -> Result<(), Error> {
-    let store = Store::open_read(home.path(), "forget")?;
-    if !forget::has_keys_to_destroy(&store)? {
-        return Ok(());
-    }
-    drop(store);
     session.log_entry.begin(home, Action::ERASE)?;
     let store = session.open_store_to_write("forget")?;
     let erased = forget::finish_erasing(&store)?;

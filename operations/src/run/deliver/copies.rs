@@ -81,6 +81,9 @@ impl Copies<'_> {
     /// The tenant can break these at any time, so a failure is only a caution, unless the delivery itself is damaged. The
     /// holders of the plan, `named`, have the delivery.
     pub(super) fn send_to_own(&self, named: &[Name]) -> Result<(), Error> {
+        if Settings::names(self.home.path()).is_ok_and(|names| names.is_empty()) {
+            return Ok(());
+        }
         let mut holders = Vec::new();
         self.tolerate(copy::automatic_holders(self.home).map(|found| holders = found))?;
         holders.retain(|holder| !named.contains(&holder.name));

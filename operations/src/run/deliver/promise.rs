@@ -23,12 +23,21 @@ pub(super) struct FirstPass<'a> {
 }
 
 impl FirstPass<'_> {
-    /// Stops the tenants whose buckets have a longer log than their homes.
+    /// Stops the tenants whose buckets or holders are ahead of their homes.
     pub(super) fn ask_buckets(&self, session: &Session, turns: &[Turn]) {
         let tenants = turns.iter().map(|turn| &turn.tenant);
         let signing = tenants.filter(|tenant| self.signs_for(tenant));
         let homes = Vec::from_iter(signing.map(|tenant| tenant.path.as_path()));
         rollback::ask_buckets(&homes, session.id.into_bytes());
+        if let Some(copy) = &self.plan.copy {
+            rollback::ask_holders(
+                self.roster.home(),
+                &copy.holders,
+                &homes,
+                session.environment(),
+                session.id.into_bytes(),
+            );
+        }
     }
 
     pub(super) fn visit(&self, worker: &Worker<'_>, turn: &mut Turn) {
