@@ -73,6 +73,7 @@ pub mod peer;
 pub mod pin;
 pub mod place;
 pub mod plan;
+mod plans_file;
 pub mod preview;
 pub mod prune;
 pub mod pseudonyms;

@@ -3,7 +3,6 @@
 use operations::{
     Error,
     copy::{self, Event, Holder, Name, add, test},
-    plan,
     text::{Printable, Size, day, tenants},
 };
 use serde_json::json;
@@ -78,10 +77,7 @@ impl Args {
             }
             Some(Command::Add(options)) => add::run(context, &options, on_event),
             Some(Command::List) => copy::list(context, on_event),
-            Some(Command::Test(mut options)) => {
-                options.planned = planned_holders(context)?;
-                test::run(context, &options, on_event)
-            }
+            Some(Command::Test(options)) => test::run(context, &options, on_event),
             Some(Command::Remove { name }) => {
                 copy::remove(context, &name)?;
                 let body = json!({ "name": name.as_str() });
@@ -116,21 +112,6 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         }
         _ => Ok(()),
     }
-}
-
-fn planned_holders(context: &Context) -> Result<Vec<(String, Name)>, Error> {
-    // A mistake in a plan must not prevent the check of the copies that exist.
-    let plans = plan::read(context.open_home()?.path()).inspect_err(|error| context.note(error));
-    let mut planned = Vec::new();
-    for plan in plans
-        .unwrap_or_default()
-        .iter()
-        .filter(|plan| plan.delivers())
-    {
-        let holders = plan.copy.iter().flat_map(|copy| &copy.holders);
-        planned.extend(holders.map(|name| (plan.name.clone(), name.clone())));
-    }
-    Ok(planned)
 }
 
 fn print_checked(context: &Context, checked: &test::Checked) -> Result<(), Error> {

@@ -2,6 +2,7 @@
 
 pub mod add;
 mod list;
+mod planned;
 mod release;
 pub(crate) mod shared;
 mod storage;

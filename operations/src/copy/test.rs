@@ -17,9 +17,6 @@ pub struct Options {
     /// Check every block instead of a sample
     #[arg(long)]
     pub all: bool,
-    /// Plans, each with a holder that must have its deliveries. Otherwise only the holders that a tenant already has are checked.
-    #[arg(skip)]
-    pub planned: Vec<(String, Name)>,
 }
 
 /// Result of the check of one holder.

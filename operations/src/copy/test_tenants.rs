@@ -7,7 +7,7 @@ use holders::copies::{Address, Records, Settings};
 use snapshot::{catalog, home::Home, name::Name};
 
 use super::{
-    Event, OnEvent, for_each_holder, open, send_wanted, shared,
+    Event, OnEvent, for_each_holder, open, planned, send_wanted, shared,
     test::{Checked, Options, check, no_holders, test_holder, verdict},
 };
 use crate::{
@@ -19,6 +19,8 @@ use crate::{
 struct Test<'a> {
     options: &'a Options,
     server: &'a Path,
+    /// Plans, each with a holder that must have its deliveries.
+    planned: &'a [(String, Name)],
     /// Holders of the server that did not answer it. Each tenant would wait for them again.
     silent: Vec<(Address, Error)>,
 }
@@ -47,9 +49,12 @@ pub(super) fn run(
             Settings::find(server, name)?;
         }
     }
+    // Unreadable plans must not prevent the check of the copies that exist.
+    let planned = planned::holders(server);
     let mut test = Test {
         options,
         server,
+        planned: planned.as_deref().unwrap_or_default(),
         silent: Vec::new(),
     };
     let mut sums = BTreeMap::new();
@@ -86,7 +91,9 @@ pub(super) fn run(
     if let (Err(_), Err(error)) = (&own, &of_tenants) {
         session.warn("holder-failed", error)?;
     }
-    own.and(of_tenants).and(hosted.require_known())?;
+    own.and(of_tenants)
+        .and(hosted.require_known())
+        .and(planned)?;
     match sums.is_empty() {
         true => Err(no_holders()),
         false => Ok(()),
@@ -174,7 +181,7 @@ impl Test<'_> {
     /// Gives a tenant the holders that its plans name and that it lacks, as after a move. They must get its deliveries.
     fn add_planned(&self, session: &Session, home: &Home, tenant: &Tenant) -> Result<(), Error> {
         let present = Settings::names(home.path())?;
-        for (plan, name) in &self.options.planned {
+        for (plan, name) in self.planned {
             let has_delivery = tenant.plan(plan).is_some_and(|one| one.cid.is_some());
             if !has_delivery || !is_served(tenant) || !self.wants(name) || present.contains(name) {
                 continue;

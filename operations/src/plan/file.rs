@@ -1,12 +1,6 @@
 //! Reads `plans.toml` in the home. Errors name the line.
 
-use std::{
-    collections::BTreeMap,
-    fs::File,
-    io,
-    ops::Range,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeMap, ops::Range, path::Path};
 
 use protocol::manifest::is_tag;
 use toml_edit::{Document, TableLike};
@@ -16,14 +10,13 @@ use super::{
     entry::{Origin, Table},
     stage::Stage,
 };
+pub(super) use crate::plans_file::{SIZE_MAX, path, text};
 use crate::{
     Error,
     settings::{Key, Kind},
     text::Printable,
 };
 
-/// Maximum size of the file in bytes.
-pub(super) const SIZE_MAX: usize = 1 << 20;
 /// Keys of a plan, beside the tables of its stages.
 pub(super) static KEYS: [Key; 13] = [
     Key::new("sources", Kind::Text, true),
@@ -40,20 +33,6 @@ pub(super) static KEYS: [Key; 13] = [
     Key::new("restricted", Kind::Flag, false),
     Key::new("whole-database", Kind::Flag, false),
 ];
-
-/// Returns the path of the file with the plans of a home.
-pub(super) fn path(home: &Path) -> PathBuf {
-    home.join("plans.toml")
-}
-
-/// Returns the text of the file, or an empty one if there is no file.
-pub(super) fn text(path: &Path) -> Result<String, Error> {
-    match File::open(path).and_then(|file| protocol::text::read(file, SIZE_MAX)) {
-        Ok(text) => Ok(text.to_string()),
-        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(String::new()),
-        Err(cause) => Err(Error::cannot_read(path, &cause)),
-    }
-}
 
 /// Returns the plans in the text of a file, in their order.
 pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<Plan>, Error> {
