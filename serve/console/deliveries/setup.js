@@ -4,7 +4,7 @@ import { actionButton, openDialog } from '../actions.js';
 import { call, isOperator } from '../api.js';
 import { button, errorWithHint, field, part, select, status, table } from '../components.js';
 import { h } from '../dom.js';
-import { createDeliveryPlan } from '../screens/plan.js';
+import { createDeliveryPlan, editDeliveryPlan } from '../screens/plan.js';
 import { addTenantButton } from '../tenants/dialogs.js';
 import { t } from '../text.js';
 import { announce } from '../view.js';
@@ -33,7 +33,8 @@ export function firstSteps(summary) {
   const done = [plans.length > 0, tenants > 0, tenants > states.no_key, tenants > states.no_key + states.waiting];
   const next = done.indexOf(false);
   const steps = [
-    [t('Name the database, and the column with the ids of its tenants.'), !done[0] && button(t('Create plan'), createDeliveryPlan, { look: 'main' })],
+    [t('Name the database, and the column with the ids of its tenants.'), !done[0] && button(t('Create plan'), createDeliveryPlan, { look: 'main' }),
+      plans.length === 1 && actionButton(t('Edit plan'), () => editDeliveryPlan(plans[0]))],
     [t('Add the tenants.'), addAllButton(summary, next === 1 ? 'main' : ''), addTenantButton()],
     [t('Invite each tenant. It makes its own key, in the portal or on its node.')],
     [t('Make the first delivery, or wait for the schedule.'), next === 3 && deliverButton(summary, 'main')],

@@ -38,6 +38,9 @@ function create() {
   openNew(field(t('Tenant'), select({ name: 'tenant' }, tenants)), planOptions());
 }
 
+/** @param {string} name */
+export const editDeliveryPlan = async (name) => edit(await read(planPath({ tenant: OWN_TENANT, name })));
+
 export function createDeliveryPlan() {
   openNew(input('tenant', OWN_TENANT, { type: 'hidden' }), deliveryOptions());
 }
