@@ -11,6 +11,7 @@ use std::{
 };
 
 use agent::http::HttpAddress;
+use delivery::roster::{Cause, Roster};
 use store::file_lock::try_lock;
 use tokio::{
     net::{TcpListener, TcpSocket},
@@ -130,12 +131,11 @@ pub(crate) fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
     check_config(&service.config)?;
     listener::tls(&service.config)?;
     node::check(service)?;
+    let lost = lost_homes(service)?;
     for (name, channel) in &service.config.alerts {
-        if channel
-            .tenant
-            .as_ref()
-            .is_some_and(|tenant| service.tenants.find(tenant).is_err())
-        {
+        if channel.tenant.as_ref().is_some_and(|tenant| {
+            service.tenants.find(tenant).is_err() && lost.iter().all(|(name, _)| name != tenant)
+        }) {
             return Err(Refusal::Invalid.with(
                 format!("the tenant of the channel {name} does not exist"),
                 "`souverain tenant list` lists the tenants",
@@ -158,7 +158,27 @@ pub(crate) fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
         .all()?
         .iter()
         .filter_map(|tenant| Some((tenant.name.clone(), check(tenant).err()?)))
+        .chain(lost)
         .collect())
+}
+
+fn lost_homes(service: &Service) -> Result<Vec<(String, Failure)>> {
+    let Some(roster) = Roster::current(&service.tenants.own_home)? else {
+        return Ok(Vec::new());
+    };
+    let lost = roster.tenants()?.into_iter().filter_map(|tenant| {
+        let found = tenant
+            .obstacle()
+            .filter(|one| one.cause == Cause::HomeGone && !tenant.has_left)?;
+        Some((
+            tenant.name,
+            Failure {
+                error: found.text,
+                hint: found.hint,
+            },
+        ))
+    });
+    Ok(lost.collect())
 }
 
 /// Returns the address to listen on.

@@ -6,6 +6,7 @@ use audit::{
     text::Language,
 };
 use axum::{Json, response::IntoResponse};
+use operations::plan::{self, Plan};
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 use utoipa::{IntoParams, ToSchema};
@@ -18,6 +19,7 @@ use crate::{
         input::{Path, Query},
         range::attachment,
     },
+    tenants::OWN_TENANT,
     tokens::Scope,
 };
 
@@ -154,7 +156,12 @@ fn find(caller: &Caller, tenant: &str) -> Result<(Home, RecordedAudit)> {
             "the job `audit`, or `souverain --home HOME audit`, makes one",
         )
     })?;
-    if caller.token.tenant.is_some() && audit.report.names_tenants() {
+    // A home that delivers is the operator's: its jobs and incidents name all tenants too.
+    let delivers = || {
+        tenant == OWN_TENANT
+            && plan::read(home.path()).is_ok_and(|plans| plans.iter().any(Plan::delivers))
+    };
+    if caller.token.tenant.is_some() && audit.report.names_tenants() && !delivers() {
         return Err(Refusal::Forbidden.with(
             "this audit covers other tenants",
             "use a token for all tenants",

@@ -42,6 +42,10 @@ fn jobs_cover_each_tenant_once_and_none_for_a_limited_token() {
     );
     let audit = "GET tenants/default/audit";
     assert!(host.call(audit).ok().to_string().contains("acme, birch"));
+    assert_eq!(host.call_as(&limited, audit).ok(), host.call(audit).ok());
+    host.call_as(&host.token("acme", "admin"), audit)
+        .refused(404, "tenant");
+    host.shell(": > home/plans.toml");
     host.call_as(&limited, audit).refused(403, "other tenants");
 
     host.call("PUT tenants/default {'maintenance':{'verify':'* * * * * *'}}")
@@ -55,4 +59,16 @@ fn jobs_cover_each_tenant_once_and_none_for_a_limited_token() {
             .cloned()
     });
     assert_eq!(verified_tenants(&done(scheduled)), ["acme"]);
+}
+
+#[test]
+fn check_names_a_lost_home_and_does_not_blame_its_channel() {
+    let host =
+        Host::delivering("alerts.own = { type = 'command', run = ['true'], tenant = 'acme' }");
+    host.cli("tenant add acme --id 1");
+    host.cli("serve check");
+    host.shell("mv tenants/acme away");
+    let checked = host.run("serve check");
+    assert_ne!(checked.code, Some(0));
+    checked.assert_stderr_has("acme is gone");
 }
