@@ -28,6 +28,8 @@ pub struct FoundTenant {
     pub id: String,
     /// Reason for which the tenant was not added.
     pub failure: Option<Failure>,
+    #[serde(skip)]
+    row: plan::DatabaseTenant,
 }
 
 /// Comparison of a database with the tenants of the server.
@@ -75,8 +77,9 @@ pub(crate) fn find(
         let name = names(&row.id, label).find(|name| !has_file(name) && taken.insert(name.clone()));
         FoundTenant {
             name: name.expect("the names are endless"),
-            id: row.id,
+            id: row.id.clone(),
             failure: None,
+            row,
         }
     }));
     let known = count - new.len();
@@ -84,7 +87,7 @@ pub(crate) fn find(
 }
 
 impl FoundTenant {
-    /// Creates a home without a key. A refusal that concerns only this tenant becomes its `failure`.
+    /// Creates a home without a key, and binds it to its row. A refusal that concerns only this tenant becomes its `failure`.
     pub(crate) fn add(
         &mut self,
         service: &Service,
@@ -107,7 +110,11 @@ impl FoundTenant {
                 self.failure = Some(error.failure());
                 Ok(())
             }
-            result => result,
+            Err(error) => Err(error),
+            Ok(()) => self
+                .row
+                .bind(&service.tenants.own_home, &self.name)
+                .map_err(|error| ServeError::Refused(Refusal::Conflict, error.into())),
         }
     }
 }

@@ -1,11 +1,20 @@
 //! Plans with `each-tenant`: their limits, and their promise to the tenants.
 
-use delivery::Promise;
+use std::path::Path;
+
+use delivery::{
+    Promise,
+    account::{Binding, BoundRow},
+    roster::{Roster, Tenant},
+};
+use holders::copies::Settings;
 use jiff::Span;
 use privacy::tenant::ExportableTable;
 
 use super::{Plan, Schedule};
-use crate::{Error, Session, input::Age, settings::InvalidOption, text::Printable};
+use crate::{
+    Error, Session, hosted::is_served, input::Age, settings::InvalidOption, text::Printable,
+};
 
 const HOUR: u64 = 3600;
 const DAY: u64 = 24 * HOUR;
@@ -19,6 +28,20 @@ pub struct DatabaseTenant {
     pub id: String,
     /// Slug or name in its row.
     pub label: Option<String>,
+    #[serde(skip)]
+    binding: Binding,
+}
+
+impl DatabaseTenant {
+    /// Binds a new tenant of a server to this row, because its id can change hands before the first run.
+    pub fn bind(&self, server: &Path, name: &str) -> Result<(), Error> {
+        let roster = Roster::open(server)?;
+        let is_new = |tenant: &Tenant| tenant.row.is_none() && tenant.id.as_ref() == Some(&self.id);
+        if let Some(tenant) = roster.tenant(name)?.filter(is_new) {
+            Binding::store(&roster, &[(&tenant, self.binding.clone())])?;
+        }
+        Ok(())
+    }
 }
 
 impl Plan {
@@ -64,10 +87,21 @@ impl Plan {
             return Err(Error::usage(format!("cannot list the tenants: the plan {} delivers from no database that has all of them", self.name))
                 .with_hint("add each one with `souverain tenant invite NAME --id VALUE`"));
         }
-        let (_, census) = self.export.census(session, &[], None)?;
-        let tenants = census.tenants().map(|row| DatabaseTenant {
-            id: row.id.clone(),
-            label: row.label.clone(),
+        let (database, census) = self.export.census(session, &[], None)?;
+        let tenants = census.tenants().map(|row| {
+            let mut binding = Binding::default();
+            if let Some(found) = census.find(&row.id) {
+                let bound = BoundRow {
+                    database: database.clone(),
+                    mark: found.mark,
+                };
+                binding.rows.insert(self.name.clone(), bound);
+            }
+            DatabaseTenant {
+                id: row.id.clone(),
+                label: row.label.clone(),
+                binding,
+            }
         });
         Ok(tenants.collect())
     }
@@ -76,11 +110,34 @@ impl Plan {
     pub(super) fn check_database(&self, session: &Session) -> Result<(), Error> {
         let trial = self.export.trial(session, &session.open_home()?);
         trial.check(session)?;
+        self.warn_of_missing_holders(session)?;
         trial.blind_spot.iter().try_for_each(|reason| {
             session.caution("reuse-unseen", format!(
                 "the plan {} cannot see the reuse of an id between two runs: {}; let a tenant leave before a new customer gets its id",
                 self.name, Printable(reason)))
         })
+    }
+
+    fn warn_of_missing_holders(&self, session: &Session) -> Result<(), Error> {
+        let server = session.home()?;
+        for name in self.copy.iter().flat_map(|copy| &copy.holders) {
+            let Err(error) = Settings::find(&server, name) else {
+                continue;
+            };
+            // Each tenant can have a holder of its own with this name.
+            let tenants =
+                Roster::current(&server)?.map_or(Ok(Vec::new()), |roster| roster.tenants())?;
+            let lacks_it =
+                |one: &Tenant| is_served(one) && Settings::find(&one.path, name).is_err();
+            if tenants.is_empty() || tenants.iter().any(lacks_it) {
+                let text = format!(
+                    "the plan {} cannot copy: {error}; `souverain copy add {name} ADDRESS` adds the holder",
+                    self.name
+                );
+                session.caution("unworkable-plan", Printable(&text))?;
+            }
+        }
+        Ok(())
     }
 
     /// Refuses keys that need the snapshot in the home of the plan, or a key to it.

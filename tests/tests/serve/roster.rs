@@ -81,6 +81,25 @@ fn all_tenants_of_a_database_get_free_names_once() {
 }
 
 #[test]
+fn added_tenant_is_bound_before_its_first_run() {
+    let host = start("('1', 'acme'), ('2', 'birch')");
+    let change = |sql| host.sandbox.sqlite("shop.db", sql);
+    change("ALTER TABLE tenants ADD created_at TEXT; UPDATE tenants SET created_at = '2020-01-01'");
+    host.cli("tenant add --from-plan nightly");
+    host.shell("cp home/recipients.txt tenants/acme && cp home/recipients.txt tenants/birch");
+    change("REPLACE INTO tenants VALUES ('2', 'other', '2021-02-03')");
+    host.run("run nightly").failed(1, "another row");
+    assert_eq!(names(&host, "state=stopped"), json!(["birch"]));
+    assert_eq!(names(&host, "state=delivered"), json!(["acme"]));
+
+    host.shell("mv tenants/acme away");
+    let status = host.run("status").stdout;
+    for hint in ["resume birch --accept-row", "mount its disk"] {
+        assert!(status.contains(hint), "{status}");
+    }
+}
+
+#[test]
 fn roster_lists_the_worst_first_and_a_tenant_sees_only_itself() {
     let host = start("('1', 'a'), ('2', 'b'), ('X3', 'c'), ('4', 'd')");
     for tenant in ["acme --id 1", "cedar --id X3", "dune --id 4"] {

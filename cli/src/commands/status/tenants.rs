@@ -12,7 +12,11 @@ pub(super) fn print(context: &Context, all: &Tenants<'_>) -> Result<(), Error> {
     let ui = &context.ui;
     ui.print_result("tenants", all, &all.summary)?;
     for problem in &all.problems {
-        let text = problem.text.replace('\n', "; ");
+        let mut text = problem.text.replace('\n', "; ");
+        // The error has the hint of only one cause.
+        if all.problems.len() > 1 && !problem.hint.is_empty() {
+            text = format!("{text}; {}", problem.hint.replace('\n', "; "));
+        }
         ui.print_result("tenant_problem", problem, format!("  {}", Printable(&text)))?;
     }
     let mut list = ShortList::default();

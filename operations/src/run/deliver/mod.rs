@@ -85,7 +85,11 @@ impl<'a> Round<'a> {
         plan: &'a Plan,
     ) -> Result<Self, Error> {
         let options = &plan.export.tenant;
-        let directory = homes::directory(home, options)?;
+        let directory = homes::directory(home, options);
+        if directory.is_err() && plan.export.dry_run {
+            plan.export.trial(session, home).warn(session)?;
+        }
+        let directory = directory?;
         let roster = if plan.export.dry_run {
             Roster::open_read_only(home.path())?
         } else {

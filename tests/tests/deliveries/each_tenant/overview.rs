@@ -97,7 +97,16 @@ fn checks_find_lost_copies_damage_and_lost_homes() {
     shell(service, "find disk -name '*.car' -delete");
     run(service, "copy test --all").exited(3, "3 tenants (acme, bolt, cora)");
     run(service, "copy remove vault").succeeded();
+    run(service, "plan check")
+        .succeeded()
+        .assert_stderr_has("there is no holder vault");
     run(service, "copy add vault ./moved").succeeded();
+    shell(
+        service,
+        "cp home/plans.toml good && echo '[' >> home/plans.toml",
+    );
+    run(service, "copy test").exited(1, "cannot tell whether copies are missing");
+    shell(service, "cp good home/plans.toml");
     assert!(
         run(service, "copy test")
             .succeeded()
