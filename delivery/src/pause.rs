@@ -33,6 +33,8 @@ pub(crate) struct Pause {
     /// Size of the copy of each node, by its own word.
     pub(crate) heard: BTreeMap<String, u64>,
     pub(crate) has_read_bucket: bool,
+    /// Holder whose later copy began the pause.
+    pub(crate) holder: Option<String>,
     /// Subscribers of the restored account that have been removed again.
     pub(crate) revoked: BTreeSet<Fingerprint>,
     pub(crate) is_confirmed: bool,
@@ -46,6 +48,7 @@ pub(crate) enum Reason {
     Forked,
     Copy,
     Claim,
+    Holder,
 }
 
 /// Evidence that begins no further pause.
@@ -99,6 +102,8 @@ impl Pause {
             Reason::Copy
         } else if self.proven == 0 && self.claimant.is_some() {
             Reason::Claim
+        } else if self.proven == 0 && self.holder.is_some() {
+            Reason::Holder
         } else {
             Reason::Older
         })
@@ -111,6 +116,7 @@ impl Reason {
             Self::Older => "the home went back in time",
             Self::Forked => "the tenant has another history of the log than its home",
             Self::Copy => "the home is a copy, and may be out of date",
+            Self::Holder => "a holder has a later delivery than the home",
             Self::Claim => "a subscriber claims a longer log, without a proof",
         }
     }

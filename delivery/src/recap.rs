@@ -16,6 +16,8 @@ use tlog::LogError;
 
 use crate::{
     DeliveryError, Fingerprint, History,
+    account_state::State,
+    homes,
     pause::{Pause, own_log},
     roster::guard::{roster_of, size_in_roster},
 };
@@ -41,7 +43,9 @@ pub(crate) struct Recap {
     pub(crate) subscriptions: BTreeMap<String, Logged>,
     /// Size of the log according to the roster, if the home lacks some of that.
     pub(crate) size_in_roster: Option<u64>,
-    /// Those of [`UNREPEATABLE`] in the entries that have come back.
+    /// True if the tenant has left, by the log or by the roster.
+    pub(crate) has_left: bool,
+    /// Those of [`UNREPEATABLE`] in the entries that have come back, and commands that only the roster has seen.
     pub(crate) to_repeat: BTreeSet<String>,
     /// Subscriptions that the roster or the operator has ended.
     revoked: BTreeSet<Fingerprint>,
@@ -79,9 +83,19 @@ impl Recap {
                 }
             }
         }
+        recap.has_left = recap.history.left.is_some();
         if recap.size_in_roster.is_some()
             && let Some((roster, name)) = roster_of(home)
         {
+            if let Some(tenant) = roster.tenant(&name)? {
+                recap.has_left |= tenant.has_left;
+                if tenant.is_leaving && State::read(home)?.leaving.is_none() {
+                    recap.to_repeat.insert("tenant leave".to_owned());
+                }
+                if tenant.is_suspended && !homes::is_suspended(home) {
+                    recap.to_repeat.insert("tenant suspend".to_owned());
+                }
+            }
             for one in roster.subscribers(&name)? {
                 if one.revoked_ms.is_some() {
                     recap.revoked.insert(one.fingerprint);

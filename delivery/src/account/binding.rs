@@ -53,6 +53,36 @@ pub enum RowChange {
     Renamed,
 }
 
+/// Binding in the roster or in a home. Either can come back from a backup.
+#[derive(Serialize, Deserialize)]
+struct Stored {
+    #[serde(flatten)]
+    binding: Binding,
+    #[serde(default)]
+    revision: u64,
+}
+
+impl Stored {
+    fn in_roster(tenant: &Tenant) -> Option<Self> {
+        serde_json::from_str(tenant.row.as_deref()?).ok()
+    }
+
+    fn in_home(tenant: &Tenant) -> Option<Self> {
+        files::read_state(&files::path(&tenant.path, FILE)).ok()?
+    }
+
+    fn next(tenant: &Tenant, binding: &Binding) -> Self {
+        let known = Self::in_roster(tenant)
+            .into_iter()
+            .chain(Self::in_home(tenant));
+        let last = known.map(|one| one.revision).max().unwrap_or(0);
+        Self {
+            binding: binding.clone(),
+            revision: last.saturating_add(1),
+        }
+    }
+}
+
 impl RowChange {
     /// Returns the `detail` of the stop in the roster.
     #[must_use]
@@ -67,11 +97,19 @@ impl RowChange {
 
 impl Binding {
     pub fn of(tenant: &Tenant) -> Result<Self, DeliveryError> {
-        let known = tenant
-            .row
-            .as_deref()
-            .and_then(|text| serde_json::from_str(text).ok());
-        known.map_or_else(|| Self::read_copy(&tenant.path), Ok)
+        let Some(Stored {
+            mut binding,
+            revision,
+        }) = Stored::in_roster(tenant)
+        else {
+            return Self::read_copy(&tenant.path);
+        };
+        // A restored roster must not end a stop: the id can have a new row that looks like the old one.
+        if binding.loss.is_none() {
+            let later = Stored::in_home(tenant).filter(|copy| copy.revision > revision);
+            binding.loss = later.and_then(|copy| copy.binding.loss);
+        }
+        Ok(binding)
     }
 
     /// Returns the default for a home that is not hosted.
@@ -94,6 +132,11 @@ impl Binding {
         if bindings.is_empty() {
             return Ok(());
         }
+        let bindings = Vec::from_iter(
+            bindings
+                .iter()
+                .map(|(tenant, binding)| (*tenant, Stored::next(tenant, binding))),
+        );
         let rows = bindings.iter().map(|(tenant, binding)| {
             let text = serde_json::to_string(binding).expect("plain structures serialize");
             (tenant.name.as_str(), Some(text))

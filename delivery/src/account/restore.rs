@@ -7,7 +7,7 @@ use snapshot::clock::now_ms;
 use tlog::OwnLog;
 
 use super::{Account, Leaving, Subscriber};
-use crate::{DeliveryError, Fingerprint, History, format::fingerprint, recap::Recap};
+use crate::{DeliveryError, Fingerprint, History, Promise, format::fingerprint, recap::Recap};
 
 /// Retrieval period of a tenant whose statement was lost, in seconds.
 const RETRIEVAL_PERIOD_S: u64 = 30 * 24 * 60 * 60;
@@ -38,8 +38,11 @@ impl Account<'_> {
                     None => state.promises.remove(&plan),
                 };
             }
-            if state.leaving.is_none() {
-                state.leaving = departure(&recap.history);
+            if recap.has_left && state.left().is_none() {
+                let new = departure(&recap.history);
+                let since = new.since;
+                let leaving = state.leaving.get_or_insert(new);
+                leaving.since = leaving.since.min(since);
             }
             Ok(ended.iter().map(|one| one.fingerprint).collect())
         })
@@ -108,19 +111,23 @@ impl Account<'_> {
                     events.push(self.event(Action::UNSUBSCRIBE, vec![logged.digest]));
                 }
             }
+            if recap.has_left {
+                let end =
+                    |plan: String| self.event(Action::PROMISE, Promise::subjects(None, &plan));
+                events.extend(std::mem::take(&mut state.promises).into_keys().map(end));
+            }
             Ok(OwnLog::new(self.home, self.session).resume(now_ms(), &events)?)
         })
     }
 }
 
 /// Returns the state in which a tenant that has left gets no delivery, and needs only a new statement.
-fn departure(history: &History) -> Option<Leaving> {
-    let (seq, _) = history.left?;
+fn departure(history: &History) -> Leaving {
     let last = BTreeMap::from_iter(history.deliveries.iter().map(|one| (&one.plan, one.seq)));
-    Some(Leaving {
-        since: last.into_values().min().unwrap_or(seq),
+    Leaving {
+        since: last.into_values().min().unwrap_or(0),
         keep_s: RETRIEVAL_PERIOD_S,
         saved: BTreeMap::new(),
         left: None,
-    })
+    }
 }

@@ -4,12 +4,15 @@
 //! the record of it, so that it also binds confined jobs; the roster only shows it.
 
 mod buckets;
+mod copies;
+mod poll;
 mod restore;
 mod review;
 pub(crate) mod subscribers;
 
 pub use self::{
     buckets::ask_buckets,
+    copies::ask_holders,
     restore::{Decision, confirm, take_bundle},
     review::{Awaited, Review},
 };

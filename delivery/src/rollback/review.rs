@@ -30,6 +30,8 @@ pub struct Review {
     pub missing: u64,
     /// Actions of returned entries that the operator has to repeat.
     pub to_repeat: BTreeSet<String>,
+    /// True if the tenant has left after the backup, and so gets no further delivery.
+    pub has_left: bool,
     pub awaited: Vec<Awaited>,
 }
 
@@ -82,6 +84,7 @@ impl Review {
             returned: recap.size.saturating_sub(pause.from),
             missing: recap.size_in_roster.unwrap_or(0).saturating_sub(recap.size),
             to_repeat: recap.to_repeat.clone(),
+            has_left: recap.has_left && state.left().is_none(),
             awaited: awaited(home.path(), pause, recap)?,
         })
     }

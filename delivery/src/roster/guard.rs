@@ -36,7 +36,7 @@ pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryErro
     let pause = Pause::read(home)?;
     let reason = pause.reason(home)?;
     let kind = match reason {
-        Reason::Older | Reason::Forked => StopKind::Rollback,
+        Reason::Older | Reason::Forked | Reason::Holder => StopKind::Rollback,
         Reason::Copy => StopKind::Copy,
         Reason::Claim => StopKind::Claim,
     };

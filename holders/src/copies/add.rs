@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use cid::Cid;
+use jiff::Timestamp;
+
 use super::{
     Address, Caller, CopyError, Records, Settings, StorageError, connect,
-    packs::Finder,
+    packs::{Finder, format::parse_record_file},
     storage::{READ_SIZE_MAX, Storage},
 };
 use crate::holder::settings::create_directory;
@@ -61,6 +64,25 @@ impl Settings {
             storage.put(path.trim_start_matches('/'), bytes.into(), None)?;
         }
         Ok(())
+    }
+
+    /// Lists the snapshots of this home in a directory or bucket, with their times by the holder's clock. Other holders list none.
+    pub fn list_snapshots(
+        &self,
+        caller: Caller<'_>,
+        timeout: Duration,
+    ) -> Result<Vec<(Cid, Option<Timestamp>)>, CopyError> {
+        let environment = self.environment(caller.home, caller.environment);
+        let storage = Storage::open(&self.address, &self.options, environment, caller.progress)?;
+        let Some(storage) = storage else {
+            return Ok(Vec::new());
+        };
+        storage.set_timeout(timeout);
+        let files = storage.list(&format!("{}/snapshots", self.folder(caller.home)))?;
+        let records = files
+            .iter()
+            .filter_map(|(file, stamp)| Some((parse_record_file(file)?.1, stamp.changed)));
+        Ok(records.collect())
     }
 
     /// Reads up to `len` bytes, and at most 64 MiB, of a file from [`put_files`](Self::put_files). A missing file has none.

@@ -120,6 +120,12 @@ impl RestoreStatus {
         notes.extend(review.unknown.iter().map(|fingerprint| {
             format!("{fingerprint} subscribed after the backup, and ends unless its node returns its key")
         }));
+        if review.has_left {
+            notes.push(format!(
+                "has left after the backup; `souverain tenant leave {}` signs a new statement",
+                tenant.name
+            ));
+        }
         if !review.to_repeat.is_empty() {
             let actions = Vec::from_iter(review.to_repeat).join(", ");
             notes.push(format!("lost changes that you must repeat: {actions}"));

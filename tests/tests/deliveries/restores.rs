@@ -223,6 +223,71 @@ fn bundle_returns_the_entries_and_the_operator_repeats_a_lost_revocation() {
 }
 
 #[test]
+fn later_delivery_at_the_holder_of_the_plan_stops_a_reset_server_once() {
+    let mut service = Service::without_files();
+    let acme = service.acme();
+    for line in [
+        "copy add vault ./vault",
+        "plan remove nightly --yes",
+        "plan add nightly sqlite:app.db --each-tenant tenants.id --copy-to vault",
+        "run nightly",
+    ] {
+        run(&service.operator, line).succeeded();
+    }
+    service.back_up(&[]);
+    service.deliver();
+    service.go_back(&ALL);
+    service.hide_copy();
+    let before = service.checkpoint();
+    run(&service.operator, "run nightly").failed(1, "a holder has a later delivery");
+    assert_eq!(service.checkpoint(), before);
+    run(&service.operator, "status").failed(1, "confirm-restore");
+    // No node has the lost delivery, so it stays unknown.
+    service.confirm("--force --yes").succeeded();
+    service.restart_for(&[&acme]);
+    service.deliver();
+    service.assert_delivers(&[&acme]);
+}
+
+#[test]
+fn roster_keeps_a_departure_that_the_restored_home_lacks() {
+    let mut service = Service::without_files();
+    let _acme = service.acme();
+    service.deliver();
+    service.back_up(&[]);
+    let leave = "tenant leave acme --without-receipt";
+    run(&service.operator, leave).succeeded();
+    service.go_back(&[ACME]);
+    let listed = service.confirm("--force --yes").succeeded().stdout;
+    assert!(listed.contains("has left after the backup"), "{listed}");
+    let objects = run(&service.operator, "run nightly --json")
+        .succeeded()
+        .objects();
+    assert_eq!(of_type(&objects, "tenant_delivery")[0]["outcome"], "left");
+    run(&service.operator, leave).succeeded();
+}
+
+#[test]
+fn restored_roster_gives_no_tenant_the_next_row_with_its_id() {
+    let mut service = Service::without_files();
+    let _acme = service.acme();
+    service.deliver();
+    service.back_up(&[]);
+    service.operator.sqlite(
+        "app.db",
+        "DELETE FROM notes; DELETE FROM tenants WHERE id = 1",
+    );
+    run(&service.operator, "run nightly").failed(1, "deliveries are stopped");
+    service
+        .operator
+        .sqlite("app.db", "INSERT INTO tenants VALUES (1)");
+    service.go_back(&["home"]);
+    run(&service.operator, "run nightly").failed(1, "deliveries are stopped");
+    run(&service.operator, "tenant resume acme --accept-row").succeeded();
+    run(&service.operator, "status").succeeded();
+}
+
+#[test]
 fn false_claim_pauses_only_its_tenant_and_only_once() {
     let service = Service::without_files();
     let acme = service.acme();

@@ -277,7 +277,7 @@ pub(super) fn parse_pack_file(file: &str) -> Option<(&str, &str)> {
 }
 
 /// Returns the folder and the root in the name of a record.
-pub(super) fn parse_record_file(file: &str) -> Option<(&str, Cid)> {
+pub(crate) fn parse_record_file(file: &str) -> Option<(&str, Cid)> {
     let (rest, root) = file.strip_suffix(".json")?.rsplit_once('/')?;
     let folder = rest.strip_suffix("snapshots")?.trim_end_matches('/');
     let root = root.parse().ok()?;

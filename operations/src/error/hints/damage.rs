@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+const NEW_HOME: &str = "keep the home as it is, and make a new one with \
+     `souverain --home NEW recover --from HOLDER -i HOME/identity.txt --new-home`";
 const FROM_PACKS: &str = "without a holder, copy all undamaged blocks to a new home with \
      `souverain --home NEW init` and `souverain --home NEW car import HOME/packs/*.car`, and restore there with \
      `-i HOME/identity.txt`. Keep the old home: only it has the keys of erasable snapshots";
@@ -22,9 +24,10 @@ pub(super) fn remedy(path: &Path) -> String {
         Some("log") => "the snapshots are not affected; keep a copy of the folder `log` of the home, and put it back from a \
              backup; or, to begin a new log, move this folder and all files `log-*.key` out of the home"
             .to_owned(),
-        _ => format!(
-            "keep the home as it is, and make a new one with \
-             `souverain --home NEW recover --from HOLDER -i HOME/identity.txt --new-home`; {FROM_PACKS}"
+        Some("index") => format!(
+            "if you have unpacked a backup over this home, restore it again into an empty directory. Otherwise, {NEW_HOME}; {FROM_PACKS}"
+        ),
+        _ => format!("{NEW_HOME}; {FROM_PACKS}"
         ),
     }
 }
