@@ -121,11 +121,12 @@ pub fn judge(history: &History, horizon: Horizon) -> Report {
         };
         let promises = history.promises.iter().filter(|one| one.plan == *plan);
         let mut promises = promises.peekable();
-        for delivery in history.deliveries.iter().filter(|one| one.plan == *plan) {
+        let deliveries = Vec::from_iter(history.deliveries.iter().filter(|one| one.plan == *plan));
+        for (delivery, limit_ms) in deliveries.iter().zip(limits(&deliveries, horizon)) {
             while let Some(promised) = promises.next_if(|one| one.seq < delivery.seq) {
                 timeline.change(promised);
             }
-            timeline.deliver(delivery);
+            timeline.deliver(delivery, limit_ms);
         }
         promises.for_each(|promised| timeline.change(promised));
         timeline.miss_before(horizon.complete_ms);
@@ -140,7 +141,35 @@ pub fn judge(history: &History, horizon: Horizon) -> Report {
     report
 }
 
+/// Returns for each delivery the earliest time of those after it, or of the end of the log.
+fn limits(deliveries: &[&Delivery], horizon: Horizon) -> Vec<u64> {
+    let end_ms = if horizon.complete_ms == 0 {
+        u64::MAX
+    } else {
+        horizon.complete_ms
+    };
+    let mut limits = vec![end_ms; deliveries.len()];
+    for next in (1..deliveries.len()).rev() {
+        limits[next - 1] = limits[next].min(deliveries[next].time_ms);
+    }
+    limits
+}
+
 impl Running {
+    /// Corrects the time of a delivery if both its receipt and the order of the log contradict it.
+    fn corrected(&self, stated_ms: u64, received_ms: u64, limit_ms: u64) -> u64 {
+        if received_ms < self.base_ms {
+            stated_ms
+        } else if stated_ms < self.base_ms {
+            // The operator gains nothing: it could have stated this time.
+            received_ms.min(self.due_ms)
+        } else if stated_ms > limit_ms {
+            stated_ms.min(received_ms)
+        } else {
+            stated_ms
+        }
+    }
+
     fn new(promise: Promise, base_ms: u64) -> Self {
         let due_ms = base_ms.saturating_add(promise.max_age_s * 1000);
         Self {
@@ -183,11 +212,17 @@ impl Timeline<'_> {
         };
     }
 
-    fn deliver(&mut self, delivery: &Delivery) {
-        let grace_ms = self.running.map_or(0, |one| one.promise.interval_s * 500);
-        self.miss_before(delivery.time_ms.saturating_sub(grace_ms));
-        let due_ms = self.running.map(|running| running.due_ms);
+    fn deliver(&mut self, delivery: &Delivery, limit_ms: u64) {
         let receipt = delivery.receipts.iter().min_by_key(|one| one.time_ms);
+        let made_ms = self
+            .running
+            .zip(receipt)
+            .map_or(delivery.time_ms, |(running, receipt)| {
+                running.corrected(delivery.time_ms, receipt.time_ms, limit_ms)
+            });
+        let grace_ms = self.running.map_or(0, |one| one.promise.interval_s * 500);
+        self.miss_before(made_ms.saturating_sub(grace_ms));
+        let due_ms = self.running.map(|running| running.due_ms);
         let is_in_time = |time_ms: u64| due_ms.is_none_or(|due_ms| time_ms <= due_ms);
         let signer = receipt.and_then(|receipt| {
             let mut subscribers = self.history.subscribers.iter().rev();
@@ -196,7 +231,7 @@ impl Timeline<'_> {
         self.periods.push(Period {
             plan: self.plan.to_owned(),
             state: match receipt {
-                _ if !is_in_time(delivery.time_ms) => State::Late,
+                _ if !is_in_time(made_ms) => State::Late,
                 Some(_) => State::Confirmed,
                 None => State::Unconfirmed,
             },
@@ -219,7 +254,7 @@ impl Timeline<'_> {
             },
             contents: Some(delivery.contents),
         });
-        self.running = (self.running).map(|old| Running::new(old.promise, delivery.time_ms));
+        self.running = (self.running).map(|old| Running::new(old.promise, made_ms));
     }
 
     /// Adds the periods that were due before a time.
@@ -368,6 +403,25 @@ mod tests {
                 (Confirmed, TimeSource::Operator)
             ]
         );
+    }
+
+    #[test]
+    fn receipt_corrects_a_wrong_clock_and_hides_no_gap() {
+        for (stated, last, missing) in
+            [(9000.0, 51, 0), (1.0, 51, 0), (9000.0, 75, 1), (1.0, 75, 1)]
+        {
+            let mut history = history(&[(3.0, None), (stated, None), (f64::from(last), None)]);
+            history.deliveries[1].receipts.push(Receipt {
+                node: String::new(),
+                time_ms: 27 * HOUR,
+                signature: Vec::new(),
+            });
+            let periods = periods(&history, 76);
+            let broken = periods
+                .iter()
+                .filter(|one| matches!(one.state, Missing | Late));
+            assert_eq!(broken.count(), missing, "{stated} {last}");
+        }
     }
 
     #[test]

@@ -32,6 +32,7 @@ const DIRECTORY: &str = "subscriptions";
 /// Times for which a node that has never seen a promise may stay without an answer: before its first sync, and later.
 const FIRST_SYNC_MS: u64 = 26 * 3_600_000;
 const SILENCE_MAX_MS: u64 = 8 * 24 * 3_600_000;
+const CLOCK_SKEW_MAX_MS: u64 = 600_000;
 
 /// Times are in milliseconds since 1970, by the clock of the tenant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -221,7 +222,14 @@ impl Subscription {
         history.deliveries.retain_mut(|delivery| {
             let newest = self.received.get(&delivery.plan);
             let newest = newest.filter(|newest| delivery.seq <= newest.seq);
-            (newest.map(|newest| delivery.time_ms = delivery.time_ms.min(newest.time_ms))).is_some()
+            let Some(newest) = newest else {
+                return false;
+            };
+            delivery.time_ms = delivery.time_ms.min(newest.time_ms);
+            for receipt in &mut delivery.receipts {
+                receipt.time_ms = receipt.time_ms.min(newest.time_ms);
+            }
+            true
         });
         let mut promises = periods::judge(&history, Horizon::default()).open;
         for open in (promises.iter_mut()).filter(|open| !self.received.contains_key(&open.plan)) {
@@ -253,10 +261,17 @@ impl Subscription {
         })
     }
 
+    /// Returns the last time at which the copy of the log was complete, unless the clock was ahead then.
+    #[must_use]
+    pub fn complete_ms(&self) -> Option<u64> {
+        self.checked_ms
+            .filter(|checked_ms| *checked_ms <= now_ms() + CLOCK_SKEW_MAX_MS)
+    }
+
     /// Says that a promise has passed. Blames the operator only if its log, as of a later time, has no further delivery.
     fn passed(&self, due: Timestamp, has_all: bool) -> Problem {
         let what = format!("a delivery for {} was due at {due}", self.tenant);
-        let (what, hint) = match self.checked_ms.map(time) {
+        let (what, hint) = match self.complete_ms().map(time) {
             Some(checked) if has_all && checked > due => (
                 format!("{what}, and the operator's log has none"),
                 "ask the operator; `souverain log deliveries` shows each period",

@@ -40,7 +40,8 @@ impl Options {
             Some(plan) => format!("run `souverain run {} --accept-gap`", Printable(plan)),
             None => "repeat the command with `--accept-gap`".to_owned(),
         };
-        doubts::warn_of_clock(session, &rules, &listed, labels, &command)?;
+        let command = self.series.is_none().then_some(&*command);
+        doubts::warn_of_clock(session, &rules, &listed, labels, command)?;
         let reasons = rules.apply(&listed, now, &TimeZone::system());
         let covered = listed.into_iter().zip(reasons);
         let covered = covered.filter(|(snapshot, _)| rules.covers(snapshot));
@@ -64,7 +65,10 @@ impl Options {
             Decision::new(snapshot.root, Some(snapshot), reasons, labels)
         });
         let decisions: Vec<_> = decisions.collect();
-        doubts::note_lacking_data(session, &decisions);
+        // A subscriber cannot export again, and `sync` has its own advice.
+        if self.series.is_none() {
+            doubts::note_lacking_data(session, &decisions);
+        }
         Ok(decisions)
     }
 

@@ -164,9 +164,10 @@ impl Options {
         let read = |subscription: subscription::Subscription| {
             let origin = Some(subscription.origin().to_owned());
             let log = LogOption { origin }.open(session)?;
+            let complete_ms = subscription.complete_ms();
             Ok(Evidence {
                 tenant: Some(subscription.tenant),
-                ..self.read_log(session, &log, subscription.checked_ms)?
+                ..self.read_log(session, &log, complete_ms)?
             })
         };
         subscriptions.into_iter().map(read).collect()
