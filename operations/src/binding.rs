@@ -7,7 +7,7 @@ use delivery::{
     homes::is_same_id,
     roster::{Roster, StopKind, Tenant},
 };
-use privacy::tenant::{Census, RowMark};
+use privacy::tenant::{Census, RowMark, RowState};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::Home;
@@ -61,6 +61,10 @@ pub fn decide(
         session,
         decision,
         all: &all,
+        renamed: all
+            .iter()
+            .filter_map(|tenant| Some((tenant, renamed_row(tenant)?)))
+            .collect(),
         plans: plan::read(home.path())?,
         censuses: BTreeMap::new(),
     };
@@ -74,6 +78,7 @@ pub fn decide(
         session.logged(|| {
             session.log_entry.begin(&home, Action::CONFIG)?;
             for tenant in departed {
+                Binding::retire_requests(&roster, &tenant.name)?;
                 session
                     .account(&Home::open(&tenant.path)?)
                     .release_id(&tenant.name)?;
@@ -96,6 +101,8 @@ struct Search<'a> {
     session: &'a Session,
     decision: &'a Decision,
     all: &'a [Tenant],
+    /// Tenants whose rows have other ids now.
+    renamed: Vec<(&'a Tenant, BoundRow)>,
     plans: Vec<Plan>,
     /// Name and tenants of the database of each plan that was read.
     censuses: BTreeMap<String, Result<(String, Census), Error>>,
@@ -114,7 +121,32 @@ impl<'a> Search<'a> {
             );
         }
         let named = all.iter().filter(|one| names.contains(&one.name));
-        named.map(|tenant| self.change(tenant)).collect()
+        let changes = named
+            .map(|tenant| self.change(tenant))
+            .collect::<Result<Vec<_>, _>>()?;
+        // A restore can renumber all keys, so the operator has the last word.
+        for doubt in changes.iter().filter_map(|change| self.doubt(change)) {
+            self.session.caution("tenant", format!("{doubt}; unless the keys were renumbered, the next run delivers the data of another customer"))?;
+        }
+        Ok(changes)
+    }
+
+    /// Says so if a tenant would get the row to which another one is bound.
+    fn doubt(&self, change: &Change<'_>) -> Option<String> {
+        if *self.decision == Decision::Follow {
+            return None;
+        }
+        let Decided { tenant, id, .. } = &change.decided;
+        let (owner, _) = self.renamed.iter().find(|(other, row)| {
+            other.name != *tenant
+                && self.censuses.values().flatten().any(|(database, census)| {
+                    *database == row.database && census.compare(id, &row.mark) == RowState::Same
+                })
+        })?;
+        Some(format!(
+            "the id {id:?} of {tenant} leads to the row of the tenant {}",
+            owner.name
+        ))
     }
 
     fn all_that_fit(&mut self) -> Result<Vec<Change<'a>>, Error> {
@@ -131,12 +163,18 @@ impl<'a> Search<'a> {
                         "cannot resume {}: its row has another id",
                         tenant.name
                     ))
-                    .with_hint("pass `--follow-row`, or name the tenant"),
+                    .with_hint("`souverain tenant resume --all --follow-row` gives each tenant the new id of its row"),
                 );
                 continue;
             }
             match self.change(tenant) {
-                Ok(change) => changes.push(change),
+                Ok(change) => match self.doubt(&change) {
+                    Some(doubt) => errors.push(
+                        Error::failed(format!("cannot resume {}: {doubt}", tenant.name))
+                            .with_hint("`souverain status` says how to decide about each tenant"),
+                    ),
+                    None => changes.push(change),
+                },
                 Err(error) => errors.push(error),
             }
         }
@@ -301,6 +339,18 @@ impl<'a> Search<'a> {
     }
 }
 
+fn renamed_row(tenant: &Tenant) -> Option<BoundRow> {
+    let binding = Binding::of(tenant).ok()?;
+    let loss = binding
+        .loss
+        .as_ref()
+        .filter(|loss| loss.change == RowChange::Renamed)?;
+    Some(BoundRow {
+        database: loss.database.clone(),
+        mark: binding.mark(&loss.plan, &loss.database)?.clone(),
+    })
+}
+
 /// Changes all ids before it ends any stop, so that a kill in the middle of a swap leaves both tenants stopped.
 fn apply(
     session: &Session,
@@ -323,6 +373,11 @@ fn apply(
             .account(&Home::open(&tenant.path)?)
             .decide_row(verb, &decided.id)?;
     }
+    let moved = changes
+        .iter()
+        .filter(|one| one.decided.id != one.decided.former_id);
+    let moves = Vec::from_iter(moved.map(|one| (one.tenant, &*one.decided.id)));
+    Binding::move_requests(roster, &moves)?;
     // Until its binding is stored, the next round would stop a tenant again.
     for change in changes {
         roster.clear_stop(&change.tenant.name, StopKind::Row)?;

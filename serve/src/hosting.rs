@@ -180,6 +180,7 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
             Refusal::Conflict.with("a job or another command uses the home of the tenant", hint)
         );
     }
+    delivery::account::Binding::retire_requests(&roster, &tenant.name)?;
     service.record(
         &service.tenants.own_home,
         &[event(Action::TENANT_REMOVE, token, "tenant", &tenant.name)],

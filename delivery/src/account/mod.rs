@@ -6,6 +6,7 @@ mod keys;
 mod leaving;
 mod reach;
 mod rekey;
+mod requests;
 mod restore;
 mod subscribers;
 mod terms;

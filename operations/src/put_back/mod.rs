@@ -10,6 +10,7 @@ use std::{fs::File, io::Write, path::Path};
 
 use cid::Cid;
 use connectors::database::{self, Database, Intent, Location, RewritableDatabase, Triggers};
+use delivery::account::Binding;
 use privacy::{
     map::Map,
     subject::StoredMap,
@@ -21,7 +22,7 @@ pub use crate::restore::tenant_options::PutBackOptions;
 use crate::{
     Error, Session,
     erasures::Erasures,
-    export,
+    export::{self, binding},
     restore::{self, Settings},
     text::{Printable, shell_quoted},
 };
@@ -110,7 +111,12 @@ pub fn run(
             (&input, opening),
             (tenant, settings),
             (request, &erasures),
-            |wanted, stored| run.write(wanted, stored, &erasures, on_event),
+            |wanted, stored, hosted| {
+                if let Some(home) = hosted.filter(|_| tenant.put_back) {
+                    run.refuse_other_row(&Binding::of_home(home.path())?)?;
+                }
+                run.write(wanted, stored, &erasures, on_event)
+            },
         );
         read.map_err(|error| input.explain(error))?
     })
@@ -122,6 +128,27 @@ impl Run<'_> {
         let stored = StoredMap::find(&self.session.open_home()?, &self.location.identity)?;
         let stored = stored.filter(|_| self.options.map.is_none());
         (self.options.rows()).request(stored.map_or_else(Map::default, |stored| stored.map))
+    }
+
+    /// Fails if a delivery would overwrite the customer who has the id of its tenant now.
+    fn refuse_other_row(&self, bound: &Binding) -> Result<(), Error> {
+        let request = self.request()?;
+        let Some(name) = binding::tenant_of(&request).filter(|_| !bound.rows.is_empty()) else {
+            return Ok(());
+        };
+        let mut database = connectors::open_database(self.url.as_ref())?;
+        if binding::replaced(
+            self.session,
+            &mut *database,
+            &request.map,
+            &[(&name, bound)],
+        )?
+        .is_empty()
+        {
+            return Ok(());
+        }
+        Err(Error::failed("cannot put the delivery back: the id of its tenant now belongs to another row")
+            .with_hint("the database is unchanged; `--new-ids` adds the tenant beside the other one; if the row is its own, accept it first: docs/tenant-ids.md"))
     }
 
     fn write(

@@ -43,18 +43,23 @@ pub(super) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, 
     file::hold(session, options)
 }
 
-/// Reads the rows of the tenant, and calls `f` with them and with their database.
+/// Reads the rows of the tenant, and calls `f` with them, their database, and the hosted home of a delivery.
 pub(super) fn read<T>(
     session: &Session,
     (input, opening): (&HeldBlocks, Opening),
     (options, settings): (&PutBackOptions, &Settings),
     (request, erasures): (Request, &Erasures),
-    f: impl FnOnce(&Wanted, &mut dyn Database) -> T,
+    f: impl FnOnce(&Wanted, &mut dyn Database, Option<Home>) -> T,
 ) -> Result<T, Error> {
     let blocks = &*input.blocks;
     let snapshot = opening.open(session, blocks, &input.root)?;
     let is_own = session.is_own(&input.root, &snapshot)?;
-    let is_hosted = !is_own && home_of_delivery(session, &input.root, options)?.is_some();
+    let hosted = if is_own {
+        None
+    } else {
+        home_of_delivery(session, &input.root, options)?
+    };
+    let is_hosted = hosted.is_some();
     if !(is_own || is_hosted || settings.trust.trust_snapshot) {
         return Err(Error::failed(
             "no log of this home or of its tenants says that it exported the snapshot",
@@ -91,7 +96,7 @@ pub(super) fn read<T>(
             "the files in the snapshot are not restored; `souverain import --path` restores some",
         );
     }
-    Ok(f(&wanted, &mut stored))
+    Ok(f(&wanted, &mut stored, hosted))
 }
 
 /// Replaces the hints that name options of `export`.

@@ -158,6 +158,7 @@ impl<'a> Planned<'a> {
                 .begin(home, entry::Action::SUBJECT_ERASE)?;
             let step = session.step("erasing");
             let mut tenants = Tenants::read(home);
+            tenants.drop_replaced(session, &self.search.maps);
             let (progress, marks) = (&session.progress, self.erasure.marks(home));
             let done = (self.erasure).run(home, &tenants.addressees, is_exact, progress);
             let mut done = done.map_err(|error| self.search.censor(error.into()))?;

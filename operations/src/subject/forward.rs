@@ -1,21 +1,26 @@
 //! Tells the hosted tenants of an erasure, so that restores of their deliveries leave the person out too.
 
-use std::{fmt::Display, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+    path::{Path, PathBuf},
+};
 
 use delivery::{
     Account, DeliveryError,
     account::{Binding, Reaches},
     homes,
 };
-use privacy::subject::{Addressee, Forwarded};
+use privacy::subject::{Addressee, Forwarded, StoredMap};
 use snapshot::home::Home;
 
-use crate::{Error, Session, text::Printable};
+use crate::{Error, Session, export::binding, text::Printable};
 
 /// The tenants that have got deliveries from a server's home.
 #[derive(Default)]
 pub(super) struct Tenants {
     pub(super) addressees: Vec<Addressee>,
+    bindings: BTreeMap<PathBuf, Binding>,
     /// Tenants that may lack the erasure, each with the reason.
     failures: Vec<(String, Error)>,
 }
@@ -64,6 +69,9 @@ impl Tenants {
                         former_ids: binding.former_ids.clone(),
                     });
                     tenants.addressees.extend(addressees);
+                    if binding.rows.values().any(|row| row.mark.column.is_some()) {
+                        tenants.bindings.insert(hosted.path, binding);
+                    }
                 }
                 Err(error) => {
                     let whom = format!("the tenant {}", hosted.name);
@@ -72,6 +80,25 @@ impl Tenants {
             }
         }
         tenants
+    }
+
+    /// Leaves out the tenants whose ids have gone to other customers since the last round.
+    pub(super) fn drop_replaced(&mut self, session: &Session, maps: &[StoredMap]) {
+        let (homes, bound): (Vec<_>, Vec<_>) = (self.addressees.iter())
+            .filter_map(|one| Some((&one.home, (&one.tenant, self.bindings.get(&one.home)?))))
+            .unzip();
+        // The erasure itself reports a database or a column that cannot be read.
+        let search = |stored: &StoredMap| {
+            binding::replaced(session, &mut *stored.open().ok()?, &stored.map, &bound).ok()
+        };
+        let found = maps.iter().filter(|_| !bound.is_empty()).filter_map(search);
+        let replaced = BTreeSet::from_iter(found.flatten().map(|position| homes[position].clone()));
+        self.addressees.retain(|one| !replaced.contains(&one.home));
+        for home in replaced {
+            let error = Error::failed("its id no longer leads to its row");
+            self.failures
+                .push((format!("the tenant {}", name_of(&home)), error));
+        }
     }
 
     /// Offers the changed lists to the nodes of their tenants, and returns the names of these tenants.

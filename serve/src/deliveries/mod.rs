@@ -59,9 +59,13 @@ pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result
         .filter(|other| *other != name)
         .filter_map(|other| service.tenants.find(other).ok());
     match others.find(|other| has_it(other)) {
-        Some(other) if other.has_spare_id() => with_account(service, None, &other, |account| {
-            account.release_id(&other.name)
-        }),
+        Some(other) if other.has_spare_id() => {
+            let roster = service.roster()?;
+            delivery::account::Binding::retire_requests(&roster, &other.name)?;
+            with_account(service, None, &other, |account| {
+                account.release_id(&other.name)
+            })
+        }
         Some(other) => Err(Refusal::Conflict.with(
             format!("the id belongs to the tenant {}", other.name),
             "check the id: each tenant gets all rows that have its id",

@@ -4,9 +4,13 @@
 
 mod round;
 
+use std::collections::BTreeMap;
+
 use connectors::database::Database;
 use delivery::account::{Binding, State};
 use privacy::{
+    map::Map,
+    subject::TenantName,
     subset::Request,
     tenant::{Census, CensusRequest, EachTenant, RowState},
 };
@@ -20,41 +24,75 @@ pub(crate) fn admit(
     database: &mut dyn Database,
     request: &Request,
 ) -> Result<(), Error> {
-    let (column, id) = match (&request.tenant, &request.tenant_schema) {
-        (Some(tenant), _) => (tenant.column.as_str(), &tenant.value),
-        (None, Some(name)) => ("schema", name),
-        (None, None) => return Ok(()),
+    let Some(name) = tenant_of(request) else {
+        return Ok(());
     };
+    let id = name.value();
     let Some(home) = session.open_home_if_any()? else {
         return Ok(());
     };
     let binding = Binding::of_home(home.path())?;
     let refusal =
         Error::failed("cannot select the rows of this tenant: its id no longer leads to its row");
-    if binding.former_ids.contains(id) {
+    if binding.former_ids.iter().any(|former| former == id) {
         return Err(refusal.with_hint("select them by its new id, which `souverain tenant list` prints in the home of the server"));
     }
     let refusal = refusal.with_hint("the operator decides: after the next deliveries, `souverain status` in the home of the server says how");
     if binding.loss.is_some() {
         return Err(refusal);
     }
-    if let Some(mark) = binding.mark("", &database_name(&database.description().identity))
-        && State::read(home.path())?.id.as_ref() == Some(id)
-        && let Ok(each) = column.parse::<EachTenant>()
+    if !binding.rows.is_empty()
+        && State::read(home.path())?.id.as_deref() == Some(id)
+        && !replaced(session, database, &request.map, &[(&name, &binding)])?.is_empty()
     {
-        let wanted = CensusRequest {
-            each: &each,
-            map: &request.map,
-            ids: std::slice::from_ref(id),
-            known_column: mark.column.as_deref(),
-        };
-        if Census::read(database, wanted, &session.progress)?.compare(id, mark)
-            == RowState::Replaced
-        {
-            return Err(refusal);
-        }
+        return Err(refusal);
     }
     Ok(())
+}
+
+pub(crate) fn tenant_of(request: &Request) -> Option<TenantName> {
+    let schema = request.tenant_schema.clone().map(TenantName::Schema);
+    request.tenant.clone().map(TenantName::from).or(schema)
+}
+
+/// Returns the positions of the tenants whose names lead to other rows now, even if no round has seen that yet.
+pub(crate) fn replaced(
+    session: &Session,
+    database: &mut dyn Database,
+    map: &Map,
+    tenants: &[(&TenantName, &Binding)],
+) -> Result<Vec<usize>, Error> {
+    let own = database_name(&database.description().identity);
+    let mut by_column = BTreeMap::<_, Vec<_>>::new();
+    for (position, (name, binding)) in tenants.iter().enumerate() {
+        let column = match name {
+            TenantName::Key { column, .. } => column.as_str(),
+            TenantName::Schema(_) => "schema",
+        };
+        if let Some(mark) = binding.mark("", &own).filter(|mark| mark.column.is_some()) {
+            by_column
+                .entry(column)
+                .or_default()
+                .push((position, name.value(), mark));
+        }
+    }
+    let mut positions = Vec::new();
+    for (column, mut bound) in by_column {
+        let Ok(each) = column.parse::<EachTenant>() else {
+            continue;
+        };
+        let ids = Vec::from_iter(bound.iter().map(|(_, id, _)| (*id).to_owned()));
+        let wanted = CensusRequest {
+            each: &each,
+            map,
+            ids: &ids,
+            known_column: bound[0].2.column.as_deref(),
+        };
+        let census = Census::read(database, wanted, &session.progress)?;
+        bound.retain(|(_, id, mark)| census.compare(id, mark) == RowState::Replaced);
+        positions.extend(bound.iter().map(|(position, ..)| *position));
+    }
+    Ok(positions)
 }
 
 /// Returns the name under which a binding knows a database.

@@ -251,7 +251,17 @@ impl Bound {
             };
         };
         match census.compare(&self.id, mark) {
-            RowState::Same => None,
+            RowState::Same => {
+                let delivered_ms = self
+                    .tenant
+                    .plans
+                    .iter()
+                    .filter_map(|one| one.delivered_ms)
+                    .max()?;
+                census
+                    .seems_new(&self.id, mark, delivered_ms)
+                    .then_some(RowChange::Replaced)
+            }
             _ if census.follow(mark).is_some_and(|row| row.id != self.id) => {
                 Some(RowChange::Renamed)
             }

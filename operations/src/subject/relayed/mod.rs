@@ -5,6 +5,7 @@
 
 mod outcome;
 
+use delivery::{account::Binding, roster::Roster};
 use privacy::subject::{Language, PersonalData, Register, Scope};
 use protocol::log::entry;
 use serde::{Deserialize, Serialize};
@@ -22,7 +23,9 @@ use super::{
     requests::{self, Change},
     warn_of_all, warn_of_gaps,
 };
-use crate::{Error, Session, Warning, input::KeyOptions, restore::warn_of_cautions};
+use crate::{
+    Error, Session, Warning, export::binding, input::KeyOptions, restore::warn_of_cautions,
+};
 
 const STAYS_OPEN: &str = "request-stays-open";
 
@@ -99,6 +102,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         let mut search = Search::new(session, &person)?;
         censor = Censor::new(&options.who, &search.inquiry().file_roots());
         search.censor = Some(censor.clone());
+        options.require_row(&search)?;
         match &options.task {
             Task::Erase { dry_run, request } => options.erase(&search, *dry_run, *request),
             Task::Export(download) => session
@@ -141,6 +145,40 @@ impl Options {
             all_tenants: self.all_tenants,
             ..PersonOptions::new(who)
         }
+    }
+
+    /// Fails if the id of the tenant that asks has gone to another customer since the last round.
+    fn require_row(&self, search: &Search<'_>) -> Result<(), Error> {
+        let Some(name) = self.tenant.as_ref().filter(|_| self.is_from_tenant) else {
+            return Ok(());
+        };
+        let mut bindings = vec![Binding::of_home(search.home.path())?];
+        // Only the register of the server has no prefix.
+        if self.id_prefix.is_empty()
+            && let Some(roster) = Roster::current(search.home.path())?
+        {
+            for holder in roster.names_with_id(name.value())? {
+                bindings.extend(
+                    roster
+                        .tenant(&holder)?
+                        .as_ref()
+                        .map(Binding::of)
+                        .transpose()?,
+                );
+            }
+        }
+        let bound = bindings.iter().filter(|one| !one.rows.is_empty());
+        let bound = Vec::from_iter(bound.map(|one| (name, one)));
+        for stored in search.maps.iter().filter(|_| !bound.is_empty()) {
+            if !binding::replaced(search.session, &mut *stored.open()?, &stored.map, &bound)?
+                .is_empty()
+            {
+                return Err(Error::failed(
+                    "the id of the tenant no longer leads to its row",
+                ));
+            }
+        }
+        Ok(())
     }
 
     fn export(

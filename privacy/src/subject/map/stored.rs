@@ -211,7 +211,7 @@ impl StoredMap {
     }
 
     /// Opens the database for reading.
-    pub(in crate::subject) fn open(&self) -> Result<Box<dyn Database>, PrivacyError> {
+    pub fn open(&self) -> Result<Box<dyn Database>, PrivacyError> {
         Location::parse(&self.database)?;
         Ok(connectors::open_database(self.address().as_ref())?)
     }

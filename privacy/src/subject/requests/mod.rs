@@ -226,6 +226,21 @@ impl<'a> Register<'a> {
         self.save().map(|()| request)
     }
 
+    /// Gives each request of a tenant the id that `new_id` returns for its present id and its time of receipt.
+    pub fn change_tenants(
+        &mut self,
+        new_id: impl Fn(&str, Timestamp) -> Option<String>,
+    ) -> Result<(), PrivacyError> {
+        for request in &mut self.requests {
+            if let Some(tenant) = &mut request.tenant
+                && let Some(id) = new_id(tenant.value(), request.received)
+            {
+                *tenant = tenant.with_value(&id);
+            }
+        }
+        self.save()
+    }
+
     fn find(
         &mut self,
         id: u64,

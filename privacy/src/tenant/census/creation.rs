@@ -93,6 +93,12 @@ impl Creation {
             .is_some_and(|(time, _)| time > i128::from(time_ms) * 1000 + ZONE_MAX_US)
     }
 
+    /// Returns true if this is later than a time in at least one time zone.
+    pub(super) fn can_be_after(&self, time_ms: u64) -> bool {
+        self.parse()
+            .is_some_and(|(time, _)| time > i128::from(time_ms) * 1000 - ZONE_MAX_US)
+    }
+
     /// Returns microseconds since 1970. A time without a zone counts as UTC.
     fn parse(&self) -> Option<(i128, Form)> {
         if let Ok(number) = self.text.parse::<f64>() {

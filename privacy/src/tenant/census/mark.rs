@@ -70,6 +70,24 @@ impl RowMark {
             && common(&self.created, &earlier.created).any(|(now, _)| now.is_some())
     }
 
+    /// Returns true if the row has a recent time in place of a missing one, or of one in a column that is gone.
+    pub(super) fn has_new_time(&self, earlier: &Self, since_ms: u64) -> bool {
+        let times = || self.created.values().flatten();
+        !earlier.created.is_empty()
+            && times().any(|now| now.can_be_after(since_ms))
+            && !times().any(|now| {
+                earlier
+                    .created
+                    .values()
+                    .flatten()
+                    .any(|then| now.can_be(then))
+            })
+    }
+
+    pub(super) fn has_time_of(&self, other: &Self) -> bool {
+        self.created == other.created
+    }
+
     /// Returns true if the row has a column for its time of creation, but no time.
     pub(super) fn is_undated(&self) -> bool {
         !self.created.is_empty() && self.created.values().all(Option::is_none)

@@ -148,6 +148,21 @@ impl Census {
         state
     }
 
+    /// Returns true if the row of an id seems newer than `since_ms`, although [`Self::compare`] has no two times to compare.
+    #[must_use]
+    pub fn seems_new(&self, id: &str, earlier: &RowMark, since_ms: u64) -> bool {
+        // A migration gives many rows the same time.
+        let is_alone = |mark: &RowMark| {
+            self.rows
+                .iter()
+                .filter(|row| row.mark.has_time_of(mark))
+                .nth(1)
+                .is_none()
+        };
+        self.rows_of(id)
+            .any(|row| row.mark.has_new_time(earlier, since_ms) && is_alone(&row.mark))
+    }
+
     /// Returns the row with the primary key and the time of creation of a mark, whatever its id is now.
     #[must_use]
     pub fn follow(&self, earlier: &RowMark) -> Option<&TenantRow> {

@@ -184,3 +184,45 @@ fn plan_that_cannot_work_is_named_before_the_first_tenant() {
     assert!(!added.succeeded().stderr.contains("cannot"));
     service.typed("run good --dry-run").succeeded();
 }
+
+#[test]
+fn reuse_is_seen_without_an_earlier_time_in_the_same_column() {
+    let service = Service::bound("sqlite:shop.db", "tenants.id", ["1", "2"]);
+    service.change_shop("ALTER TABLE tenants ADD created_at; UPDATE tenants SET created_at = '2020-01-01' WHERE id = 1");
+    service.run(&[]).ended(0, &["delivered"; 2]);
+    service.change_shop("ALTER TABLE tenants RENAME created_at TO inserted_at; UPDATE tenants SET inserted_at = datetime() WHERE id = 2");
+    service.run(&[]).ended(1, &["delivered", "failed"]);
+}
+
+#[test]
+fn row_and_requests_of_a_tenant_never_go_to_another_one() {
+    let service = Service::bound("sqlite:shop.db", "tenants.slug", ["a", "b"]);
+    for id in ["a", "b"] {
+        service
+            .typed(&format!(
+                "subject requests add access {id}@example.org --tenant tenants.slug={id}"
+            ))
+            .succeeded();
+    }
+    service.change_shop("DELETE FROM orders WHERE id = 2; DELETE FROM tenants WHERE id = 2; UPDATE tenants SET slug = 'b'");
+    let listed = service.as_tenant("bolt", &["list"]);
+    let cid = listed.split(' ').next().expect("a delivery");
+    service.typed(&format!("import {cid} --into sqlite:shop.db --put-back --tenant tenants.slug=b -i reader/identity.txt")).exited(1, "belongs to another row");
+    service.run(&[]).ended(1, &["failed"; 2]);
+    service
+        .typed("tenant resume --all --accept-row")
+        .exited(1, "cannot resume");
+    service
+        .typed("tenant resume bolt --accept-row --dry-run")
+        .exited(0, "the row of the tenant acme");
+    service
+        .typed("tenant leave bolt --without-receipt")
+        .succeeded();
+    service.typed("tenant resume acme --follow-row").succeeded();
+    let requests = service
+        .typed("subject requests --json")
+        .succeeded()
+        .objects();
+    assert_eq!(requests[0]["tenant"], "tenants.slug=b");
+    assert_eq!(requests[1]["tenant"], "tenants.slug=b (until bolt left)");
+}

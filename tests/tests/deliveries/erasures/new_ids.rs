@@ -28,3 +28,15 @@ fn erasure_skips_a_stopped_tenant_and_reaches_deliveries_under_a_former_id() {
     assert_eq!(tenants, json!(["acme"]));
     assert!(!dump(service.node(0), "users", &[]).stdout.contains(ALICE));
 }
+
+#[test]
+fn id_that_changed_hands_after_the_last_run_gives_no_erasure() {
+    let server = Sandbox::new();
+    server.sqlite("shop.sqlite", SHOP);
+    let service = Service::new(server, "sqlite:shop.sqlite", "tenants.name", NAMES);
+    let sql = "UPDATE tenants SET name = 'zeta' WHERE id = 1; UPDATE tenants SET name = 'acme' WHERE id = 2";
+    service.server.sqlite("shop.sqlite", sql);
+    let (_, ran) = service.erase(&["--tenant", "tenants.name=acme"]);
+    assert_eq!(service.list(0), None);
+    assert!((ran.stdout + &ran.stderr).contains("erasure-not-forwarded"));
+}

@@ -342,3 +342,23 @@ database
     host.call(&format!("PUT tenants/north/plans/whole {{{plan}}}"))
         .refused(422, "the whole database");
 }
+
+#[test]
+fn tenant_gets_no_person_of_the_next_customer_with_its_id() {
+    let mut host = Host::of_clinics();
+    let change = |host: &Host, sql| host.sandbox.sqlite("app/clinics.db", sql);
+    change(
+        &host,
+        "ALTER TABLE clinics ADD created_at DEFAULT '2020-01-01'",
+    );
+    host.cli("plan add nightly sqlite:app/clinics.db --each-tenant clinics.id");
+    host.cli("run nightly");
+    host.restart();
+    let token = host.cli("token create --scope subject --tenant north");
+    host.export(&token, LOU, "done");
+    change(
+        &host,
+        "UPDATE clinics SET created_at = '2021-01-01' WHERE id = 1",
+    );
+    host.export(&token, LOU, "failed");
+}
