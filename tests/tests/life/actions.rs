@@ -143,7 +143,8 @@ impl Life {
         self.model.give(customer, "cart");
         self.healthy_day();
         let data = &mut self.model.customers[customer].data;
-        let carts = data.extract_if(.., |name| name.starts_with("cart")).count();
+        let carts = data.iter().filter(|name| name.starts_with("cart")).count();
+        data.retain(|name| !name.starts_with("cart"));
         for _ in 0..carts {
             self.model.give(customer, "order");
         }

@@ -86,7 +86,7 @@ impl Life {
     }
 
     /// All incidents end, and there were no more of them than causes. Then counts anew.
-    pub(super) fn expect_calm(&self, causes: usize) {
+    pub(super) fn expect_calm(&mut self, causes: usize) {
         let mut shown = BTreeMap::new();
         wait_until("red means act: an incident does not end", || {
             let found = incidents(&self.world);
@@ -101,9 +101,7 @@ impl Life {
             count <= causes,
             "red means act: {count} alerts for {causes} causes"
         );
-        if count > 0 {
-            self.world.sandbox.write("alerts", "");
-        }
+        self.world.past_incidents.extend(shown.into_keys());
     }
 
     fn expect_nothing_for_the_outcast(&self) {
@@ -174,10 +172,12 @@ fn warns(output: &CommandOutput) -> bool {
     output.code != Some(0) || output.stderr.contains("Warning")
 }
 
-/// Returns the last alert of each incident.
+/// Returns the last alert of each new incident.
 fn incidents(world: &World) -> BTreeMap<String, Value> {
     let with_id = |alert: Value| (alert["data"]["id"].to_string(), alert);
-    world.alerts().into_iter().map(with_id).collect()
+    let all = world.alerts().into_iter().map(with_id);
+    all.filter(|(id, _)| !world.past_incidents.contains(id))
+        .collect()
 }
 
 fn is_open(alert: &Value) -> bool {

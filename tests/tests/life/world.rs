@@ -2,6 +2,7 @@
 
 use std::{
     cell::RefCell,
+    collections::BTreeSet,
     env, fs,
     path::PathBuf,
     process::{Command, Stdio},
@@ -39,6 +40,8 @@ pub(super) struct World {
     pub(super) holder: String,
     /// The server listens on the first.
     pub(super) ports: [u16; 3],
+    /// Ids of incidents that have ended. After a kill or a restore, their alerts can arrive again.
+    pub(super) past_incidents: BTreeSet<String>,
     journal: RefCell<Vec<String>>,
 }
 
@@ -58,6 +61,7 @@ impl World {
             proxy: S3Proxy::start_unsigned(buckets.address()),
             holder: format!("s3://{bucket}/at"),
             ports: [(); 3].map(|()| ports::reserve()),
+            past_incidents: BTreeSet::new(),
             journal: RefCell::default(),
         };
         world.set_clock(0);
