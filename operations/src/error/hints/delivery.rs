@@ -55,7 +55,9 @@ fn advice_on(refusal: Refusal) -> Advice {
             "if that was not you, somebody else has the ticket: tell the operator at once, who got an alert"
         }
         Refusal::Pending => "`souverain status` says who can confirm it",
-        Refusal::NotPending => "`souverain status` on the new node prints its fingerprint; no node can confirm its own",
+        Refusal::NotPending => {
+            "`souverain status` on the new node prints its fingerprint; no node can confirm its own"
+        }
         Refusal::Recipients => {
             "recipients.txt can have up to 16 keys of age or SSH, without plugins; a tenant's keys are all post-quantum, or none is"
         }
