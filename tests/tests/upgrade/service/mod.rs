@@ -16,7 +16,8 @@ use souverain_tests::{
 use super::{OldHome, repository};
 
 /// Time between the end of the archived service and the start of a test, by the clock of the program.
-const PAUSE_S: i64 = 3600;
+/// After exactly an hour, the server would not yet delete the expired token.
+const PAUSE_S: i64 = 3660;
 /// Text files that name the folder of the service. Its other files name it only in records of the past.
 const FILES_WITH_PATHS: [&str; 5] = [
     "tenants/.server",
