@@ -34,7 +34,7 @@ impl Trial {
         Err(first.clone())
     }
 
-    pub(crate) fn warn(&self, session: &Session) -> Result<(), Error> {
+    pub(crate) fn report(&self, session: &Session) -> Result<(), Error> {
         warn_of(session, &self.problems)
     }
 }

@@ -161,7 +161,7 @@ impl Planned {
             self.plan
                 .export
                 .trial(session, &session.open_home()?)
-                .warn(session)?;
+                .report(session)?;
         }
         for (_, path) in missing {
             let path = Printable(path);

@@ -87,7 +87,7 @@ impl<'a> Round<'a> {
         let options = &plan.export.tenant;
         let directory = homes::directory(home, options);
         if directory.is_err() && plan.export.dry_run {
-            plan.export.trial(session, home).warn(session)?;
+            plan.export.trial(session, home).report(session)?;
         }
         let directory = directory?;
         let roster = if plan.export.dry_run {
