@@ -2,7 +2,7 @@
 """The operations of the API."""
 
 from collections.abc import Iterator
-from typing import Any, cast
+from typing import Any, Literal, cast
 
 from . import schemas
 from ._download import Download
@@ -32,7 +32,8 @@ class Operations:
         cursor: str | None = None,
         limit: int | None = None,
     ) -> Page[schemas.Incident]:
-        """Lists incidents, newest first. Needs the scope `read`. The server keeps ended incidents for 30 days."""
+        """Lists incidents, newest first. Needs the scope `read`. The server keeps ended incidents for 30 days. Without a tenant, the
+        list has one incident for each cause."""
         target = path("/api/v1/incidents")
         target = with_query(target, {"tenant": tenant, "open": open, "limit": limit})
         return Page(lambda cursor: self._transport.call("GET", with_query(target, {"cursor": cursor})), cursor)
@@ -125,6 +126,61 @@ class Operations:
         """Adds two months to the time for a request. Needs the scope `subject`. The law allows this only during the first month."""
         target = path("/api/v1/requests/{}/extend", id)
         return cast("schemas.SubjectRequest", self._transport.call("POST", target, key=new_key(idempotency_key)))
+
+    def list_roster(
+        self,
+        *,
+        tenant: str | None = None,
+        search: str | None = None,
+        state: schemas.RosterState | None = None,
+        sort: Literal["worst", "name"] | None = None,
+        cursor: str | None = None,
+        limit: int | None = None,
+    ) -> Page[schemas.RosterEntry]:
+        """Lists the tenants that have an id with the state of their deliveries, worst first. Needs the scope `read`. A tenant's token
+        does not get the cause of a failure. A tenant whose state changes moves to another page, so use `sort=name` to get each exactly
+        once."""
+        target = path("/api/v1/roster")
+        target = with_query(target, {"tenant": tenant, "search": search, "state": state, "sort": sort, "limit": limit})
+        return Page(lambda cursor: self._transport.call("GET", with_query(target, {"cursor": cursor})), cursor)
+
+    def list_restores(
+        self,
+        *,
+        tenant: str | None = None,
+        cursor: str | None = None,
+        limit: int | None = None,
+    ) -> Page[schemas.RestoreStatus]:
+        """Lists the tenants that are stopped because their homes went back in time, with their subscribers. Only for the operator."""
+        target = path("/api/v1/roster/restores")
+        target = with_query(target, {"tenant": tenant, "limit": limit})
+        return Page(lambda cursor: self._transport.call("GET", with_query(target, {"cursor": cursor})), cursor)
+
+    def confirm_restores(self, body: schemas.RestoreConfirmation, *, idempotency_key: str | None = None) -> schemas.ConfirmedRestores:
+        """Confirms the restore of tenants, like `souverain tenant confirm-restore`. Only for the operator. Check the list of their
+        subscribers first: a backup can bring back a revoked one. A tenant that is not `resumed` goes on once each of its nodes has asked
+        the server. After an error, the tenants before it stay confirmed."""
+        target = path("/api/v1/roster/restores")
+        return cast("schemas.ConfirmedRestores", self._transport.call("POST", target, body, key=new_key(idempotency_key)))
+
+    def decide_rows(self, body: schemas.RowDecision, *, idempotency_key: str | None = None) -> schemas.DecidedRows:
+        """Ends the stop of tenants whose rows have vanished or changed. Only for the operator. A wrong decision gives a tenant the data
+        of another customer, so try `dry_run` first."""
+        target = path("/api/v1/roster/rows")
+        return cast("schemas.DecidedRows", self._transport.call("POST", target, body, key=new_key(idempotency_key)))
+
+    def read_roster_summary(self, *, tenant: str | None = None) -> schemas.RosterSummary:
+        """Counts the tenants in each state, and names each cause of failures once. Needs the scope `read`. For a tenant's token, it
+        covers only that tenant."""
+        target = path("/api/v1/roster/summary")
+        target = with_query(target, {"tenant": tenant})
+        return cast("schemas.RosterSummary", self._transport.call("GET", target))
+
+    def add_all_tenants(self, body: schemas.AllTenants, *, idempotency_key: str | None = None) -> schemas.AddedTenants:
+        """Adds the tenants in the database of a plan that the server does not have yet. Only for the operator. They have no key until
+        they subscribe. One request adds tenants for 10 seconds: send another until `remaining` is 0."""
+        target = path("/api/v1/roster/tenants")
+        return cast("schemas.AddedTenants", self._transport.call("POST", target, body, key=new_key(idempotency_key)))
 
     def read_session(self) -> schemas.Session:
         """Returns the time of the server, and the token of the request. Needs no scope."""

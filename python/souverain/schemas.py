@@ -4,6 +4,37 @@
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
 
+class Failure(TypedDict):
+    """Error with its causes, and the next step."""
+
+    error: str
+    hint: NotRequired[str | None]
+
+
+class FoundTenant(TypedDict):
+    """Tenant of the database that the server did not have."""
+
+    failure: NotRequired[Failure | None]
+    id: str
+    name: str
+
+
+class AddedTenants(TypedDict):
+    """Result of adding all tenants of a database."""
+
+    known: int
+    remaining: int
+    tenants: list[FoundTenant]
+
+
+class AllTenants(TypedDict):
+    """Request to add all tenants of a database."""
+
+    dry_run: NotRequired[bool]
+    name_by_id: NotRequired[bool]
+    plan: str
+
+
 class Audit(TypedDict):
     """Last result of `souverain audit`."""
 
@@ -24,13 +55,6 @@ class Bucket(TypedDict):
 
 
 CarFile: TypeAlias = bytes
-
-
-class Failure(TypedDict):
-    """Error with its causes, and the next step."""
-
-    error: str
-    hint: NotRequired[str | None]
 
 
 Time: TypeAlias = str
@@ -55,6 +79,42 @@ class Closing(TypedDict):
     """End of a request that is refused, withdrawn or answered in another way."""
 
     reason: NotRequired[str | None]
+
+
+SubscriberState: TypeAlias = Literal["active", "pending"]
+
+
+SubscriberVia: TypeAlias = Literal["node", "portal"]
+
+
+class Subscriber(TypedDict):
+    """Node or key that gets the deliveries of a tenant, or has asked to."""
+
+    fingerprint: str
+    node: str
+    recipients: list[str]
+    since: Time
+    state: SubscriberState
+    via: SubscriberVia
+
+
+class RestoreStatus(TypedDict):
+    """Tenant for which the server signs nothing, because its home may have gone back in time."""
+
+    notes: list[str]
+    reason: str
+    recipients: list[str]
+    resumed: bool
+    revoked: list[str]
+    subscribers: list[Subscriber]
+    tenant: str
+    waits_for: list[str]
+
+
+class ConfirmedRestores(TypedDict):
+    """Result of confirming a restore."""
+
+    tenants: list[RestoreStatus]
 
 
 class CopyCounts(TypedDict):
@@ -88,6 +148,20 @@ class DayOfWork(TypedDict):
 
     start: Time
     work: Work
+
+
+class DecidedRow(TypedDict):
+    """Row whose data a tenant gets from now on."""
+
+    id: str
+    label: NotRequired[str | None]
+    tenant: str
+
+
+class DecidedRows(TypedDict):
+    """Result of a decision about rows."""
+
+    tenants: list[DecidedRow]
 
 
 DeliveryState: TypeAlias = Literal["confirmed", "unconfirmed", "late", "missing"]
@@ -222,7 +296,7 @@ class Holder(TypedDict):
 
 IncidentKind: TypeAlias = (
     Literal["run_failed", "run_missed", "damage", "low_disk_space", "log_conflict", "token_expires", "invalid_settings", "agent_failed",
-    "copy_failed", "delivery_missed", "ticket_reused", "test"]
+    "copy_failed", "delivery_missed", "delivery_stopped", "ticket_reused", "test"]
 )
 
 
@@ -808,11 +882,84 @@ class RemovedTenant(TypedDict):
     moved_to: str
 
 
+class RestoredTenant(TypedDict):
+    """Tenant whose subscribers the operator has checked."""
+
+    revoke: NotRequired[list[str]]
+    tenant: str
+
+
+class RestoreConfirmation(TypedDict):
+    """Confirmation that the homes of tenants were restored."""
+
+    force: NotRequired[bool]
+    tenants: list[RestoredTenant]
+
+
 class RevokedTickets(TypedDict):
     """Result of revoking tickets."""
 
     requests: int
     tickets: int
+
+
+class RosterCause(TypedDict):
+    """Cause for which deliveries fail."""
+
+    cause: str
+    failure: Failure
+    plan: NotRequired[str | None]
+    severity: str
+    tenants: int
+
+
+RosterState: TypeAlias = (
+    Literal["stopped", "failed", "overdue", "no_key", "not_fetched", "waiting", "suspended", "delivered", "holds", "left"]
+)
+
+
+class RosterEntry(TypedDict):
+    """State of the deliveries to a tenant."""
+
+    cause: NotRequired[str | None]
+    delivered: NotRequired[Time | None]
+    failure: NotRequired[Failure | None]
+    has_key: bool
+    id: NotRequired[str | None]
+    name: str
+    pending: int
+    periods: list[Delivery]
+    plan: NotRequired[str | None]
+    received: NotRequired[Time | None]
+    running: bool
+    severity: str
+    since: NotRequired[Time | None]
+    state: RosterState
+
+
+class RosterSummary(TypedDict):
+    """State of the deliveries to all tenants."""
+
+    causes: list[RosterCause]
+    healthy: bool
+    notes: list[str]
+    pending: int
+    plans: list[str]
+    running: bool
+    states: dict[str, int]
+    tenants: int
+
+
+RowChoice: TypeAlias = Literal["follow", "accept", "move"]
+
+
+class RowDecision(TypedDict):
+    """Decision about tenants whose ids no longer lead to their rows."""
+
+    decision: RowChoice
+    dry_run: NotRequired[bool]
+    id: NotRequired[str | None]
+    tenants: list[str]
 
 
 class Session(TypedDict):
@@ -852,23 +999,6 @@ class SubjectRequest(TypedDict):
     tenant_id: NotRequired[str | None]
 
 
-SubscriberState: TypeAlias = Literal["active", "pending"]
-
-
-SubscriberVia: TypeAlias = Literal["node", "portal"]
-
-
-class Subscriber(TypedDict):
-    """Node or key that gets the deliveries of a tenant, or has asked to."""
-
-    fingerprint: str
-    node: str
-    recipients: list[str]
-    since: Time
-    state: SubscriberState
-    via: SubscriberVia
-
-
 class Tenant(TypedDict):
     """Home of a tenant."""
 
@@ -903,9 +1033,10 @@ class TokenRequest(TypedDict):
 
 
 class Usage(TypedDict):
-    """Work of the jobs of a tenant."""
+    """Work of the jobs of a tenant, and of the deliveries to it."""
 
     days: list[DayOfWork]
+    delivered: NotRequired[dict[str, int]]
     failures: dict[str, int]
     tenant: str
     total: Work
