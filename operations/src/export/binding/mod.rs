@@ -2,6 +2,7 @@
 //!
 //! A round stops the tenants whose rows have vanished or are other ones. The operator ends such a stop.
 
+mod bound;
 mod round;
 
 use std::collections::BTreeMap;
@@ -15,7 +16,7 @@ use privacy::{
     tenant::{Census, CensusRequest, EachTenant, RowState},
 };
 
-pub(crate) use self::round::Bindings;
+pub(crate) use self::{bound::Bound, round::Bindings};
 use crate::{Error, Session};
 
 /// Fails if a command in a hosted home would select rows by an id that is no longer that of its tenant.

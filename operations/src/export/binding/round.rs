@@ -11,9 +11,10 @@ use delivery::{
     homes,
     roster::{Roster, Stop, StopKind, Tenant},
 };
-use privacy::tenant::{Census, RowState};
+use privacy::tenant::Census;
 use snapshot::{clock::now_ms, home::Home};
 
+use super::bound::{Bound, Predecessors};
 use crate::{Error, export::Options, text::shell_quoted};
 
 /// The bindings of all tenants in the directory of a plan, also of those that get no delivery in this round.
@@ -28,12 +29,6 @@ pub(crate) struct Bindings {
     refusals: Mutex<BTreeMap<String, Error>>,
 }
 
-struct Bound {
-    id: String,
-    tenant: Tenant,
-    binding: Binding,
-}
-
 impl Bindings {
     pub(crate) fn read(home: &Home, options: &Options) -> Result<Self, Error> {
         let roster = if options.dry_run {
@@ -41,15 +36,24 @@ impl Bindings {
         } else {
             Roster::open(home.path())?
         };
-        let plan = options.tenant.plan.clone();
-        let mut location = String::new();
         let mut listed = Vec::new();
         if let Some(directory) = homes::directory(home.path(), options.tenant.tenants.as_deref())? {
-            listed = roster.for_round(&directory, &plan)?;
-            if options.tenant.tenants.is_some() {
-                let directory = path::absolute(directory)?;
-                location = format!(" --tenants {}", shell_quoted(&directory.to_string_lossy()));
-            }
+            listed = roster.for_round(&directory, &options.tenant.plan)?;
+        }
+        Self::of(roster, options, listed)
+    }
+
+    /// Returns the bindings of only some tenants.
+    pub(crate) fn of(
+        roster: Roster,
+        options: &Options,
+        listed: Vec<Tenant>,
+    ) -> Result<Self, Error> {
+        let plan = options.tenant.plan.clone();
+        let mut location = String::new();
+        if let Some(directory) = &options.tenant.tenants {
+            let directory = path::absolute(directory)?;
+            location = format!(" --tenants {}", shell_quoted(&directory.to_string_lossy()));
         }
         let mut tenants = Vec::new();
         let mut refusals = BTreeMap::new();
@@ -96,6 +100,11 @@ impl Bindings {
     ) -> Result<(), Error> {
         let mut changed = Vec::new();
         let mut stops = Vec::new();
+        // Tenants that are compared one by one have databases, and no rows.
+        let predecessors = match only {
+            Some(_) => Predecessors::default(),
+            None => Predecessors::find(&self.tenants, &self.plan, database, census),
+        };
         for bound in self
             .tenants
             .iter()
@@ -105,7 +114,10 @@ impl Bindings {
             if binding.loss.is_none() {
                 let plan = self.plan.clone();
                 let database = database.to_owned();
-                if let Some(change) = bound.change(&plan, &database, census) {
+                if let Some(row) = predecessors.row(bound, &plan, &database, census) {
+                    binding.rows.insert(plan.clone(), row.clone());
+                }
+                if let Some(change) = bound.change(&plan, binding.mark(&plan, &database), census) {
                     binding.loss = Some(RowLoss {
                         plan,
                         database,
@@ -127,7 +139,7 @@ impl Bindings {
                 let known = bound.tenant.stop(StopKind::Row).cloned();
                 let stop = known
                     .clone()
-                    .unwrap_or_else(|| self.stop(bound, loss, census));
+                    .unwrap_or_else(|| self.stop(bound, &binding, loss, census));
                 let error = Error::failed(&stop.text).with_hint(&stop.hint);
                 self.refusals().insert(bound.id.clone(), error);
                 stops.extend(known.is_none().then_some((&bound.tenant.name, stop)));
@@ -169,12 +181,8 @@ impl Bindings {
         self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn stop(&self, bound: &Bound, loss: &RowLoss, census: &Census) -> Stop {
-        let Bound {
-            id,
-            tenant,
-            binding,
-        } = bound;
+    fn stop(&self, bound: &Bound, binding: &Binding, loss: &RowLoss, census: &Census) -> Stop {
+        let Bound { id, tenant, .. } = bound;
         let command = |verb: &str, option: &str| {
             format!(
                 "`souverain tenant {verb} {} {option}{}`",
@@ -229,44 +237,6 @@ impl Bindings {
             hint,
             detail: loss.change.name().to_owned(),
             since_ms: now_ms(),
-        }
-    }
-}
-
-impl Bound {
-    fn change(&self, plan: &str, database: &str, census: &Census) -> Option<RowChange> {
-        let Some(mark) = self.binding.mark(plan, database) else {
-            // An earlier version has delivered without a binding.
-            let record = self
-                .tenant
-                .plan(plan)
-                .filter(|_| self.tenant.row.is_none() || !plan.is_empty());
-            let delivered_ms = record?.delivered_ms?;
-            return match census.find(&self.id) {
-                Some(row) => row
-                    .mark
-                    .is_created_after(delivered_ms)
-                    .then_some(RowChange::Replaced),
-                None => Some(RowChange::Vanished),
-            };
-        };
-        match census.compare(&self.id, mark) {
-            RowState::Same => {
-                let delivered_ms = self
-                    .tenant
-                    .plans
-                    .iter()
-                    .filter_map(|one| one.delivered_ms)
-                    .max()?;
-                census
-                    .seems_new(&self.id, mark, delivered_ms)
-                    .then_some(RowChange::Replaced)
-            }
-            _ if census.follow(mark).is_some_and(|row| row.id != self.id) => {
-                Some(RowChange::Renamed)
-            }
-            RowState::Vanished => Some(RowChange::Vanished),
-            RowState::Replaced => Some(RowChange::Replaced),
         }
     }
 }

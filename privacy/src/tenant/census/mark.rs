@@ -38,6 +38,12 @@ pub(super) struct MarkColumns {
 }
 
 impl RowMark {
+    /// Returns true if the mark can tell two rows with the same id apart.
+    #[must_use]
+    pub fn has_facts(&self) -> bool {
+        !self.key.is_empty() || !self.created.is_empty()
+    }
+
     /// Returns true if the row was created after a time in milliseconds since 1970, in any time zone.
     #[must_use]
     pub fn is_created_after(&self, time_ms: u64) -> bool {

@@ -4,7 +4,7 @@ use std::fs;
 
 use souverain_tests::program::CommandOutput;
 
-use super::Service;
+use super::{Ran, Service};
 use crate::postgres::SERVER;
 
 const SHOP: &str = "
@@ -225,4 +225,27 @@ fn row_and_requests_of_a_tenant_never_go_to_another_one() {
         .objects();
     assert_eq!(requests[0]["tenant"], "tenants.slug=b");
     assert_eq!(requests[1]["tenant"], "tenants.slug=b (until bolt left)");
+}
+
+#[test]
+fn new_plan_for_a_moved_database_keeps_the_rows() {
+    for (ends_old_plan, renumbered, code, outcomes) in [
+        (false, "id = 2", 1, ["delivered", "failed"]),
+        (true, "true", 1, ["failed"; 2]),
+        // This is a second database.
+        (false, "true", 0, ["delivered"; 2]),
+    ] {
+        let service = Service::bound("sqlite:shop.db", "tenants.slug", ["a", "b"]);
+        let sql = format!(
+            "{SHOP}; DELETE FROM orders; UPDATE tenants SET id = id + 5 WHERE {renumbered}"
+        );
+        service.sandbox.sqlite("new.db", &sql);
+        if ends_old_plan {
+            service.typed("plan remove nightly --yes").succeeded();
+        }
+        service
+            .typed("plan add new sqlite:new.db --each-tenant tenants.slug")
+            .succeeded();
+        Ran::of(service.typed("run new --json")).ended(code, &outcomes);
+    }
 }
