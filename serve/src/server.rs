@@ -96,6 +96,9 @@ impl Server {
         // No other server may start while a thread of this one still runs.
         std::mem::forget(locks);
         runner::spawn(service.clone())?;
+        // Earlier versions have bound no tenant. A silent database must not delay the start.
+        let shared = service.clone();
+        thread::spawn(move || crate::deliveries::rows::bind(&shared, None));
         outbox::spawn(&service, || true);
         let guard = Guard::new(service.clone(), api::router(), node.server.clone());
         runtime.spawn(listener::serve(socket, tls, Arc::new(guard)));

@@ -9,6 +9,7 @@ mod file;
 mod lines;
 pub(crate) mod promised;
 mod removal;
+mod rows;
 mod schedule;
 mod secret;
 mod setting;
@@ -28,6 +29,7 @@ pub use self::{
     deliveries::DatabaseTenant,
     edit::{Planned, prepare_add, prepare_set},
     removal::{Removal, prepare_remove},
+    rows::{bind_tenants, check_tenant},
     schedule::{Schedule, ScheduleError},
     setting::Setting,
     stage::Stage,

@@ -12,7 +12,7 @@ use super::Location;
 pub use crate::deliveries::{leaving::Terms, tickets::NewTicket};
 use crate::{
     Service, Time,
-    deliveries::{LeavingStatus, bucket, leaving, node},
+    deliveries::{LeavingStatus, bucket, leaving, node, rows},
     hosting::{self, Keys},
     tenants::{Tenant, TenantSettings},
 };
@@ -43,6 +43,7 @@ pub fn invite(
         session.note(format!("added the tenant {name}"));
     }
     let ticket = invitation.issue(&service, None, &*service.tenants.find(name)?)?;
+    rows::bind_or_warn(session, &service, name)?;
     let addresses = Vec::from_iter(ticket.addresses.iter().map(ToString::to_string));
     session.note(format!(
         "The ticket works once, until {}. Send it over a private channel; the tenant runs `souverain subscribe - < TICKET`.",

@@ -90,6 +90,9 @@ pub fn add(
     let service = location.open(session)?;
     let settings = changes.apply(TenantSettings::default())?;
     hosting::add_tenant(&service, None, name, changes.id.as_deref(), keys, settings)?;
+    if changes.id.is_some() {
+        deliveries::rows::bind_or_warn(session, &service, name)?;
+    }
     review(session, &service, name)
 }
 
@@ -105,6 +108,7 @@ pub fn set(
         let tenant = service.tenants.find(name)?;
         deliveries::set_id(service, None, &tenant, id)?;
         service.roster()?.catch_up(&tenant.home)?;
+        deliveries::rows::bind_or_warn(session, service, name)?;
     }
     change(session, service, name, |old| {
         changes.apply(withdraw(old, without)?)

@@ -87,7 +87,9 @@ async fn set_tenant_id(
     caller
         .run(move |caller, service| {
             let tenant = for_operator(caller, &name)?;
-            deliveries::set_id(service, Some(&caller.token.id), &tenant, &new.id).map(|()| new)
+            deliveries::set_id(service, Some(&caller.token.id), &tenant, &new.id)?;
+            deliveries::rows::bind(service, Some(&tenant.name));
+            Ok(new)
         })
         .await
 }

@@ -12,7 +12,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use super::page::{OfTenant, Page, Paging, Written, of_homes};
 use crate::{
     Failure, Service, agents,
-    deliveries::{LeavingStatus, SubscriberStatus},
+    deliveries::{LeavingStatus, SubscriberStatus, rows},
     error::{Refusal, Result},
     hosting::{self, Keys},
     http::{
@@ -176,6 +176,9 @@ async fn add_tenant(
                 keys,
                 new.settings,
             )?;
+        }
+        if new.tenant_id.is_some() {
+            rows::bind(service, Some(&new.name));
         }
         status_after_change(caller, service, &new.name)
     });

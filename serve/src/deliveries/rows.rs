@@ -5,8 +5,11 @@ use delivery::{
     roster::StopKind,
 };
 use operations::{
-    Error, Session,
+    Error, Session, Silent,
     binding::{self, Decided, Decision},
+    plan,
+    session::SessionOptions,
+    text::Printable,
 };
 
 use crate::{
@@ -41,6 +44,40 @@ pub fn require_decided(service: &Service, name: &str) -> Result<(), Error> {
         Some(stop) => Err(Error::failed(format!("{name}: {}", stop.text)).with_hint(&stop.hint)),
         None => Ok(()),
     }
+}
+
+/// Returns a session in the home of the server, for reading the databases of its plans.
+pub(crate) fn own_session(service: &Service) -> Session {
+    let mut options = SessionOptions::default();
+    options.home = Some(service.tenants.own_home.clone());
+    Session::new(options, Silent)
+}
+
+/// Binds the tenants that have no row yet, or `only` one. After a failure, the next run does it.
+pub(crate) fn bind(service: &Service, only: Option<&str>) {
+    if let Err(error) = plan::bind_tenants(&own_session(service), only) {
+        tracing::warn!(%error, "cannot bind new tenants to their rows before the next run");
+    }
+}
+
+/// Does the same as [`bind`] for a command.
+pub(crate) fn bind_or_warn(session: &Session, service: &Service, name: &str) -> Result<(), Error> {
+    plan::bind_tenants(&own_session(service), Some(name)).or_else(|error| {
+        let text = format!("cannot bind {name} to its row before the next run: {error}");
+        session.caution("reuse-unseen", Printable(&text))
+    })
+}
+
+/// Reads the row of a tenant now, and stops the tenant if it is another one.
+pub(crate) fn check(service: &Service, name: &str) -> Result<()> {
+    plan::check_tenant(&own_session(service), name).map_err(|error| {
+        // The cause can have the address of the database.
+        tracing::error!(tenant = name, %error, "cannot read the row of the tenant");
+        Refusal::Unavailable.with(
+            "cannot check that the id of the tenant still leads to its row",
+            "try again later, or pass only the name of the tenant; `souverain plan check` tells the operator the cause",
+        )
+    })
 }
 
 /// Forgets the row of a tenant whose id was corrected before its first delivery.

@@ -6,7 +6,7 @@ use delivery::{Address, Ticket, format::ticket::ADDRESSES_MAX};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{duration, node, set_id, with_account};
+use super::{duration, node, rows, set_id, with_account};
 use crate::{
     Service,
     error::{Refusal, Result},
@@ -87,7 +87,10 @@ impl Invitation<'_> {
     ) -> Result<Ticket> {
         match (self.id, &tenant.account.id) {
             (None, _) => tenant.require_id()?,
-            (Some(id), None) => set_id(service, token, tenant, id)?,
+            (Some(id), None) => {
+                set_id(service, token, tenant, id)?;
+                rows::bind(service, Some(&tenant.name));
+            }
             (Some(id), Some(own)) if delivery::homes::is_same_id(id, own) => {}
             // A typing error must not give the tenant the rows of another one.
             (Some(_), Some(own)) => {

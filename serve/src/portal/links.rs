@@ -12,6 +12,7 @@ use super::PAGE_PATH;
 use crate::{
     Service, Time,
     config::Config,
+    deliveries::rows,
     error::{Refusal, Result, not_found},
     hosting::{self, Keys},
     tenants::{Tenant, TenantSettings},
@@ -51,11 +52,16 @@ pub(crate) fn create(
     request: &NewPortalLink,
 ) -> Result<PortalLink> {
     let listener = service.last_start()?.url.unwrap_or_default();
-    let tenant = choose_tenant(service, creator, request)?;
+    let mut tenant = choose_tenant(service, creator, request)?;
     tenant.require_id()?;
     // The user may be one of a new customer with the same id.
     if request.tenant_id.is_some() {
+        rows::check(service, &tenant.name)?;
+        if tenant.has_spare_id() {
+            tenant = choose_tenant(service, creator, request)?;
+        }
         tenant.require_row()?;
+        rows::bind(service, Some(&tenant.name));
     }
     let link = tokens::portal::create_link(service, creator, id, &tenant.name)?;
     let language = match request.language {

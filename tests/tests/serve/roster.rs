@@ -185,3 +185,25 @@ fn plan_that_delivers_is_refused_in_the_home_of_a_tenant() {
         .failed(2, "cannot deliver to each tenant");
     assert_eq!(host.call("GET plans?tenant=acme").ok()["items"], json!([]));
 }
+
+#[test]
+fn link_by_id_opens_no_portal_for_the_next_customer() {
+    let host = start("('1', 'a'), ('2', 'b'), ('3', 'c'), ('4', 'd')");
+    let change = |sql| host.sandbox.sqlite("shop.db", sql);
+    let link = |id: u32| host.call(&format!("POST portal-links {{'tenant_id':'{id}'}}"));
+    change("ALTER TABLE tenants ADD created_at TEXT; UPDATE tenants SET created_at = '2020-01-01'");
+    host.cli("tenant invite a --id 1");
+    host.call("POST tenants {'name':'b','recipients':[],'tenant_id':'2'}")
+        .ok();
+    link(3).ok();
+    link(4).ok();
+    change("UPDATE tenants SET created_at = '2021-02-03' WHERE id != '4'");
+    for id in 1..=3 {
+        link(id).refused(409, "its row");
+    }
+    assert_eq!(names(&host, "state=stopped"), json!(["a", "b", "tenant-3"]));
+    link(4).ok();
+    host.shell("rm shop.db");
+    link(4).refused(503, "cannot check");
+    host.call("POST portal-links {'tenant':'tenant-4'}").ok();
+}

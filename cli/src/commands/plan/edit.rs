@@ -120,6 +120,10 @@ pub(super) fn apply(
     hosted::admit(&home, &planned.text)?;
     if !dry_run {
         planned.apply()?;
+        if planned.plan().delivers() {
+            // The warnings below name a database that cannot be read, and the first run binds the rest.
+            let _ = plan::bind_tenants(context, None);
+        }
     }
     planned.warn_of_doubts(context)?;
     hosted::warn(context, &home, [name])?;

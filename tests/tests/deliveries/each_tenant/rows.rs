@@ -249,3 +249,31 @@ fn new_plan_for_a_moved_database_keeps_the_rows() {
         Ran::of(service.typed("run new --json")).ended(code, &outcomes);
     }
 }
+
+#[test]
+fn tenant_is_bound_as_soon_as_it_has_an_id_and_a_plan() {
+    let service = Service::without_tenants();
+    service.change_shop(&format!(
+        "{SHOP}; DELETE FROM orders; INSERT INTO tenants VALUES (3, 'c'), (4, 'd')"
+    ));
+    service.sandbox.sqlite(
+        "trial.db",
+        &format!("{SHOP}; INSERT INTO tenants VALUES (9, 'd')"),
+    );
+    service.add("acme", "a");
+    service.add("dora", "d");
+    service
+        .typed("plan add nightly sqlite:trial.db --each-tenant tenants.slug --tenants tenants")
+        .succeeded();
+    service
+        .typed("plan set nightly sources=sqlite:shop.db")
+        .succeeded();
+    service.add("bolt", "b");
+    service.add("cora", "wrong");
+    service.typed("tenant set cora --id c").succeeded();
+    service.change_shop("UPDATE tenants SET id = id + 10 WHERE id < 4");
+    service
+        .run(&[])
+        .ended(1, &["failed", "failed", "failed", "delivered"])
+        .assert_says("another row");
+}

@@ -1,0 +1,172 @@
+//! Looks at the rows of tenants outside a run, because an id can change hands at any time.
+
+use std::{collections::BTreeMap, path::Path};
+
+use delivery::{
+    account::{Binding, BoundRow},
+    homes,
+    roster::{Roster, Tenant},
+};
+
+use super::Plan;
+use crate::{
+    Error, Session,
+    export::binding::{Bindings, Bound},
+};
+
+/// Binds the tenants that have no row yet, or `only` one of them. Stops nobody.
+///
+/// The session is that of the server. If a database cannot be read, the others still count.
+pub fn bind_tenants(session: &Session, only: Option<&str>) -> Result<(), Error> {
+    let server = session.home()?;
+    let plans = plans_with_rows(&server)?;
+    let roster = match only {
+        _ if plans.is_empty() => None,
+        Some(_) => Some(Roster::open(&server)?),
+        None => Roster::current(&server)?,
+    };
+    let Some(roster) = roster else {
+        return Ok(());
+    };
+    let tenants = match only {
+        Some(name) => Vec::from_iter(roster.tenant(name)?),
+        None => roster.tenants()?,
+    };
+    // Until the first delivery, the operator can correct the database or the column of a plan.
+    let is_setup = only.is_none()
+        && tenants
+            .iter()
+            .flat_map(|one| &one.plans)
+            .all(|plan| plan.deliveries == 0);
+    let mut open = Vec::from_iter(tenants.into_iter().filter_map(unstopped));
+    open.retain(|one| is_setup || one.binding.rows.is_empty());
+    let mut found = BTreeMap::<&str, Binding>::new();
+    let mut result = Ok(());
+    for plan in &plans {
+        let served = plan.served(&server, &open)?;
+        if served.is_empty() {
+            continue;
+        }
+        let ids = Vec::from_iter(served.iter().map(|one| one.id.clone()));
+        let (database, census) = match plan.export.census(session, &ids, None) {
+            Ok(read) => read,
+            Err(error) => {
+                result = Err(error);
+                continue;
+            }
+        };
+        for one in served {
+            let Some(mark) = census.find(&one.id).map(|row| row.mark) else {
+                continue;
+            };
+            let is_known =
+                |row: &BoundRow| row.database == database && row.mark.column == mark.column;
+            if !one.binding.rows.values().any(is_known)
+                && one.change(&plan.name, None, &census).is_none()
+            {
+                let database = database.clone();
+                let binding = found
+                    .entry(one.tenant.name.as_str())
+                    .or_insert_with(|| one.binding.clone());
+                binding
+                    .rows
+                    .insert(plan.name.clone(), BoundRow { database, mark });
+            }
+        }
+    }
+    let mut changed = Vec::new();
+    for Bound { tenant, .. } in &open {
+        // A run or the operator can have been faster.
+        if let Some(binding) = found.remove(tenant.name.as_str())
+            && roster
+                .tenant(&tenant.name)?
+                .is_some_and(|now| now.row == tenant.row && now.id == tenant.id)
+        {
+            changed.push((tenant, binding));
+        }
+    }
+    Binding::store(&roster, &changed)?;
+    result
+}
+
+/// Stops a tenant whose id leads to another row now. Fails if a database could show that, but none can be read.
+pub fn check_tenant(session: &Session, name: &str) -> Result<(), Error> {
+    let server = session.home()?;
+    let roster = Roster::open(&server)?;
+    let Some(bound) = roster.tenant(name)?.and_then(unstopped) else {
+        return Ok(());
+    };
+    let rows = &bound.binding.rows;
+    if !rows.is_empty() && !rows.values().any(|row| row.mark.has_facts()) {
+        return Ok(());
+    }
+    let mut failure = None;
+    let mut has_read = false;
+    for plan in plans_with_rows(&server)? {
+        if plan
+            .served(&server, std::slice::from_ref(&bound))?
+            .is_empty()
+        {
+            continue;
+        }
+        let column = rows
+            .get(&plan.name)
+            .and_then(|row| row.mark.column.as_deref());
+        match plan
+            .export
+            .census(session, std::slice::from_ref(&bound.id), column)
+        {
+            Ok((database, census)) => {
+                has_read = true;
+                // The first run of a new plan compares all tenants, and so recognises a moved database.
+                let mark = bound.binding.mark(&plan.name, &database);
+                // An id without a row is that of no other customer.
+                if census.find(&bound.id).is_some()
+                    && bound.change(&plan.name, mark, &census).is_some()
+                {
+                    let now = roster.tenant(name)?.filter(|now| now.id == bound.tenant.id);
+                    return Bindings::of(roster, &plan.export, Vec::from_iter(now))?
+                        .compare(&database, &census, None);
+                }
+            }
+            // With a command before it, only a run may reach the database.
+            Err(_) if rows.is_empty() || plan.before.is_some() => {}
+            Err(error) => failure = Some(error),
+        }
+    }
+    failure.filter(|_| !has_read).map_or(Ok(()), Err)
+}
+
+impl Plan {
+    /// Returns the tenants that are in the directory of the plan.
+    fn served<'a>(&self, server: &Path, tenants: &'a [Bound]) -> Result<Vec<&'a Bound>, Error> {
+        let directory = homes::directory(server, self.export.tenant.tenants.as_deref())?;
+        let directory = directory.map(|path| path.canonicalize().unwrap_or(path));
+        let is_served =
+            |one: &&Bound| directory.is_none() || one.tenant.path.parent() == directory.as_deref();
+        Ok(tenants.iter().filter(is_served).collect())
+    }
+}
+
+/// Returns the plans that deliver from one live database.
+fn plans_with_rows(server: &Path) -> Result<Vec<Plan>, Error> {
+    let mut plans = super::read(server)?;
+    plans.retain(|plan| {
+        plan.delivers()
+            && plan.export.tenant.from.is_none()
+            && plan.export.database_pattern().is_none()
+    });
+    Ok(plans)
+}
+
+fn unstopped(tenant: Tenant) -> Option<Bound> {
+    let id = tenant.id.clone().filter(|_| tenant.defect.is_none())?;
+    let binding = Binding::of(&tenant)
+        .ok()
+        .filter(|binding| binding.loss.is_none())?;
+    Some(Bound {
+        id,
+        tenant,
+        binding,
+    })
+}
