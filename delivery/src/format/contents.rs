@@ -10,6 +10,14 @@ const ROUTINE_ROWS_MAX: u64 = 10;
 const TRANSIENT: &[&str] = &[
     "basket", "cache", "cart", "lock", "outbox", "queue", "session", "token",
 ];
+/// Words that can stand beside those. Any other can change the meaning, as in `therapy_sessions`.
+const NEUTRAL: &[&str] = &[
+    "access", "app", "auth", "django", "email", "entries", "entry", "item", "job", "line", "login",
+    "mail", "message", "oauth", "password", "product", "refresh", "reset", "shop", "shopping",
+    "task", "user", "web",
+];
+/// Maximum number of rows of a table whose name excuses the loss of nearly all of them.
+const EMPTIED_ROWS_MAX: u64 = 1000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contents {
@@ -85,13 +93,13 @@ impl Contents {
     #[must_use]
     pub fn compare(&self, earlier: &Self) -> Shrinkage {
         let losses = self.losses(earlier);
-        let lasting = losses.iter().filter(|loss| !loss.table.is_transient());
+        let lasting = losses.iter().filter(|loss| !loss.is_turnover());
         let missing = lasting.map(Loss::missing).fold(0, u64::saturating_add);
         let all = earlier.tables.iter().map(|table| table.rows);
         let is_little = missing.saturating_mul(3) < all.fold(0, u64::saturating_add);
         let (routine, lost) = losses.into_iter().partition(|loss| {
             loss.rows.is_some()
-                && (loss.table.is_transient() || (is_little && loss.missing() <= ROUTINE_ROWS_MAX))
+                && (loss.is_turnover() || (is_little && loss.missing() <= ROUTINE_ROWS_MAX))
         });
         Shrinkage { lost, routine }
     }
@@ -104,12 +112,26 @@ impl Table {
             a.is_ascii_alphabetic()
                 && (b.is_ascii_lowercase() || (a.is_ascii_uppercase() && b.is_ascii_uppercase()))
         });
-        let mut words = words.map(|word| String::from_utf8_lossy(word).to_lowercase());
-        words.any(|word| TRANSIENT.contains(&word.trim_end_matches('s')))
+        let words = words.filter(|word| word[0].is_ascii_alphabetic() || !word.is_ascii());
+        let words = Vec::from_iter(words.map(|word| String::from_utf8_lossy(word).to_lowercase()));
+        let is_in = |list: &[&str], word: &str| {
+            list.iter()
+                .any(|known| matches!(word.strip_prefix(*known), Some("" | "s")))
+        };
+        words.iter().any(|word| is_in(TRANSIENT, word))
+            && words
+                .iter()
+                .all(|word| is_in(TRANSIENT, word) || is_in(NEUTRAL, word))
     }
 }
 
 impl Loss {
+    fn is_turnover(&self) -> bool {
+        let before = self.table.rows;
+        self.table.is_transient()
+            && (before <= EMPTIED_ROWS_MAX || self.rows.unwrap_or(0) >= before / 10)
+    }
+
     fn missing(&self) -> u64 {
         self.table.rows.saturating_sub(self.rows.unwrap_or(0))
     }
@@ -153,6 +175,10 @@ mod tests {
             ("wishes", 10, Some(0), 100, (0, 1)),
             ("shop.CartItems", 500, Some(0), 3, (0, 1)),
             ("USER_SESSIONS", 500, Some(2), 3, (0, 1)),
+            ("sessions", 5000, Some(900), 3, (0, 1)),
+            ("sessions", 5000, Some(1), 100_000, (1, 0)),
+            ("therapy_sessions", 5000, Some(0), 100_000, (1, 0)),
+            ("session_notes", 40, Some(0), 100_000, (1, 0)),
             ("cart.cartons", 500, Some(0), 3, (1, 0)),
             ("carts", 1, None, 100, (1, 0)),
             ("orders", 2, Some(0), 2, (1, 0)),
