@@ -14,12 +14,14 @@ use super::{
     binding::{Bindings, database_name},
     databases,
 };
-use crate::{Error, Session};
+use crate::{Error, Session, text::Printable};
 
 /// Result of trying the options without a tenant.
 #[derive(Default)]
 pub(crate) struct Trial {
     pub(crate) problems: Vec<Error>,
+    /// Patterns that select no file, which can be right for a new application.
+    unmatched: Vec<String>,
     /// See [`Census::blind_spot`].
     pub(crate) blind_spot: Option<String>,
 }
@@ -27,6 +29,7 @@ pub(crate) struct Trial {
 impl Trial {
     /// Fails with the first problem, after a warning for each other one.
     pub(crate) fn check(&self, session: &Session) -> Result<(), Error> {
+        self.warn_of_doubts(session)?;
         let Some((first, others)) = self.problems.split_first() else {
             return Ok(());
         };
@@ -35,7 +38,26 @@ impl Trial {
     }
 
     pub(crate) fn report(&self, session: &Session) -> Result<(), Error> {
+        self.warn_of_doubts(session)?;
         warn_of(session, &self.problems)
+    }
+
+    /// Iterates over the findings that fail no check.
+    pub(crate) fn doubts(&self) -> impl Iterator<Item = Error> {
+        self.unmatched.iter().map(|pattern| {
+            Error::failed(format!(
+                "the pattern '{}' matches no file of any tenant",
+                Printable(pattern)
+            ))
+            .with_hint("correct it, unless the tenants have no such files yet")
+        })
+    }
+
+    fn warn_of_doubts(&self, session: &Session) -> Result<(), Error> {
+        self.doubts().try_for_each(|doubt| {
+            let hint = doubt.hint().unwrap_or_default();
+            session.caution("unworkable-plan", format!("{doubt}; {hint}"))
+        })
     }
 }
 
@@ -124,6 +146,7 @@ impl Options {
                         .into_iter()
                         .map(of_files),
                 );
+                trial.unmatched = claims.unmatched(&[], &trees);
                 return Ok(());
             }
         }
@@ -140,6 +163,8 @@ impl Options {
                 let problems = claims.problems(Some(database.description()), &of_any, trees);
                 trial.problems.extend(problems.into_iter().map(of_files));
                 let (_, census) = tenant.census(session, &mut *database, &request, ids, None)?;
+                let all = census.tenants().map(|row| &row.id).chain(ids);
+                trial.unmatched = claims.unmatched(&Vec::from_iter(all.map(String::as_str)), trees);
                 trial.blind_spot = trial
                     .blind_spot
                     .take()

@@ -118,6 +118,18 @@ impl Plan {
         })
     }
 
+    /// Tries the database, folders and patterns of a plan that delivers, and returns what does not work.
+    pub fn delivery_problems(&self, session: &Session) -> Result<Vec<Error>, Error> {
+        // The snapshot of `from` usually comes later.
+        if !self.delivers() || self.export.tenant.from.is_some() {
+            return Ok(Vec::new());
+        }
+        let trial = self.export.trial(session, &session.open_home()?);
+        let mut problems = trial.problems.clone();
+        problems.extend(trial.doubts());
+        Ok(problems)
+    }
+
     fn warn_of_missing_holders(&self, session: &Session) -> Result<(), Error> {
         let server = session.home()?;
         for name in self.copy.iter().flat_map(|copy| &copy.holders) {

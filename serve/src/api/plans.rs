@@ -8,7 +8,8 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::page::{OfTenant, Page, Paging, Written, of_homes};
 use crate::{
-    Service, Time,
+    Failure, Service, Time,
+    deliveries::rows,
     error::{Result, not_found},
     http::{
         caller::Caller,
@@ -17,7 +18,7 @@ use crate::{
     monitor, plan_changes,
     plans::PlanSettings,
     tasks::{PlanStatus, plan_statuses},
-    tenants::{Tenant, databases::Databases},
+    tenants::{OWN_TENANT, Tenant, databases::Databases},
     tokens::Scope,
 };
 
@@ -117,6 +118,11 @@ async fn set_plan(
             let mut plan = status(caller, &databases, &tenant, &plan)?;
             let of_others = databases.warnings_of_others(&tenant, &plan.settings.sources);
             plan.warnings.extend(of_others);
+            if caller.token.is_operator() && tenant.name == OWN_TENANT && plan.settings.delivers() {
+                let problems = delivery_problems(service, &plan.name);
+                plan.warnings.extend(problems);
+                rows::bind(service, None);
+            }
             Ok(plan)
         })
         .await
@@ -156,6 +162,14 @@ fn change(
     plan_changes::set(service, &caller.token, tenant, plan, settings)?;
     monitor::apply_change(service, &tenant.name);
     Ok(())
+}
+
+/// Returns what `souverain plan add` warns of in a plan of the server.
+fn delivery_problems(service: &Service, name: &str) -> Vec<Failure> {
+    let problems = operations::plan::find(&service.tenants.own_home, name)
+        .and_then(|plan| plan.delivery_problems(&rows::own_session(service)))
+        .unwrap_or_else(|error| vec![error]);
+    problems.into_iter().map(Failure::from).collect()
 }
 
 fn status(

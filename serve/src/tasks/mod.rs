@@ -75,7 +75,7 @@ pub(crate) struct PlanStatus {
     /// True if the plan has only the rights of its tenant. Only the operator may change other plans.
     restricted: bool,
     /// Shared databases that the plan exports whole without `whole_database`. The answer to PUT also has those of other tenants'
-    /// plans for the same databases. Always empty for a token with a tenant.
+    /// plans for the same databases, and the reasons why a plan cannot deliver yet. Always empty for a token with a tenant.
     pub(crate) warnings: Vec<Failure>,
     pub(crate) last_good: Option<Snapshot>,
     /// End of the last run that delivered to tenants. A plan with `each_tenant` has no `last_good`: its snapshots are in their homes.

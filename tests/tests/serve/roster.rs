@@ -207,3 +207,16 @@ fn link_by_id_opens_no_portal_for_the_next_customer() {
     link(4).refused(503, "cannot check");
     host.call("POST portal-links {'tenant':'tenant-4'}").ok();
 }
+
+#[test]
+fn saving_a_plan_that_cannot_deliver_warns() {
+    let host = start("('1', 'a')");
+    let plan = "{'sources':['sqlite:~/shop.db'],'export':{'each_tenant':'customers.id'}}";
+    let saved = host
+        .call(&format!("PUT tenants/default/plans/p {plan}"))
+        .ok();
+    assert!(
+        text(&saved["warnings"][0]["error"]).contains("customers"),
+        "{saved}"
+    );
+}

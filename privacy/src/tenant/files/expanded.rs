@@ -3,10 +3,14 @@
 use std::{fs, path::Path};
 
 use connectors::database::Description;
+use protocol::paths::PathKind;
 use snapshot::source::SourceError;
 
-use super::{FileClaims, SPECIAL, Tree, is_inside, split_column, tree::Glob};
+use super::{FileClaims, SPECIAL, Tree, Wanted, is_inside, split_column, tree::Glob};
 use crate::{PrivacyError, Problem, schema::Schema, subset::Request};
+
+/// Number of paths up to which a check compares each with each id.
+const COMPARED_PATHS_MAX: usize = 1000;
 
 /// Pattern for one tenant.
 pub(super) enum Expanded {
@@ -113,5 +117,58 @@ impl FileClaims {
             }
         }
         problems
+    }
+
+    /// Returns the patterns that select nothing for any of these tenants. Tries no column, and lists no bucket.
+    #[must_use]
+    pub fn unmatched(&self, ids: &[&str], trees: &[Tree<'_>]) -> Vec<String> {
+        let mut unmatched = Vec::new();
+        for pattern in self.patterns.iter().chain(&self.shared) {
+            let is_used = trees.iter().any(|tree| {
+                let relative = tree.relative(std::slice::from_ref(pattern), trees);
+                relative
+                    .iter()
+                    .any(|text| self.has_match(tree, text, ids) != Some(false))
+            });
+            if !is_used {
+                unmatched.push(pattern.as_str().to_owned());
+            }
+        }
+        unmatched
+    }
+
+    /// Returns `None` if only an export can tell.
+    fn has_match(&self, tree: &Tree<'_>, pattern: &str, ids: &[&str]) -> Option<bool> {
+        let with = |value: &str| {
+            self.names
+                .iter()
+                .fold(pattern.to_owned(), |text, name| text.replace(name, value))
+        };
+        let any = with("?*");
+        if any.contains('{') || !is_inside(Path::new(pattern)) || matches!(tree, Tree::Bucket(_)) {
+            return None;
+        }
+        let wanted = Wanted {
+            globs: vec![Glob::new(&any).ok()?],
+            ..Wanted::default()
+        };
+        let found = tree.find(&wanted).ok()?;
+        // The name of a schema need not be the id.
+        if any == pattern
+            || pattern.contains("{schema}")
+            || ids.is_empty()
+            || found.len() > COMPARED_PATHS_MAX
+        {
+            return Some(!found.is_empty());
+        }
+        Some(found.iter().any(|path| {
+            let text = path.to_string_lossy();
+            ids.iter().any(|id| {
+                text.contains(*id)
+                    && Glob::new(&with(&globset::escape(id))).is_ok_and(|glob| {
+                        matches!(glob.selects(path, PathKind::Directory), Ok(true))
+                    })
+            })
+        }))
     }
 }

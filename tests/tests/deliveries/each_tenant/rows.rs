@@ -181,8 +181,24 @@ fn plan_that_cannot_work_is_named_before_the_first_tenant() {
     }
     let added = service
         .typed("plan add good sqlite:shop.db --each-tenant tenants.id --files uploads/{id}/**");
-    assert!(!added.succeeded().stderr.contains("cannot"));
+    let said = added.succeeded().stderr;
+    assert!(
+        !said.contains("cannot") && !said.contains("matches no"),
+        "{said}"
+    );
     service.typed("run good --dry-run").succeeded();
+    for (name, options) in [
+        ("prefix", "tenants.id --files uploads/t-{id}/**"),
+        ("ending", "tenants.id --files uploads/{id}/*.pdf"),
+        ("slug", "tenants.slug --files uploads/{id}/**"),
+    ] {
+        for line in [
+            format!("plan add {name} sqlite:shop.db --each-tenant {options}"),
+            format!("plan check {name}"),
+        ] {
+            service.typed(&line).exited(0, "matches no file");
+        }
+    }
 }
 
 #[test]
