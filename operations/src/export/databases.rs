@@ -13,7 +13,7 @@ use privacy::{
     subset::Request,
     tenant::{Census, ExportableTable, TenantSource},
 };
-use snapshot::home::Home;
+use snapshot::{home::Home, source::SourceError};
 
 use super::{
     Options,
@@ -83,7 +83,7 @@ impl Options {
                 )
                 .with_hint("add one with `souverain tenant add NAME --id ID`")
             },
-            Error::from,
+            |error| explain(&pattern, error),
         ))
     }
 
@@ -149,7 +149,8 @@ impl Databases {
         }
         bindings.admit(home, id)?;
         let request = self.requests[position].clone();
-        Ok(TenantSource::select(database?, request, &session.progress)?.with_id(id))
+        let database = database.map_err(|error| explain(&self.pattern, error))?;
+        Ok(TenantSource::select(database, request, &session.progress)?.with_id(id))
     }
 }
 
@@ -167,6 +168,14 @@ pub(super) fn census(pattern: &DatabasePattern, ids: &[String]) -> Result<(Strin
         }
     }
     Ok((name_of(pattern), Census::of_databases(&found)))
+}
+
+/// Replaces the hint for a missing database, which is meant for an import.
+fn explain(pattern: &DatabasePattern, error: SourceError) -> Error {
+    if !pattern.is_missing(&error) {
+        return error.into();
+    }
+    Error::from(error).with_hint("check the name around {id} in the address, and the ids that `souverain tenant list` prints")
 }
 
 fn name_of(pattern: &DatabasePattern) -> String {

@@ -335,8 +335,10 @@ impl Divided<'_> {
     ) -> Result<TenantSource<'_>, Error> {
         match &self.shares {
             Shares::Rows(division) => {
-                self.bindings.admit(home, &self.ids[position])?;
-                Ok(division.select(position, &session.progress)?)
+                let id = &self.ids[position];
+                self.bindings.admit(home, id)?;
+                let source = division.select(position, &session.progress);
+                source.map_err(|error| self.bindings.explain(id, error.into()))
             }
             Shares::Databases(databases) => {
                 databases.select(session, home, self.bindings, self.ids, position)

@@ -27,6 +27,8 @@ pub(crate) struct Bindings {
     tenants: Vec<Bound>,
     /// Errors of the tenants that must get nothing, by their ids.
     refusals: Mutex<BTreeMap<String, Error>>,
+    /// Names of the tenants for which the plan has never found a row, by their ids.
+    absent: Mutex<BTreeMap<String, String>>,
 }
 
 impl Bindings {
@@ -76,6 +78,7 @@ impl Bindings {
             location,
             tenants,
             refusals: Mutex::new(refusals),
+            absent: Mutex::default(),
         })
     }
 
@@ -131,6 +134,9 @@ impl Bindings {
                             mark: row.mark,
                         },
                     );
+                } else {
+                    let mut absent = self.absent.lock().unwrap_or_else(PoisonError::into_inner);
+                    absent.insert(bound.id.clone(), bound.tenant.local_name().to_owned());
                 }
             }
             let mut is_outdated = binding != bound.binding
@@ -175,6 +181,18 @@ impl Bindings {
             ));
         }
         Ok(())
+    }
+
+    /// Gives the error of a tenant that never had a row a hint with its name.
+    pub(crate) fn explain(&self, id: &str, error: Error) -> Error {
+        let absent = self.absent.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(name) = absent.get(id) else {
+            return error;
+        };
+        let location = &self.location;
+        error.with_hint(format!(
+            "`souverain tenant suspend {name}{location}` pauses the tenant while it has no row; if its id is wrong, correct it with `souverain tenant set {name} --id VALUE{location}`"
+        ))
     }
 
     fn refusals(&self) -> MutexGuard<'_, BTreeMap<String, Error>> {

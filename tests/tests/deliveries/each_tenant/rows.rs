@@ -286,6 +286,9 @@ fn tenant_is_bound_as_soon_as_it_has_an_id_and_a_plan() {
         .succeeded();
     service.add("bolt", "b");
     service.add("cora", "wrong");
+    service
+        .run(&["--only", "cora", "--dry-run"])
+        .assert_says("`souverain tenant suspend cora ");
     service.typed("tenant set cora --id c").succeeded();
     service.change_shop("UPDATE tenants SET id = id + 10 WHERE id < 4");
     service
