@@ -3,6 +3,8 @@
 use delivery::account::{Departure, RowChange};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use snapshot::catalog;
+use store::Store;
 use utoipa::ToSchema;
 
 use super::{duration, watch::promises, with_account};
@@ -70,6 +72,10 @@ pub(crate) fn last_plans(service: &Service, tenant: &Tenant, terms: &Terms) -> R
             "`souverain plan add NAME SOURCE --each-tenant COLUMN` adds one",
         ));
     }
+    // The run finds out which last deliveries it must replace.
+    if tenant.account.leaving.is_some() && knows_of_damage(service, tenant)? {
+        return Ok(plans.into_keys().collect());
+    }
     with_account(service, None, tenant, |account| {
         let mut open = Vec::new();
         for plan in plans.into_keys() {
@@ -77,6 +83,17 @@ pub(crate) fn last_plans(service: &Service, tenant: &Tenant, terms: &Terms) -> R
         }
         Ok(open)
     })
+}
+
+/// Returns true if a last delivery that nothing confirms is gone, or a reader has met damage that can be in it.
+fn knows_of_damage(service: &Service, tenant: &Tenant) -> Result<bool> {
+    let roots = with_account(service, None, tenant, |account| account.unconfirmed())?;
+    if roots.is_empty() {
+        return Ok(false);
+    }
+    let mut whole = catalog::listed(&Store::open_read(&tenant.home, "leave")?)?;
+    whole.retain(|one| !one.is_damaged && roots.contains(&one.root));
+    Ok(whole.len() < roots.len() || Store::has_seen_damage(&tenant.home))
 }
 
 /// Makes the next delivery of each plan the last one, and returns the plans that have not made it. Can be repeated.

@@ -1,9 +1,11 @@
 //! First pass of a round: states the promise to a tenant, and finds out what the tenant needs.
 
+use cid::Cid;
 use delivery::{
     Promise, rollback,
     roster::{Cause, Roster, StopKind, Tenant},
 };
+use snapshot::catalog;
 use store::Store;
 use uuid::Uuid;
 
@@ -12,7 +14,7 @@ use super::{
     failure::Failure,
     turn::{Step, Turn},
 };
-use crate::{Error, Session, plan::Plan, workers::Worker};
+use crate::{Error, Session, input::SnapshotInput, plan::Plan, verify, workers::Worker};
 
 pub(super) struct FirstPass<'a> {
     pub(super) plan: &'a Plan,
@@ -104,9 +106,33 @@ impl FirstPass<'_> {
         } else {
             // The last delivery of a leaving tenant may not have reached its bucket.
             let last = account.newest(plan)?.filter(|_| !self.plan.export.dry_run);
+            if let Some(last) = &last
+                && turn.tenant.stop(StopKind::Row).is_none()
+                && account.unconfirmed()?.contains(&last.root)
+                && is_lost(session, last.root)?
+            {
+                turn.next = Step::Deliver;
+                return Ok(());
+            }
             turn.report.outcome = Outcome::Left;
             turn.next = last.map_or(Step::Done, |last| Step::Copy(last.root));
         }
         Ok(())
+    }
+}
+
+/// Returns true if a delivery is gone or damaged. Records the damage, so that the next one does not use these blocks.
+fn is_lost(session: &Session, root: Cid) -> Result<bool, Error> {
+    if catalog::snapshot(&session.open_store_to_read("verify")?, &root)?.is_none() {
+        return Ok(true);
+    }
+    let options = verify::Options {
+        input: Some(SnapshotInput::from(root)),
+        keyless: true,
+        ..verify::Options::default()
+    };
+    match verify::run(session, &options, &mut |_| Ok(())) {
+        Err(error) if error.is_unverified() => Ok(true),
+        result => result.map(|()| false),
     }
 }

@@ -212,3 +212,24 @@ fn single_worker_delivers_to_all_before_it_waits_for_a_silent_bucket() {
     connection.expect("the run asks the bucket");
     assert_eq!(TENANTS.map(|name| service.entries(name, "deliver")), [2; 3]);
 }
+
+#[test]
+fn leaving_tenant_gets_a_new_last_delivery_for_a_damaged_one() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    sandbox.write("uploads/1/video", noise(1, 3 << 20));
+    service.plan(&FILES);
+    let leave = ["tenant", "leave", "acme", "--tenants", "tenants"];
+    sandbox.run(&leave).exited(1, "no node");
+    service.run_for_acme().ended(0, &["left"]);
+    service.rot();
+    service.run_for_acme().ended(0, &["delivered"]);
+    service.run_for_acme().ended(0, &["left"]);
+
+    service.rot();
+    let verify = ["--home", "tenants/acme", "verify", "latest", "--keyless"];
+    assert_eq!(sandbox.run(&verify).code, Some(3));
+    sandbox.ok(&[&leave[..], &["--without-receipt"]].concat());
+    assert_eq!(service.entries("acme", "deliver"), 3);
+    sandbox.ok(&verify);
+}
