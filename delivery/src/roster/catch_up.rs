@@ -15,6 +15,7 @@ use super::{
     guard, intake,
     places::{self, Place, local_name},
     reading::{self, Reading},
+    sql::Sql,
 };
 use crate::{DeliveryError, homes};
 
@@ -77,11 +78,15 @@ impl Roster {
     pub fn catch_up(&self, hosted_home: &Path) -> Result<()> {
         let path = homes::resolve_parent(hosted_home);
         let place = self.read(|sql| places::at(sql, &path))?;
-        match (place, reading::stamp(&path)) {
-            (Some(place), stamp) if is_current(&place, stamp.as_deref()) => Ok(()),
+        self.catch_up_at(&path, place.as_ref())
+    }
+
+    pub(super) fn catch_up_at(&self, path: &Path, place: Option<&Place>) -> Result<()> {
+        match (place, reading::stamp(path)) {
+            (Some(place), stamp) if is_current(place, stamp.as_deref()) => Ok(()),
             // The home may only have another name.
             (Some(_), None) => self.refresh(),
-            _ => self.visit(&path, Purpose::View),
+            _ => self.visit(path, Purpose::View),
         }
     }
 
@@ -106,11 +111,22 @@ impl Roster {
 
     /// Passes a change of a home on to its roster. After a failure, the next refresh finds the change.
     pub fn write_through(hosted_home: &Path) {
-        if let Some((roster, path)) = Self::hosting(hosted_home)
+        let open = Self::open_with(hosted_home).map(|(roster, place)| (roster, place.path));
+        if let Some((roster, path)) = open.or_else(|| Self::hosting(hosted_home))
             && let Err(error) = roster.visit(&path, Purpose::View)
         {
             tracing::debug!(%error, "cannot update the roster");
         }
+    }
+
+    /// Returns a roster that this process has open, and its tenant with exactly this path. Resolves no links.
+    pub(super) fn open_with(home: &Path) -> Option<(Self, Place)> {
+        Database::all_shared().into_iter().find_map(|database| {
+            let roster = Self { database };
+            // A single query needs no transaction.
+            let place = roster.connected(|connection| places::at(Sql(connection), home));
+            Some((roster, place.ok()??))
+        })
     }
 
     /// Returns the roster that has the directory of a home, and the path of the home in it.

@@ -13,7 +13,7 @@ impl Roster {
         // A delivery that the roster found only later would end the failure.
         for (name, _) in attempts {
             if let Some(place) = self.read(|sql| places::named(sql, name))?
-                && let Err(error) = self.catch_up(&place.path)
+                && let Err(error) = self.catch_up_at(&place.path, Some(&place))
             {
                 tracing::debug!(%error, "cannot update the roster");
             }

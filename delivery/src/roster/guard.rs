@@ -70,6 +70,9 @@ pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryErro
 /// Returns the size of the checkpoint in the roster, if the home is older.
 pub(crate) fn size_in_roster(home: &Path) -> Result<Option<u64>, LogError> {
     // The roster is read first, because it follows the log. One that cannot be read proves nothing.
+    if continues_open_roster(home) {
+        return Ok(None);
+    }
     let Some((roster, name)) = roster_of(home) else {
         return Ok(None);
     };
@@ -86,6 +89,17 @@ pub(crate) fn size_in_roster(home: &Path) -> Result<Option<u64>, LogError> {
             && roster.catch_up(home).is_ok()
             && read().is_some_and(|now| now.is_behind));
     Ok(is_behind.then_some(known.size))
+}
+
+/// Decides the usual case with one query. A log that contains the checkpoint is also the same log.
+fn continues_open_roster(home: &Path) -> bool {
+    let check = || {
+        let (_, place) = Roster::open_with(home)?;
+        let (size, root) = place.head.filter(|_| !place.is_behind)?;
+        let log = tlog::open_own(home).ok()??;
+        excerpt::contains(&log, size, &root).ok()
+    };
+    check() == Some(true)
 }
 
 pub(crate) fn roster_of(home: &Path) -> Option<(Roster, String)> {
