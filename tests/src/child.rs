@@ -1,6 +1,10 @@
 //! Starts programs without the database and cloud settings of the person who runs the tests.
 
-use std::{ffi::OsStr, process::Command};
+use std::{
+    ffi::OsStr,
+    io::Write,
+    process::{Command, Output, Stdio},
+};
 
 /// Prefixes of the variables that name servers and credentials.
 const PREFIXES: [&str; 5] = ["PG", "MYSQL", "MARIADB_", "LIBMYSQL_", "AWS_"];
@@ -16,4 +20,28 @@ pub fn command(program: impl AsRef<OsStr>) -> Command {
         }
     }
     command
+}
+
+/// Runs a command on a pseudo-terminal, with only its own variables, and types an answer. All that it prints is in `stdout`.
+#[must_use]
+pub fn answer(asking: &Command, typed: &str) -> Output {
+    let quoted = |word: &OsStr| format!("'{}'", word.to_string_lossy().replace('\'', r"'\''"));
+    let mut words = vec!["exec env -i".to_owned()];
+    for (name, value) in asking.get_envs() {
+        words.extend(value.map(|value| format!("{}={}", quoted(name), quoted(value))));
+    }
+    words.push(quoted(asking.get_program()));
+    words.extend(asking.get_args().map(quoted));
+    let mut terminal = command("script");
+    terminal
+        .args(["-qec", &words.join(" "), "/dev/null"])
+        .env("SHELL", "/bin/sh");
+    if let Some(directory) = asking.get_current_dir() {
+        terminal.current_dir(directory);
+    }
+    terminal.stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut child = terminal.spawn().expect("starts");
+    let mut keyboard = child.stdin.take().expect("is piped");
+    keyboard.write_all(typed.as_bytes()).expect("writes");
+    child.wait_with_output().expect("ends")
 }

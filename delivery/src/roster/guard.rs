@@ -11,7 +11,7 @@ use crate::{
     pause::{Pause, Reason},
 };
 
-pub const HINT: &str = "keep the server running, so that the tenants' nodes can return what it lacks; `souverain tenant confirm-restore --yes` lists the subscribers and confirms the restore, and with --dry-run only lists them";
+pub const HINT: &str = "keep the server running, so that the tenants' nodes can return what it lacks; `souverain tenant confirm-restore` lists the subscribers, and then asks you to confirm the restore";
 
 /// Fails if a hosted home must not sign. Pauses one of which the roster knows a later state.
 pub fn check(home: &Path) -> Result<(), LogError> {
@@ -41,7 +41,7 @@ pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryErro
         Reason::Claim => StopKind::Claim,
     };
     let reason = reason.text();
-    let force = format!("`souverain tenant confirm-restore {name} --force --yes`");
+    let force = format!("`souverain tenant confirm-restore {name} --force`");
     let hint = if pause.is_forked {
         format!(
             "{force} continues with the history of this home; a node with the other one gets deliveries only after you remove the tenant and invite it again"

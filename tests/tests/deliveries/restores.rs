@@ -260,6 +260,7 @@ fn roster_keeps_a_departure_that_the_restored_home_lacks() {
     service.go_back(&[ACME]);
     let listed = service.confirm("--force --yes").succeeded().stdout;
     assert!(listed.contains("has left after the backup"), "{listed}");
+    assert!(!listed.contains("delivers again"), "{listed}");
     let objects = run(&service.operator, "run nightly --json")
         .succeeded()
         .objects();
@@ -322,7 +323,7 @@ fn false_claim_pauses_only_its_tenant_and_only_once() {
     ask(&acme, claim.clone()).expect("an answer");
     assert_ne!(run(&service.operator, "run nightly").code, Some(0));
     assert_eq!((sync(&acme).len(), sync(&birch).len()), (0, 1));
-    run(&service.operator, "status").failed(1, "confirm-restore acme --force --yes");
+    run(&service.operator, "status").failed(1, "confirm-restore acme --force`");
     service.confirm("acme --force --yes").succeeded();
     ask(&acme, claim).expect("an answer");
     service.assert_delivers(&[&acme]);

@@ -63,7 +63,15 @@ impl Life {
                 return;
             }
             let command = hinted_command(&status).expect("red means act: a command in the hint");
-            self.world.run(SERVER, command);
+            if command.starts_with("tenant confirm-restore") {
+                assert!(
+                    !command.contains("--yes"),
+                    "the hint skips the list of subscribers"
+                );
+                self.world.run_and_agree(SERVER, command);
+            } else {
+                self.world.run(SERVER, command);
+            }
         }
         panic!("red means act: the hints do not end the failure");
     }

@@ -115,8 +115,24 @@ impl World {
 
     /// Runs the program. It may fail, but must not crash, hang, or refuse its arguments.
     pub(super) fn run(&self, home: &str, line: &str) -> CommandOutput {
+        self.run_by(home, line, CommandOutput::run)
+    }
+
+    /// Like [`World::run`], but on a terminal, where the operator answers one question with yes.
+    pub(super) fn run_and_agree(&self, home: &str, line: &str) -> CommandOutput {
+        self.run_by(home, line, |command| {
+            CommandOutput::of(child::answer(command, "y\n"))
+        })
+    }
+
+    fn run_by(
+        &self,
+        home: &str,
+        line: &str,
+        run: fn(&mut Command) -> CommandOutput,
+    ) -> CommandOutput {
         let limited = ["timeout", "-sKILL", COMMAND_SECONDS_MAX, "env"];
-        let ran = CommandOutput::run(&mut self.command(&limited, home, line));
+        let ran = run(&mut self.command(&limited, home, line));
         let printed = if ran.code == Some(0)
             && ["import", "list"].iter().any(|name| line.starts_with(name))
         {

@@ -3,7 +3,9 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use souverain_tests::{disk::SmallDisk, federation::wait_until, running::RunningAgent};
+use souverain_tests::{
+    child, disk::SmallDisk, federation::wait_until, program::CommandOutput, running::RunningAgent,
+};
 
 use super::{Host, column, succeed, text};
 
@@ -219,7 +221,17 @@ fn restore_is_one_alert() {
     host.shell("mv tenants old; cp -a old tenants");
     assert_ne!(host.run("run nightly").code, Some(0));
     host.restart();
-    host.follow_hint(&host.alerts("all", 1)[0], "tenant confirm-restore", "+0");
+    let hint = text(&host.alerts("all", 1)[0]["failure"]["hint"]);
+    assert!(
+        hint.contains("`souverain tenant confirm-restore`"),
+        "{hint}"
+    );
+    let command = host.sandbox.command(&["tenant", "confirm-restore"]);
+    let shown = CommandOutput::of(child::answer(&command, "y\n"))
+        .succeeded()
+        .stdout;
+    let (list, _) = shown.split_once("Continue?").expect("a question");
+    assert_eq!(list.matches("key: age1").count(), 2, "{shown}");
     host.assert_resolved(&["delivery_stopped"]);
 }
 

@@ -119,7 +119,7 @@ impl ConfirmRestoreArgs {
                 Ok(resumed) => {
                     waiting += usize::from(!resumed);
                     let text = if resumed {
-                        format!("confirmed {name}: the next run delivers again")
+                        format!("confirmed {name}: the server signs for it again")
                     } else {
                         format!("confirmed {name}: still waiting")
                     };
