@@ -172,7 +172,13 @@ pub(crate) fn resolve_parent(path: &Path) -> PathBuf {
 }
 
 pub(crate) fn is_suspended(home: &Path) -> bool {
-    setting(home, &["suspended"]).as_bool() == Some(true)
+    suspension(home) == Some(true)
+}
+
+/// Returns whether a tenant is suspended, or `None` if its settings cannot be read.
+pub(crate) fn suspension(home: &Path) -> Option<bool> {
+    let settings = settings(&home.join(SETTINGS)).ok()?;
+    settings.get("suspended").map_or(Some(false), Item::as_bool)
 }
 
 /// Returns the limit of a tenant in bytes per second.

@@ -45,6 +45,7 @@ pub(crate) struct Recap {
     pub(crate) size_in_roster: Option<u64>,
     /// True if the tenant has left, by the log or by the roster.
     pub(crate) has_left: bool,
+    pub(crate) was_removed: bool,
     /// Those of [`UNREPEATABLE`] in the entries that have come back, and commands that only the roster has seen.
     pub(crate) to_repeat: BTreeSet<String>,
     /// Subscriptions that the roster or the operator has ended.
@@ -89,6 +90,7 @@ impl Recap {
         {
             if let Some(tenant) = roster.tenant(&name)? {
                 recap.has_left |= tenant.has_left;
+                recap.was_removed = tenant.was_removed;
                 if tenant.is_leaving && State::read(home)?.leaving.is_none() {
                     recap.to_repeat.insert("tenant leave".to_owned());
                 }

@@ -16,4 +16,4 @@ pub use self::{
     restore::{Decision, confirm, take_bundle},
     review::{Awaited, Review},
 };
-pub use crate::roster::guard::{HINT, check, is_stopped};
+pub use crate::roster::guard::{HINT, check, is_stopped, removal_hint};

@@ -38,11 +38,20 @@ pub struct Review {
 /// Reason why the next signature could contradict a copy of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Awaited {
-    Silent { node: String },
-    Claimed { node: String, entries: u64 },
-    Proven { entries: u64 },
+    Silent {
+        node: String,
+    },
+    Claimed {
+        node: String,
+        entries: u64,
+    },
+    Proven {
+        entries: u64,
+    },
     Bucket,
     Forked,
+    /// The tenant was removed, and only the operator can take it back.
+    Removed,
 }
 
 impl Review {
@@ -99,16 +108,18 @@ impl fmt::Display for Awaited {
             }
             Self::Proven { entries } => write!(f, "a checkpoint proves further entries: {entries}"),
             Self::Bucket => f.write_str("the log in the tenant's bucket has not been read"),
+            Self::Removed => f.write_str("the tenant was removed, and returns only by force"),
             Self::Forked => f.write_str("the two histories cannot be joined"),
         }
     }
 }
 
 fn awaited(home: &Path, pause: &Pause, recap: &Recap) -> Result<Vec<Awaited>, DeliveryError> {
+    let mut awaited = Vec::from_iter(recap.was_removed.then_some(Awaited::Removed));
     if pause.is_forked {
-        return Ok(vec![Awaited::Forked]);
+        awaited.push(Awaited::Forked);
+        return Ok(awaited);
     }
-    let mut awaited = Vec::new();
     if pause.proven > recap.size {
         let entries = pause.proven - recap.size;
         awaited.push(Awaited::Proven { entries });

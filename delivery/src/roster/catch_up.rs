@@ -105,6 +105,8 @@ impl Roster {
         };
         self.write_durably(|sql| {
             intake::rewind(sql, name, &facts.account)?;
+            let log = facts.log.as_ref().map(|(identity, _)| identity);
+            sql.run("DELETE FROM removals WHERE log = ?1", [log])?;
             intake::take(sql, name, stamp.as_deref(), &reading)
         })
     }

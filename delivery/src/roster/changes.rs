@@ -55,9 +55,15 @@ impl Roster {
         })
     }
 
-    /// Deletes the record of a tenant. A home that is still in a directory, or comes back, is found again.
+    /// Deletes the record of a tenant. A home that is still in a directory, or comes back, is found again, and stopped.
     pub fn remove(&self, name: &str) -> Result<()> {
-        self.write_durably(|sql| places::remove(sql, name))
+        // The removal of a copy says nothing about its original.
+        let remember = "INSERT INTO removals SELECT log FROM tenants AS one WHERE name = ?1 AND log IS NOT NULL
+            AND NOT EXISTS (SELECT 1 FROM tenants WHERE log = one.log AND name <> ?1) ON CONFLICT DO NOTHING";
+        self.write_durably(|sql| {
+            sql.run(remember, [name])?;
+            places::remove(sql, name)
+        })
     }
 }
 

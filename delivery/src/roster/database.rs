@@ -20,6 +20,7 @@ use super::{
 use crate::{DeliveryError, files};
 
 const VERSION: u32 = 1;
+const ADDITIONS: &str = include_str!("additions.sql");
 /// Mark of the databases that the job of a tenant refuses as a source.
 const APPLICATION_ID: i32 = i32::from_be_bytes(*b"Svrn");
 /// Empty file that tells a lost roster from the first one.
@@ -173,6 +174,8 @@ impl Database {
             let version = version(&connection)?;
             if version == 0 {
                 durably(&mut connection, |it| create(it, was_created))?;
+            } else if version == VERSION {
+                connection.execute_batch(ADDITIONS)?;
             }
             Ok::<_, Error>((connection, version))
         };
@@ -189,7 +192,7 @@ impl Database {
         }
         let is_emptied = was_created && version == 0;
         if is_emptied {
-            tracing::warn!("the roster is lost or damaged; rebuilding it from the hosted homes");
+            tracing::info!("the roster is lost or damaged; rebuilding it from the hosted homes");
         }
         let file = file_id(&path);
         Ok((Link { connection, file }, is_emptied))
@@ -221,6 +224,7 @@ fn version(connection: &Connection) -> rusqlite::Result<u32> {
 fn create(connection: &mut Connection, is_rebuilt: bool) -> rusqlite::Result<()> {
     let transaction = connection.transaction()?;
     transaction.execute_batch(include_str!("schema.sql"))?;
+    transaction.execute_batch(ADDITIONS)?;
     transaction.pragma_update(None, "application_id", APPLICATION_ID)?;
     transaction.pragma_update(None, "user_version", VERSION)?;
     // The time as the first revision keeps a rebuilt roster from repeating those of the lost one.
@@ -234,7 +238,9 @@ fn copy(source: &mut Connection, target: &mut Connection) -> rusqlite::Result<()
     let target = target.transaction()?;
     target.execute("DELETE FROM roster", [])?;
     let tables = "SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY rowid";
-    for table in Sql(&target).rows(tables, [], |row| row.get::<_, String>(0))? {
+    let present = Sql(&source).rows(tables, [], |row| row.get::<_, String>(0))?;
+    let known = Sql(&target).rows(tables, [], |row| row.get::<_, String>(0))?;
+    for table in known.iter().filter(|table| present.contains(table)) {
         let mut query = source.prepare(&format!("SELECT * FROM {table}"))?;
         let width = query.column_count();
         let marks = vec!["?"; width].join(", ");

@@ -13,6 +13,14 @@ use crate::{
 
 pub const HINT: &str = "keep the server running, so that the tenants' nodes can return what it lacks; `souverain tenant confirm-restore` lists the subscribers, and then asks you to confirm the restore";
 
+/// Returns the choices for a removed tenant whose home has come back.
+#[must_use]
+pub fn removal_hint(name: &str) -> String {
+    format!(
+        "`souverain tenant remove {name} --yes` removes it again; `souverain tenant confirm-restore {name} --force` takes it back"
+    )
+}
+
 /// Fails if a hosted home must not sign. Pauses one of which the roster knows a later state.
 pub fn check(home: &Path) -> Result<(), LogError> {
     if !is_stopped(home)? {

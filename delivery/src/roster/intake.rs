@@ -30,7 +30,8 @@ pub(super) fn take(
         Reading::Sound(_) | Reading::Behind => (true, None),
     };
     sql.run(
-        "UPDATE tenants SET seen = (SELECT revision FROM roster), stamp = ?2, is_behind = ?3, defect = ?4 WHERE name = ?1",
+        "UPDATE tenants SET seen = (SELECT revision FROM roster), stamp = ?2, defect = ?4,
+            is_behind = (?3 OR EXISTS (SELECT 1 FROM removals WHERE removals.log = tenants.log)) WHERE name = ?1",
         (name, stamp, is_behind, defect),
     )
 }
@@ -80,7 +81,8 @@ fn take_tenant(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
         .iter()
         .filter(|one| one.node.parse::<PeerId>().is_ok());
     sql.run(
-        "UPDATE tenants SET log = ?2, log_size = ?3, log_root = ?4, log_note = ?5, id = ?6, has_key = ?7, is_suspended = ?8,
+        "UPDATE tenants SET log = ?2, log_size = ?3, log_root = ?4, log_note = ?5, id = ?6, has_key = ?7,
+            is_suspended = coalesce(?8, is_suspended),
             is_leaving = ?9, has_left = ?10, subscribers = ?11, nodes = ?12, pending = ?13, misuse_ms = ?14 WHERE name = ?1",
         params![
             name,
@@ -99,6 +101,13 @@ fn take_tenant(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
             account.misuse.map(number),
         ],
     )?;
+    sql.run("DELETE FROM lost_settings WHERE tenant = ?1", [name])?;
+    if facts.lacks_settings || facts.is_suspended.is_none() {
+        sql.run(
+            "INSERT INTO lost_settings VALUES (?1, ?2)",
+            (name, facts.lacks_settings),
+        )?;
+    }
     let state = serde_json::to_string(account).expect("plain structures serialize");
     sql.run(
         "INSERT INTO accounts VALUES (?1, ?2) ON CONFLICT (tenant) DO UPDATE SET state = ?2",

@@ -20,7 +20,7 @@ pub struct Overview {
     pub groups: Vec<Group>,
     /// Next time at which a promise passes.
     pub next_due_ms: Option<u64>,
-    /// Facts about the roster itself, which need no action.
+    /// Facts that keep no tenant from its delivery.
     pub notes: Vec<String>,
 }
 
@@ -52,7 +52,21 @@ impl Roster {
                 time(rebuilt_ms)
             ));
         }
+        overview.notes.extend(self.describe_lost_settings(true)?);
+        overview.notes.extend(self.describe_lost_settings(false)?);
         Ok(overview)
+    }
+
+    fn describe_lost_settings(&self, is_missing: bool) -> Result<Option<String>> {
+        let query = "SELECT tenant FROM lost_settings WHERE is_missing = ?1 ORDER BY tenant";
+        let tenants =
+            self.read(|sql| sql.rows(query, [is_missing], |row| row.get::<_, String>(0)))?;
+        let names = first_names(&tenants);
+        Ok(tenants.first().map(|first| if is_missing {
+            format!("tenant.toml is missing for {names}, so the defaults apply; `souverain tenant set {first}` writes it again")
+        } else {
+            format!("tenant.toml cannot be read for {names}; `souverain serve check` names the cause")
+        }))
     }
 }
 
@@ -111,15 +125,14 @@ impl Group {
         let text = if count == 1 {
             format!("tenant {example}")
         } else {
-            let names = tenants[..count.min(NAMES_MAX)].join(", ");
-            let more = if count > NAMES_MAX { ", …" } else { "" };
+            let names = first_names(&tenants);
             let verb = match first.state {
                 State::Stopped => "are stopped",
                 State::Overdue => "are overdue",
                 State::NotFetched => "lack the copy in their bucket",
                 _ => "have failed",
             };
-            format!("{count} tenants {verb}: {names}{more} ({example})")
+            format!("{count} tenants {verb}: {names} ({example})")
         };
         let hint = match first.plan.as_ref().and_then(|plan| first.tenant.plan(plan)) {
             Some(plan) if count > 1 || first.hint.is_none() => retry_hint(plan, None),
@@ -156,4 +169,13 @@ pub(super) fn describe_loss(lost: &Served) -> String {
         lost.directory.display(),
         lost.plan
     )
+}
+
+fn first_names(tenants: &[String]) -> String {
+    let more = if tenants.len() > NAMES_MAX {
+        ", …"
+    } else {
+        ""
+    };
+    tenants[..tenants.len().min(NAMES_MAX)].join(", ") + more
 }

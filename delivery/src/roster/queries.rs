@@ -116,7 +116,7 @@ fn select<T>(
 }
 
 const TENANT: &str = "id, path, has_key, is_suspended, is_leaving, has_left, subscribers, nodes, pending, misuse_ms, bound_row,
-    is_behind, defect, log_size, log_root, log_note FROM tenants";
+    is_behind, defect, log_size, log_root, log_note, EXISTS (SELECT 1 FROM removals WHERE removals.log = tenants.log) FROM tenants";
 
 fn tenant(row: &Row<'_>) -> rusqlite::Result<Tenant> {
     Ok(Tenant {
@@ -133,6 +133,7 @@ fn tenant(row: &Row<'_>) -> rusqlite::Result<Tenant> {
         misuse_ms: row.get(10)?,
         row: row.get(11)?,
         is_behind: row.get(12)?,
+        was_removed: row.get(17)?,
         defect: row.get(13)?,
         checkpoint: match row.get::<_, Option<u64>>(14)? {
             Some(size) => Some(Checkpoint {

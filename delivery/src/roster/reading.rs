@@ -43,7 +43,9 @@ pub(super) enum Reading {
 pub(super) struct Facts {
     pub(super) account: State,
     pub(super) has_key: bool,
-    pub(super) is_suspended: bool,
+    /// `None` if the settings cannot be read.
+    pub(super) is_suspended: Option<bool>,
+    pub(super) lacks_settings: bool,
     pub(super) log: Option<([u8; 32], Head)>,
     pub(super) news: News,
 }
@@ -112,7 +114,8 @@ fn read_log(home: &Path, account: State, head: Option<(u64, [u8; 32])>) -> Resul
     let mut facts = Box::new(Facts {
         account,
         has_key: !lacks_recipients(home),
-        is_suspended: homes::is_suspended(home),
+        is_suspended: homes::suspension(home),
+        lacks_settings: !home.join(homes::SETTINGS).exists(),
         log: None,
         news: News::default(),
     });

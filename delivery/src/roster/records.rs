@@ -129,6 +129,8 @@ pub struct Tenant {
     pub checkpoint: Option<Checkpoint>,
     /// True while the log does not continue `checkpoint`, or the account has a subscriber that was revoked.
     pub is_behind: bool,
+    /// True if the home has come back after the tenant was removed. It then counts as behind.
+    pub was_removed: bool,
     /// Reason for which the home cannot be read.
     pub defect: Option<Cause>,
     pub stops: Vec<Stop>,

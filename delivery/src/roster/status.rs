@@ -164,6 +164,13 @@ impl Tenant {
         if self.has_left || self.is_suspended {
             return None;
         }
+        if self.was_removed {
+            return Some(Failure {
+                cause: Cause::Rollback,
+                text: "it was removed, and its home has come back".to_owned(),
+                hint: Some(guard::removal_hint(self.local_name())),
+            });
+        }
         // No decision about a row can be logged before the log is in order.
         let stop =
             (self.stops.first()).filter(|stop| stop.kind != StopKind::Row || !self.is_behind);

@@ -57,6 +57,7 @@ impl Server {
 
     fn add(&self, path: &str) {
         let home = Home::init(&self.path(path), &InitOptions::default()).unwrap();
+        fs::write(home.path().join("tenant.toml"), "").unwrap();
         let account = Account::new(&home, SESSION);
         account.set_id(path).unwrap();
         account.promise("hourly", HOURLY).unwrap();

@@ -57,6 +57,15 @@ pub fn describe(tenant: &Tenant) -> Result<RestoreStatus> {
     Ok(RestoreStatus::new(tenant, Review::read(&tenant.home)?))
 }
 
+/// Fails if the home of a tenant has come back after its removal.
+pub fn refuse_removed(service: &Service, name: &str) -> Result<()> {
+    let known = service.roster()?.tenant(name)?;
+    if known.is_some_and(|one| one.was_removed) {
+        return Err(Refusal::Conflict.with("the tenant was removed", rollback::removal_hint(name)));
+    }
+    Ok(())
+}
+
 /// Takes missing entries from the buckets of these tenants.
 pub fn ask_buckets(service: &Service, tenants: &[Arc<Tenant>]) {
     let homes = Vec::from_iter(tenants.iter().map(|tenant| tenant.home.as_path()));

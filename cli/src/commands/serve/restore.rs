@@ -150,6 +150,9 @@ impl ConfirmRestoreArgs {
         tenant: &Tenant,
         seen: &RestoreStatus,
     ) -> Result<bool, Error> {
+        if self.names.is_empty() || !self.force {
+            restore::refuse_removed(service, &tenant.name)?;
+        }
         let recipients = restore::describe(tenant)?.recipients;
         if recipients.iter().any(|key| !seen.recipients.contains(key)) {
             return Err(

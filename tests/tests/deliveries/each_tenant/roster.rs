@@ -100,7 +100,45 @@ fn server_gets_its_roster_by_itself() {
         let mut damaged = sound.clone();
         damaged[start..].fill(0xa5);
         sandbox.write(ROSTER, damaged);
-        sandbox.run(&["tenant", "list"]).exited(0, "was rebuilt");
+        let said = sandbox.run(&["tenant", "list"]).exited(0, "was rebuilt");
+        assert!(!said.stderr.contains("WARN"), "{said:#?}");
         assert_eq!(listed(&service), ["delivered"; 3]);
     }
+}
+
+#[test]
+fn removed_tenant_whose_home_comes_back_returns_only_by_name() {
+    let service = after_first_round();
+    let sandbox = &service.sandbox;
+    for name in ["bolt", "cora"] {
+        let home = format!("tenants/{name}");
+        rename(&service, &home, "backup");
+        sandbox.ok(&["tenant", "remove", name, "--yes"]);
+        rename(&service, "backup", &home);
+    }
+    sandbox.run(&["status"]).failed(1, "tenant remove bolt");
+    (sandbox.run(&["tenant", "confirm-restore", "--force", "--yes"])).exited(1, "was removed");
+    service
+        .run(&[])
+        .ended(1, &["delivered", "failed", "failed"]);
+    sandbox.ok(&["tenant", "remove", "bolt", "--yes"]);
+    sandbox.ok(&["tenant", "confirm-restore", "cora", "--force", "--yes"]);
+    service.run(&[]).ended(0, &["delivered"; 2]);
+}
+
+#[test]
+fn status_names_lost_settings_and_damaged_ones_end_no_suspension() {
+    let service = after_first_round();
+    let sandbox = &service.sandbox;
+    sandbox.ok(&["tenant", "suspend", "bolt"]);
+    remove(&service, "tenants/acme/tenant.toml");
+    sandbox.write("tenants/bolt/tenant.toml", "[[");
+    let status = sandbox.run(&["status"]).exited(0, "is missing for acme");
+    status.exited(0, "cannot be read for bolt");
+    service
+        .run(&[])
+        .ended(0, &["delivered", "suspended", "delivered"]);
+    sandbox.ok(&["tenant", "set", "acme"]);
+    sandbox.write("tenants/bolt/tenant.toml", "");
+    assert!(!sandbox.run(&["status"]).stderr.contains("tenant.toml"));
 }
