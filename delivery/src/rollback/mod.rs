@@ -5,6 +5,7 @@
 
 mod buckets;
 mod copies;
+mod lost;
 mod poll;
 mod restore;
 mod review;
@@ -13,6 +14,7 @@ pub(crate) mod subscribers;
 pub use self::{
     buckets::ask_buckets,
     copies::ask_holders,
+    lost::LostDeliveries,
     restore::{Decision, confirm, take_bundle},
     review::{Awaited, Review},
 };

@@ -9,7 +9,7 @@ use tlog::{
     hosted,
 };
 
-use super::{Review, is_stopped};
+use super::{LostDeliveries, Review, is_stopped};
 use crate::{
     Account, DeliveryError, Fingerprint, files,
     pause::{Overruled, Pause, Reason, own_log},
@@ -185,6 +185,12 @@ impl Restore {
         if self.pause.reason(home)? != Reason::Claim {
             self.account().close_tickets()?;
         }
+        // A damaged list must not keep the tenant stopped.
+        let mut lost = LostDeliveries::read(home).unwrap_or_default();
+        let delivered = recap.history.deliveries.iter().map(|one| one.seq);
+        lost.entries
+            .extend(delivered.filter(|seq| *seq >= self.pause.from));
+        lost.write(home)?;
         if let Some((roster, name)) = roster_of(home) {
             roster.accept_home(&name)?;
         }

@@ -11,9 +11,10 @@ use store::Store;
 use tlog::{Event, HOLDER_NAME, clear_details::HOLDER};
 
 use super::{
-    Caller, Copied, CopyError, Depth, Due, Holder, Problem, Records, Settings, Verdict, connect,
+    Address, Caller, Copied, CopyError, Depth, Due, Holder, Problem, Records, Settings, Verdict,
+    connect,
     lock_file::{LockFile, WAITING},
-    packs::random,
+    packs::{Finder, random},
 };
 
 /// Shortest time between two checks. The longest is three times as long.
@@ -159,6 +160,26 @@ impl<'a> Copier<'a> {
             )?;
         }
         Ok(checked)
+    }
+
+    /// Marks a copy in a directory or bucket as forgotten, if a restored home has no record of it.
+    pub fn forget_lost(&self, root: &Cid) -> Result<(), CopyError> {
+        let (home, settings) = (self.caller.home, &self.settings);
+        if !matches!(settings.address, Address::Directory(_) | Address::Bucket(_))
+            || Records::read(home.path(), &settings.name)?
+                .get(root)
+                .is_some()
+        {
+            return Ok(());
+        }
+        let environment = settings.environment(home, self.caller.environment);
+        let mut finder = Finder::open(
+            &settings.address,
+            &settings.options,
+            environment,
+            self.caller.progress,
+        )?;
+        finder.adopt_forgotten(home.path(), settings, &settings.folder(home), root)
     }
 
     /// Releases the copy of a forgotten snapshot. Returns false if the holder keeps it for some more time.

@@ -2,6 +2,7 @@
 
 pub mod add;
 mod list;
+pub(crate) mod lost;
 mod planned;
 mod release;
 pub(crate) mod shared;

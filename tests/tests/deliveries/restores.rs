@@ -328,3 +328,33 @@ fn false_claim_pauses_only_its_tenant_and_only_once() {
     ask(&acme, claim).expect("an answer");
     service.assert_delivers(&[&acme]);
 }
+
+#[test]
+fn copy_of_a_lost_delivery_goes_after_the_earlier_ones() {
+    let mut service = Service::without_files();
+    let acme = service.acme();
+    for line in [
+        "copy add vault ./vault",
+        "plan remove nightly --yes",
+        "plan add nightly sqlite:app.db --each-tenant tenants.id --copy-to vault --keep-last 2",
+        "run nightly",
+    ] {
+        run(&service.operator, line).succeeded();
+    }
+    service.back_up(&[&acme]);
+    service.deliver();
+    sync(&acme);
+    service.go_back(&ALL);
+    service.restart_for(&[&acme]);
+    sync(&acme);
+    service.confirm("--yes").succeeded();
+    let home = Home::open(&service.operator.path(ACME)).expect("a home");
+    let records = service
+        .operator
+        .path(&format!("vault/{}/snapshots", home.peer_id()));
+    for count in [3, 3, 2] {
+        service.deliver();
+        assert_eq!(fs::read_dir(&records).expect("lists").count(), count);
+    }
+    run(&service.operator, "copy test vault").succeeded();
+}

@@ -89,6 +89,44 @@ impl Finder {
         Ok(())
     }
 
+    /// Takes over the copy of a snapshot that a restored home has lost, as a forgotten one. Ignores a missing copy.
+    pub(crate) fn adopt_forgotten(
+        &mut self,
+        home: &Path,
+        settings: &Settings,
+        folder: &str,
+        root: &Cid,
+    ) -> Result<(), CopyError> {
+        let files = self.list(folder)?;
+        self.read_records(&files, Some(root))?;
+        self.read_indexes(|other| other == root)?;
+        let versions = self
+            .records
+            .remove(&(folder.to_owned(), *root))
+            .unwrap_or_default();
+        let Some((_, record)) = versions.last() else {
+            return Ok(());
+        };
+        let written = Written::new(settings.directory(home));
+        self.adopt_packs(&written, &mut written.packs()?, folder, root, record)?;
+        let snapshot = Snapshot {
+            stamps: versions
+                .iter()
+                .map(|(stamp, _)| locked(stamp, record))
+                .collect(),
+            is_damaged: false,
+            record: record.clone(),
+        };
+        written.save_snapshot(root, &snapshot)?;
+        let since = record.since.min(clock::now());
+        Records::update(home, &settings.name, |records| {
+            let copy = records.want(root);
+            copy.kept_until = record.kept_until.max(settings.kept_until(since));
+            copy.since = Some(since);
+            copy.is_forgotten = true;
+        })
+    }
+
     fn adopt_packs(
         &self,
         written: &Written,

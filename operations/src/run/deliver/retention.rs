@@ -8,7 +8,7 @@ use delivery::roster::{Cause, Tenant};
 use snapshot::catalog;
 
 use super::turn::{Step, Turn};
-use crate::{Error, Session, forget, plan::Plan, prune, workers::Worker};
+use crate::{Error, Session, copy, forget, plan::Plan, prune, workers::Worker};
 
 pub(super) struct Retention<'a> {
     plan: &'a Plan,
@@ -62,11 +62,20 @@ impl<'a> Retention<'a> {
         }
         let is_in_doubt = self.knowledge == Knowledge::Partial && misses_files;
         turn.in_session(worker, self.plan, |turn, session| {
-            let apply = || {
+            let apply = || -> Result<(), Error> {
                 if is_in_doubt && self.warn_of_lost_files(session, &turn.tenant)? {
                     return Ok(());
                 }
-                rules.map_or(Ok(()), |rules| forget(session, rules))
+                let Some(rules) = rules else {
+                    return Ok(());
+                };
+                forget(session, rules)?;
+                // No data is at risk, and the next run tries again.
+                if let Err(error) = copy::lost::forget(session, &turn.tenant.path, &self.plan.name)
+                {
+                    tracing::info!(%error, "cannot forget the copies of lost deliveries");
+                }
+                Ok(())
             };
             let applied = apply();
             turn.check(session, Cause::Forget, applied);
