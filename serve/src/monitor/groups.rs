@@ -39,6 +39,47 @@ pub(super) fn findings(
     waves(group, open).into_iter().map(finding).collect()
 }
 
+/// Returns true if nothing shows that an incident has ended, because its tenants now fail at an earlier stage.
+pub(super) fn is_hidden(overview: &Overview, open: &Tracked) -> bool {
+    let Some(Key::Roster { group, wave }) = &open.key else {
+        return false;
+    };
+    let name = group.split('/').next();
+    let mut causes = roster::Cause::ALL.into_iter();
+    let Some(cause) = causes.find(|one| Some(one.name()) == name) else {
+        return false;
+    };
+    let earlier = overview
+        .groups
+        .iter()
+        .filter(|one| stage(one.cause) < stage(cause));
+    let tenants = earlier.flat_map(|one| &one.tenants);
+    let hidden = tenants.filter(|name| open.tenants.contains(*name)).count();
+    // One tenant that gets past a common cause shows its end.
+    hidden > 0 && (hidden == open.tenants.len() || !wave.is_empty())
+}
+
+/// Returns the order in which causes come to light.
+fn stage(cause: roster::Cause) -> u8 {
+    use roster::Cause::{
+        AccountDamaged, AccountGone, Damage, Database, Descriptors, DiskFull, Export, Forget,
+        Holder, HomeGone, Hook, Incomplete, Other, Overdue, OwnBucket, Quota, Rollback, Row,
+        SameId,
+    };
+
+    match cause {
+        HomeGone | AccountGone | AccountDamaged => 0,
+        Rollback => 1,
+        Row | SameId => 2,
+        Hook => 3,
+        Database => 4,
+        DiskFull | Descriptors | Other => 5,
+        Quota | Damage | Export => 6,
+        Holder => 7,
+        Incomplete | Forget | Overdue | OwnBucket => 8,
+    }
+}
+
 /// Returns the cause that a home with an unreadable account shares with its group in the roster.
 pub(super) fn damaged_account(tenant: &Tenant) -> Option<Cause> {
     (tenant.problem.is_some() && State::read(&tenant.home).is_err()).then_some(Cause::Accounts)

@@ -131,9 +131,12 @@ fn update(
         }
     }
     update_tenants(service, tables, overview, &findings)?;
+    let keys = Vec::from_iter(findings.iter().map(|one| one.key.clone()));
+    let is_known = |open: &Tracked| keys.contains(&open.key) || !groups::is_hidden(overview, open);
     let (of_plans, of_server) = findings.into_iter().partition(|one| one.subject.is_some());
-    alerts::update_where(service, tables, None, Tracked::is_of_roster, of_server)?;
-    let is_covered = |open: &Tracked| runs::is_of_rounds(own, open);
+    let is_covered = |open: &Tracked| open.is_of_roster() && is_known(open);
+    alerts::update_where(service, tables, None, is_covered, of_server)?;
+    let is_covered = |open: &Tracked| runs::is_of_rounds(own, open) && is_known(open);
     alerts::update_where(service, tables, Some(OWN_TENANT), is_covered, of_plans)?;
     end_incidents_of_old_names(service, tables, overview)
 }

@@ -296,3 +296,22 @@ fn agent_of_a_tenant_sends_alerts() {
     let _agent = start("+3d");
     assert_eq!(host.alerts("all", 1)[0]["kind"], "delivery_missed");
 }
+
+#[test]
+fn failure_of_the_database_resolves_no_quota() {
+    let mut host = Host::on_call();
+    host.cli("tenant set acme --max-bytes 1KiB");
+    host.run("run nightly").failed(1, "quota");
+    host.restart();
+    host.alerts("all", 1);
+    host.shell("mv shop.db away.db");
+    host.run("run nightly").failed(1, "shop.db");
+    host.alerts("all", 2);
+    let list = host.call("GET incidents").ok();
+    let items = list["items"].as_array().expect("a list");
+    assert_eq!(column(items, "ended"), json!([null, null]));
+    host.shell("mv away.db shop.db");
+    host.cli("tenant set acme --max-bytes unlimited");
+    host.cli("run nightly");
+    host.assert_resolved(&["run_failed"; 2]);
+}
