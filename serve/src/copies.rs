@@ -13,6 +13,9 @@ use crate::{
     tenants::{self, OWN_TENANT, Stamp, Tenant},
 };
 
+/// Text for a tenant in place of an error, which can name the address of the operator's holder.
+pub(crate) const CONCEALED: &str = "a copy at a holder of the operator, or its check, has failed";
+
 /// Returns values that change whenever the settings or the records of a holder do.
 pub(crate) fn stamps(tenant: &Tenant) -> Vec<Stamp> {
     let names = Settings::names(&tenant.home).unwrap_or_default();
@@ -46,7 +49,7 @@ pub(crate) fn findings(service: &Service, tenant: &Tenant) -> Vec<Finding> {
     let check = |name| {
         let read =
             Settings::find(&tenant.home, name).and_then(|_| Records::read(&tenant.home, name));
-        let failure = match read {
+        let mut failure = match read {
             Ok(records) => Failure::new(
                 &records.first_problem().or(records.failed_check())?.reason,
                 format!(
@@ -57,6 +60,12 @@ pub(crate) fn findings(service: &Service, tenant: &Tenant) -> Vec<Finding> {
         };
         let is_shared = (tenant.name == OWN_TENANT || tenant.account.id.is_some())
             && Settings::find(&service.tenants.own_home, name).is_ok();
+        if is_shared && tenant.name != OWN_TENANT && !Settings::is_of_tenant(&tenant.home, name) {
+            failure = Failure::new(
+                CONCEALED,
+                "the operator has an alert, and can test the holder",
+            );
+        }
         let cause = is_shared.then(|| Cause::Holder(name.to_string()));
         Some(finding(Some(name.to_string()), failure).caused_by(cause))
     };

@@ -102,7 +102,14 @@ impl HolderStatus {
             last_copy: newest(|copy| copy.since),
             last_check: newest(|copy| copy.checked),
             problem: (damage.map(|error| error.failure().error))
-                .or(problem.map(|problem| problem.reason.clone())),
+                .or(problem.map(|problem| problem.reason.clone()))
+                .map(|text| {
+                    if is_shown {
+                        text
+                    } else {
+                        crate::copies::CONCEALED.to_owned()
+                    }
+                }),
             warnings: Vec::new(),
         }
     }

@@ -207,9 +207,20 @@ fn failing_shared_holder_is_one_alert() {
     host.cli("plan set nightly copy.to=vault");
     host.cli("run nightly");
     host.shell("mv vault unmounted; touch vault");
-    host.run("run nightly").failed(1, "vault");
+    let printed = host.run("run nightly").failed(1, "vault").stdout;
+    let summary = "delivered to 2 of 2 tenants, 2 failed after the delivery";
+    assert!(printed.contains(summary), "{printed}");
     host.restart();
     let alert = &host.alerts("all", 1)[0];
+    let token = host.token("acme", "read");
+    for seen in [
+        host.alerts("acme", 1)[0].to_string(),
+        host.call_as(&token, "GET incidents").body,
+        host.call_as(&token, "GET tenants/acme/holders").body,
+    ] {
+        assert!(seen.contains("a holder of the operator"), "{seen}");
+        assert!(!seen.contains(&host.path("vault")), "{seen}");
+    }
     host.shell("rm vault; mv unmounted vault");
     host.follow_hint(alert, "run", "+0");
     host.assert_resolved(&["copy_failed"]);

@@ -45,6 +45,9 @@ pub struct Summary {
     pub suspended: usize,
     pub left: usize,
     pub failed: usize,
+    /// Those of `failed` that have their delivery: only a copy or the rules have failed.
+    #[serde(skip)]
+    pub(super) failed_later: usize,
     pub dry_run: bool,
 }
 
@@ -87,14 +90,15 @@ impl fmt::Display for Summary {
         write!(
             f,
             "{verb} to {} of {}",
-            self.delivered,
+            self.delivered + self.failed_later,
             tenants(self.tenants)
         )?;
         let others = [
             (self.no_key, "without a key"),
             (self.suspended, "suspended"),
             (self.left, "left"),
-            (self.failed, "failed"),
+            (self.failed.saturating_sub(self.failed_later), "failed"),
+            (self.failed_later, "failed after the delivery"),
         ];
         let mut others = others.into_iter().filter(|(count, _)| *count > 0);
         others.try_for_each(|(count, text)| write!(f, ", {count} {text}"))

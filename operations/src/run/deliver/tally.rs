@@ -66,7 +66,9 @@ impl<'a> Tally<'a> {
         let progress = &self.session.progress;
         (progress.bytes_read).fetch_add(turn.bytes_read, Ordering::Relaxed);
         (progress.bytes_written).fetch_add(report.bytes_written, Ordering::Relaxed);
-        if let Some(Failure { error, .. }) = turn.failure {
+        if let Some(Failure { error, cause, .. }) = turn.failure {
+            self.summary.failed_later +=
+                usize::from(matches!(cause, Cause::Holder | Cause::Forget));
             report.outcome = Outcome::Failed;
             report.error = Some(error.to_string());
             self.failures.push((report.tenant.clone(), error));
@@ -93,8 +95,13 @@ impl<'a> Tally<'a> {
         };
         let mut names = Vec::from_iter(failures.iter().take(NAMES_MAX).map(|(name, _)| &**name));
         names.extend((failures.len() > NAMES_MAX).then_some("…"));
+        let what = if self.summary.failed_later == failures.len() {
+            "a step has failed after the delivery"
+        } else {
+            "cannot deliver"
+        };
         let failed = Error::failed(format!(
-            "cannot deliver to {} of {}: {} ({first}: {error})",
+            "{what} to {} of {}: {} ({first}: {error})",
             failures.len(),
             report::tenants(self.summary.tenants),
             names.join(", "),
