@@ -88,6 +88,15 @@ impl Database {
         })
     }
 
+    /// Returns a database without a file and without tables, for a command that makes no query.
+    pub(crate) fn unused() -> Result<Self> {
+        Ok(Self {
+            reader: Mutex::new(Connection::open_in_memory()?),
+            writer: Mutex::new(Connection::open_in_memory()?),
+            reserve: PathBuf::new(),
+        })
+    }
+
     pub(crate) fn read(&self) -> Tables<'_> {
         Tables::Committed(self)
     }

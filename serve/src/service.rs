@@ -70,6 +70,15 @@ impl LastStart {
 impl Service {
     /// Opens the state in `HOME/serve`, or creates it.
     pub(crate) fn open(home: &Home, config: Config, session: Uuid) -> Result<Self> {
+        Self::open_with(home, config, session, Database::open)
+    }
+
+    pub(crate) fn open_with(
+        home: &Home,
+        config: Config,
+        session: Uuid,
+        open_database: fn(&Path) -> Result<Database>,
+    ) -> Result<Self> {
         let create = |path: &Path| {
             Disk::default()
                 .create_dir(path)
@@ -77,7 +86,7 @@ impl Service {
                 .map_err(at(path))
         };
         let own_home = create(home.path())?;
-        let database = Database::open(&create(&own_home.join("serve"))?.join("state.sqlite"))?;
+        let database = open_database(&create(&own_home.join("serve"))?.join("state.sqlite"))?;
         let directory = config.tenants.as_deref().map(create).transpose()?;
         // A forgotten option must not stop the schedules of all tenants.
         let directory = directory.or(LastStart::read(&own_home)?.tenants);

@@ -9,7 +9,7 @@ use std::{
 use operations::{Error, Session};
 use snapshot::home::{Home, InitOptions};
 
-use crate::{Service, config::Config};
+use crate::{Service, config::Config, database::Database, roster::Listing};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct Location {
@@ -107,6 +107,13 @@ impl Location {
             self.config(session)?,
             session.id,
         )?)
+    }
+
+    /// Lists the tenants without the database of the server, which cannot be opened on a full disk.
+    pub fn list_tenants(&self, session: &Session) -> Result<Listing, Error> {
+        let (home, config) = (session.open_home()?, self.config(session)?);
+        let service = Service::open_with(&home, config, session.id, |_| Database::unused())?;
+        Ok(service.list_tenants(self.tenants.is_none())?)
     }
 
     /// Creates the home of a server for tenants, which needs one only for its tokens and its own log.

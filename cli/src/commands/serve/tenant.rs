@@ -148,9 +148,7 @@ pub(super) fn print(context: &Context, tenant: &Tenant) -> Result<(), Error> {
 }
 
 fn list(context: &Context, location: &Location) -> Result<(), Error> {
-    let listing = location
-        .open(context)?
-        .list_tenants(location.tenants.is_none())?;
+    let listing = location.list_tenants(context)?;
     for (tenant, status) in &listing.tenants {
         let (mut object, mut line) = describe(tenant);
         object["delivery"] = Value::Null;

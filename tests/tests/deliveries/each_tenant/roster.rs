@@ -2,6 +2,11 @@
 
 use std::fs;
 
+use souverain_tests::{
+    disk::SmallDisk,
+    program::{CommandOutput, Sandbox},
+};
+
 use super::Service;
 
 const ROSTER: &str = "home/delivery/roster.sqlite";
@@ -141,4 +146,25 @@ fn status_names_lost_settings_and_damaged_ones_end_no_suspension() {
     sandbox.ok(&["tenant", "set", "acme"]);
     sandbox.write("tenants/bolt/tenant.toml", "");
     assert!(!sandbox.run(&["status"]).stderr.contains("tenant.toml"));
+}
+
+#[test]
+fn tenants_are_listed_on_a_full_disk() {
+    let sandbox = Sandbox::empty();
+    fs::create_dir(sandbox.path("disk")).expect("creates");
+    let Some(disk) = SmallDisk::mount(&sandbox.path("disk"), 128) else {
+        return;
+    };
+    let run = |line: &str| {
+        let line = format!("--home disk/home tenant {line} --tenants disk/tenants");
+        let command = sandbox.command(&Vec::from_iter(line.split(' ')));
+        CommandOutput::run(&mut disk.on(&command))
+            .succeeded()
+            .stdout
+    };
+    run("add acme --id 1");
+    let before = run("list");
+    assert!(before.contains("acme"), "{before}");
+    let _filler = disk.fill();
+    assert_eq!(run("list"), before);
 }
