@@ -226,9 +226,11 @@ fn warn(session: &Session, by_tenant: &BTreeMap<&str, Warning>) -> Result<(), Er
     if session.is_job() {
         text = format!("{}: {}", tenants(by_tenant.len()), warning.code);
     }
-    match warning.is_serious {
-        true => session.warn(warning.code, text),
-        false => session.caution(warning.code, text),
+    let code = warning.code;
+    if warning.is_serious {
+        session.warn(code, text)
+    } else {
+        session.caution(code, text)
     }
 }
 

@@ -57,10 +57,11 @@ impl<'a> Tally<'a> {
         let mut report = turn.report;
         for warning in turn.warnings {
             let text = format!("tenant {}: {}", Printable(&report.tenant), warning.text);
+            let code = warning.code;
             if warning.is_serious {
-                self.session.warn(warning.code, text)?;
+                self.session.warn(code, text)?;
             } else {
-                self.session.caution(warning.code, text)?;
+                self.session.caution(code, text)?;
             }
         }
         let progress = &self.session.progress;
