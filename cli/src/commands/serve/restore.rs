@@ -18,7 +18,7 @@ use crate::{context::Context, output::is_confirmed};
 
 const EFFECT: &str = "lets the listed subscribers and keys have all later deliveries";
 
-/// List the subscribers of restored or copied homes, and let their deliveries continue
+/// List the subscribers of restored or copied homes, and let deliveries go on
 ///
 /// Check that the list has no key that you revoked after the backup. A tenant continues as soon as its nodes and its bucket
 /// have returned the entries that its log lacks. Its open tickets end. See docs/recover.md.

@@ -10,7 +10,7 @@ use serve::{
 
 use crate::context::Context;
 
-/// Let a suspended tenant run jobs again, or decide about a tenant that has lost its row
+/// End the suspension of a tenant, or decide about one that has lost its row
 ///
 /// Deliveries stop if the row of a tenant vanishes or becomes another one, because its id may now be that of another customer.
 #[derive(Debug, clap::Args)]

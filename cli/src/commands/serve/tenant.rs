@@ -25,7 +25,7 @@ pub(crate) enum Command {
     Invite(InviteArgs),
     Confirm(ConfirmArgs),
     Revoke(RevokeArgs),
-    /// List the tenants with the state of their deliveries; each line begins with the name
+    /// List the tenants with their states; each line begins with the name
     List(Location),
     Set(SetArgs),
     /// Stop the jobs, schedules and agent of a tenant; it can still read and download
