@@ -16,6 +16,8 @@ use crate::{
 
 /// Maximum number of missing periods in a row that get a line each.
 const MISSING_LINES_MAX: u64 = 60;
+/// Time by which a receipt may precede its delivery, because clocks differ.
+const CLOCK_SKEW_MS: u64 = 5 * 60 * 1000;
 
 /// The periods of all plans in a log.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -224,6 +226,13 @@ impl Timeline<'_> {
         self.miss_before(made_ms.saturating_sub(grace_ms));
         let due_ms = self.running.map(|running| running.due_ms);
         let is_in_time = |time_ms: u64| due_ms.is_none_or(|due_ms| time_ms <= due_ms);
+        let is_misdated = match receipt {
+            Some(receipt) => {
+                made_ms != delivery.time_ms
+                    || made_ms.saturating_sub(receipt.time_ms) > CLOCK_SKEW_MS
+            }
+            None => self.running.is_some_and(|one| made_ms < one.base_ms),
+        };
         let signer = receipt.and_then(|receipt| {
             let mut subscribers = self.history.subscribers.iter().rev();
             subscribers.find(|one| one.node == receipt.node)
@@ -242,7 +251,9 @@ impl Timeline<'_> {
             entry: Some(delivery.seq),
             received: receipt.map(|receipt| time(receipt.time_ms)),
             received_by: signer.map(|signer| signer.fingerprint),
-            time_by: if receipt.is_some_and(|receipt| is_in_time(receipt.time_ms)) {
+            time_by: if is_misdated {
+                TimeSource::Operator
+            } else if receipt.is_some_and(|receipt| is_in_time(receipt.time_ms)) {
                 TimeSource::Receipt
             } else if due_ms
                 .and(self.horizon.witnessed_ms)
@@ -421,6 +432,30 @@ mod tests {
                 .iter()
                 .filter(|one| matches!(one.state, Missing | Late));
             assert_eq!(broken.count(), missing, "{stated} {last}");
+        }
+    }
+
+    #[test]
+    fn receipt_confirms_no_time_that_it_contradicts() {
+        for (stated, source) in [
+            (1.0, TimeSource::Operator),
+            (26.0, TimeSource::Receipt),
+            (27.01, TimeSource::Receipt),
+            (28.0, TimeSource::Operator),
+            (9000.0, TimeSource::Operator),
+        ] {
+            let mut history = history(&[(3.0, None), (stated, None)]);
+            history.deliveries[1].receipts.push(Receipt {
+                node: String::new(),
+                time_ms: 27 * HOUR,
+                signature: Vec::new(),
+            });
+            let period = &periods(&history, 30)[1];
+            assert_eq!(
+                (period.state, period.time_by),
+                (Confirmed, source),
+                "{stated}"
+            );
         }
     }
 
