@@ -59,6 +59,12 @@ pub(super) fn is_hidden(overview: &Overview, open: &Tracked) -> bool {
     hidden > 0 && (hidden == open.tenants.len() || !wave.is_empty())
 }
 
+/// Returns true for the incident of a group of tenants that are over their quotas.
+pub(super) fn is_of_quota(open: &Tracked) -> bool {
+    let quota = Some(roster::Cause::Quota.name());
+    matches!(&open.key, Some(Key::Roster { group, .. }) if group.split('/').next() == quota)
+}
+
 /// Returns the order in which causes come to light.
 fn stage(cause: roster::Cause) -> u8 {
     use roster::Cause::{

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use delivery::roster::{Overview, Roster, Severity, TenantStatus};
+use delivery::roster::{self, Overview, PlanRecord, Roster, Severity, TenantStatus};
 
 use super::{groups, runs};
 use crate::{
@@ -130,7 +130,7 @@ fn update(
             findings.insert(0, failed.caused_by(cause));
         }
     }
-    update_tenants(service, tables, overview, &findings)?;
+    update_tenants(service, tables, overview, &findings, &open)?;
     let keys = Vec::from_iter(findings.iter().map(|one| one.key.clone()));
     let is_known = |open: &Tracked| keys.contains(&open.key) || !groups::is_hidden(overview, open);
     let (of_plans, of_server) = findings.into_iter().partition(|one| one.subject.is_some());
@@ -200,12 +200,13 @@ fn unpromised(overview: &Overview, plan: &PlanStatus) -> Option<Finding> {
         })
 }
 
-/// Tells each tenant of its broken promises. The cause can concern other tenants, so only the operator gets it.
+/// Tells each tenant of its broken promises and its full quota. Other causes can concern other tenants, so only the operator gets them.
 fn update_tenants(
     service: &Service,
     tables: Tables<'_>,
     overview: &Overview,
     of_groups: &[Finding],
+    open: &[Tracked],
 ) -> Result<()> {
     let mut causes = HashMap::new();
     for finding in of_groups {
@@ -217,18 +218,24 @@ fn update_tenants(
     )?;
     let mut by_tenant = BTreeMap::from_iter(earlier.iter().map(|name| (name, Vec::new())));
     let now_ms = tlog::now_ms();
-    for TenantStatus { tenant, .. } in &overview.tenants {
+    // A failure at an earlier stage does not show that a quota has room again.
+    let hidden = open
+        .iter()
+        .filter(|one| groups::is_of_quota(one) && groups::is_hidden(overview, one));
+    for name in hidden.flat_map(|one| &one.tenants) {
+        if causes.contains_key(name) {
+            by_tenant.remove(name);
+        }
+    }
+    for status in &overview.tenants {
+        let tenant = &status.tenant;
         let Some(&cause) = causes.get(&tenant.name) else {
             continue;
         };
-        for record in tenant.plans.iter().filter(|one| one.is_overdue(now_ms)) {
-            let failure = Failure::new(
-                "the newest delivery is older than the operator has promised",
-                format!(
-                    "the operator can read the last job of the plan {}, and run it again",
-                    record.plan
-                ),
-            );
+        for record in &tenant.plans {
+            let Some(failure) = failure_for_tenant(status, record, now_ms) else {
+                continue;
+            };
             let finding = Finding::new(Kind::DeliveryMissed, Some(record.plan.clone()), failure);
             by_tenant
                 .entry(&tenant.name)
@@ -243,6 +250,24 @@ fn update_tenants(
             Some(name),
             &[Kind::DeliveryMissed],
             findings,
+        )
+    })
+}
+
+fn failure_for_tenant(status: &TenantStatus, record: &PlanRecord, now_ms: u64) -> Option<Failure> {
+    let plan = &record.plan;
+    let failure = record.attempt.as_ref().and_then(|one| one.failure.as_ref());
+    let quota = Some(roster::Cause::Quota);
+    if status.cause == quota && failure.map(|one| one.cause) == quota && !plan.is_empty() {
+        return Some(Failure::new(
+            "the delivery would exceed the quota of the tenant",
+            format!("the operator can raise the quota, and run the plan {plan} again"),
+        ));
+    }
+    record.is_overdue(now_ms).then(|| {
+        Failure::new(
+            "the newest delivery is older than the operator has promised",
+            format!("the operator can read the last job of the plan {plan}, and run it again"),
         )
     })
 }

@@ -315,14 +315,19 @@ fn failure_of_the_database_resolves_no_quota() {
     host.run("run nightly").failed(1, "quota");
     host.restart();
     host.alerts("all", 1);
+    let own = host.alerts("acme", 1)[0].to_string();
+    assert!(own.contains("quota") && !own.contains("birch"), "{own}");
     host.shell("mv shop.db away.db");
     host.run("run nightly").failed(1, "shop.db");
     host.alerts("all", 2);
     let list = host.call("GET incidents").ok();
     let items = list["items"].as_array().expect("a list");
     assert_eq!(column(items, "ended"), json!([null, null]));
+    host.until("channels", "/items/0/pending", 0);
+    host.alerts("acme", 1);
     host.shell("mv away.db shop.db");
     host.cli("tenant set acme --max-bytes unlimited");
     host.cli("run nightly");
     host.assert_resolved(&["run_failed"; 2]);
+    assert!(host.alerts("acme", 2)[1]["ended"].is_string());
 }
