@@ -39,6 +39,7 @@ use crate::{
     },
     homes,
     rollback::subscribers::Sender,
+    roster::Roster,
     terms::Terms,
 };
 
@@ -206,6 +207,10 @@ impl Server {
         let name: Name = request.tenant.parse().map_err(|_| Refusal::Unknown)?;
         let home = self.directory.join(name.as_str());
         let state = State::read(&home)?;
+        // The subscription holds again once the account or the home is back.
+        if state.is_blank() && Roster::knows_subscriber(&home, &request.node) {
+            return Err(Refusal::Failed.into());
+        }
         let subscriber = (state.subscribers.iter()).find(|one| one.node == request.node);
         let refusal = match (subscriber, &request.ask) {
             (_, Ask::Subscribe(_)) if !state.tickets.is_empty() => None,

@@ -121,6 +121,19 @@ impl Roster {
         }
     }
 
+    /// Returns true if a node subscribes to the tenant at a path. Does not read the home, which can be gone.
+    pub(crate) fn knows_subscriber(home: &Path, node: &str) -> bool {
+        let find = || {
+            let (roster, path) = Self::hosting(home)?;
+            let place = roster.read(|sql| places::at(sql, &path)).ok()??;
+            roster.subscribers(&place.name).ok()
+        };
+        let known = find().unwrap_or_default();
+        known
+            .iter()
+            .any(|one| one.node == node && one.revoked_ms.is_none())
+    }
+
     /// Returns a roster that this process has open, and its tenant with exactly this path. Resolves no links.
     pub(super) fn open_with(home: &Path) -> Option<(Self, Place)> {
         Database::all_shared().into_iter().find_map(|database| {

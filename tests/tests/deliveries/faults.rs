@@ -158,3 +158,25 @@ fn kills_lose_nothing_and_deliver_nothing_twice() {
         assert_eq!(count.count(), nights, "{action}");
     }
 }
+
+#[test]
+fn lost_account_or_home_needs_no_new_ticket() {
+    let service = Service::start();
+    let (operator, acme, revoked) = (&service.operator, service.acme(), Sandbox::empty());
+    let fingerprint = service.subscribe(&revoked, "birch --id 2");
+    operator.ok(&["tenant", "revoke", "birch", &fingerprint]);
+    for (lost, node, hint) in [
+        (
+            "tenants/acme/delivery/account.json",
+            &acme,
+            "try again later",
+        ),
+        ("tenants/acme", &acme, "try again later"),
+        ("tenants/birch", &revoked, "a new ticket"),
+    ] {
+        fs::rename(operator.path(lost), operator.path("away")).expect("renames");
+        run(node, "sync").failed(1, hint);
+        fs::rename(operator.path("away"), operator.path(lost)).expect("renames");
+    }
+    acme.ok(&["sync"]);
+}
