@@ -10,6 +10,7 @@ use delivery::{
     Account, DeliveryError,
     account::{Binding, Reaches},
     homes,
+    roster::{Cause, Roster},
 };
 use privacy::subject::{Addressee, Forwarded, StoredMap};
 use snapshot::home::Home;
@@ -79,7 +80,29 @@ impl Tenants {
                 }
             }
         }
+        if let Err(error) = tenants.add_lost(home) {
+            tenants
+                .failures
+                .push(("the tenants".to_owned(), error.into()));
+        }
         tenants
+    }
+
+    /// Adds a failure for each tenant with deliveries that only the roster still knows.
+    fn add_lost(&mut self, home: &Home) -> Result<(), DeliveryError> {
+        let Some(roster) = Roster::current(home.path())? else {
+            return Ok(());
+        };
+        for tenant in roster.tenants()? {
+            if matches!(tenant.defect, Some(Cause::HomeGone | Cause::AccountGone))
+                && tenant.plans.iter().any(|plan| plan.deliveries > 0)
+            {
+                let error = Error::failed("its home or its account is gone");
+                self.failures
+                    .push((format!("the tenant {}", tenant.name), error));
+            }
+        }
+        Ok(())
     }
 
     /// Leaves out the tenants whose ids have gone to other customers since the last round.

@@ -15,7 +15,7 @@ pub(crate) mod watch;
 use std::time::Duration;
 
 pub use delivery::Fingerprint;
-use delivery::{Account, DeliveryError, account::Revoked, homes};
+use delivery::{Account, DeliveryError, account::Revoked, homes, roster::Cause};
 use snapshot::home::Home;
 
 pub use self::status::{LeavingStatus, SubscriberState, SubscriberStatus, Via};
@@ -50,28 +50,40 @@ pub(crate) fn set_id(
 
 /// Fails if another tenant has an id, unless that one can release it. The caller holds `tenants.lock`.
 pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result<()> {
-    let has_it = |other: &Tenant| {
-        (other.account.id.as_deref()).is_some_and(|taken| homes::is_same_id(taken, id))
-    };
-    let names = service.roster()?.names_with_id(id)?;
-    let mut others = names
-        .iter()
-        .filter(|other| *other != name)
-        .filter_map(|other| service.tenants.find(other).ok());
-    match others.find(|other| has_it(other)) {
-        Some(other) if other.has_spare_id() => {
-            let roster = service.roster()?;
-            delivery::account::Binding::retire_requests(&roster, &other.name)?;
-            with_account(service, None, &other, |account| {
-                account.release_id(&other.name)
-            })
+    let roster = service.roster()?;
+    // A home can have been renamed or lost since the last refresh.
+    for holder in roster.names_with_id(id)? {
+        if let Some(known) = roster.tenant(&holder)? {
+            roster.catch_up(&known.path)?;
         }
-        Some(other) => Err(Refusal::Conflict.with(
-            format!("the id belongs to the tenant {}", other.name),
-            "check the id: each tenant gets all rows that have its id",
-        )),
-        None => Ok(()),
     }
+    for holder in roster.names_with_id(id)? {
+        let Some(known) = roster.tenant(&holder)? else {
+            continue;
+        };
+        // Each directory has its own ids, but a lost home does not move with its directory.
+        let is_here = known.path.parent() == service.tenants_directory();
+        if known.local_name() == name || !(is_here || known.defect == Some(Cause::HomeGone)) {
+            continue;
+        }
+        let other = service.tenants.find(known.local_name()).ok();
+        let Some(other) = other.filter(|other| is_here && other.has_spare_id()) else {
+            let hint = match known.defect {
+                Some(_) => {
+                    "its home is lost or damaged: `souverain status` in the home of the server says what to do"
+                }
+                None => "check the id: each tenant gets all rows that have its id",
+            };
+            return Err(
+                Refusal::Conflict.with(format!("the id belongs to the tenant {holder}"), hint)
+            );
+        };
+        delivery::account::Binding::retire_requests(&roster, &holder)?;
+        with_account(service, None, &other, |account| {
+            account.release_id(&other.name)
+        })?;
+    }
+    Ok(())
 }
 
 /// Lets the node that waits with this fingerprint have deliveries.

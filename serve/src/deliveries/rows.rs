@@ -2,6 +2,7 @@
 
 use delivery::{
     account::{Binding, RowChange},
+    homes::is_same_id,
     roster::StopKind,
 };
 use operations::{
@@ -78,6 +79,26 @@ pub(crate) fn check(service: &Service, name: &str) -> Result<()> {
             "try again later, or pass only the name of the tenant; `souverain plan check` tells the operator the cause",
         )
     })
+}
+
+/// Fails unless `id` certainly names a tenant that was found by the id in its home.
+pub(crate) fn require_holder(service: &Service, tenant: &Tenant, id: &str) -> Result<()> {
+    let roster = service.roster()?;
+    roster.catch_up(&tenant.home)?;
+    let known = roster
+        .tenant(&tenant.name)?
+        .filter(|known| known.path == tenant.home);
+    // A home from a backup can have an id that the tenant has given up since.
+    if known
+        .and_then(|known| known.id)
+        .is_some_and(|own| !is_same_id(&own, id))
+    {
+        return Err(Refusal::Conflict.with(
+            "the home of a tenant has this id, but the roster has another one for it",
+            "the operator decides: `souverain status` in the home of the server says how",
+        ));
+    }
+    Ok(())
 }
 
 /// Forgets the row of a tenant whose id was corrected before its first delivery.

@@ -55,12 +55,13 @@ pub(crate) fn create(
     let mut tenant = choose_tenant(service, creator, request)?;
     tenant.require_id()?;
     // The user may be one of a new customer with the same id.
-    if request.tenant_id.is_some() {
+    if let Some(given) = &request.tenant_id {
         rows::check(service, &tenant.name)?;
         if tenant.has_spare_id() {
             tenant = choose_tenant(service, creator, request)?;
         }
         tenant.require_row()?;
+        rows::require_holder(service, &tenant, given)?;
         rows::bind(service, Some(&tenant.name));
     }
     let link = tokens::portal::create_link(service, creator, id, &tenant.name)?;

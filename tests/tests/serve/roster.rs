@@ -220,3 +220,22 @@ fn saving_a_plan_that_cannot_deliver_warns() {
         "{saved}"
     );
 }
+
+#[test]
+fn tenant_keeps_its_id_without_its_account_or_home() {
+    let host = start("('1', 'a'), ('2', 'b'), ('3', 'c')");
+    host.cli("tenant add --from-plan nightly");
+    host.cli("tenant add other --id 4");
+    host.shell("rm tenants/a/delivery/account.json; echo x > tenants/b/delivery/account.json; mv tenants/c away");
+    for id in 1..=3 {
+        host.call(&format!("POST portal-links {{'tenant_id':'{id}'}}"))
+            .refused(409, "the id belongs to");
+        for command in ["add new", "invite new", "set other"] {
+            host.run(&format!("tenant {command} --id {id}"))
+                .failed(1, "the id belongs to");
+        }
+    }
+    host.cli("tenant set a --id 1");
+    host.cli("tenant remove c --yes");
+    host.cli("tenant add new --id 3");
+}
