@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, path::Path};
 use privacy::tenant::RowMark;
 use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
+use snapshot::clock::now_ms;
 use tlog::Event;
 
 use super::{Account, Selection};
@@ -22,6 +23,8 @@ const FILE: &str = "row.json";
 pub struct Binding {
     /// Row by the name of the plan that has read it, which is empty for an export without one.
     pub rows: BTreeMap<String, BoundRow>,
+    /// Time at which the first row was stored, in milliseconds since 1970.
+    pub since_ms: Option<u64>,
     /// Ids that the tenant has in earlier deliveries.
     pub former_ids: Vec<String>,
     /// Set until the operator decides.
@@ -76,8 +79,12 @@ impl Stored {
             .into_iter()
             .chain(Self::in_home(tenant));
         let last = known.map(|one| one.revision).max().unwrap_or(0);
+        let mut binding = binding.clone();
+        if !binding.rows.is_empty() {
+            binding.since_ms.get_or_insert_with(now_ms);
+        }
         Self {
-            binding: binding.clone(),
+            binding,
             revision: last.saturating_add(1),
         }
     }

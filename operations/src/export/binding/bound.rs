@@ -46,7 +46,7 @@ impl Bound {
         };
         match census.compare(&self.id, mark) {
             RowState::Same => census
-                .seems_new(&self.id, mark, newest_ms?)
+                .seems_new(&self.id, mark, newest_ms.or(self.binding.since_ms)?)
                 .then_some(RowChange::Replaced),
             _ if census.follow(mark).is_some_and(|row| row.id != self.id) => {
                 Some(RowChange::Renamed)

@@ -13,7 +13,7 @@ use privacy::{
     map::Map,
     subject::TenantName,
     subset::Request,
-    tenant::{Census, CensusRequest, EachTenant, RowState},
+    tenant::{Census, CensusRequest, EachTenant, RowMark, RowState},
 };
 
 pub(crate) use self::{bound::Bound, round::Bindings};
@@ -90,10 +90,18 @@ pub(crate) fn replaced(
             known_column: bound[0].2.column.as_deref(),
         };
         let census = Census::read(database, wanted, &session.progress)?;
-        bound.retain(|(_, id, mark)| census.compare(id, mark) == RowState::Replaced);
+        bound.retain(|(position, id, mark)| is_replaced(&census, id, mark, tenants[*position].1));
         positions.extend(bound.iter().map(|(position, ..)| *position));
     }
     Ok(positions)
+}
+
+/// Returns true if an id leads to another row than that of `mark`, which is one of `binding`.
+pub(crate) fn is_replaced(census: &Census, id: &str, mark: &RowMark, binding: &Binding) -> bool {
+    census.compare(id, mark) == RowState::Replaced
+        || binding
+            .since_ms
+            .is_some_and(|since_ms| census.seems_new(id, mark, since_ms))
 }
 
 /// Returns the name under which a binding knows a database.

@@ -296,3 +296,19 @@ fn tenant_is_bound_as_soon_as_it_has_an_id_and_a_plan() {
         .ended(1, &["failed", "failed", "failed", "delivered"])
         .assert_says("another row");
 }
+
+#[test]
+fn reuse_of_an_undated_row_is_seen_before_the_first_run() {
+    let service = Service::without_tenants();
+    service.change_shop(&format!("{SHOP}; ALTER TABLE tenants ADD created_at"));
+    service.add("acme", "1");
+    service.add("bolt", "2");
+    service
+        .typed("plan add nightly sqlite:shop.db --each-tenant tenants.id --tenants tenants")
+        .succeeded();
+    service.change_shop("UPDATE tenants SET created_at = iif(id = 1, '2020-01-01', datetime())");
+    service
+        .run(&[])
+        .ended(1, &["delivered", "failed"])
+        .assert_says("another row");
+}
