@@ -29,7 +29,7 @@ pub use self::{
     deliveries::DatabaseTenant,
     edit::{Planned, prepare_add, prepare_set},
     removal::{Removal, prepare_remove},
-    rows::{bind_tenants, check_tenant},
+    rows::{bind_tenants, check_tenant, is_spelling_of_tenant},
     schedule::{Schedule, ScheduleError},
     setting::Setting,
     stage::Stage,

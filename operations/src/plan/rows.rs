@@ -137,6 +137,31 @@ pub fn check_tenant(session: &Session, name: &str) -> Result<(), Error> {
     failure.filter(|_| !has_read).map_or(Ok(()), Err)
 }
 
+/// Returns true if the databases take `id` for another spelling of the id of a tenant. As texts, `7` and `007` are two customers.
+pub fn is_spelling_of_tenant(session: &Session, name: &str, id: &str) -> Result<bool, Error> {
+    let server = session.home()?;
+    let Some(bound) = Roster::open(&server)?.tenant(name)?.and_then(unstopped) else {
+        return Ok(false);
+    };
+    let ids = [bound.id.clone(), id.to_owned()];
+    let mut is_found = false;
+    for plan in plans_with_rows(&server)? {
+        if plan
+            .served(&server, std::slice::from_ref(&bound))?
+            .is_empty()
+        {
+            continue;
+        }
+        let (_, census) = plan.export.census(session, &ids, None)?;
+        let [own, given] = ids.each_ref().map(|id| census.find(id).map(|row| row.id));
+        if own != given {
+            return Ok(false);
+        }
+        is_found |= own.is_some();
+    }
+    Ok(is_found)
+}
+
 impl Plan {
     /// Returns the tenants that are in the directory of the plan.
     fn served<'a>(&self, server: &Path, tenants: &'a [Bound]) -> Result<Vec<&'a Bound>, Error> {

@@ -14,7 +14,7 @@ use operations::{
 };
 
 use crate::{
-    Service,
+    ServeError, Service,
     error::{Refusal, Result},
     tenants::{Tenant, lock_file},
 };
@@ -71,14 +71,16 @@ pub(crate) fn bind_or_warn(session: &Session, service: &Service, name: &str) -> 
 
 /// Reads the row of a tenant now, and stops the tenant if it is another one.
 pub(crate) fn check(service: &Service, name: &str) -> Result<()> {
-    plan::check_tenant(&own_session(service), name).map_err(|error| {
-        // The cause can have the address of the database.
-        tracing::error!(tenant = name, %error, "cannot read the row of the tenant");
-        Refusal::Unavailable.with(
-            "cannot check that the id of the tenant still leads to its row",
-            "try again later, or pass only the name of the tenant; `souverain plan check` tells the operator the cause",
-        )
-    })
+    plan::check_tenant(&own_session(service), name).map_err(|error| unchecked(name, &error))
+}
+
+fn unchecked(name: &str, error: &Error) -> ServeError {
+    // The cause can have the address of the database.
+    tracing::error!(tenant = name, %error, "cannot read the row of the tenant");
+    Refusal::Unavailable.with(
+        "cannot check that the id of the tenant still leads to its row",
+        "try again later, or pass only the name of the tenant; `souverain plan check` tells the operator the cause",
+    )
 }
 
 /// Fails unless `id` certainly names a tenant that was found by the id in its home.
@@ -96,6 +98,15 @@ pub(crate) fn require_holder(service: &Service, tenant: &Tenant, id: &str) -> Re
         return Err(Refusal::Conflict.with(
             "the home of a tenant has this id, but the roster has another one for it",
             "the operator decides: `souverain status` in the home of the server says how",
+        ));
+    }
+    if tenant.account.id.as_deref() != Some(id)
+        && !plan::is_spelling_of_tenant(&own_session(service), &tenant.name, id)
+            .map_err(|error| unchecked(&tenant.name, &error))?
+    {
+        return Err(Refusal::Conflict.with(
+            "a tenant has this id in another spelling, which can be that of another customer",
+            "pass the id exactly as the tenant has it; two tenants cannot have ids such as 7 and 007",
         ));
     }
     Ok(())

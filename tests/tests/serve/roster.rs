@@ -239,3 +239,21 @@ fn tenant_keeps_its_id_without_its_account_or_home() {
     host.cli("tenant remove c --yes");
     host.cli("tenant add new --id 3");
 }
+
+#[test]
+fn link_tells_texts_apart_that_are_the_same_number() {
+    let host = start("('7', 'a'), ('007', 'b')");
+    host.cli("tenant add a --id 7");
+    for body in [
+        "'tenant_id':'007'",
+        "'tenant_id':'7.0'",
+        "'tenant':'a','tenant_id':'007'",
+    ] {
+        host.call(&format!("POST portal-links {{{body}}}"))
+            .refused(409, "another spelling");
+    }
+    assert_eq!(
+        host.call("POST portal-links {'tenant_id':'7'}").ok()["tenant"],
+        "a"
+    );
+}
