@@ -199,3 +199,12 @@ impl Account<'_> {
         self.decide_row("released", &format!("{id} (until {name} left)"))
     }
 }
+
+impl Tenant {
+    /// Returns the id that [`Account::release_id`] has freed.
+    #[must_use]
+    pub fn released_id(&self) -> Option<&str> {
+        let id = self.id.as_deref().filter(|_| self.has_left)?;
+        Some(id.strip_suffix(" left)")?.rsplit_once(" (until ")?.0)
+    }
+}

@@ -5,6 +5,7 @@
 //! commit, which must not wait for a caller.
 
 mod snapshot;
+mod successor;
 
 use std::{fs::File, io::Write, path::Path};
 
@@ -115,6 +116,16 @@ pub fn run(
                 if let Some(home) = hosted.filter(|_| tenant.put_back) {
                     run.refuse_other_row(&Binding::of_home(home.path())?)?;
                 }
+                if tenant.put_back
+                    && successor::would_be_overwritten(
+                        session,
+                        &run.request()?,
+                        &mut *stored,
+                        run.url,
+                    )?
+                {
+                    return Err(other_row("snapshot"));
+                }
                 run.write(wanted, stored, &erasures, on_event)
             },
         );
@@ -147,8 +158,7 @@ impl Run<'_> {
         {
             return Ok(());
         }
-        Err(Error::failed("cannot put the delivery back: the id of its tenant now belongs to another row")
-            .with_hint("the database is unchanged; `--new-ids` adds the tenant beside the other one; if the row is its own, accept it first: docs/tenant-ids.md"))
+        Err(other_row("delivery"))
     }
 
     fn write(
@@ -292,6 +302,11 @@ impl Run<'_> {
         }
         Undo { root, arguments }
     }
+}
+
+fn other_row(input: &str) -> Error {
+    Error::failed(format!("cannot put the {input} back: the id of its tenant now belongs to another row"))
+        .with_hint("the database is unchanged; `--new-ids` adds the tenant beside the other one; if the row is its own, accept it first: docs/tenant-ids.md")
 }
 
 /// Writes a new CSV file. Durable on return.

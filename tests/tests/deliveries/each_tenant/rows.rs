@@ -312,3 +312,26 @@ fn reuse_of_an_undated_row_is_seen_before_the_first_run() {
         .ended(1, &["delivered", "failed"])
         .assert_says("another row");
 }
+
+#[test]
+fn snapshot_of_the_operator_does_not_overwrite_a_successor() {
+    let service = Service::bound("sqlite:shop.db", "tenants.slug", ["a", "b"]);
+    let put_back = |tag: &str, id: &str| {
+        service.typed(&format!(
+            "import {tag} --into sqlite:shop.db --put-back --tenant tenants.slug={id}"
+        ))
+    };
+    service.typed("export sqlite:shop.db --tag old").succeeded();
+    service.change_shop("DELETE FROM orders; UPDATE tenants SET id = 3 WHERE id = 2");
+    service.typed("export sqlite:shop.db --tag new").succeeded();
+    put_back("old", "b").exited(1, "belongs to another row");
+    put_back("old", "a").succeeded();
+    service.run(&["--only", "bolt"]).ended(1, &["failed"]);
+    put_back("old", "b").exited(1, "belongs to another row");
+    service
+        .typed("tenant leave bolt --without-receipt")
+        .succeeded();
+    service.add("cora", "b");
+    put_back("old", "b").exited(1, "belongs to another row");
+    put_back("new", "b").succeeded();
+}
