@@ -45,6 +45,8 @@ impl Record for Tracked {
 pub(crate) enum Key {
     /// Origin of the operator's log.
     Subscription(String),
+    /// Origin of the operator's log, for a delivery that has lost data.
+    Loss(String),
     /// Group in the roster. Tenants that join some groups later have a `wave` of their own.
     Roster { group: String, wave: String },
 }

@@ -9,6 +9,7 @@ use std::{
 };
 
 use delivery::{Promise, account::Departure, subscription};
+use operations::text::Printable;
 
 use super::{bucket, leaving, with_account};
 use crate::{
@@ -130,25 +131,46 @@ pub(crate) fn reused_ticket(tenant: &Tenant) -> Option<Finding> {
     ))
 }
 
-/// Returns a finding for each subscription of a home that has a problem.
+/// Returns a finding for each subscription of a home that has a problem, and another one if its newest delivery has lost data.
 pub(crate) fn failing_subscriptions(home: &Path) -> Vec<Finding> {
     let finding = |failure| Finding::new(Kind::DeliveryMissed, None, failure);
     let check = |one: &subscription::Subscription| {
-        let failure = match one.health(home) {
-            Ok(health) => health
-                .problem
-                .map(|problem| Failure::new(problem.what, problem.hint))?,
-            Err(error) => ServeError::from(error).failure(),
+        let (problem, loss) = match one.health(home) {
+            Ok(health) => {
+                let loss = lost_data(one, &health);
+                (
+                    health.problem.map(|it| Failure::new(it.what, it.hint)),
+                    loss,
+                )
+            }
+            Err(error) => (Some(ServeError::from(error).failure()), None),
         };
-        Some(Finding {
-            key: Some(Key::Subscription(one.origin().to_owned())),
+        let keyed = |key: Key, failure: Failure| Finding {
+            key: Some(key),
             ..finding(failure)
-        })
+        };
+        [
+            problem.map(|failure| keyed(Key::Subscription(one.origin().to_owned()), failure)),
+            loss.map(|failure| keyed(Key::Loss(one.origin().to_owned()), failure)),
+        ]
     };
     match subscription::list(home) {
-        Ok(all) => all.iter().filter_map(check).collect(),
+        Ok(all) => all.iter().flat_map(check).flatten().collect(),
         Err(error) => vec![finding(ServeError::from(error).failure())],
     }
+}
+
+fn lost_data(one: &subscription::Subscription, health: &subscription::Health) -> Option<Failure> {
+    let loss = match health.losses.first() {
+        Some(loss) => loss.to_string(),
+        None if one.is_smaller() => "a source is gone or much smaller".to_owned(),
+        None => return None,
+    };
+    let text = format!("in the newest delivery for {}, {loss}", one.tenant);
+    Some(Failure::new(
+        Printable(&text),
+        "if that is intended, `souverain sync --accept-smaller` accepts it; otherwise tell the operator, while the last good delivery stays",
+    ))
 }
 
 /// Signs the statement for a tenant that leaves, once its last deliveries are confirmed.

@@ -309,6 +309,35 @@ fn agent_of_a_tenant_sends_alerts() {
 }
 
 #[test]
+fn agent_of_a_tenant_reports_lost_data_until_it_is_accepted() {
+    let mut host = Host::delivering("");
+    host.restart();
+    host.subscribe("node", &host.invite("acme --id 1"))
+        .succeeded();
+    for change in [
+        "WITH RECURSIVE n(i) AS (SELECT 3 UNION ALL SELECT i + 1 FROM n WHERE i < 200) INSERT INTO orders SELECT i, 1, 'axe' FROM n",
+        "DELETE FROM orders WHERE tenant_id = 1",
+    ] {
+        host.sandbox.sqlite("shop.db", change);
+        host.run("run nightly").succeeded();
+        host.run("--home node sync").succeeded();
+    }
+    host.write(
+        "node/serve.toml",
+        &format!("min-free-space = '1K'\n{CHANNEL}"),
+    );
+    let _agent = RunningAgent::run(&mut host.sandbox.command(&["--home", "node", "agent", "run"]));
+    let error = text(&host.alerts("all", 1)[0]["failure"]["error"]);
+    assert!(
+        error.contains("orders has shrunk from 199 rows to 0"),
+        "{error}"
+    );
+    host.run("--home node status").succeeded();
+    host.run("--home node sync --accept-smaller").succeeded();
+    assert!(host.alerts("all", 2)[1]["ended"].is_string());
+}
+
+#[test]
 fn failure_of_the_database_resolves_no_quota() {
     let mut host = Host::on_call();
     host.cli("tenant set acme --max-bytes 1KiB");
