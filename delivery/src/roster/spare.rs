@@ -17,9 +17,7 @@ impl Roster {
         let Some((roster, name)) = Self::of_hosted(home)? else {
             return Ok(());
         };
-        let query = "SELECT state FROM accounts WHERE tenant = ?1";
-        let text = roster.read(|sql| sql.value::<String>(query, [&name]))?;
-        let Some(state) = text.and_then(|text| serde_json::from_str::<State>(&text).ok()) else {
+        let Some(state) = roster.account(&name)? else {
             return Ok(());
         };
         if let Some(own) = state.id.as_ref().filter(|own| !homes::is_same_id(own, id)) {
@@ -35,5 +33,16 @@ impl Roster {
         }
         files::write_state(&path, &state)?;
         roster.catch_up(home)
+    }
+
+    /// Returns the account of a hosted home as the roster has last seen it.
+    pub fn spare_account(home: &Path) -> Result<Option<State>> {
+        Self::of_hosted(home)?.map_or(Ok(None), |(roster, name)| roster.account(&name))
+    }
+
+    fn account(&self, name: &str) -> Result<Option<State>> {
+        let query = "SELECT state FROM accounts WHERE tenant = ?1";
+        let text = self.read(|sql| sql.value::<String>(query, [name]))?;
+        Ok(text.and_then(|text| serde_json::from_str(&text).ok()))
     }
 }

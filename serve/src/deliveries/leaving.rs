@@ -1,6 +1,9 @@
 //! Begins and ends the departure of a tenant. The command line runs the last deliveries itself, and the API queues them.
 
-use delivery::account::{Departure, RowChange};
+use delivery::{
+    account::{Departure, RowChange, State},
+    roster::Roster,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use snapshot::catalog;
@@ -178,9 +181,16 @@ pub(crate) fn queue(
 
 /// Fails while a tenant that has left can still fetch its last delivery.
 pub(crate) fn require_no_retrieval_period(tenant: &Tenant) -> Result<()> {
+    // The account in the home can be lost, or older than the departure. A home that is gone has nothing to keep.
+    let spare = if tenant.home.join("node.key").exists() {
+        Roster::spare_account(&tenant.home)?.unwrap_or_default()
+    } else {
+        State::default()
+    };
     let end = tenant
         .account
         .left()
+        .or(spare.left())
         .map(|left| Time::from_ms(left.kept_until_ms));
     match end.filter(|end| Time::now() < *end) {
         Some(end) => Err(Refusal::Conflict.with(

@@ -335,3 +335,17 @@ fn snapshot_of_the_operator_does_not_overwrite_a_successor() {
     put_back("old", "b").exited(1, "belongs to another row");
     put_back("new", "b").succeeded();
 }
+
+#[test]
+fn retrieval_period_outlasts_a_lost_account() {
+    let service = Service::bound("sqlite:shop.db", "tenants.id", ["1", "2"]);
+    service
+        .typed("tenant leave acme --without-receipt")
+        .succeeded();
+    let account = "tenants/acme/delivery/account.json";
+    let remove = || service.typed("tenant remove acme --yes");
+    service.sandbox.write(account, "{");
+    remove().exited(1, "retrieval period");
+    fs::remove_file(service.sandbox.path(account)).expect("removes");
+    remove().exited(1, "retrieval period");
+}
