@@ -10,9 +10,9 @@ use std::{
 use snapshot::name::Name;
 
 use super::{
-    Cause, Result, Roster, Tenant,
+    Cause, Result, Roster, Tenant, changes,
     database::{self, Database},
-    guard, intake,
+    guard, intake, lost_row,
     places::{self, Place, local_name},
     reading::{self, Reading},
     sql::Sql,
@@ -314,6 +314,8 @@ impl Roster {
         }
         // A pause that cannot be read still keeps the home from signing, and a round then names the error.
         let pause = stamp.and_then(|_| guard::stop(path, local_name(path)).ok());
+        // For a known tenant, the home can be older than a decision in the roster.
+        let row_change = place.is_none().then(|| lost_row::read(path)).flatten();
         self.write(|sql| {
             if places::at(sql, path)?.as_ref() != place {
                 return Ok(false);
@@ -322,6 +324,9 @@ impl Roster {
                 Some(place) => place.name.clone(),
                 None => places::add(sql, path)?,
             };
+            if let Some(change) = &row_change {
+                changes::stop(sql, &name, &lost_row::stop(path, &name, change, reading))?;
+            }
             if let Some(pause) = &pause {
                 intake::take_pause(sql, &name, pause.as_ref())?;
             }

@@ -14,6 +14,7 @@ mod changes;
 mod database;
 pub(crate) mod guard;
 mod intake;
+mod lost_row;
 mod overview;
 mod places;
 mod queries;

@@ -280,7 +280,7 @@ pub(super) fn retry_hint(plan: &PlanRecord, only: Option<&str>) -> String {
 }
 
 /// Returns a text as one word of a shell.
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     let is_plain = |letter: char| letter.is_alphanumeric() || "/._-@:+".contains(letter);
     if text.chars().all(is_plain) {
         return text.to_owned();

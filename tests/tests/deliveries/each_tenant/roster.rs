@@ -112,6 +112,26 @@ fn server_gets_its_roster_by_itself() {
 }
 
 #[test]
+fn rebuilt_roster_has_a_stop_until_the_operator_decides() {
+    let service = after_first_round();
+    let sandbox = &service.sandbox;
+    let rename_row = |from: u8, to: u8| {
+        let sql =
+            format!("PRAGMA foreign_keys = OFF; UPDATE tenants SET id = {to} WHERE id = {from}");
+        sandbox.sqlite("saas.sqlite", &sql);
+    };
+    rename_row(2, 9);
+    service.run(&[]).assert_says("deliveries are stopped");
+    rename_row(9, 2);
+    remove(&service, ROSTER);
+    assert_eq!(listed(&service), ["delivered", "row", "delivered"]);
+    sandbox.run(&["status"]).failed(1, "tenant resume bolt");
+    sandbox.ok(&["tenant", "resume", "bolt", "--accept-row"]);
+    remove(&service, ROSTER);
+    assert_eq!(listed(&service), ["delivered"; 3]);
+}
+
+#[test]
 fn removed_tenant_whose_home_comes_back_returns_only_by_name() {
     let service = after_first_round();
     let sandbox = &service.sandbox;
