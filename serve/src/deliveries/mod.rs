@@ -51,6 +51,9 @@ pub(crate) fn set_id(
 /// Fails if another tenant has an id, unless that one can release it. The caller holds `tenants.lock`.
 pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result<()> {
     let roster = service.roster()?;
+    let directory = service
+        .tenants_directory()
+        .and_then(|path| path.canonicalize().ok());
     // A home can have been renamed or lost since the last refresh.
     for holder in roster.names_with_id(id)? {
         if let Some(known) = roster.tenant(&holder)? {
@@ -62,7 +65,7 @@ pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result
             continue;
         };
         // Each directory has its own ids, but a lost home does not move with its directory.
-        let is_here = known.path.parent() == service.tenants_directory();
+        let is_here = known.path.parent() == directory.as_deref();
         if known.local_name() == name || !(is_here || known.defect == Some(Cause::HomeGone)) {
             continue;
         }
