@@ -17,6 +17,7 @@ pub mod draft;
 mod error;
 mod input;
 pub mod json;
+pub mod jsonb;
 pub mod leak;
 pub mod map;
 mod model;

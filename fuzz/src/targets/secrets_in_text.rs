@@ -1,8 +1,12 @@
-//! Text in the export for a person, which can be a URL, YAML, serialised PHP or JSON.
+//! Values with secrets in them: a URL, YAML, serialised PHP, JSON, or the binary JSON of SQLite.
 
-use privacy::{json::Json, subject::text_without_secrets};
+use privacy::{json::Json, jsonb, subject::text_without_secrets};
 
 pub(crate) fn run(input: &[u8]) {
+    if let Some(json) = jsonb::decode(input) {
+        let bytes = jsonb::encode(&json);
+        assert_eq!(jsonb::decode(&bytes), Some(json));
+    }
     let text = String::from_utf8_lossy(input);
     if let Some(cleaned) = text_without_secrets(&text) {
         let is_document = text.starts_with(['{', '[']) && Json::parse(&text).is_some();

@@ -33,7 +33,7 @@ pub use files::{FileClaims, FilePattern, SelectedFiles, Tree};
 
 use self::{
     conceal::{Concealment, Sequences},
-    secrets::Blanks,
+    secrets::{BLANKS_RULE, Blanks},
 };
 use crate::{
     PrivacyError,
@@ -54,6 +54,8 @@ pub struct TenantSource<'a> {
     scripts: [String; 2],
     sequences: Sequences,
     blanks: Blanks,
+    /// Records for the manifest: see [`connectors::gaps`].
+    gaps: Vec<SourceWarning>,
     tenant: Option<Tenant>,
     /// Value of `{id}` in the patterns for files, if it is only a part of the name of the schema.
     id: Option<String>,
@@ -110,6 +112,7 @@ impl<'a> TenantSource<'a> {
             blanks,
             tenant: request.tenant.clone(),
             id: None,
+            gaps: Vec::new(),
             digest: request.digest(),
             large_objects: BTreeSet::new(),
             is_divided,
@@ -125,6 +128,20 @@ impl<'a> TenantSource<'a> {
     pub fn with_id(mut self, id: &str) -> Self {
         self.id = Some(id.to_owned());
         self
+    }
+
+    /// Returns the warning that missing privileges hide objects of the database. It names no tenant.
+    #[must_use]
+    pub fn hidden_objects(&self) -> Option<SourceWarning> {
+        let mut warnings = self.input.database.description().source.warnings.iter();
+        warnings
+            .find(|one| connectors::gaps::is_hidden(one))
+            .cloned()
+    }
+
+    /// Tells the tenant in the manifest that its snapshot lacks something.
+    pub fn record_gap(&mut self, gap: SourceWarning) {
+        self.gaps.push(gap);
     }
 
     /// Counts the selected rows. The numbers of all rows are known only if the whole database was read for this tenant.
@@ -362,11 +379,20 @@ impl Source for TenantSource<'_> {
         // The export counts the bytes that it receives.
         self.input.progress = self.input.progress.uncounted();
         self.write(Output::new(output, self.input.database.description()))?;
+        // Only the manifest has this rule: the series of a tenant must not change with its blanks.
+        let mut selection = self.selection();
+        let earlier = &self.input.database.description().source.selection;
+        if self.blanks.are_in_own_rows() || earlier.only.contains(BLANKS_RULE) {
+            selection.only.insert(BLANKS_RULE.to_owned());
+        }
         Ok(SourceMeta {
-            selection: self.selection(),
+            selection,
             warnings: self
                 .blanks
-                .records(&self.schema, &self.input.database.description().source),
+                .records(&self.schema, &self.input.database.description().source)
+                .into_iter()
+                .chain(self.gaps.iter().cloned())
+                .collect(),
             grants: Vec::new(),
             dialect: None,
             ..self.input.database.description().source.clone()

@@ -169,6 +169,8 @@ impl Drafter<'_, '_> {
             for column in 0..table.columns.len() {
                 let reason = match (model.secret(table, column), found.contains_key(&column)) {
                     (Some(kind), is_found) if is_found || !path.has_owners() => kind.reason,
+                    // `secret` would blank the harmless settings too.
+                    (None, true) if found[&column].has_settings() => continue,
                     (None, true) => "its JSON has secrets".to_owned(),
                     _ => continue,
                 };

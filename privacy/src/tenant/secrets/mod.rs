@@ -1,6 +1,7 @@
 //! Secrets in rows that a tenant gets but does not own, such as the password of a user who is a member of several tenants.
 
 mod checked;
+mod settings;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +12,10 @@ use protocol::manifest::{SourceMeta, SourceWarning};
 use snapshot::blanks;
 
 use self::checked::Checks;
-pub(super) use self::values::without_secret_members;
+pub(super) use self::{
+    settings::{Settings, may_name_secret},
+    values::without_secret_members,
+};
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
@@ -40,6 +44,31 @@ const NUMBERS: u32 = 1_000_000;
 /// New values of a row, by column.
 type Changes = BTreeMap<usize, Option<Value<'static>>>;
 
+/// Rule in the selection of a delivery that has blanks in rows of the tenant. Older programs would put these back. They take the
+/// first rule for the name of the tenant, so this one, which sorts before `tenant`, makes them refuse. They still restore all.
+pub(super) const BLANKS_RULE: &str = "a tenant with blanks that older programs cannot put back";
+
+/// Reason why a value, or a part of it, is a secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Finding {
+    Column,
+    /// JSON has secret members.
+    Members,
+    /// Another column has a name such as `smtp_password`.
+    SettingName,
+    /// A setting has a secret in its text, such as the password in a URL.
+    SettingText,
+}
+
+/// Secrets in one column.
+#[derive(Default)]
+pub(super) struct Found {
+    rows: u64,
+    findings: BTreeSet<Finding>,
+    /// True if one of the rows is the tenant's too, so that a put-back can write it.
+    is_in_own_row: bool,
+}
+
 /// Replacement of a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Blank {
@@ -58,11 +87,44 @@ pub(super) enum Blank {
 #[derive(Default)]
 pub(super) struct Blanks {
     columns: BTreeMap<usize, Vec<(usize, Blank)>>,
-    /// Columns of which only the values with secrets in JSON change, each with its table.
+    /// Secrets by table and column.
+    found: BTreeMap<(usize, usize), Found>,
+    /// Columns whose JSON can keep its other members, each with its table.
     in_json: BTreeSet<(usize, usize)>,
+    settings: BTreeMap<usize, Settings>,
     /// Constraints of the columns with [`Blank::Checked`], by table and column.
     checks: BTreeMap<(usize, usize), Checks>,
     evaluator: Option<Evaluator>,
+}
+
+impl Finding {
+    pub(super) const ALL: [Self; 4] = [
+        Self::Column,
+        Self::Members,
+        Self::SettingName,
+        Self::SettingText,
+    ];
+
+    /// Returns the record for the column `name`. Snapshots keep it for ever, so the wording may not change.
+    pub(super) fn record(self, name: &str) -> SourceWarning {
+        match self {
+            Self::Column => blanks::in_column(name),
+            Self::Members => blanks::in_json(name),
+            Self::SettingName => {
+                blanks::in_column(&format!("{name}, for settings with the name of a secret"))
+            }
+            Self::SettingText => {
+                blanks::in_column(&format!("{name}, for settings with a secret in their text"))
+            }
+        }
+    }
+}
+
+impl Found {
+    pub(super) fn has_settings(&self) -> bool {
+        self.findings.contains(&Finding::SettingName)
+            || self.findings.contains(&Finding::SettingText)
+    }
 }
 
 impl Blank {
@@ -121,9 +183,11 @@ impl Blank {
             (Self::Null, _) => return Ok(None),
             _ if is_json("[") => Value::new(old.kind, "[]"),
             _ if is_json("{") => Value::new(old.kind, "{}"),
+            // SQLite also stores JSON as a number or as bytes.
+            (Self::Empty, ColumnType::Json) if old.kind != ValueKind::Json => Value::text("{}"),
             (Self::Empty, ColumnType::Json | ColumnType::Array) => Value::new(old.kind, "{}"),
             (Self::Empty, _) => Value::text(""),
-            (_, ColumnType::Integer { max }) => {
+            (_, ColumnType::Integer { max }) if old.kind != ValueKind::Binary => {
                 let number = getrandom::u32().map_err(|_| PrivacyError::Random)? % NUMBERS;
                 Value::new(old.kind, (i64::from(number) % max).to_string())
             }
@@ -167,14 +231,19 @@ impl Blanks {
         }));
         let mut blanks = Self::default();
         let mut problems = Vec::new();
-        let mut undeclared = BTreeMap::<String, u64>::new();
+        let mut undeclared = BTreeMap::<(String, bool), u64>::new();
         for table in schema.user_tables() {
-            for (column, count) in find(input, model, map, schema, subset, table)? {
+            for (column, found) in find(input, model, map, schema, subset, table)? {
                 let id = (table.index, column);
                 let mut blank = Blank::of(schema, model, &keys, table, column);
-                if model.secret(table, column).is_none() && !keys.contains(&id) {
+                if found.findings.contains(&Finding::Members)
+                    && !keys.contains(&id)
+                    && let Some(of_members) = Blank::of_members(schema, table, column)
+                {
                     blanks.in_json.insert(id);
-                    blank = Blank::of_members(schema, table, column).or(blank);
+                    if of_members == Blank::Checked || !found.has_settings() {
+                        blank = Some(of_members);
+                    }
                 }
                 let Some(blank) = blank else {
                     let problem =
@@ -187,13 +256,19 @@ impl Blanks {
                 };
                 blanks.add(schema, table, column, blank);
                 if !declared.contains_key(&id) {
-                    *undeclared.entry(table.label(column)).or_default() += count;
+                    *undeclared
+                        .entry((table.label(column), found.has_settings()))
+                        .or_default() += found.rows;
                 }
+                blanks.found.insert(id, found);
             }
         }
         PrivacyError::check(problems)?;
         blanks.try_out(input, schema, subset)?;
-        subset.cautions.extend(undeclared.into_iter().map(|(label, count)| {
+        subset.cautions.extend(undeclared.into_iter().map(|((label, has_settings), count)| {
+            if has_settings {
+                return format!("the secret settings in {label} are blank in the rows that are not the tenant's alone (rows: {count}); `secret` in the map blanks the other settings too, and `not-secret` gives all to the tenant");
+            }
             format!("the secrets in {label} are blank in the rows that are not the tenant's alone (rows: {count}); list the column in `secret` of the map, or in `not-secret` if the tenant may have them")
         }));
         Ok(blanks)
@@ -204,6 +279,9 @@ impl Blanks {
             .entry(table.index)
             .or_default()
             .push((column, blank));
+        self.settings
+            .entry(table.index)
+            .or_insert_with(|| Settings::of(table));
         if blank == Blank::Checked {
             let checks = Checks::new(schema, table, column).expect("they were compiled before");
             self.checks.insert((table.index, column), checks);
@@ -236,18 +314,18 @@ impl Blanks {
         self.columns.get(&table.index).map_or(&[], Vec::as_slice)
     }
 
+    /// Returns true if a put-back can write a row with a blank.
+    pub(super) fn are_in_own_rows(&self) -> bool {
+        self.found.values().any(|found| found.is_in_own_row)
+    }
+
     /// Returns the records for the manifest, with those of a `source` that is itself the export of a tenant.
     pub(super) fn records(&self, schema: &Schema, source: &SourceMeta) -> Vec<SourceWarning> {
         let mut records = source.warnings.clone();
         records.retain(blanks::is_record);
-        for (&table, columns) in &self.columns {
-            for &(column, _) in columns {
-                let name = schema.tables[table].label(column);
-                let record = if self.in_json.contains(&(table, column)) {
-                    blanks::in_json(&name)
-                } else {
-                    blanks::in_column(&name)
-                };
+        for (&(table, column), found) in &self.found {
+            for finding in &found.findings {
+                let record = finding.record(&schema.tables[table].label(column));
                 if !records.contains(&record) {
                     records.push(record);
                 }
@@ -264,11 +342,15 @@ impl Blanks {
                 continue;
             };
             let mut rest = None;
-            if self.in_json.contains(&(table.index, column)) {
-                let Some(text) = without_secret_members(&old.text) else {
+            let id = (table.index, column);
+            if !self.found[&id].findings.contains(&Finding::Column) {
+                let Some(finding) = self.settings[&table.index].judge(row, column, &old.text)?
+                else {
                     continue;
                 };
-                rest = Some(Value::new(old.kind, text));
+                if finding == Finding::Members && self.in_json.contains(&id) {
+                    rest = without_secret_members(&old.text).map(|text| Value::new(old.kind, text));
+                }
             }
             let new = match self
                 .checks
@@ -278,7 +360,7 @@ impl Blanks {
                 Some((checks, evaluator)) => {
                     checks.replacement(evaluator, row, &changed, &old, rest)?
                 }
-                None if blank == Blank::Members => rest,
+                None if rest.is_some() => rest,
                 None => blank.value(&table.columns[column].domain, &old)?,
             };
             changed.insert(column, new);
@@ -328,8 +410,8 @@ pub(super) fn find(
     schema: &Schema,
     subset: &Subset,
     table: &Table,
-) -> Result<BTreeMap<usize, u64>, PrivacyError> {
-    let mut counts = BTreeMap::new();
+) -> Result<BTreeMap<usize, Found>, PrivacyError> {
+    let mut counts = BTreeMap::<usize, Found>::new();
     if !subset.withholds_secrets(table) {
         return Ok(counts);
     }
@@ -356,12 +438,17 @@ pub(super) fn find(
         .collect();
     let can_hold_json = |column: usize| {
         let domain = table.columns[column].domain.innermost();
+        // A lax engine stores any value in any column.
+        let is_lax = !schema.syntax.features().is_strict && !table.columns[column].is_rowid;
         // The JSON of a migration names columns such as `password`, and has no values of them.
-        (matches!(domain.kind, ColumnType::Json | ColumnType::Binary) || domain.is_text())
+        (is_lax || matches!(domain.kind, ColumnType::Json | ColumnType::Binary) || domain.is_text())
             && !model.is(table, TableKind::Framework)
     };
+    let settings = Settings::of(table);
+    let is_setting =
+        |column: usize| settings.names.contains(&column) || settings.values.contains(&column);
     let columns: Vec<usize> = all
-        .filter(|&column| is_secret[column] || can_hold_json(column))
+        .filter(|&column| is_secret[column] || can_hold_json(column) || is_setting(column))
         .collect();
     if columns.is_empty() {
         return Ok(counts);
@@ -379,10 +466,17 @@ pub(super) fn find(
             {
                 labels.remove(&column);
             }
-            if value.is_some_and(|value| {
-                is_secret[column] || without_secret_members(&value.text).is_some()
-            }) {
-                *counts.entry(column).or_default() += 1;
+            let finding = match value {
+                Some(_) if is_secret[column] => Some(Finding::Column),
+                Some(value) => settings.judge(row, column, &value.text)?,
+                None => None,
+            };
+            if let Some(finding) = finding {
+                let found = counts.entry(column).or_default();
+                found.rows += 1;
+                found.findings.insert(finding);
+                found.is_in_own_row |=
+                    subset.owns_alone(table, row.number) || subset.is_joint(table, row.number);
             }
         }
         Ok(())

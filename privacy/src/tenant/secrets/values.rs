@@ -7,6 +7,7 @@ use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use crate::{
     detect::{column_name::has_word, secret_names::secret_word},
     json::Json,
+    jsonb,
     model::{
         names::{short_name, singular, words},
         secrets::without_secrets,
@@ -27,8 +28,8 @@ const SYMBOL_LEN_MAX: usize = 6;
 /// Removes the secrets from JSON, also in bytes or an array, and from an `hstore`. Returns `None` if there are none.
 pub(in crate::tenant) fn without_secret_members(text: &str) -> Option<String> {
     if let Some(digits) = text.strip_prefix("\\x") {
-        let inner = String::from_utf8(HEX.decode(digits.as_bytes()).ok()?).ok()?;
-        return in_json(&inner).map(|rest| format!("\\x{}", HEX.encode(rest.as_bytes())));
+        let rest = in_bytes(&HEX.decode(digits.as_bytes()).ok()?)?;
+        return Some(format!("\\x{}", HEX.encode(&rest)));
     }
     in_element(text).or_else(|| {
         let array = Array::parse(text).filter(|_| Json::parse(text).is_none())?;
@@ -39,6 +40,15 @@ pub(in crate::tenant) fn without_secret_members(text: &str) -> Option<String> {
             })
             .ok()
     })
+}
+
+fn in_bytes(bytes: &[u8]) -> Option<Vec<u8>> {
+    if let Some(rest) = std::str::from_utf8(bytes).ok().and_then(in_json) {
+        return Some(rest.into_bytes());
+    }
+    let rest = in_json(&jsonb::decode(bytes)?.to_text())?;
+    let json = Json::parse(&rest)?;
+    Some(jsonb::encode(&json))
 }
 
 fn in_element(text: &str) -> Option<String> {

@@ -38,6 +38,24 @@ fn secrets_that_are_not_the_tenants_alone_are_blank_unless_the_map_denies_them()
 }
 
 #[test]
+fn shared_settings_and_json_in_any_column_lose_only_their_secrets() {
+    let sandbox = with_database(&format!(
+        r#"{ORGS}
+        CREATE TABLE site_options (option_name TEXT, option_value TEXT);
+        INSERT INTO site_options VALUES ('smtp_password', 'praline'), ('mailgun_key', '0123456789abcdefg'), ('queue', 'amqp://u:p@mq.test'),
+            ('mail', 'a:1:{{s:4:"pass";s:1:"x";}}'), ('theme', 'dark'), ('sort_key', 'name'), ('password_login', 'true'), ('pay', '{{"a":1,"token":2}}');
+        CREATE TABLE facts (name TEXT, value TEXT, amount NUMERIC, packed JSONB);
+        INSERT INTO facts VALUES ('Salt', '1.5g', '{{"a":1,"token":2}}', X'9C176113312770771332')"#
+    ));
+    let options = format!("{PLAIN} --shared site_options --shared facts");
+    let rows = "SELECT ifnull(option_value, '-') FROM site_options; SELECT value, amount, hex(packed) FROM facts";
+    assert_eq!(
+        query(&sandbox, export(&sandbox, &options), rows),
+        r#"- - - - dark name true {"a":1} 1.5g|{"a":1}|4C1A611331"#
+    );
+}
+
+#[test]
 fn unlinking_stops_at_a_row_of_two_tenants_until_the_map_decides() {
     let sandbox = with_database(&format!(
         "{ORGS}
