@@ -1,5 +1,6 @@
 // Chooses the columns of a row that an erasure overwrites, and their new values.
 
+import { periodPart } from './periods.js';
 import { mayBePersonal } from './vocabulary.js';
 
 /**
@@ -39,12 +40,14 @@ export class Columns {
    * Returns the columns that become NULL to cut a reference from this table, or nothing if that is impossible.
    * @param {Reference} reference
    */
-  toUnlink({ path, child }) {
+  toUnlink(reference) {
+    const { path, child } = reference;
     // No constraint looks into JSON, so the key can stay.
     if (path) return [];
     // One NULL is enough, and a column such as `tenant_id` belongs to other keys too.
     const uses = (/** @type {number} */ column) => this.outgoing.filter((other) => other.child.columns.includes(column)).length;
-    const free = child.columns.toReversed().filter((column) => this.#isFree(column)).sort((left, right) => uses(left) - uses(right));
+    const naming = child.columns.filter((column) => column !== child.columns[periodPart(reference)]);
+    const free = naming.toReversed().filter((column) => this.#isFree(column)).sort((left, right) => uses(left) - uses(right));
     return free.length > 0 ? free.slice(0, 1) : undefined;
   }
 

@@ -6,7 +6,7 @@ import { Cursor, asciiLower, is, statements } from './sql.js';
 /**
  * @import { Engine } from './engines.js'
  * @import { Token } from './sql.js'
- * @typedef {'check' | 'unique' | 'full-match' | 'partitioning' | 'period'} ConstraintKind
+ * @typedef {'check' | 'unique' | 'full-match' | 'partitioning'} ConstraintKind
  */
 
 const TABLE_CONSTRAINTS = ['CONSTRAINT', 'CHECK', 'PRIMARY', 'UNIQUE', 'FOREIGN'];
@@ -23,6 +23,10 @@ export class Declarations {
   enums = new Map();
   /** @type {Map<string, { base: string, isRequired: boolean }>} */
   domains = new Map();
+  /** @type {Map<string, string>} type of the bounds of each range and multirange that has their usual order */
+  ranges = new Map();
+  /** @type {Map<string, string[][]>} columns of the keys with WITHOUT OVERLAPS */
+  temporalKeys = new Map();
   /** @type {Set<string>} */
   virtualTables = new Set();
   /** @type {Set<string>} */
@@ -47,7 +51,7 @@ export class Declarations {
       else if (cursor.take('ALTER TABLE')) this.#alterTable(cursor);
       else if (cursor.take('CREATE UNIQUE INDEX')) this.#uniqueIndex(cursor);
       else if (cursor.take('CREATE DOMAIN')) this.#domain(cursor, sql);
-      else if (cursor.take('CREATE TYPE')) this.#enum(cursor);
+      else if (cursor.take('CREATE TYPE')) this.#type(cursor);
       else if (cursor.take('CREATE SCHEMA')) this.schemas.add(cursor.name());
       else if (cursor.take('CREATE FUNCTION')) this.#function(cursor, sql);
       else if (cursor.take('INSERT INTO') && cursor.name().includes('sqlite_') && cursor.find('VALUES')) {
@@ -119,10 +123,22 @@ export class Declarations {
     if (cursor.take('ATTACH PARTITION')) this.#partitionOf.set(cursor.name(), table);
     if (!cursor.take('ADD')) return;
     this.#checks(table, new Cursor(cursor.rest));
+    this.#temporalKey(table, new Cursor(cursor.rest));
     const columns = cursor.find('FOREIGN KEY') ? cursor.group() : [];
     if (columns.length > 1 && cursor.find('MATCH FULL')) this.#add(table, 'full-match', columns);
-    const last = new Cursor(columns).items().at(-1) ?? [];
-    if (last.length === 2 && is(last[0], 'PERIOD')) this.#add(table, 'period', last.slice(1));
+  }
+
+  /**
+   * @param {string} table
+   * @param {Cursor} cursor
+   */
+  #temporalKey(table, cursor) {
+    if (cursor.take('CONSTRAINT')) cursor.name();
+    if (!cursor.take('PRIMARY KEY') && !cursor.take('UNIQUE')) return;
+    cursor.take('NULLS NOT DISTINCT');
+    const key = cursor.group();
+    if (!new Cursor(key).find('WITHOUT OVERLAPS')) return;
+    entry(this.temporalKeys, table, () => []).push(new Cursor(key).items().map((item) => new Cursor(item).name()));
   }
 
   /** @param {Cursor} cursor */
@@ -149,9 +165,14 @@ export class Declarations {
   }
 
   /** @param {Cursor} cursor */
-  #enum(cursor) {
+  #type(cursor) {
     const name = cursor.name();
     if (cursor.take('AS ENUM')) this.enums.set(name, cursor.group().filter(({ kind }) => kind === 'literal').map(({ text }) => text));
+    if (!cursor.take('AS RANGE')) return;
+    const options = new Map(new Cursor(cursor.group()).items().map((item) => [item[0]?.text, item.slice(2)]));
+    if (options.has('subtype_opclass')) return;
+    const bound = (options.get('subtype') ?? []).map(({ text }) => text).join(' ');
+    this.ranges.set(name, bound).set(new Cursor(options.get('multirange_type_name') ?? []).name() || name, bound);
   }
 
   /**

@@ -2,6 +2,7 @@
 
 import { drain, entry } from './collections.js';
 import { ensureFits, ensureSupported } from './errors.js';
+import { Timeline, canOrder, periodPart } from './periods.js';
 import { keyText, namedKeys } from './references.js';
 
 /**
@@ -9,7 +10,7 @@ import { keyText, namedKeys } from './references.js';
  * @import { Reference } from './references.js'
  * @import { Table } from './schema.js'
  * @typedef {{ row: number, reference: Reference }} Neighbour
- * @typedef {Map<string, number | number[]>} RowsByKey
+ * @typedef {Map<string, number | number[] | Timeline>} RowsByKey
  */
 
 /** Limits that keep the memory of a search at about 200 MiB. */
@@ -39,10 +40,6 @@ export class Graph {
    * @param {Reference[]} references
    */
   static async read(database, tables, references) {
-    for (const { child: { table, columns } } of references) {
-      const hasPeriod = table.constraints.some((one) => one.kind === 'period' && columns.some((column) => one.columns.includes(column)));
-      ensureSupported(!hasPeriod, `a foreign key of ${table.name} has a PERIOD`);
-    }
     const graph = new Graph(tables, references);
     const parents = await graph.#readParents(database);
     for (const table of tables) {
@@ -141,7 +138,15 @@ export class Graph {
       await database.scan(table, (row) => {
         for (const { reference, rows, key } of uses) {
           const texts = key.columns.map((column) => row.text(column));
-          if (texts.every((text) => text !== null)) addRow(rows, encodeKey(reference, texts), this.number(row));
+          if (!texts.every((text) => text !== null)) continue;
+          const part = periodPart(reference);
+          if (part < 0) {
+            addRow(rows, encodeKey(reference, texts), this.number(row));
+            continue;
+          }
+          const create = () => new Timeline(canOrder(database.schema, table.columns[key.columns[part]].domain.sql));
+          const timeline = /** @type {Timeline} */ (entry(rows, encodeKey(reference, texts), create));
+          timeline.versions.push({ text: texts[part], row: this.number(row) });
         }
       });
     }
@@ -158,6 +163,11 @@ export class Graph {
     const { table, columns } = reference.child;
     for (const texts of namedKeys(reference, row)) {
       const found = rows.get(encodeKey(reference, texts.map((text, part) => table.columns[columns[part]].domain.withoutPadding(text)))) ?? NONE;
+      if (found instanceof Timeline) {
+        const { rows: parents, isCovered } = found.overlapping(texts[periodPart(reference)]);
+        for (const parent of isCovered ? parents : [...parents, NONE]) this.#addEdge(this.number(row), parent, index);
+        continue;
+      }
       if (Array.isArray(found)) {
         const isAllowed = !reference.isConstraint && (found.length <= PARENTS_MAX || table.isUnique(columns));
         ensureFits(isAllowed, `${table.label(columns[0])} refers to a key that several rows have`);
@@ -200,12 +210,14 @@ export class Graph {
 }
 
 /**
- * Returns a text that is equal for a child and its parents.
+ * Returns a text that is equal for a child and its parents. It leaves out a period.
  * @param {Reference} reference
  * @param {string[]} texts
  */
-function encodeKey({ parents: [{ table, columns }] }, texts) {
-  const parts = texts.map((text, part) => table.columns[columns[part]].domain.canonical(text));
+function encodeKey(reference, texts) {
+  const [{ table, columns }] = reference.parents;
+  const period = periodPart(reference);
+  const parts = texts.map((text, part) => (part === period ? '' : table.columns[columns[part]].domain.canonical(text)));
   return parts.length === 1 ? parts[0] : JSON.stringify(parts);
 }
 
@@ -217,5 +229,5 @@ function encodeKey({ parents: [{ table, columns }] }, texts) {
 function addRow(rows, key, row) {
   const known = rows.get(key);
   if (Array.isArray(known)) known.push(row);
-  else rows.set(key, known === undefined ? row : [known, row]);
+  else rows.set(key, typeof known === 'number' ? [known, row] : row);
 }

@@ -130,6 +130,8 @@ export class Table {
       return { name, domain, isRowid, isTelling: isTelling(name, domain) };
     });
     this.primary = this.keys.primary.map((key) => this.columns.findIndex(({ name }) => name === key)).filter((position) => position >= 0);
+    /** @type {number[][]} keys with WITHOUT OVERLAPS, whose last column is the period */
+    this.temporalKeys = this.names.flatMap((name) => declarations.temporalKeys.get(name) ?? []).map((key) => key.map((name) => this.position(name)));
     /** @type {Map<string, Token[]>} definitions of the columns that the database computes */
     this.generated = new Map([...definitions].filter(([name]) => this.columns.every((column) => column.name !== name)));
     this.constraints = declarations.constraintsOf(own).map(({ kind, expression }) => ({ kind, columns: this.#mentioned(expression) }));

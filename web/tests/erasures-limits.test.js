@@ -152,14 +152,31 @@ test('gives a result for each mutation of an entry, a schema or a row', async ()
   assert.deepEqual([...outcomes].sort(), ['applied', 'later-version', 'unsupported']);
 });
 
-test('refuses to follow a foreign key with PERIOD, but not one with a column of that name', async () => {
-  const read = (last) => {
-    const sql = `ALTER TABLE ONLY public.t ADD CONSTRAINT k FOREIGN KEY (id, ${last}) REFERENCES public.t(id, ${last});`;
-    const columns = [{ name: 'id', type: 'integer' }, { name: 'period', type: 'daterange' }];
-    const keys = { primary: ['id', 'period'], foreign: [{ columns: ['id', 'period'], table: 'public.t' }] };
-    const schema = new Schema(sql, [{ name: 'public.t', columns, keys }], engineNamed('postgres'), 'shop');
-    return Graph.read({ scan() {} }, schema.tables, resolveReferences(schema, []));
+test('follows a foreign key with PERIOD to each parent that overlaps', async () => {
+  // Returns the positions of the parents of one child, and `gap` if they do not cover it.
+  const parentsOf = async (type, periods, own, overlaps = 'WITHOUT OVERLAPS') => {
+    const sql = `CREATE TYPE public.weights AS RANGE (subtype = double precision, multirange_type_name = public.loads);
+      CREATE TYPE public.words AS RANGE (subtype = text);
+      ALTER TABLE ONLY public.p ADD CONSTRAINT k PRIMARY KEY (id, period ${overlaps});`;
+    const columns = [{ name: 'id', type: 'integer' }, { name: 'period', type }];
+    const schema = new Schema(sql, [
+      { name: 'public.p', columns, rows: periods.length, keys: { primary: ['id', 'period'] } },
+      { name: 'public.c', columns, rows: 1, keys: { foreign: [{ columns: ['id', 'period'], table: 'public.p' }] } },
+    ], engineNamed('postgres'), 'shop');
+    const scan = (table, visit) => [periods, [own]][table.index].forEach((period, position) => visit({ table, position, text: (at) => ['1', period][at] }));
+    const graph = await Graph.read({ schema, scan }, schema.tables, resolveReferences(schema, []));
+    return [...graph.parents(periods.length).map(({ row }) => row).sort(), ...graph.dangling(periods.length).map(() => 'gap')].join();
   };
-  await assert.rejects(read('PERIOD period'), { code: 'unsupported', message: /PERIOD/ });
-  assert.equal((await read('period')).references.length, 1);
+  const loads = ['[5,10]', '{(,-9.5),(2e+01,)}', '[-9.5,5)'];
+  for (const [own, expected] of [['[2,5)', '2'], ['[2,5.0]', '0,2'], ['(10,20]', 'gap'], ['[10,21)', '0,1,gap'], ['{(,-10),[6,7)}', '0,1'], ['{}', 'gap']]) {
+    assert.equal(await parentsOf('public.loads', loads, own), expected, own);
+  }
+  const years = ['["0044-03-15 BC",2020-01-01)', '[2020-01-01,10000-01-01)', '[10000-01-01,infinity)'];
+  assert.equal(await parentsOf('daterange', years, '["0001-01-01 BC",9999-01-01)'), '0,1');
+  assert.equal(await parentsOf('daterange', years, '[2021-01-01,2022-01-01)', ''), 'gap');
+  const noon = (fraction) => `"2020-01-01 12:00:00${fraction}+00"`;
+  assert.equal(await parentsOf('tstzrange', [`(,${noon('.5')})`, `[${noon('.5')},)`], `[${noon('')},${noon('.25')}]`), '0');
+  assert.equal(await parentsOf('public.words', ['[1,5)', '[5,9)'], '[5,9)'), '1');
+  await assert.rejects(parentsOf('public.words', ['[1,5)', '[5,9)'], '[10,2)'), { code: 'unsupported', message: /PERIOD/ });
+  for (const malformed of ['[1', '[2,1)', '{[1,2)', '[a,b)']) await assert.rejects(parentsOf('numrange', loads, malformed), { code: 'unsupported' });
 });
