@@ -2,6 +2,7 @@
 
 mod bundle;
 mod proxies;
+mod system_roots;
 
 use std::{
     error::Error,
@@ -16,12 +17,12 @@ use std::{
 };
 
 use reqwest::{ClientBuilder, Url, redirect::Policy};
-use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier, crypto::aws_lc_rs};
+use rustls::{ClientConfig, ConfigBuilder, WantsVerifier, crypto::aws_lc_rs};
 use snapshot::clock;
 use tokio::runtime::{Builder, Runtime};
 
-use self::bundle::Bundle;
 pub use self::proxies::{NoProxy, proxy_url};
+use self::{bundle::Bundle, system_roots::SystemRoots};
 
 /// Number of threads that serve the connections of all clients.
 const CLIENT_THREADS: usize = 2;
@@ -39,9 +40,9 @@ pub type Cause = Box<dyn Error + Send + Sync>;
 
 /// Returns a builder for clients that follow no redirects, so that no secret goes elsewhere, and use no proxies.
 pub fn client() -> ClientBuilder {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    client_with(tls().with_root_certificates(roots).with_no_client_auth())
+    let roots = Arc::new(SystemRoots::new());
+    let tls = tls().dangerous().with_custom_certificate_verifier(roots);
+    client_with(tls.with_no_client_auth())
 }
 
 /// As [`client`], but trusts the certificates in a PEM text in place of those of the system.
