@@ -9,6 +9,7 @@ use snapshot::source::Source;
 use super::TenantOptions;
 use crate::{Error, Session, text::Printable};
 
+pub(super) const NO_FILES: &str = "no `--files` pattern matches a file of any tenant";
 const UNNAMED_HINT: &str = "put {id} or a column in the pattern, as in 'uploads/{id}/**'; if each tenant may have these \
     files, name them with `--shared-files` instead";
 
@@ -54,7 +55,9 @@ impl TenantOptions {
             }
         }
         let claims = FileClaims::new(&self.files, request).with_shared(&self.shared_files);
-        Ok(claims.tolerating_unnamed(self.is_of_plan))
+        Ok(claims
+            .tolerating_unnamed(self.is_of_plan)
+            .for_all(self.each_tenant.is_some()))
     }
 
     fn unnamed_files(&self) -> impl Iterator<Item = &str> {
@@ -63,13 +66,21 @@ impl TenantOptions {
     }
 }
 
-/// Warns of the disputed files, and returns the others.
+/// Warns of the disputed and the withheld files, and returns the others.
 pub(super) fn undisputed<'a>(
     session: &Session,
     files: SelectedFiles<'a>,
 ) -> Result<Vec<Box<dyn Source + 'a>>, Error> {
     for text in &files.disputes {
         session.warn("disputed-file", Printable(text))?;
+    }
+    if files.withheld > 0 {
+        // The tenant may read this warning, so it has no path.
+        let text = format!(
+            "files that are left out because they seem to be those of other tenants: {}; {UNNAMED_HINT}",
+            files.withheld
+        );
+        session.caution("tenant-files", text)?;
     }
     Ok(files.sources)
 }

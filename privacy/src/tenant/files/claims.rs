@@ -22,26 +22,33 @@ use crate::{
     subset::{Request, schemas::Schemas},
 };
 
+/// Columns in the table of tenants after which applications name files.
+const LABELS: [&str; 5] = ["slug", "subdomain", "handle", "uuid", "name"];
+
 /// Patterns for the files of tenants, with the facts about all tenants that show which files are disputed.
 #[derive(Debug, Default)]
 pub struct FileClaims {
     pub(super) patterns: Vec<FilePattern>,
     /// Patterns for files that several tenants may get.
     pub(super) shared: Vec<FilePattern>,
-    /// True if a pattern that names no tenant may select the directories of several.
+    /// True if a pattern that names no tenant does not fail at the directory of another one.
     pub(super) tolerates_unnamed: bool,
     /// Names in braces that stand for the tenant.
     pub(super) names: Vec<String>,
-    ids: Ids,
+    /// True if the patterns serve each tenant.
+    pub(super) is_for_all: bool,
+    pub(super) ids: Ids,
+    /// Ids of the tenants by their slugs and names, in lower case.
+    pub(super) labels: HashMap<String, Vec<String>>,
     /// Number of the rows of all tenants that name a file, by the hash of its tree and its path.
     mentions: HashMap<blake3::Hash, u64>,
 }
 
 /// The other tenants, as one tenant meets them in one tree.
 pub(super) struct Rivals<'a> {
-    claims: &'a FileClaims,
+    pub(super) claims: &'a FileClaims,
     templates: Vec<Template>,
-    own: Vec<&'a str>,
+    pub(super) own: Vec<&'a str>,
 }
 
 impl FileClaims {
@@ -70,6 +77,12 @@ impl FileClaims {
         self
     }
 
+    #[must_use]
+    pub fn for_all(mut self, is_for_all: bool) -> Self {
+        self.is_for_all = is_for_all;
+        self
+    }
+
     /// Takes the place of [`FileClaims::read`] if each tenant has a database. There can be more tenants than these.
     pub fn assume(&mut self, ids: &[String]) {
         ids.iter().for_each(|id| self.ids.insert(id));
@@ -84,8 +97,8 @@ impl FileClaims {
         trees: &[Tree<'_>],
         progress: &Progress,
     ) -> Result<(), PrivacyError> {
-        let mut needs_ids =
-            !self.tolerates_unnamed && self.patterns.iter().any(|one| one.is_unnamed());
+        let has_unnamed = self.patterns.iter().any(FilePattern::is_unnamed);
+        let mut needs_ids = has_unnamed;
         let mut by_column = Vec::new();
         for tree in trees {
             let patterns = tree.relative(&self.patterns, trees);
@@ -118,9 +131,25 @@ impl FileClaims {
                     .collect()
             });
             for (table, column) in named.into_iter().filter(is_read) {
-                input.rows(table, &[column], |row| {
-                    if let Some(id) = row.value(column)? {
-                        self.ids.insert(id.text.trim_end());
+                let labels = LABELS.iter().filter_map(|name| table.column(name).ok());
+                let labels =
+                    Vec::from_iter(labels.filter(|_| has_unnamed && table.primary == [column]));
+                let columns = BTreeSet::from_iter(labels.iter().copied().chain([column]));
+                input.rows(table, &Vec::from_iter(columns), |row| {
+                    let Some(id) = row.value(column)? else {
+                        return Ok(());
+                    };
+                    let id = id.text.trim_end();
+                    self.ids.insert(id);
+                    for &label in &labels {
+                        if let Ok(Some(label)) = row.value(label)
+                            && label.text.contains(char::is_alphabetic)
+                        {
+                            self.labels
+                                .entry(label.text.to_lowercase())
+                                .or_default()
+                                .push(id.to_owned());
+                        }
                     }
                     Ok(())
                 })?;
@@ -227,9 +256,6 @@ impl Rivals<'_> {
         shared: &BTreeSet<PathBuf>,
     ) -> Result<(), PrivacyError> {
         let is_own = |name: &str| self.own.contains(&self.id_in(name));
-        if tree.name().split('/').chain(pattern.split('/')).any(is_own) {
-            return Ok(());
-        }
         let is_other = |name: &&str| {
             self.claims.ids.contains(self.id_in(name))
                 && !pattern.split('/').any(|own| own == *name)
@@ -248,14 +274,21 @@ impl Rivals<'_> {
         first.map_or(Ok(()), Err)
     }
 
+    /// Returns true if a name in a path is the own id.
+    pub(super) fn has_own_id(&self, path: &str) -> bool {
+        path.split('/')
+            .any(|name| self.own.contains(&self.id_in(name)))
+    }
+
+    pub(super) fn means_tenant(&self, word: &str) -> bool {
+        word == "tenant"
+            || (word.len() > 2 && self.claims.names.iter().any(|own| own.contains(word)))
+    }
+
     /// Returns the name of a directory without a word for tenants at its start, as in `org-7` for `orgs.id`.
     fn id_in<'n>(&self, name: &'n str) -> &'n str {
-        let means_tenant = |word: &str| {
-            word == "tenant"
-                || (word.len() > 2 && self.claims.names.iter().any(|own| own.contains(word)))
-        };
         match name.split_once('=').or_else(|| name.split_once(['-', '_'])) {
-            Some((word, id)) if means_tenant(word) && !self.claims.ids.contains(name) => id,
+            Some((word, id)) if self.means_tenant(word) && !self.claims.ids.contains(name) => id,
             _ => name,
         }
     }

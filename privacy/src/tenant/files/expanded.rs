@@ -9,7 +9,7 @@ use snapshot::source::SourceError;
 use super::{FileClaims, SPECIAL, Tree, Wanted, is_inside, split_column, tree::Glob};
 use crate::{PrivacyError, Problem, schema::Schema, subset::Request};
 
-/// Number of paths up to which a check compares each with each id.
+/// Maximum number of paths for which a check compares every path with every id.
 const COMPARED_PATHS_MAX: usize = 1000;
 
 /// Pattern for one tenant.

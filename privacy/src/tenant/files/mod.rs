@@ -2,6 +2,7 @@
 
 mod claims;
 mod expanded;
+mod neighbours;
 mod template;
 mod tree;
 
@@ -86,11 +87,16 @@ struct Wanted {
 }
 
 /// Files of a tenant.
+#[derive(Default)]
 pub struct SelectedFiles<'a> {
     /// A source for each tree in which the tenant has files. They follow its rows in the export.
     pub sources: Vec<Box<dyn Source + 'a>>,
     /// Warnings about the files that are left out because others have them too.
     pub disputes: Vec<String>,
+    /// Number of the files of others that a pattern without the tenant matches, and that are left out.
+    pub withheld: usize,
+    /// Patterns for whole folders of the tenant, each with the digests of the paths of its files.
+    pub folders: BTreeMap<String, BTreeSet<u64>>,
 }
 
 impl<'a> TenantSource<'a> {
@@ -101,16 +107,17 @@ impl<'a> TenantSource<'a> {
         claims: &FileClaims,
         options: &SourceOptions,
     ) -> Result<SelectedFiles<'a>, PrivacyError> {
-        let mut disputes = Vec::new();
-        let mut sources: Vec<Box<dyn Source + 'a>> = Vec::new();
+        let mut selected = SelectedFiles::default();
         for tree in trees {
-            let found = self.find_files(tree, trees, claims, &mut disputes)?;
+            let withheld = selected.withheld;
+            let found = self.find_files(tree, trees, claims, &mut selected)?;
             if found.is_empty() {
                 let name = tree.name();
                 let what = format!("{name} is left out: no `--files` pattern matches a file in it");
                 // Among all tenants, some have no files.
-                (self.subset.warnings)
-                    .extend((!self.is_divided).then(|| WarningKind::Other.with(what)));
+                if !self.is_divided && selected.withheld == withheld {
+                    self.subset.warnings.push(WarningKind::Other.with(what));
+                }
                 continue;
             }
             let list: Vec<u8> = found
@@ -123,7 +130,7 @@ impl<'a> TenantSource<'a> {
                     only: Some(PathList::parse(&list)),
                     ..options.files.clone()
                 },
-                sources.len() as u32 + 1,
+                selected.sources.len() as u32 + 1,
             );
             let options = SourceOptions {
                 files,
@@ -136,12 +143,12 @@ impl<'a> TenantSource<'a> {
                 Tree::Bucket(tree) => Box::new(BucketSource::new(tree.clone(), index, &options)?),
                 Tree::Stored(tree) => Box::new(tree.clone().select(options.files, index)),
             };
-            sources.push(Box::new(TenantFiles {
+            selected.sources.push(Box::new(TenantFiles {
                 inner,
                 scope: self.scope(),
             }));
         }
-        Ok(SelectedFiles { sources, disputes })
+        Ok(selected)
     }
 
     /// Returns the paths of the tenant in one of the `trees`.
@@ -153,7 +160,7 @@ impl<'a> TenantSource<'a> {
         tree: &Tree<'a>,
         trees: &[Tree<'a>],
         claims: &FileClaims,
-        disputes: &mut Vec<String>,
+        selected: &mut SelectedFiles<'a>,
     ) -> Result<BTreeSet<PathBuf>, PrivacyError> {
         let names = self.placeholders();
         let patterns = tree.relative(&claims.patterns, trees);
@@ -174,15 +181,29 @@ impl<'a> TenantSource<'a> {
         let mut found = tree.find(shared)?;
         let mut own = tree.find(by_id)?;
         rivals.refuse_overlap(tree, &own, &found)?;
-        found.append(&mut own);
         let name = tree.name();
+        for glob in &by_id.globs {
+            if let Some(folder) = glob.folder() {
+                let mut matched = own.clone();
+                matched.retain(|path| matches!(glob.selects(path, PathKind::Directory), Ok(true)));
+                selected
+                    .folders
+                    .insert(format!("{name}/{folder}"), tree.path_digests(&matched)?);
+            }
+        }
+        found.append(&mut own);
+        let mut withheld = BTreeSet::new();
         for pattern in patterns.iter().filter(|pattern| !pattern.contains('{')) {
             let mut unnamed = Wanted::default();
             self.expand(tree, pattern, &mut unnamed)?;
             let mut common = tree.find(&unnamed)?;
             common.retain(|path| !covers(&found, path));
-            if !claims.tolerates_unnamed && !self.is_named_in(&format!("{name}/{pattern}"))? {
-                rivals.refuse_neighbours(tree, pattern, &common, &found)?;
+            let whole = format!("{name}/{pattern}");
+            if claims.is_for_all || !(rivals.has_own_id(&whole) || self.is_named_in(&whole)?) {
+                if !claims.tolerates_unnamed {
+                    rivals.refuse_neighbours(tree, pattern, &common, &found)?;
+                }
+                withheld.extend(rivals.withhold(tree, pattern, &mut common, &by_column.files)?);
             }
             found.append(&mut common);
         }
@@ -197,6 +218,7 @@ impl<'a> TenantSource<'a> {
                 found.insert(path);
             }
         }
+        selected.withheld += withheld.iter().filter(|path| !covers(&found, path)).count();
         for file in self.input.database.files() {
             tree.leave_out(&file, &mut found)?;
         }
@@ -212,7 +234,7 @@ impl<'a> TenantSource<'a> {
                 )));
         }
         if let Some(first) = disputed.first() {
-            disputes.push(format!(
+            selected.disputes.push(format!(
                 "files in {name} that are left out because `--files` gives them to others too: {}, such as {first:?}; if several \
                  tenants may have them, name them with `--shared-files`",
                 disputed.len()));

@@ -104,6 +104,26 @@ impl Tree<'_> {
         }
     }
 
+    /// Returns a digest of each path that is no directory, at or below some paths that [`Self::find`] has returned.
+    pub(super) fn path_digests(
+        &self,
+        paths: &BTreeSet<PathBuf>,
+    ) -> Result<BTreeSet<u64>, SourceError> {
+        let mut digests = BTreeSet::new();
+        if let Self::Live(root) = self {
+            for path in paths {
+                if let Ok(found) = root.join(path).symlink_metadata() {
+                    add_digests(root, path, found.file_type(), &mut digests);
+                }
+            }
+        } else {
+            self.visit(paths, true, |path, kind| {
+                digests.extend((kind != PathKind::Directory).then(|| digest(path)));
+            })?;
+        }
+        Ok(digests)
+    }
+
     /// Returns the existing paths among those that are wanted.
     pub(super) fn find(&self, wanted: &Wanted) -> Result<BTreeSet<PathBuf>, SourceError> {
         let (mut found, mut refusal) = (BTreeSet::new(), None);
@@ -209,6 +229,14 @@ impl Glob {
         })
     }
 
+    /// Returns the pattern without its `/**` or `/*`, if it selects whole directories.
+    pub(super) fn folder(&self) -> Option<&str> {
+        let text = self.matcher.glob().glob();
+        self.needs_directory
+            .then_some(text)
+            .or(text.strip_suffix("/*"))
+    }
+
     /// Returns the longest path at or below which all matches are.
     fn fixed_start(&self) -> PathBuf {
         match self.matcher.glob().glob() {
@@ -262,6 +290,29 @@ fn walk(root: &Path, glob: &Glob, found: &mut BTreeSet<PathBuf>) -> Result<(), S
         }
     }
     Ok(())
+}
+
+/// Follows no links. The export reports what cannot be read.
+fn add_digests(root: &Path, path: &Path, kind: fs::FileType, digests: &mut BTreeSet<u64>) {
+    if !kind.is_dir() {
+        digests.insert(digest(path));
+        return;
+    }
+    for entry in fs::read_dir(root.join(path))
+        .into_iter()
+        .flatten()
+        .flatten()
+    {
+        if let Ok(inner) = entry.file_type() {
+            add_digests(root, &path.join(entry.file_name()), inner, digests);
+        }
+    }
+}
+
+/// Homes store these digests, so the function may not change.
+fn digest(path: &Path) -> u64 {
+    let hash = blake3::hash(path.as_os_str().as_encoded_bytes());
+    u64::from_le_bytes(std::array::from_fn(|index| hash.as_bytes()[index]))
 }
 
 fn kind_of(kind: fs::FileType) -> PathKind {

@@ -109,7 +109,7 @@ impl Nearest {
             last(pattern) == last(&name),
             strsim::jaro_winkler(pattern, &name),
         );
-        if self.0.as_ref().is_none_or(|(best, _)| score > *best) {
+        if !name.is_empty() && self.0.as_ref().is_none_or(|(best, _)| score > *best) {
             self.0 = Some((score, name.into_owned()));
         }
     }

@@ -115,3 +115,158 @@ fn pattern_without_a_tenant_is_refused_unless_the_plan_has_it_already() {
         .ended(0, &["delivered"; 3])
         .assert_says("names no tenant");
 }
+
+#[test]
+fn pattern_without_a_tenant_withholds_the_files_of_others() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    let own = ["1/2/a", "flat/1.pdf", "flat/page-2.html", "terms.txt"];
+    // The tenant 12 is deleted.
+    let others = [
+        "2/1/b",
+        "12/c",
+        "t3/d",
+        "bolt/e",
+        "flat/2.pdf",
+        "flat/003_f.png",
+        "flat/tenant-2.tar.gz",
+    ];
+    for file in own.iter().chain(&others) {
+        sandbox.write(&format!("up/{file}"), "x");
+    }
+    service.plan(&["--shared-files", "up/**"]);
+    let earlier = sandbox
+        .read("home/plans.toml")
+        .replace("shared-files", "files");
+    sandbox.write("home/plans.toml", earlier);
+    service
+        .run(&[])
+        .delivered_to_all()
+        .assert_says("those of other tenants: 7");
+    let content = service.content("tenants/acme");
+    for file in own.iter().chain(&others) {
+        assert_eq!(
+            content.contains(&format!("up/{file} ")),
+            own.contains(file),
+            "{file}: {content}"
+        );
+    }
+    assert!(!content.contains("up/2 "), "{content}");
+
+    let export =
+        "export sqlite:saas.sqlite --tenant tenants.id=1 --shared versions --files up/flat/*";
+    for (more, count) in [("", 3), (" --shared-files up/flat/2.pdf", 2)] {
+        let output = run(sandbox, &format!("{export}{more}")).succeeded();
+        assert!(
+            output
+                .stderr
+                .contains(&format!("those of other tenants: {count}"))
+        );
+        let listed = sandbox.ok(&["ls", output.stdout.trim()]);
+        assert!(listed.contains("1.pdf"), "{listed}");
+        assert_eq!(listed.contains("2.pdf"), count == 2, "{listed}");
+    }
+}
+
+#[test]
+fn folder_that_vanishes_for_one_tenant_gives_a_warning() {
+    for more in [&[][..], &["--shared-files", "up/terms"][..]] {
+        let service = Service::new();
+        let sandbox = &service.sandbox;
+        sandbox.write("up/1/a", "x");
+        sandbox.write("up/2/b", "x");
+        sandbox.write("up/terms", "x".repeat(100_000));
+        service.plan(&[&["--files", "up/{id}/**"][..], more].concat());
+        service.run(&[]).delivered_to_all();
+        std::fs::remove_dir_all(sandbox.path("up/2")).expect("removes");
+        let ran = service.run(&[]).delivered_to_all();
+        ran.assert_says("tenant bolt: all its files in");
+        let said = ran.output.stdout + &ran.output.stderr;
+        assert_eq!(said.matches("are gone").count(), 1, "{said}");
+    }
+}
+
+#[test]
+fn check_fails_if_no_run_would_find_a_file() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    sandbox.write("up/1/a", "x");
+    service.plan(&["--files", "up/t{id}/**"]);
+    run(sandbox, "plan check nightly").exited(1, "each run would fail");
+    run(sandbox, "plan set nightly accept-warnings=unused-pattern").succeeded();
+    run(sandbox, "plan check nightly").exited(0, "matches no file");
+}
+
+#[test]
+fn server_keeps_the_complete_delivery_until_missing_files_are_accepted() {
+    for loss in ["gone", "emptied", "withheld"] {
+        let service = Service::new();
+        let sandbox = &service.sandbox;
+        sandbox.write("up/1/deep/a", "x");
+        sandbox.write("up/all/2/news", "x");
+        sandbox.write("up/all/terms", "x".repeat(100_000));
+        let own: &[&str] = if loss == "withheld" {
+            &[]
+        } else {
+            &["--files", "up/{id}/**"]
+        };
+        service.plan(
+            &[
+                own,
+                &["--shared-files", "up/all/**", "--keep-last", "1"][..],
+            ]
+            .concat(),
+        );
+        service.run(&[]).delivered_to_all();
+        match loss {
+            "gone" => std::fs::remove_dir_all(sandbox.path("up/1")).expect("removes"),
+            "emptied" => std::fs::remove_file(sandbox.path("up/1/deep/a")).expect("removes"),
+            _ => {
+                let plans = sandbox.read("home/plans.toml");
+                sandbox.write("home/plans.toml", plans.replace("shared-files", "files"));
+            }
+        }
+        for count in [2, 3] {
+            let ran = service.run(&[]).delivered_to_all();
+            ran.assert_says("its old deliveries stay");
+            assert_eq!(
+                ["acme", "bolt"].map(|name| service.snapshots(name)),
+                [count, 1],
+                "{loss}"
+            );
+        }
+        service.run(&["--accept-smaller"]).delivered_to_all();
+        service.run(&[]).delivered_to_all();
+        assert_eq!(service.snapshots("acme"), 1, "{loss}");
+    }
+}
+
+#[test]
+fn hint_ends_the_failure_of_a_tenant_that_has_no_files_left() {
+    for is_folder_gone in [true, false] {
+        let service = Service::new();
+        let sandbox = &service.sandbox;
+        for number in 0..6 {
+            sandbox.write(&format!("up/1/{number}"), "x");
+        }
+        sandbox.write("up/2/a", "x");
+        service.plan(&["--files", "up/{id}/**", "--keep-last", "1"]);
+        service.run(&[]).delivered_to_all();
+        std::fs::remove_dir_all(sandbox.path("up/1")).expect("removes");
+        if !is_folder_gone {
+            std::fs::create_dir(sandbox.path("up/1")).expect("creates");
+        }
+        service.run(&[]).delivered_to_all();
+        run(sandbox, "status").failed(1, "--only NAME --accept-smaller");
+        run(sandbox, "run nightly --only acme");
+        run(sandbox, "status").failed(1, "Hint");
+        assert_eq!(service.snapshots("acme"), 3);
+
+        run(sandbox, "run nightly --only acme --accept-smaller").succeeded();
+        run(sandbox, "status").succeeded();
+        let retried = run(sandbox, "run nightly --only acme").succeeded();
+        assert!(!retried.stderr.contains("Warning"), "{retried:#?}");
+        // Without the folder, the newest delivery of that source stays too.
+        assert_eq!(service.snapshots("acme"), 1 + usize::from(is_folder_gone));
+    }
+}
