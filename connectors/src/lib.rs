@@ -27,6 +27,7 @@ pub mod database;
 pub mod document;
 pub mod environment;
 pub mod files;
+pub mod gaps;
 pub mod json;
 mod lines;
 pub mod location;

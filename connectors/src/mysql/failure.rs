@@ -41,7 +41,7 @@ const HINTS: [(&[u16], &str); 18] = [
     ),
     (
         &[code::NO_SUCH_DATABASE],
-        "check its name with `SHOW DATABASES`; create a new target with `CREATE DATABASE`",
+        "check its name with `SHOW DATABASES`",
     ),
     (
         &[1040, 1203, 1226],
@@ -184,7 +184,13 @@ pub(crate) fn lacks_database(error: &SourceError) -> bool {
 pub(crate) fn refused(what: impl Into<String>) -> impl FnOnce(Failure) -> TargetError {
     |failure| TargetError::Database {
         what: what.into(),
-        hint: failure.hint.clone(),
+        hint: failure.hint.clone().map(|hint| {
+            if failure.is(&[code::NO_SUCH_DATABASE]) {
+                hint + "; create a new target with `CREATE DATABASE`"
+            } else {
+                hint
+            }
+        }),
         cause: Box::new(failure),
     }
 }

@@ -15,7 +15,7 @@ pub struct Keys {
     /// Former recipients that it no longer uses, unless a restore brings them back.
     pub retired: Vec<String>,
     pub mismatch: Option<Mismatch>,
-    /// True if the change that waits takes no key away.
+    /// True if the pending change removes no key.
     pub only_adds: bool,
 }
 
@@ -25,7 +25,7 @@ pub struct Keys {
 pub enum Mismatch {
     Pending(Fingerprint),
     Refused(Refusal),
-    /// A copy of the home has changed them.
+    /// A copy of the home has changed the recipients.
     Superseded(Fingerprint),
 }
 

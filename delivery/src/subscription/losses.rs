@@ -11,7 +11,7 @@ use crate::{
     history::Delivery,
 };
 
-/// Last delivery before a routine loss of rows. Numbers cannot prove that these rows were unimportant, so the rules spare it.
+/// Last delivery before a routine loss of rows. Retention keeps it, because row counts cannot prove that the rows were unimportant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spared {
     pub plan: String,
@@ -45,7 +45,8 @@ impl Subscription {
         Ok(both.map(|(new, old)| new.compare(&old)).unwrap_or_default())
     }
 
-    /// Makes a delivery the one with which later ones are compared. Each table spares at most one delivery, until it has filled again.
+    /// Sets the baseline for later deliveries. For each table with a routine loss, spares one earlier
+    /// delivery until the table has filled again.
     pub fn set_good(
         &mut self,
         history: &History,

@@ -29,7 +29,7 @@ use crate::{
 };
 
 const DIRECTORY: &str = "subscriptions";
-/// Times for which a node that has never seen a promise may stay without an answer: before its first sync, and later.
+/// Maximum time until the first sync of a node that knows no promise. [`SILENCE_MAX_MS`] applies between later syncs.
 const FIRST_SYNC_MS: u64 = 26 * 3_600_000;
 const SILENCE_MAX_MS: u64 = 8 * 24 * 3_600_000;
 const CLOCK_SKEW_MAX_MS: u64 = 600_000;
@@ -288,7 +288,7 @@ impl Subscription {
         Problem { what, hint }
     }
 
-    /// Reports a node that would not know of a promise that the operator has made since.
+    /// Returns a problem if the node has not synced for so long that it may have missed a new promise.
     fn silence(&self) -> Option<Problem> {
         let (since_ms, limit_ms) = match self.checked_ms {
             Some(checked_ms) => (checked_ms, SILENCE_MAX_MS),

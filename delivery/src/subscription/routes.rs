@@ -8,7 +8,7 @@ use crate::{Address, format::ticket::ADDRESSES_MAX};
 #[serde(default)]
 pub struct Learned {
     pub announced: Vec<Address>,
-    /// Earlier ones, newest first. They are the last resort, so that a mistyped announcement cuts nobody off.
+    /// Previously announced addresses, newest first. They are tried last, so that a mistyped announcement cuts nobody off.
     withdrawn: Vec<Address>,
     /// True if the own addresses of the subscription have failed where another one worked.
     pub is_preferred: bool,

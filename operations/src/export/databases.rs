@@ -154,7 +154,7 @@ impl Databases {
     }
 }
 
-/// Returns the name of the databases for bindings, and those of some tenants that have one.
+/// Returns the name that bindings use for the pattern, and a census of the `ids` whose databases exist.
 pub(super) fn census(pattern: &DatabasePattern, ids: &[String]) -> Result<(String, Census), Error> {
     let mut found = Vec::new();
     for id in ids {

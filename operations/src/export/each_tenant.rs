@@ -17,7 +17,11 @@ use store::Store;
 
 use super::{
     ExportReport, ForeignRowsAction, KeyMode, Options, RowOptions, TenantOptions,
-    binding::Bindings, databases::Databases, report, tenant::OpenSources,
+    binding::Bindings,
+    databases::Databases,
+    gaps::{self, Folders, MissingFiles},
+    report,
+    tenant::OpenSources,
 };
 use crate::{
     Error, Session,
@@ -30,6 +34,8 @@ use crate::{
 pub(crate) struct Divided<'a> {
     /// Options of the export of one tenant.
     options: Options,
+    /// True if the operator has passed `--accept-smaller`.
+    accepts_losses: bool,
     ids: &'a [String],
     bindings: &'a Bindings,
     shares: Shares<'a>,
@@ -52,6 +58,7 @@ pub(crate) struct TenantExport {
     pub(crate) selection: Selection,
     pub(crate) reach: Reach,
     pub(crate) has_files: bool,
+    pub(crate) missing_files: MissingFiles,
 }
 
 impl Options {
@@ -180,6 +187,7 @@ impl Options {
             let foreign = session.log_entry.subjects();
             f(&Divided {
                 options,
+                accepts_losses: self.one_time.accept_smaller,
                 ids,
                 bindings,
                 shares,
@@ -247,6 +255,7 @@ impl Divided<'_> {
     /// Exports the share of the tenant at a position among the ids. `session` and `home` are those of the tenant.
     pub(crate) fn export(
         &self,
+        plan: &str,
         position: usize,
         session: &Session,
         home: &Home,
@@ -264,6 +273,18 @@ impl Divided<'_> {
         let mut source = self.select(position, session, home)?;
         let files = source.select_files(self.trees, &self.claims, self.source_options)?;
         session.progress.reset();
+        let has_files = !files.sources.is_empty() || files.withheld > 0;
+        let folders = Folders::compare(home, plan, &files.folders);
+        let (mut lost, withheld) = (folders.lost(), files.withheld);
+        folders.record(&mut source);
+        if withheld > 0 {
+            source.record_gap(connectors::gaps::withheld_files());
+        }
+        gaps::record_hidden(session, &mut source);
+        // The state of each tenant then names the privilege.
+        if let (Shares::Rows(_), Some(hidden)) = (&self.shares, source.hidden_objects()) {
+            session.warn(hidden.kind.code(), Printable(&hidden))?;
+        }
         let files = super::tenant_files::undisputed(session, files)?;
         for warning in source.warnings() {
             session.warn(warning.kind.code(), Printable(&warning))?;
@@ -294,7 +315,6 @@ impl Divided<'_> {
             has_foreign_rows: matches!(foreign_rows, Some(ForeignRowsAction::Include)),
             shared: source.shared_tables(),
         };
-        let has_files = !files.is_empty();
         let source: Box<dyn Source> = Box::new(source);
         let sources = OpenSources {
             sources: [source].into_iter().chain(files).collect(),
@@ -302,10 +322,23 @@ impl Divided<'_> {
         };
         let (store, report) =
             options.to_store(session, home, &recipients, sources, &mut |_| Ok(()))?;
+        let mut missing_files = MissingFiles::default();
         if let (Some(root), false) = (report.root, options.dry_run) {
             report::add_to_log(session, &report, &root);
             entry.record_success()?;
             options.one_time.record_accepted(&store, &root)?;
+            folders.keep()?;
+            missing_files =
+                folders.warn_of_unaccepted(session, &store, plan, withheld, self.accepts_losses)?;
+            if lost.is_empty() && options.tenant.has_files() {
+                lost = gaps::lost_sources(&store, &root)?;
+            }
+        }
+        for name in &lost {
+            let text = format!(
+                "all its files in {name} are gone since its last delivery; find out whether they were lost"
+            );
+            session.caution("smaller", Printable(&text))?;
         }
         for text in &report.shrinkage {
             session.caution("smaller", Printable(text))?;
@@ -318,6 +351,7 @@ impl Divided<'_> {
                 selection,
                 reach,
                 has_files,
+                missing_files,
             },
         ))
     }
@@ -349,10 +383,7 @@ impl Divided<'_> {
     /// Warns of patterns that had no effect for any tenant. Call this after all of them were exported.
     pub(crate) fn warn_of_unused(&self, session: &Session, has_files: bool) -> Result<(), Error> {
         if !has_files && self.options.tenant.has_files() {
-            session.warn(
-                "unused-pattern",
-                "no `--files` pattern matches a file of any tenant",
-            )?;
+            session.warn("unused-pattern", super::tenant_files::NO_FILES)?;
         }
         (self.options.selection).warn_of_unused(session, &self.source_options.files.exclude)
     }

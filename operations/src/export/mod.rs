@@ -10,6 +10,7 @@ mod draft;
 mod each_tenant;
 mod encryption;
 mod folder;
+mod gaps;
 mod json_file;
 mod one_time;
 mod options;
@@ -19,6 +20,7 @@ mod rows;
 mod selection;
 mod tenant;
 mod tenant_files;
+mod uploads;
 
 use std::{sync::atomic::Ordering, time::Instant};
 
@@ -306,8 +308,14 @@ impl Options {
         report::add_facts_to_log(session, &report, ids, tags);
         self.csv
             .report(session, &mut |found| on_event(Event::Dialect(found)))?;
+        if let Some(store) = store {
+            gaps::mark_hidden(session, store, &report)?;
+        }
         for warning in &report.warnings {
-            session.warn(warning.kind.code(), Printable(warning))?;
+            // The selection of a tenant reports its gaps itself.
+            if !(self.tenant.has_tenant() && connectors::gaps::is_record(warning)) {
+                session.warn(warning.kind.code(), Printable(warning))?;
+            }
         }
         self.one_time.warn_of_shrinkage(session, &report)?;
         if self.dry_run {

@@ -322,6 +322,7 @@ impl TenantOptions {
         let bar = session.step("selecting rows");
         claims.read(&mut *database, &request, trees, &session.progress)?;
         let mut source = TenantSource::select(database, request, &session.progress)?;
+        super::gaps::record_hidden(session, &mut source);
         let files = source.select_files(trees, &claims, options)?;
         drop(bar);
         let mut sources = super::tenant_files::undisputed(session, files)?;

@@ -11,7 +11,7 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{Decision, Options, doubts, held};
+use super::{Decision, Options, doubts, held, series};
 use crate::{
     Error, Session,
     input::SnapshotRef,
@@ -41,8 +41,12 @@ impl Options {
             None => "repeat the command with `--accept-gap`".to_owned(),
         };
         let command = self.series.is_none().then_some(&*command);
-        doubts::warn_of_clock(session, &rules, &listed, labels, command)?;
-        let reasons = rules.apply(&listed, now, &TimeZone::system());
+        let are_deliveries = self.series.is_some()
+            || (self.plan.is_some() && tlog::hosted::is_hosted(session.open_home()?.path()));
+        let widened = are_deliveries.then(|| series::widened(&listed, &rules));
+        let grouped = widened.as_ref().unwrap_or(&listed);
+        doubts::warn_of_clock(session, &rules, grouped, labels, command)?;
+        let reasons = rules.apply(grouped, now, &TimeZone::system());
         let covered = listed.into_iter().zip(reasons);
         let covered = covered.filter(|(snapshot, _)| rules.covers(snapshot));
         let (snapshots, mut reasons): (Vec<_>, Vec<_>) = covered.unzip();

@@ -12,6 +12,7 @@ mod keys;
 mod options;
 mod pins;
 mod rules;
+mod series;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -34,7 +34,7 @@ pub(super) fn warn_of_subscribers(
         let end = match other.ended {
             None => "",
             Some(_) if other.seq < joined => continue,
-            // It could read the deliveries in between.
+            // Report a former subscriber too: it could read the deliveries in between.
             Some(_) => "; it was revoked or replaced since",
         };
         let text = format!(

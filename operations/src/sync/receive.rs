@@ -18,7 +18,7 @@ use delivery::{
     periods::time,
     subscription::{self, Subscription},
 };
-use protocol::log::entry::Action;
+use protocol::{log::entry::Action, manifest::Manifest};
 use snapshot::{catalog, clock::now_ms, home::Home};
 use store::Store;
 
@@ -160,7 +160,10 @@ impl Receiver<'_, '_> {
         contents: &Contents,
     ) -> Result<bool, Error> {
         let (session, home, root) = (self.session, self.home, &delivery.root);
-        let is_readable = self.describe(&store, root)?;
+        let good = self.subscription.good_before(history, delivery);
+        let gaps = self.describe(&store, root, good)?;
+        let is_readable = gaps.is_some();
+        let gaps = gaps.unwrap_or_default();
         let Shrinkage {
             lost: losses,
             routine,
@@ -168,7 +171,7 @@ impl Receiver<'_, '_> {
             .subscription
             .shrinkage(home.path(), history, delivery)?;
         let series = self.series(delivery);
-        let lacks_data = !is_readable || !losses.is_empty();
+        let lacks_data = !is_readable || !losses.is_empty() || !gaps.is_empty();
         let mut smaller = catalog::delivered::join_series(
             &store,
             root,
@@ -178,7 +181,7 @@ impl Receiver<'_, '_> {
         )?;
         if !lacks_data
             && !smaller.is_empty()
-            && let Some(good) = self.subscription.good_before(history, delivery)
+            && let Some(good) = good
             && self.is_routine(&store, [&good.root, root], &smaller, &routine)
         {
             catalog::circumstances::set_lacks_data(&store, root, false)?;
@@ -196,7 +199,10 @@ impl Receiver<'_, '_> {
             );
             session.warn("delivery-smaller", Printable(&text))?;
         }
-        if !smaller.is_empty() || !losses.is_empty() {
+        for gap in &gaps {
+            session.warn("delivery-smaller", Printable(&quote(root, gap)))?;
+        }
+        if !smaller.is_empty() || !losses.is_empty() || !gaps.is_empty() {
             session.note(
                 "the last good delivery stays until you run `souverain sync --accept-smaller`",
             );
@@ -251,18 +257,37 @@ impl Receiver<'_, '_> {
         Ok(true)
     }
 
-    /// Stages what the manifest says. Returns false if the home has a key that should open the snapshot, and does not.
-    fn describe(&self, store: &Store, root: &Cid) -> Result<bool, Error> {
+    /// Stages what the manifest says, and returns the gaps that are new since the last `good` delivery.
+    /// Returns `None` if the home has a key that should open the snapshot, and does not.
+    fn describe(
+        &self,
+        store: &Store,
+        root: &Cid,
+        good: Option<&Delivery>,
+    ) -> Result<Option<Vec<String>>, Error> {
         let Ok(identities) = KeyOptions::default().load_without_prompt(Some(self.home)) else {
-            return Ok(true);
+            return Ok(Some(Vec::new()));
         };
         match snapshot::open::open(store, root, &identities, None) {
             Ok(open) => {
-                Ok(catalog::delivered::describe(store, root, &open.manifest).map(|()| true)?)
+                catalog::delivered::describe(store, root, &open.manifest)?;
+                let is_new = |gap: &String| match good {
+                    Some(good) => !snapshot::open::open(store, &good.root, &identities, None)
+                        .is_ok_and(|old| gaps_of(&old.manifest).contains(gap)),
+                    // A new subscriber has no files to lose.
+                    None => connectors::gaps::is_hidden(gap),
+                };
+                let (new, known): (Vec<String>, Vec<String>) =
+                    gaps_of(&open.manifest).into_iter().partition(is_new);
+                for gap in &known {
+                    self.session.note(Printable(&quote(root, gap)));
+                }
+                Ok(Some(new))
             }
             Err(_) => {
                 let recipients = self.home.default_recipients()?;
-                Ok(!recipients.includes_any_of(&identities).unwrap_or(false))
+                let should_open = recipients.includes_any_of(&identities).unwrap_or(false);
+                Ok((!should_open).then(Vec::new))
             }
         }
     }
@@ -331,4 +356,14 @@ impl Receiver<'_, '_> {
             self.subscription.tenant.replace('.', "-")
         )
     }
+}
+
+fn gaps_of(manifest: &Manifest) -> Vec<String> {
+    let warnings = manifest.sources.iter().flat_map(|one| &one.warnings);
+    let gaps = warnings.filter(|one| connectors::gaps::is_record(one));
+    gaps.map(ToString::to_string).collect()
+}
+
+fn quote(root: &Cid, gap: &str) -> String {
+    format!("the operator's export of the delivery {root} says: {gap}")
 }

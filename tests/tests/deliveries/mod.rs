@@ -3,6 +3,7 @@
 mod each_tenant;
 mod erasures;
 mod faults;
+mod gaps;
 mod key_changes;
 mod proxies;
 mod readme;

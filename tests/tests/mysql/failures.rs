@@ -136,11 +136,16 @@ fn only_the_user_replaces_the_collation_of_a_column() {
 fn missing_privileges_are_named() {
     for flavor in Flavor::ALL {
         let [source, target] = [(); 2].map(|()| flavor.shared().database());
-        let sandbox = exported(&source, "CREATE TABLE t (a int); CREATE VIEW v AS SELECT 1");
+        let schema = "CREATE TABLE t (a int); INSERT INTO t VALUES (1); CREATE VIEW v AS SELECT 1";
+        let sandbox = exported(&source, schema);
         let export = |rights| sandbox.run(&["export", &source.url_with_rights(rights)]);
         export("CREATE TEMPORARY TABLES").failed(1, "lacks the privilege SELECT");
         export("SELECT").failed(1, "may not read the code of view v");
         export("SHOW VIEW").exited(0, "to see triggers (TRIGGER)");
+        let lacks_data = || sandbox.run(&["status"]).stdout.contains("may lack data");
+        assert!(lacks_data());
+        export("TRIGGER, EVENT, EXECUTE").succeeded();
+        assert!(!lacks_data());
         import(
             &sandbox,
             &target.url_with_rights("SELECT, INSERT, CREATE"),
@@ -161,4 +166,21 @@ fn refuses_a_name_that_would_split_the_rows() {
     sandbox
         .run(&["export", &source.url()])
         .failed(1, "line break");
+}
+
+#[test]
+fn only_a_missing_target_is_to_be_created() {
+    for flavor in Flavor::ALL {
+        let source = flavor.shared().database();
+        let sandbox = exported(&source, "CREATE TABLE t (a int)");
+        let missing = source
+            .url()
+            .replace(&format!("/{}", source.name), "/missing");
+        let said = sandbox.run(&["export", &missing]).stderr;
+        assert!(
+            said.contains("SHOW DATABASES") && !said.contains("target"),
+            "{said}"
+        );
+        import(&sandbox, &missing, &[]).failed(1, "CREATE DATABASE");
+    }
 }

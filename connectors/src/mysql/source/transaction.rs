@@ -9,6 +9,7 @@ use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
 
 use crate::{
+    gaps,
     mysql::{
         ENGINE,
         address::Endpoint,
@@ -265,10 +266,9 @@ fn warn_of_hidden(rights: &Rights, database: &str, catalog: &mut Catalog) {
             .map(|(kind, _)| *kind),
     );
     if !hidden.is_empty() {
-        catalog.warn(format!(
-            "the account lacks the privileges to see {}: if the database has any, they are not exported{}",
-            hidden.join(", "),
-            cause(rights, &["TRIGGER", "EVENT", "EXECUTE"], database)
+        catalog.warnings.push(gaps::hidden(
+            &hidden.join(", "),
+            cause(rights, &["TRIGGER", "EVENT", "EXECUTE"], database),
         ));
     }
 }

@@ -1,0 +1,203 @@
+//! Finds what an export lacks although nothing has failed: objects that the account cannot see, and folders that are gone.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::{Path, PathBuf},
+};
+
+use cid::Cid;
+use connectors::gaps;
+use privacy::tenant::TenantSource;
+use serde::{Serialize, de::DeserializeOwned};
+use snapshot::{
+    catalog::{self, circumstances},
+    clock,
+    disk::durable_file,
+    export::ExportReport,
+    home::Home,
+};
+use store::Store;
+
+use super::uploads::Folder;
+use crate::{Error, Session, text::Printable};
+
+/// Extension of the file with the losses that the operator has accepted.
+const ACCEPTED: &str = "accepted";
+
+/// Tells a tenant of hidden objects, unless the operator has accepted their absence.
+pub(super) fn record_hidden(session: &Session, source: &mut TenantSource<'_>) {
+    if let Some(hidden) = source.hidden_objects()
+        && !session.reporter.would_accept(hidden.kind.code(), &hidden)
+    {
+        source.record_gap(hidden);
+    }
+}
+
+/// Keeps a snapshot with hidden objects from replacing a complete one.
+pub(super) fn mark_hidden(
+    session: &Session,
+    store: &Store,
+    report: &ExportReport,
+) -> Result<(), Error> {
+    let is_incomplete = (report.warnings.iter())
+        .any(|one| gaps::is_hidden(one) && !session.reporter.would_accept(one.kind.code(), one));
+    if let Some(root) = report.root.filter(|_| is_incomplete) {
+        circumstances::set_lacks_data(store, &root, true)?;
+        store.commit()?;
+    }
+    Ok(())
+}
+
+/// Returns the sources that a delivery lacks, and that the one before it had.
+pub(super) fn lost_sources(store: &Store, root: &Cid) -> Result<Vec<String>, Error> {
+    let snapshots = catalog::snapshots(store)?;
+    let mut earlier = snapshots.into_iter().rev();
+    let Some((_, new)) = earlier.find(|(cid, _)| cid == root) else {
+        return Ok(Vec::new());
+    };
+    let old =
+        earlier.find(|(_, old)| old.tags == new.tags && old.sources.first() == new.sources.first());
+    let mut lost = old.map(|(_, old)| old.sources).unwrap_or_default();
+    lost.retain(|name| !new.sources.contains(name));
+    Ok(lost)
+}
+
+/// Folders of a tenant in a plan. Other files can hide from a comparison of sizes that one is gone or empty.
+pub(super) struct Folders {
+    path: PathBuf,
+    /// Folders in which the tenant has had files.
+    known: BTreeMap<String, Folder>,
+    /// Folders that were still there at the last call of [`Self::keep`].
+    lost: Vec<String>,
+}
+
+/// Files that a delivery lacks, and whose absence the operator has not accepted.
+#[derive(Default)]
+pub(crate) struct MissingFiles {
+    pub(crate) has_any: bool,
+    /// Describes the loss of more than a few files.
+    pub(crate) large_loss: Option<String>,
+    /// True if there are none only because the operator has accepted each loss.
+    pub(crate) are_accepted: bool,
+}
+
+impl Folders {
+    /// `home` is that of the tenant. `found` has the patterns, each with the digests of its paths.
+    pub(super) fn compare(
+        home: &Home,
+        plan: &str,
+        found: &BTreeMap<String, BTreeSet<u64>>,
+    ) -> Self {
+        let path = home.path().join(format!("plans/{plan}.folders"));
+        let mut earlier: BTreeMap<String, Folder> = read(&path);
+        let mut folders = Self {
+            path,
+            known: BTreeMap::new(),
+            lost: Vec::new(),
+        };
+        let now = clock::now_text();
+        for (name, paths) in found {
+            let mut folder = earlier.remove(name).unwrap_or_default();
+            if folder.update(paths, &now) {
+                folders.lost.push(name.clone());
+            }
+            if folder.has_had_files() {
+                folders.known.insert(name.clone(), folder);
+            }
+        }
+        folders
+    }
+
+    pub(super) fn lost(&self) -> Vec<String> {
+        self.lost.clone()
+    }
+
+    /// Tells the tenant of each loss until the folder is back, because its node can miss deliveries.
+    pub(super) fn record(&self, source: &mut TenantSource<'_>) {
+        let losses = self.known.values().flat_map(|folder| &folder.losses);
+        for since in BTreeSet::from_iter(losses.map(|loss| &loss.since)) {
+            source.record_gap(gaps::lost_folder(since));
+        }
+    }
+
+    /// Warns if the new delivery lacks files whose absence the operator has not accepted.
+    pub(super) fn warn_of_unaccepted(
+        &self,
+        session: &Session,
+        store: &Store,
+        plan: &str,
+        withheld: usize,
+        accepts: bool,
+    ) -> Result<MissingFiles, Error> {
+        let mut missing = BTreeMap::new();
+        for (name, folder) in &self.known {
+            for loss in &folder.losses {
+                missing.insert(
+                    format!("the files in {name} since {}", loss.since),
+                    loss.is_large(),
+                );
+            }
+        }
+        if withheld > 0 {
+            missing.insert(
+                "the files that seem to be those of others".to_owned(),
+                false,
+            );
+        }
+        let mut unaccepted = MissingFiles::default();
+        let path = self.path.with_extension(ACCEPTED);
+        let mut accepted: BTreeSet<String> = read(&path);
+        if missing.is_empty() && accepted.is_empty() {
+            return Ok(unaccepted);
+        }
+        accepted.retain(|one| missing.contains_key(one));
+        missing.retain(|one, _| !accepted.contains(one));
+        let snapshots = catalog::snapshots(store)?;
+        let own = snapshots
+            .iter()
+            .filter(|(_, one)| one.tags.iter().any(|tag| tag == plan));
+        let is_first = own.count() <= 1;
+        for (what, is_large) in missing {
+            let text = format!(
+                "its old deliveries stay, because new ones lack {what}; if that is intended, repeat the run with `--accept-smaller`"
+            );
+            if accepts || is_first || session.reporter.would_accept("smaller", &text) {
+                accepted.insert(what);
+            } else {
+                session.caution("smaller", Printable(&text))?;
+                unaccepted.has_any = true;
+                if is_large {
+                    unaccepted.large_loss = Some(what);
+                }
+            }
+        }
+        unaccepted.are_accepted = !unaccepted.has_any && !accepted.is_empty();
+        Self::write(&path, &accepted)?;
+        Ok(unaccepted)
+    }
+
+    pub(super) fn keep(&self) -> Result<(), Error> {
+        if self.known.is_empty() && !self.path.exists() {
+            return Ok(());
+        }
+        Self::write(&self.path, &self.known)
+    }
+
+    fn write(path: &Path, value: &impl Serialize) -> Result<(), Error> {
+        let json = serde_json::to_vec(value).expect("plain structures serialize");
+        if fs::read(path).is_ok_and(|kept| kept == json) {
+            return Ok(());
+        }
+        let created = path.parent().map_or(Ok(()), fs::create_dir_all);
+        created
+            .and_then(|()| durable_file::replace(path, &json))
+            .map_err(|cause| {
+                Error::failed(format!("cannot write {}", path.display())).with_cause(&cause)
+            })
+    }
+}
+
+fn read<T: DeserializeOwned + Default>(path: &Path) -> T {
+    serde_json::from_slice(&fs::read(path).unwrap_or_default()).unwrap_or_default()
+}

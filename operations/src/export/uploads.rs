@@ -1,0 +1,100 @@
+//! Follows the files in one folder of a tenant from delivery to delivery, by a sample of their paths.
+//!
+//! An application goes on writing to an empty mount point, so neither the number of files nor their size shows a loss.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+const SAMPLE_LEN: usize = 32;
+/// So many files change together in daily use, such as a logo and its thumbnails.
+const FEW: usize = 4;
+/// Bounds the record of a folder whose files are all replaced each day.
+const LOSSES_MAX: usize = 8;
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Folder {
+    /// The lowest digests of the paths in the last delivery.
+    sample: Vec<u64>,
+    /// Oldest first. A loss stays here when the operator accepts it, because the tenant decides for its own copy.
+    pub(super) losses: Vec<Loss>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Loss {
+    pub(super) since: String,
+    sample: Vec<u64>,
+}
+
+impl Folder {
+    /// Takes the digests of today's paths. Returns true if all files of the last delivery are lost.
+    pub(super) fn update(&mut self, paths: &BTreeSet<u64>, now: &str) -> bool {
+        let present = |sample: &[u64]| sample.iter().filter(|one| paths.contains(one)).count();
+        self.losses
+            .retain(|loss| 2 * present(&loss.sample) <= loss.sample.len());
+        let lowest = paths.iter().copied().take(SAMPLE_LEN).collect();
+        let sample = std::mem::replace(&mut self.sample, lowest);
+        let is_replaced = sample.len() <= FEW.min(paths.len());
+        if is_replaced || present(&sample) > 0 {
+            return false;
+        }
+        if self.losses.len() >= LOSSES_MAX {
+            self.losses.remove(1);
+        }
+        let since = now.to_owned();
+        self.losses.push(Loss { since, sample });
+        true
+    }
+
+    pub(super) fn has_had_files(&self) -> bool {
+        !self.sample.is_empty() || !self.losses.is_empty()
+    }
+}
+
+impl Loss {
+    /// Returns true if it is more than a tenant that has deleted its last few files.
+    pub(super) fn is_large(&self) -> bool {
+        self.sample.len() > FEW
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use super::*;
+
+    /// Returns the nights whose losses remain.
+    fn losses(nights: impl IntoIterator<Item = Range<u64>>) -> Vec<String> {
+        let mut folder = Folder::default();
+        for (night, paths) in nights.into_iter().enumerate() {
+            folder.update(&paths.collect(), &night.to_string());
+        }
+        folder.losses.into_iter().map(|loss| loss.since).collect()
+    }
+
+    #[test]
+    fn daily_use_is_no_loss() {
+        assert!(losses([0..0, 0..2, 2..4, 2..100, 20..200]).is_empty());
+    }
+
+    #[test]
+    fn new_files_neither_hide_nor_end_a_loss() {
+        assert_eq!(losses([0..6, 10..11]), ["1"]);
+        assert_eq!(losses([0..6, 10..99]), ["1"]);
+        assert_eq!(losses([0..2, 0..0, 10..11, 10..99]), ["1"]);
+    }
+
+    #[test]
+    fn loss_ends_when_most_files_are_back() {
+        assert_eq!(losses([0..6, 0..0, 3..6]), ["1"]);
+        assert!(losses([0..6, 0..0, 2..6]).is_empty());
+        assert_eq!(losses([0..6, 10..20, 0..6]), ["2"]);
+    }
+
+    #[test]
+    fn keeps_the_first_and_the_latest_of_many_losses() {
+        let found = losses((0..20).map(|night| 10 * night..10 * night + 9));
+        assert_eq!(found, ["1", "13", "14", "15", "16", "17", "18", "19"]);
+    }
+}

@@ -1,0 +1,131 @@
+//! A delivery that lacks a few files or the triggers replaces no complete one on the tenant's node.
+
+use std::fs;
+
+use souverain_tests::{mysql::Flavor, program::Sandbox};
+
+use super::service::{Service, run, sync};
+
+/// Replaces the plan, and returns a node with `--keep-last 1` that has a complete delivery.
+fn subscribed(service: &Service, plan: &str) -> Sandbox {
+    let operator = &service.operator;
+    operator.write("uploads/1/scan.bin", "small");
+    operator.write("uploads/all/terms", [7; 100_000]);
+    operator.write("uploads/all/2024/02/news", "for all");
+    operator.write("home/plans.toml", "");
+    let add = format!("plan add nightly {plan} --each-tenant tenants.id --keep-last 1");
+    run(operator, &add).succeeded();
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    service.deliver();
+    sync(&acme);
+    acme
+}
+
+fn assert_kept_until_accepted(acme: &Sandbox, gap: &str, night: impl Fn()) {
+    let complete = acme.snapshot_cids().remove(0);
+    for _night in 0..2 {
+        night();
+        run(acme, "sync").exited(0, gap);
+        run(acme, "status").exited(0, "incomplete");
+        assert!(acme.snapshot_cids().contains(&complete));
+    }
+    run(acme, "sync --accept-smaller").succeeded();
+    night();
+    let said = run(acme, "sync").succeeded().stderr;
+    assert!(
+        said.contains(gap) && !said.contains("--accept-smaller"),
+        "{said}"
+    );
+    assert_eq!(acme.snapshot_cids().len(), 1);
+}
+
+#[test]
+fn lost_folder_is_noticed_by_a_node_that_has_missed_the_first_night() {
+    let service = Service::start();
+    let plan = "sqlite:app.db --files uploads/{id}/** --shared-files uploads/all/**";
+    let acme = subscribed(&service, plan);
+    fs::remove_dir_all(service.operator.path("uploads/1")).expect("removes");
+    service.deliver();
+    assert_kept_until_accepted(&acme, "has been gone since", || service.deliver());
+}
+
+#[test]
+fn tenant_is_told_of_withheld_files() {
+    let service = Service::start();
+    let acme = subscribed(&service, "sqlite:app.db --shared-files uploads/all/**");
+    let plans = service.operator.read("home/plans.toml");
+    (service.operator).write("home/plans.toml", plans.replace("shared-files", "files"));
+    assert_kept_until_accepted(&acme, "some files are left out", || service.deliver());
+}
+
+#[test]
+fn tenant_is_told_of_hidden_triggers() {
+    let database = Flavor::Mariadb.shared().database();
+    database.execute("CREATE TABLE tenants (id int PRIMARY KEY); INSERT INTO tenants VALUES (1)");
+    let service = Service::start();
+    let url = database.url_with_rights("SELECT, SHOW VIEW, TRIGGER, EVENT, EXECUTE");
+    let acme = subscribed(&service, &url);
+    let name = database.query("SELECT DATABASE()");
+    let pattern = name.replace('_', "\\_");
+    database.execute(format!("REVOKE TRIGGER ON `{pattern}`.* FROM `{name}`"));
+    assert_kept_until_accepted(&acme, "(TRIGGER)", || {
+        run(&service.operator, "run nightly").exited(1, "(TRIGGER)");
+    });
+}
+
+#[test]
+fn delivery_without_files_goes_once_a_later_one_has_them() {
+    let service = Service::start();
+    let operator = &service.operator;
+    let acme = subscribed(&service, "sqlite:app.db --files uploads/{id}/**");
+    fs::rename(operator.path("uploads/1"), operator.path("away")).expect("renames");
+    run(operator, "run nightly");
+    run(&acme, "sync").exited(0, "--accept-smaller");
+    assert_eq!(acme.snapshot_cids().len(), 2);
+    fs::rename(operator.path("away"), operator.path("uploads/1")).expect("renames");
+    service.deliver();
+    sync(&acme);
+    assert_eq!(acme.snapshot_cids().len(), 1);
+    let hosted = run(operator, "--home tenants/acme list").succeeded().stdout;
+    assert_eq!(hosted.lines().count(), 1, "{hosted}");
+}
+
+#[test]
+fn replaced_folder_shows_in_the_status_and_the_operator_accepts_only_for_itself() {
+    let service = Service::start();
+    let operator = &service.operator;
+    let upload = |name: &str| {
+        for number in 0..6 {
+            operator.write(&format!("uploads/1/{name}{number}"), "small");
+        }
+    };
+    upload("old");
+    let acme = subscribed(&service, "sqlite:app.db --files uploads/{id}/**");
+    fs::remove_dir_all(operator.path("uploads/1")).expect("removes");
+    upload("new");
+    run(operator, "run nightly").exited(0, "--accept-smaller");
+    run(operator, "status").failed(1, "bring the files back");
+    run(operator, "run nightly --only acme --accept-smaller").succeeded();
+    run(operator, "status").succeeded();
+    assert_kept_until_accepted(&acme, "has been gone since", || service.deliver());
+}
+
+#[test]
+fn new_upload_does_not_end_the_loss_of_a_folder() {
+    let service = Service::start();
+    let operator = &service.operator;
+    operator.write("uploads/1/second", "small");
+    operator.write("uploads/2/other", "small");
+    let acme = subscribed(&service, "sqlite:app.db --files uploads/{id}/**");
+    let complete = acme.snapshot_cids().remove(0);
+    fs::remove_dir_all(operator.path("uploads/1")).expect("removes");
+    run(operator, "run nightly");
+    operator.write("uploads/1/new", [7; 100_000]);
+    assert_kept_until_accepted(&acme, "has been gone since", || service.deliver());
+    let hosted = || run(operator, "--home tenants/acme list").succeeded().stdout;
+    assert!(hosted().contains(&complete));
+    run(operator, "run nightly --accept-smaller").succeeded();
+    service.deliver();
+    assert_eq!(hosted().lines().count(), 1);
+}
