@@ -4,6 +4,7 @@
 //! Unlike a restore, this has no separate step that prepares: the rows of the tenant are locked from the comparison to the
 //! commit, which must not wait for a caller.
 
+mod id_holders;
 mod snapshot;
 mod successor;
 
@@ -11,7 +12,6 @@ use std::{fs::File, io::Write, path::Path};
 
 use cid::Cid;
 use connectors::database::{self, Database, Intent, Location, RewritableDatabase, Triggers};
-use delivery::account::Binding;
 use privacy::{
     map::Map,
     subject::StoredMap,
@@ -23,7 +23,7 @@ pub use crate::restore::tenant_options::PutBackOptions;
 use crate::{
     Error, Session,
     erasures::Erasures,
-    export::{self, binding},
+    export,
     restore::{self, Settings},
     text::{Printable, shell_quoted},
 };
@@ -112,21 +112,11 @@ pub fn run(
             (&input, opening),
             (tenant, settings),
             (request, &erasures),
-            |wanted, stored, hosted| {
-                if let Some(home) = hosted.filter(|_| tenant.put_back) {
-                    run.refuse_other_row(&Binding::of_home(home.path())?)?;
+            |wanted, stored, provenance| {
+                if tenant.put_back && !tenant.accept_row {
+                    run.refuse_successor(wanted, stored, provenance)?;
                 }
-                if tenant.put_back
-                    && successor::would_be_overwritten(
-                        session,
-                        &run.request()?,
-                        &mut *stored,
-                        run.url,
-                    )?
-                {
-                    return Err(other_row("snapshot"));
-                }
-                run.write(wanted, stored, &erasures, on_event)
+                run.write((wanted, provenance.time_ms), stored, &erasures, on_event)
             },
         );
         read.map_err(|error| input.explain(error))?
@@ -141,29 +131,9 @@ impl Run<'_> {
         (self.options.rows()).request(stored.map_or_else(Map::default, |stored| stored.map))
     }
 
-    /// Fails if a delivery would overwrite the customer who has the id of its tenant now.
-    fn refuse_other_row(&self, bound: &Binding) -> Result<(), Error> {
-        let request = self.request()?;
-        let Some(name) = binding::tenant_of(&request).filter(|_| !bound.rows.is_empty()) else {
-            return Ok(());
-        };
-        let mut database = connectors::open_database(self.url.as_ref())?;
-        if binding::replaced(
-            self.session,
-            &mut *database,
-            &request.map,
-            &[(&name, bound)],
-        )?
-        .is_empty()
-        {
-            return Ok(());
-        }
-        Err(other_row("delivery"))
-    }
-
     fn write(
         &self,
-        wanted: &Wanted,
+        (wanted, time_ms): (&Wanted, u64),
         stored: &mut dyn Database,
         erasures: &Erasures,
         on_event: OnEvent<'_>,
@@ -190,7 +160,7 @@ impl Run<'_> {
             match self.attempt(
                 &mut *database,
                 stored,
-                (wanted, erasures),
+                (wanted, time_ms, erasures),
                 (intent, attempt),
                 on_event,
             )? {
@@ -207,7 +177,7 @@ impl Run<'_> {
         &self,
         database: &mut dyn RewritableDatabase,
         stored: &mut dyn Database,
-        (wanted, erasures): (&Wanted, &Erasures),
+        (wanted, time_ms, erasures): (&Wanted, u64, &Erasures),
         (intent, attempt): (Intent, usize),
         on_event: OnEvent<'_>,
     ) -> Result<Result<Report, Error>, Error> {
@@ -224,6 +194,12 @@ impl Run<'_> {
             &session.progress,
         )?;
         drop(step);
+        if self.options.put_back
+            && !self.options.delete_older_rows
+            && let Some(text) = plan.check_arrivals(wanted, time_ms)?
+        {
+            session.warn("put-back-deletes", Printable(&text))?;
+        }
         for text in plan.warnings.iter().filter(|_| attempt == 1) {
             session.warn("put-back-incomplete", Printable(text))?;
         }
@@ -295,6 +271,7 @@ impl Run<'_> {
         }
         for (flag, is_set) in [
             (" --put-back", true),
+            (" --accept-row", options.accept_row),
             (" --without-triggers", options.without_triggers),
             (" --keep-trigger-values", options.keep_trigger_values),
         ] {
@@ -302,11 +279,6 @@ impl Run<'_> {
         }
         Undo { root, arguments }
     }
-}
-
-fn other_row(input: &str) -> Error {
-    Error::failed(format!("cannot put the {input} back: the id of its tenant now belongs to another row"))
-        .with_hint("the database is unchanged; `--new-ids` adds the tenant beside the other one; if the row is its own, accept it first: docs/tenant-ids.md")
 }
 
 /// Writes a new CSV file. Durable on return.

@@ -1,12 +1,18 @@
 //! Finds the snapshot, decides on the trust in it, and reads the tenant from it without the erased persons.
 
+use std::path::Path;
+
 use cid::Cid;
 use connectors::{
     database::{Database, StoredDatabase},
     may_have_erasures,
 };
 use delivery::homes;
-use privacy::{PrivacyError, subset::Request, tenant::put_back::Wanted};
+use privacy::{
+    PrivacyError,
+    subset::Request,
+    tenant::put_back::{BlankedTables, Wanted},
+};
 use protocol::log::entry::{Action, EntryFields, Outcome};
 use snapshot::{home::Home, open::OpenSnapshot};
 use store::Store;
@@ -23,6 +29,21 @@ use crate::{
     session::HeldBlocks,
     text::Printable,
 };
+
+/// Origin of a snapshot.
+pub(super) struct Provenance {
+    /// Start of its export, in milliseconds since 1970.
+    pub(super) time_ms: u64,
+    /// Home of the tenant, for a delivery.
+    hosted: Option<Home>,
+}
+
+impl Provenance {
+    /// Returns false for a delivery to another tenant than that of `home`.
+    pub(super) fn can_be_of(&self, home: &Path) -> bool {
+        (self.hosted.as_ref()).is_none_or(|own| own.path().file_name() == home.file_name())
+    }
+}
 
 /// Opens the blocks of the input of any restore, or of a snapshot in the home of a hosted tenant.
 pub(super) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, Opening), Error> {
@@ -43,13 +64,13 @@ pub(super) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, 
     file::hold(session, options)
 }
 
-/// Reads the rows of the tenant, and calls `f` with them, their database, and the hosted home of a delivery.
+/// Reads the rows of the tenant, and calls `f` with them, their database, and its origin.
 pub(super) fn read<T>(
     session: &Session,
     (input, opening): (&HeldBlocks, Opening),
     (options, settings): (&PutBackOptions, &Settings),
     (request, erasures): (Request, &Erasures),
-    f: impl FnOnce(&Wanted, &mut dyn Database, Option<Home>) -> T,
+    f: impl FnOnce(&Wanted, &mut dyn Database, &Provenance) -> T,
 ) -> Result<T, Error> {
     let blocks = &*input.blocks;
     let snapshot = opening.open(session, blocks, &input.root)?;
@@ -70,21 +91,33 @@ pub(super) fn read<T>(
         ));
     }
     let index = database(&snapshot, &settings.sources)?;
-    erasures.apply_to_database(session, blocks, &snapshot, (index, is_hosted))?;
     let streams = snapshot.manifest.streams.iter().map(|stream| &stream.meta);
-    let size = streams
+    let size: u64 = streams
         .filter(|meta| meta.source as usize == index)
-        .map(|meta| meta.bytes);
+        .map(|meta| meta.bytes)
+        .sum();
+    let read_blanked = || -> Result<BlankedTables, Error> {
+        let mut stored = StoredDatabase::open(blocks, &snapshot, index, &session.progress)?;
+        let tables =
+            BlankedTables::read(Box::new(&mut stored), size, &request.map, &session.progress)?;
+        Ok(tables)
+    };
+    let before = read_blanked()?;
+    erasures.apply_to_database(session, blocks, &snapshot, (index, is_hosted))?;
+    let has_erased = snapshot
+        .manifest
+        .streams
+        .iter()
+        .any(|stream| snapshot.erased_rows(stream) > 0);
+    let after = has_erased.then(read_blanked).transpose()?;
     let mut stored = StoredDatabase::open(blocks, &snapshot, index, &session.progress)?;
     let step = session.step("reading the tenant");
     let request = (request, options.mode());
-    let wanted = Wanted::read(
-        Box::new(&mut stored),
-        size.sum(),
-        request,
-        &session.progress,
-    )
-    .map_err(explain)?;
+    let mut wanted =
+        Wanted::read(Box::new(&mut stored), size, request, &session.progress).map_err(explain)?;
+    if let Some(after) = after {
+        wanted.compare_erased(&before, &after)?;
+    }
     drop(step);
     if snapshot
         .manifest
@@ -96,7 +129,25 @@ pub(super) fn read<T>(
             "the files in the snapshot are not restored; `souverain import --path` restores some",
         );
     }
-    Ok(f(&wanted, &mut stored, hosted))
+    let time_ms = start_ms(&snapshot).ok_or_else(|| {
+        Error::failed("the snapshot has no valid time of creation")
+            .with_hint("the database is unchanged; choose another snapshot")
+    })?;
+    Ok(f(&wanted, &mut stored, &Provenance { time_ms, hosted }))
+}
+
+/// Returns the start of an export. The id of its session has the milliseconds, if it began in the same second.
+fn start_ms(snapshot: &OpenSnapshot) -> Option<u64> {
+    let meta = &snapshot.manifest.snapshot;
+    let created = meta.created.parse::<jiff::Timestamp>().ok()?;
+    let created = u64::try_from(created.as_millisecond()).ok()?;
+    let digits = String::from_iter(meta.session.split('-').take(2));
+    let exact = u64::from_str_radix(&digits, 16).ok();
+    Some(
+        exact
+            .filter(|exact| exact / 1000 == created / 1000)
+            .unwrap_or(created),
+    )
 }
 
 /// Replaces the hints that name options of `export`.

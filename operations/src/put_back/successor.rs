@@ -1,96 +1,202 @@
-//! Keeps a put-back from overwriting the customer who has got the id of a hosted tenant.
+//! Keeps a put-back from overwriting the customer who has got the id of its tenant.
+//!
+//! The row of the tenant in the snapshot is compared with the live one. If that proves nothing, the records of the hosted
+//! tenants decide.
+
+use std::collections::BTreeMap;
 
 use connectors::database::Database;
-use delivery::{account::Binding, homes::is_same_id, roster::Roster};
+use delivery::homes::is_same_id;
 use privacy::{
+    PrivacyError,
+    map::Map,
     subject::TenantName,
-    subset::Request,
-    tenant::{Census, CensusRequest, EachTenant, RowState},
+    tenant::{Census, CensusRequest, EachTenant, RowMark, RowState, put_back::Wanted},
 };
 
-use crate::{Error, Session, export::binding};
+use super::{
+    Run,
+    id_holders::{self, IdHolder},
+    snapshot::Provenance,
+};
+use crate::{Error, export::binding};
 
-/// Tenant that has an id, or had it.
-struct Holder {
-    binding: Binding,
-    /// True if it has lost its row, and still has the id.
-    is_stopped: bool,
+/// Hosted tenant that has or had an id of the tenant in the snapshot.
+struct Claim<'a> {
+    holder: &'a IdHolder,
+    id: &'a str,
+    database: &'a str,
+    mark: &'a RowMark,
 }
 
-/// Returns true if the id of a hosted tenant leads to another row at `url`, and `stored` is not a state of that row.
-pub(super) fn would_be_overwritten(
-    session: &Session,
-    request: &Request,
-    stored: &mut dyn Database,
-    url: &str,
-) -> Result<bool, Error> {
-    let Some(name) = binding::tenant_of(request) else {
-        return Ok(false);
-    };
-    let id = name.value();
-    let column = match &name {
-        TenantName::Key { column, .. } => column.as_str(),
-        TenantName::Schema(_) => "schema",
-    };
-    let Ok(each) = column.parse::<EachTenant>() else {
-        return Ok(false);
-    };
-    let ids = [id.to_owned()];
-    for holder in holders(session, id)? {
-        let mut target = connectors::open_database(url.as_ref())?;
-        let database = binding::database_name(&target.description().identity);
-        let Some(mark) = holder.binding.mark("", &database) else {
-            continue;
+impl Run<'_> {
+    /// Fails if the id of the tenant leads to the row of another customer, or can.
+    pub(super) fn refuse_successor(
+        &self,
+        wanted: &Wanted,
+        stored: &mut dyn Database,
+        provenance: &Provenance,
+    ) -> Result<(), Error> {
+        let request = self.request()?;
+        let Some(name) = binding::tenant_of(&request) else {
+            return Ok(());
         };
-        let wanted = CensusRequest {
-            each: &each,
-            map: &request.map,
-            ids: &ids,
-            known_column: mark.column.as_deref(),
+        let (id, time_ms) = (name.value(), provenance.time_ms);
+        let column = match &name {
+            TenantName::Key { column, .. } => column.as_str(),
+            TenantName::Schema(_) => "schema",
         };
-        let is_other = |census: &Census| binding::is_replaced(census, id, mark, &holder.binding);
-        let now = Census::read(&mut *target, wanted, &session.progress)?;
-        let has_row = now
+        let holders = id_holders::read(&self.session.home()?, self.options.tenants.as_deref(), id)?;
+        let mut claims = claims(&holders, wanted, id)?;
+        // A snapshot can lack the table of tenants.
+        let old_map = wanted.map();
+        let then = self
+            .census(stored, &old_map, (column, id), None)
+            .unwrap_or_default();
+        let (mark, label) = then
             .find(id)
-            .is_some_and(|row| row.mark.column == mark.column);
-        // Without facts, any row that follows a vanished one can be that of a new customer.
-        if has_row && (is_other(&now) || (holder.is_stopped && !mark.has_facts())) {
-            let then = Census::read(&mut *stored, wanted, &session.progress)?;
-            if let Some(row) = then.find(id)
-                && (!is_other(&then) || now.compare(id, &row.mark) != RowState::Same)
-            {
-                return Ok(true);
+            .map(|row| (row.mark, row.label))
+            .unwrap_or_default();
+        if !mark.has_facts() && claims.is_empty() {
+            return Ok(());
+        }
+        let mut target = connectors::open_database(self.url.as_ref())?;
+        let now = self.census(
+            &mut *target,
+            &request.map,
+            (column, id),
+            mark.column.as_deref(),
+        )?;
+        match now.compare(id, &mark) {
+            RowState::Vanished => return Ok(()),
+            RowState::Same if !now.seems_new(id, &mark, time_ms) => {}
+            _ => return Err(refusal("now belongs to another row")),
+        }
+        if mark.has_facts()
+            && !mark.is_undated()
+            && then.blind_spot().or(now.blind_spot()).is_none()
+        {
+            return Ok(());
+        }
+        let has_label = label.is_some() && now.find(id).is_some_and(|row| row.label == label);
+        let database = binding::database_name(&target.description().identity);
+        claims.retain(|claim| claim.database == database);
+        for claim in claims
+            .iter()
+            .filter(|claim| provenance.can_be_of(&claim.holder.home))
+        {
+            let known = claim.mark.column.as_deref();
+            let key = (
+                known.filter(|_| column != "schema").unwrap_or(column),
+                claim.id,
+            );
+            let is_other = |census: Census| {
+                binding::is_replaced(&census, claim.id, claim.mark, &claim.holder.binding)
+            };
+            // A migration can have renamed the column to which the tenant was bound.
+            if claim.mark.has_facts() {
+                if self
+                    .census(stored, &old_map, key, known)
+                    .is_ok_and(is_other)
+                {
+                    continue;
+                }
+                if self
+                    .census(&mut *target, &request.map, key, known)
+                    .is_ok_and(is_other)
+                {
+                    return Err(refusal("now belongs to another row"));
+                }
+            }
+            if claim.has_ended_after(time_ms, &claims, has_label) {
+                return Err(refusal(
+                    "was given up since, and probably belongs to another row",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn census(
+        &self,
+        database: &mut dyn Database,
+        map: &Map,
+        (column, id): (&str, &str),
+        known_column: Option<&str>,
+    ) -> Result<Census, PrivacyError> {
+        let Ok(each) = column.parse::<EachTenant>() else {
+            return Ok(Census::default());
+        };
+        let ids = [id.to_owned()];
+        let request = CensusRequest {
+            each: &each,
+            map,
+            ids: &ids,
+            known_column,
+        };
+        Census::read(database, request, &self.session.progress)
+    }
+}
+
+impl Claim<'_> {
+    /// Returns true if the tenant can have had the id at `time_ms`, and has lost it. `has_label` says that the row has kept its name.
+    fn has_ended_after(&self, time_ms: u64, all: &[Self], has_label: bool) -> bool {
+        let holder = self.holder;
+        // A tenant that has changed its id was bound before it got this one.
+        let others = all.iter().map(|other| &other.holder.binding);
+        let next_ms = others
+            .filter(|other| other.former_ids.is_empty() && other.since_ms > holder.binding.since_ms)
+            .filter_map(|other| other.since_ms)
+            .min();
+        let has_ended = if self.id == holder.id {
+            holder.binding.loss.is_some() || (holder.is_gone && (next_ms.is_some() || !has_label))
+        } else {
+            // With facts, it can have followed its row to a new id.
+            !self.mark.has_facts()
+        };
+        has_ended
+            && next_ms
+                .into_iter()
+                .chain(holder.ended_ms)
+                .all(|end| time_ms < end)
+    }
+}
+
+/// Finds each tenant by the column to which it is bound, which need not be that of `--tenant`.
+fn claims<'a>(holders: &'a [IdHolder], wanted: &Wanted, id: &str) -> Result<Vec<Claim<'a>>, Error> {
+    let rows = holders
+        .iter()
+        .flat_map(|holder| holder.binding.rows.values());
+    let mut ids =
+        BTreeMap::from_iter(rows.map(|row| (row.mark.column.as_deref(), Vec::<String>::new())));
+    for (column, values) in &mut ids {
+        if let Some(column) = column {
+            *values = wanted.own_values(column)?;
+        }
+        if values.is_empty() {
+            values.push(id.to_owned());
+        }
+    }
+    let mut claims = Vec::new();
+    for holder in holders {
+        for row in holder.binding.rows.values() {
+            let values = &ids[&row.mark.column.as_deref()];
+            let mut own = std::iter::once(&holder.id).chain(&holder.binding.former_ids);
+            if let Some(id) = own.find(|own| values.iter().any(|value| is_same_id(own, value))) {
+                claims.push(Claim {
+                    holder,
+                    id,
+                    database: &row.database,
+                    mark: &row.mark,
+                });
             }
         }
     }
-    Ok(false)
+    Ok(claims)
 }
 
-fn holders(session: &Session, id: &str) -> Result<Vec<Holder>, Error> {
-    let Some(roster) = Roster::current(&session.home()?)? else {
-        return Ok(Vec::new());
-    };
-    let mut found = Vec::new();
-    for tenant in roster.tenants()? {
-        let has_it = tenant.id.as_deref().is_some_and(|own| is_same_id(own, id));
-        let binding = match Binding::of(&tenant) {
-            // The damaged home of another tenant must not stop the put-back.
-            Err(_) if !has_it => continue,
-            read => read?,
-        };
-        let had_it = binding
-            .former_ids
-            .iter()
-            .map(String::as_str)
-            .chain(tenant.released_id())
-            .any(|former| is_same_id(former, id));
-        if has_it || had_it {
-            let is_stopped = has_it && binding.loss.is_some();
-            found.push(Holder {
-                binding,
-                is_stopped,
-            });
-        }
-    }
-    Ok(found)
+fn refusal(what: &str) -> Error {
+    Error::failed(format!("cannot put the snapshot back: the id of its tenant {what}")).with_hint(
+        "the database is unchanged; `--new-ids` adds the tenant beside the other one; if the row is certainly its own, pass `--accept-row`",
+    )
 }

@@ -49,6 +49,12 @@ pub struct PutBackOptions {
     /// Accept the values that triggers set in the rows of the tenant, such as the time of the last change
     #[arg(long, requires = "tenant_mode", conflicts_with = "without_triggers")]
     pub keep_trigger_values: bool,
+    /// With --put-back, overwrite the row of the tenant even if it seems to be another customer
+    #[arg(long, requires = "put_back")]
+    pub accept_row: bool,
+    /// With --put-back, also delete rows that can have come from another tenant
+    #[arg(long, requires = "put_back")]
+    pub delete_older_rows: bool,
     /// With --new-ids, set references to rows of other tenants or of excluded tables to NULL
     #[arg(long, requires = "new_ids")]
     pub unlink_foreign_rows: bool,

@@ -14,15 +14,16 @@ use super::{
     diff::identities,
     layout::{Layout, Rows, with_field},
     refuse_any,
-    wanted::{Origin, Wanted, fitted},
+    wanted::{Mode, Origin, Wanted, fitted},
 };
 use crate::{
     PrivacyError,
     json::Json,
+    jsonb,
     map::Map,
     model::Model,
     schema::{Array, ConstraintKind, Domain, Schema, Table},
-    tenant::secrets::{linked_columns, without_secret_members},
+    tenant::secrets::{Finding, Settings, linked_columns, may_name_secret, without_secret_members},
 };
 
 /// Number of hexadecimal digits in a random blank.
@@ -32,14 +33,20 @@ const RANDOM_LEN: usize = 32;
 #[derive(Clone, Debug)]
 pub(super) struct Secret {
     column: usize,
+    finding: Finding,
+    /// Columns with the names of settings.
+    names: Vec<usize>,
     /// Length of a random blank, or `None` if the type or a constraint decides on its form.
     random_len: Option<usize>,
-    /// True if the map lists it in `secret`. Deliveries of earlier versions blank only these.
-    is_listed: bool,
-    /// True if the delivery says that it has blanks in it.
+    /// True if a constraint can have refused JSON without its secret members.
+    is_checked: bool,
+    /// True if the delivery says that it has blanks in it, whatever the map says now. Deliveries of earlier versions say
+    /// nothing, and blank the columns that the map lists in `secret`.
+    has_blanks: bool,
+    /// True if the delivery itself says so.
     is_recorded: bool,
-    /// True if the map lists it in `not-secret`, which the map of the export may not have done.
-    is_denied: bool,
+    /// Values that erasures have written over possible blanks.
+    overwritten: BTreeSet<String>,
 }
 
 /// Returns the secrets of each group. Only a delivery has any.
@@ -52,7 +59,7 @@ pub(super) fn secrets(layout: &Layout, wanted: &Wanted) -> Result<Vec<Vec<Secret
     let map = fitted(&wanted.request.map, schema);
     let with_map = Model::new(schema, &map)?;
     let without_map = Model::new(schema, &Map::default())?;
-    let denied = denied_columns(schema, &map);
+    let has_records = wanted.warnings.iter().any(blanks::is_record);
     let keys = linked_columns(wanted.subset.references());
     let listed = map
         .secret
@@ -63,41 +70,41 @@ pub(super) fn secrets(layout: &Layout, wanted: &Wanted) -> Result<Vec<Vec<Secret
         let Some((_, at)) = layout.place_of(table) else {
             continue;
         };
+        let group = &layout.groups[at];
+        let position = |index: usize| group.position(&table.columns[index].name);
+        let names = Vec::from_iter(Settings::of(table).names.into_iter().filter_map(position));
         for (index, own) in table.columns.iter().enumerate() {
-            let is_recorded = wanted
-                .warnings
-                .contains(&blanks::in_column(&table.label(index)));
-            let is_secret = [&with_map, &without_map]
-                .iter()
-                .any(|model| model.secret(table, index).is_some());
-            let is_denied = if is_recorded {
-                denied.contains(&table.label(index))
-            } else {
-                with_map.secret(table, index).is_none()
+            let id = (table.index, index);
+            let Some(column) = group.position(&own.name) else {
+                continue;
             };
-            if (is_recorded || is_secret)
-                && !keys.contains(&(table.index, index))
-                && let Some(column) = layout.groups[at].position(&own.name)
-            {
-                secrets[at].push(Secret {
-                    column,
-                    random_len: random_len(schema, table, index),
-                    is_listed: listed.contains(&(table.index, index)),
-                    is_recorded,
-                    is_denied,
-                });
+            let is_secret = !keys.contains(&id)
+                && [&with_map, &without_map]
+                    .iter()
+                    .any(|model| model.secret(table, index).is_some());
+            let is_listed =
+                !has_records && listed.contains(&id) && with_map.secret(table, index).is_some();
+            for finding in Finding::ALL {
+                let is_recorded = wanted
+                    .warnings
+                    .contains(&finding.record(&table.label(index)));
+                if is_recorded || (is_secret && finding == Finding::Column) {
+                    let is_checked = has_check(schema, table, index);
+                    secrets[at].push(Secret {
+                        column,
+                        finding,
+                        names: names.clone(),
+                        random_len: random_len(&own.domain, is_checked),
+                        is_checked,
+                        has_blanks: is_recorded || is_listed,
+                        is_recorded,
+                        overwritten: wanted.overwritten.get(&id).cloned().unwrap_or_default(),
+                    });
+                }
             }
         }
     }
     Ok(secrets)
-}
-
-fn denied_columns(schema: &Schema, map: &Map) -> BTreeSet<String> {
-    let columns = map
-        .not_secret
-        .iter()
-        .flat_map(|name| schema.columns_named(name));
-    columns.map(|(table, column)| table.label(column)).collect()
 }
 
 impl Plan<'_> {
@@ -116,7 +123,7 @@ impl Plan<'_> {
             for row in &mut self.expected[at] {
                 let Some(now) = present
                     .get(&group.identity(&row.record))
-                    .filter(|now| ***now != row.record)
+                    .filter(|now| ***now != row.record && !layout.is_intact(at, &row.record))
                 else {
                     continue;
                 };
@@ -132,41 +139,43 @@ impl Plan<'_> {
         kept
     }
 
-    /// Fails if a deleted row would return with a possible blank.
+    /// Fails if a row would be inserted with a possible blank.
     pub(super) fn refuse_blanks(&self, wanted: &Wanted) -> Result<(), PrivacyError> {
         let layout = &self.reader.layout;
-        let denied = denied_columns(&layout.schema, &wanted.request.map);
-        let mut cases = Vec::new();
-        for (at, row) in self.returning_joint_rows() {
-            let mut columns = layout.blanked_columns(at, row);
-            let json = layout.stripped_columns(at, row, &denied).into_iter();
-            columns.extend(json.filter(|name| wanted.warnings.contains(&blanks::in_json(name))));
-            if !columns.is_empty() {
-                let name = layout.name_without_secrets(at, row);
-                cases.push(format!("{name}: {}", Vec::from_iter(columns).join(", ")));
-            }
-        }
-        refuse_any(
-            "rows would return with secrets that the export of the tenant can have blanked",
-            &cases,
-            "choose a snapshot of the whole database; if no other tenant had these rows, list the columns in `not-secret` of a \
-             copy of the map, and pass it only to this command",
-        )
-    }
-
-    /// Names the possible blanks in the rows that `--new-ids` adds. The target has no values to keep.
-    pub(super) fn warn_of_blanks(&mut self) {
         let added = self.added.iter().enumerate();
         let added = added.flat_map(|(at, rows)| rows.iter().map(move |row| (at, &row.record)));
-        let rows = self.returning_joint_rows().into_iter().chain(added);
-        let columns =
-            BTreeSet::from_iter(rows.flat_map(|(at, row)| self.layout().blanked_columns(at, row)));
-        if !columns.is_empty() {
-            self.warnings.push(format!(
-                "the export of the tenant can have blanked these secrets of the added rows, so set them anew: {}",
-                Vec::from_iter(columns).join(", ")
-            ));
+        let mut cases = Vec::new();
+        for (at, row) in self.returning_joint_rows().into_iter().chain(added) {
+            let group = &layout.groups[at];
+            let columns = layout.blanked_columns(at, row).into_iter();
+            let columns = BTreeSet::from_iter(
+                columns.map(|column| format!("{}.{}", group.name, group.columns[column])),
+            );
+            if columns.is_empty() {
+                continue;
+            }
+            let name = match wanted.mode {
+                Mode::PutBack => layout.name_without_secrets(at, row),
+                // The new key of the row exists nowhere.
+                Mode::NewIds => format!("rows of {}", group.name),
+            };
+            cases.push(format!("{name}: {}", Vec::from_iter(columns).join(", ")));
         }
+        cases.dedup();
+        let hint = match wanted.mode {
+            Mode::PutBack => {
+                "choose a snapshot of the whole database, or first add these rows to the tenant with their keys and new secrets"
+            }
+            Mode::NewIds => {
+                "choose a snapshot of the whole database; without one, import this snapshot into an empty database, \
+                 set new secrets there, and export all of it"
+            }
+        };
+        refuse_any(
+            "rows would be inserted with secrets that the export of the tenant can have blanked",
+            &cases,
+            hint,
+        )
     }
 
     /// Returns the rows to insert that can have belonged to several tenants, each with its group.
@@ -182,8 +191,10 @@ impl Plan<'_> {
 impl Layout {
     /// Returns true if a delivery with the row `then` can have withheld what the row has `now` in a column.
     pub(super) fn may_be_blank(&self, at: usize, column: usize, then: &[u8], now: &[u8]) -> bool {
-        if let Some(secret) = self.secrets[at].iter().find(|one| one.column == column) {
-            return self.looks_blank(secret, then);
+        if self.may_be_replaced(at, column, then)
+            || self.blanked_columns(at, then).contains(&column)
+        {
+            return true;
         }
         let has_secret = |row: &[u8]| {
             self.value(row, column)
@@ -214,12 +225,10 @@ impl Layout {
                     });
                 continue;
             }
-            let is_blank = match self.secrets[at].iter().find(|one| one.column == column) {
-                Some(secret) => self.looks_blank(secret, then),
-                None => new
+            let is_blank = self.may_be_replaced(at, column, then)
+                || new
                     .and_then(|new| without_secret_members(&new.text))
-                    .is_some_and(|rest| old.is_none_or(|old| old.text == rest)),
-            };
+                    .is_some_and(|rest| old.is_none_or(|old| old.text == rest));
             if !is_blank {
                 return false;
             }
@@ -227,52 +236,71 @@ impl Layout {
         is_recognised
     }
 
-    /// Names the columns whose JSON has the form in which an export writes it without its secrets, unless a real secret shows
-    /// that the export has not blanked the row. It leaves the `denied` columns as they are.
-    fn stripped_columns(&self, at: usize, row: &[u8], denied: &BTreeSet<String>) -> Vec<String> {
-        let group = &self.groups[at];
-        let mut stripped = Vec::new();
-        if self.secrets[at]
-            .iter()
-            .any(|one| !one.is_denied && !self.looks_blank(one, row))
-        {
-            return stripped;
-        }
-        for column in 0..group.known {
-            let name = format!("{}.{}", group.name, group.columns[column]);
-            match self.value(row, column).filter(|_| !denied.contains(&name)) {
-                Some(value) if has_secret_member(&value.text) => return Vec::new(),
-                Some(value) if may_be_stripped(&group.domains[column], &value.text) => {
-                    stripped.push(name)
-                }
-                _ => {}
+    /// Returns true if a delivery can have replaced the whole value of a column.
+    fn may_be_replaced(&self, at: usize, column: usize, row: &[u8]) -> bool {
+        self.secrets[at].iter().any(|one| {
+            one.column == column
+                && one.finding != Finding::Members
+                && self.looks_blank(at, one, row)
+        })
+    }
+
+    /// Returns the columns with possible blanks, unless a real secret shows that the export has not blanked the row. A secret in
+    /// a column without blanks shows nothing, because the map of the export can have listed it in `not-secret`.
+    fn blanked_columns(&self, at: usize, row: &[u8]) -> Vec<usize> {
+        let mut columns = Vec::new();
+        for secret in self.secrets[at].iter().filter(|one| one.has_blanks) {
+            if self.looks_blank(at, secret, row) {
+                columns.push(secret.column);
+            } else if self.is_real(at, secret, row) {
+                return Vec::new();
             }
         }
-        stripped
+        columns
     }
 
-    /// Names the secrets of a row, unless a real value among them shows that the export has not blanked the row.
-    fn blanked_columns(&self, at: usize, row: &[u8]) -> BTreeSet<String> {
-        let are_blank =
-            |secrets: &Vec<&Secret>| secrets.iter().all(|one| self.looks_blank(one, row));
-        let all = Vec::from_iter(self.secrets[at].iter().filter(|one| !one.is_denied));
-        let listed = Vec::from_iter(all.iter().copied().filter(|one| one.is_listed));
-        let group = &self.groups[at];
-        let blanked = [all, listed].into_iter().filter(are_blank).flatten();
-        blanked
-            .filter(|one| one.is_recorded || one.is_listed)
-            .map(|one| format!("{}.{}", group.name, group.columns[one.column]))
-            .collect()
+    /// Returns true if the delivery has blanked nothing in a row, because the row has a secret that others have lost.
+    fn is_intact(&self, at: usize, row: &[u8]) -> bool {
+        self.secrets[at]
+            .iter()
+            .any(|one| one.is_recorded && self.is_real(at, one, row))
     }
 
-    fn looks_blank(&self, secret: &Secret, row: &[u8]) -> bool {
-        let Some((value, len)) = self.value(row, secret.column).zip(secret.random_len) else {
-            return true;
+    fn is_real(&self, at: usize, secret: &Secret, row: &[u8]) -> bool {
+        let is_overwritten = self
+            .value(row, secret.column)
+            .is_some_and(|value| secret.overwritten.contains(value.text.trim_end()));
+        !is_overwritten
+            && !self.looks_blank(at, secret, row)
+            && (secret.finding == Finding::Column
+                || self
+                    .value(row, secret.column)
+                    .is_some_and(|value| has_secret_member(&value.text)))
+    }
+
+    fn looks_blank(&self, at: usize, secret: &Secret, row: &[u8]) -> bool {
+        let names_secret = |&column: &usize| {
+            self.value(row, column)
+                .is_none_or(|name| may_name_secret(&name.text))
+        };
+        if secret.finding == Finding::SettingName && !secret.names.iter().any(names_secret) {
+            return false;
+        }
+        let Some(value) = self.value(row, secret.column) else {
+            return secret.finding != Finding::Members || secret.is_checked;
         };
         let text = value.text.trim_end();
+        if secret.finding == Finding::Members {
+            let is_replaced = secret.is_checked && (text == "[]" || Json::parse(text).is_none());
+            return !has_secret_member(text)
+                && (is_replaced || may_be_stripped(&self.groups[at].domains[secret.column], text));
+        }
         value.kind == ValueKind::Binary
-            || ["", "0", "{}", "[]"].contains(&text)
-            || (text.len() == len && text.bytes().all(|byte| byte.is_ascii_hexdigit()))
+            || ["{}", "[]"].contains(&text)
+            || (secret.finding == Finding::Column && ["", "0"].contains(&text))
+            || secret.random_len.is_none_or(|len| {
+                text.len() == len && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+            })
     }
 
     /// The key of a row can be a token, which no message may show.
@@ -306,6 +334,9 @@ fn may_be_stripped(domain: &Domain, text: &str) -> bool {
     let bytes = text
         .strip_prefix("\\x")
         .and_then(|digits| HEX.decode(digits.as_bytes()).ok());
+    if bytes.as_deref().and_then(jsonb::decode).is_some() {
+        return true;
+    }
     let text = bytes
         .as_deref()
         .map_or(text.into(), String::from_utf8_lossy);
@@ -313,7 +344,12 @@ fn may_be_stripped(domain: &Domain, text: &str) -> bool {
         && Json::parse(&text).is_some_and(|json| json.to_text() == text)
 }
 
-fn random_len(schema: &Schema, table: &Table, column: usize) -> Option<usize> {
+fn random_len(domain: &Domain, is_checked: bool) -> Option<usize> {
+    (domain.kind == ColumnType::Json || (domain.is_text() && !is_checked))
+        .then(|| domain.len_max.map_or(RANDOM_LEN, |max| max.min(RANDOM_LEN)))
+}
+
+fn has_check(schema: &Schema, table: &Table, column: usize) -> bool {
     let domain = &table.columns[column].domain;
     let is_checked = schema.constraints(table).any(|one| {
         matches!(
@@ -323,6 +359,5 @@ fn random_len(schema: &Schema, table: &Table, column: usize) -> Option<usize> {
     });
     let has_checked_type =
         (domain.named.iter()).any(|name| schema.declarations.constraints.contains_key(name));
-    (domain.is_text() && !is_checked && !has_checked_type)
-        .then(|| domain.len_max.map_or(RANDOM_LEN, |max| max.min(RANDOM_LEN)))
+    is_checked || has_checked_type
 }

@@ -7,6 +7,7 @@
 //!
 //! The rule of [`crate::subset`] decides on both sides which rows are the tenant's. Memory holds these rows.
 
+mod arrivals;
 mod blanks;
 mod checks;
 mod diff;
@@ -16,6 +17,7 @@ mod key_form;
 mod layout;
 mod new_ids;
 mod new_values;
+mod overwritten;
 mod parents;
 mod periods;
 mod present;
@@ -30,11 +32,14 @@ use connectors::database::{Database, Intent, RewritableDatabase, Triggers};
 use serde::Serialize;
 use snapshot::{progress::Progress, source::Source};
 
-pub use self::wanted::{Mode, Wanted};
 use self::{
     diff::Diff,
     layout::{Layout, Rows},
     present::{Present, Reader},
+};
+pub use self::{
+    overwritten::BlankedTables,
+    wanted::{Mode, Wanted},
 };
 use crate::{PrivacyError, Problem, subset::Tenant};
 
@@ -163,6 +168,7 @@ impl<'a> Plan<'a> {
             saved: self.present.saved.as_ref(),
             scope: super::scope(self.tenant(), self.reader.request.tenant_schema.as_deref()),
             id: id.to_owned(),
+            inserted: self.rule_of_inserted(),
         })
     }
 
@@ -180,12 +186,16 @@ fn refuse_any(what: &str, cases: &[String], hint: &str) -> Result<(), PrivacyErr
     if cases.is_empty() {
         return Ok(());
     }
-    let mut text = format!("{what}:");
-    for case in cases.iter().take(EXAMPLES_MAX) {
-        text += &format!("\n  {}", crate::error::printable(case));
-    }
-    if cases.len() > EXAMPLES_MAX {
-        text += &format!("\n  and {} more", cases.len() - EXAMPLES_MAX);
-    }
+    let text = format!("{what}:\n  {}", listed(cases).join("\n  "));
     Err(refusal(text, format!("the database is unchanged; {hint}")))
+}
+
+/// Returns the first of some cases, and the number of the others.
+fn listed(cases: &[String]) -> Vec<String> {
+    let first = cases.iter().take(EXAMPLES_MAX);
+    let mut lines = Vec::from_iter(first.map(|case| crate::error::printable(case)));
+    if cases.len() > EXAMPLES_MAX {
+        lines.push(format!("and {} more", cases.len() - EXAMPLES_MAX));
+    }
+    lines
 }

@@ -68,7 +68,7 @@ impl Plan<'_> {
         )?;
         self.diffs = Diff::all(groups, &self.expected, &self.present.own);
         self.conflicts(Some(&moved))?.refuse()?;
-        self.warn_of_blanks();
+        self.refuse_blanks(wanted)?;
         self.check_references(wanted, intent)
     }
 }

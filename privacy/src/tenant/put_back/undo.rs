@@ -25,6 +25,8 @@ pub(super) struct UndoSource<'a> {
     pub(super) saved: Option<&'a Saved>,
     pub(super) scope: String,
     pub(super) id: String,
+    /// Rule that stands for the rows that the put-back inserts.
+    pub(super) inserted: String,
 }
 
 impl UndoSource<'_> {
@@ -68,7 +70,7 @@ impl Source for UndoSource<'_> {
     fn selection(&self) -> Selection {
         Selection {
             only: [self.scope.clone()].into(),
-            without: [LEFT_OUT.to_owned()].into(),
+            without: [LEFT_OUT.to_owned(), self.inserted.clone()].into(),
         }
     }
 

@@ -1,5 +1,7 @@
 //! Reads the rows of a tenant from a whole snapshot, a delivery, or the snapshot of an earlier put-back.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use connectors::database::{Database, Description, Scan};
 use protocol::manifest::{Engine, SourceWarning};
 use snapshot::progress::Progress;
@@ -7,7 +9,7 @@ use snapshot::progress::Progress;
 use super::{refusal, scanned::Scanned, undo};
 use crate::{
     PrivacyError,
-    input::Input,
+    input::{Input, Row},
     map::Map,
     schema::{Schema, Table},
     subset::{ForeignRows, Request, Subset, paths::Path},
@@ -58,8 +60,12 @@ pub struct Wanted {
     /// Lines of each table.
     pub(super) lines: Vec<Vec<(Class, Vec<u8>)>>,
     pub(super) has_large_objects: bool,
+    /// Rules for the parts that the snapshot lacks.
+    pub(super) left_out: Vec<String>,
     /// They include the records of [`snapshot::blanks`].
     pub(super) warnings: Vec<SourceWarning>,
+    /// Values that erasures have written over possible blanks, by table and column.
+    pub(super) overwritten: BTreeMap<(usize, usize), BTreeSet<String>>,
 }
 
 impl Wanted {
@@ -82,7 +88,12 @@ impl Wanted {
             description.has_large_objects,
         );
         let warnings = description.source.warnings.clone();
-        let scope = description.source.selection.only.first().cloned();
+        let left_out = Vec::from_iter(description.source.selection.without.iter().cloned());
+        let rules = &description.source.selection.only;
+        let scope = rules
+            .iter()
+            .find(|rule| rule.starts_with("tenant "))
+            .cloned();
         let own_request = Request {
             map: fitted(&request.map, &schema),
             foreign_rows: match mode {
@@ -108,11 +119,36 @@ impl Wanted {
             subset,
             lines: Vec::new(),
             has_large_objects,
+            left_out,
             warnings,
+            overwritten: BTreeMap::new(),
         };
         wanted.read_lines(input)?;
         wanted.check_tenant(scope.as_deref().unwrap_or_default())?;
         Ok(wanted)
+    }
+
+    /// Returns the entries of the map that fit the snapshot.
+    #[must_use]
+    pub fn map(&self) -> Map {
+        fitted(&self.request.map, &self.schema)
+    }
+
+    /// Returns the values that the rows of the tenant have in a column such as `tenants.slug`, if the snapshot has it.
+    pub fn own_values(&self, column: &str) -> Result<Vec<String>, PrivacyError> {
+        let (mut values, mut fields) = (Vec::new(), Vec::new());
+        for (table, column) in self.schema.find_column(column).unwrap_or_default() {
+            let lines = self.lines[table.index].iter();
+            for (_, line) in lines.filter(|(class, _)| *class == Class::Own) {
+                let row = Row::split(table, 0, line, &mut fields)?;
+                let domain = &table.columns[column].domain;
+                values.extend(
+                    row.value(column)?
+                        .map(|value| domain.without_padding(&value.text).to_owned()),
+                );
+            }
+        }
+        Ok(values)
     }
 
     /// Repeats the selection of a put-back without lookups, so that it knows the class of each row.

@@ -202,7 +202,11 @@ fn deleted_row_does_not_return_without_the_secrets_in_its_json() {
             "map.toml",
             format!("{map}\nnot-secret = ['accounts.settings']"),
         );
-        shop.put_back(&delivery, "--map map.toml").succeeded();
+        shop.assert_refuses(
+            &delivery,
+            "--map map.toml",
+            "accounts id=1: accounts.settings",
+        );
     }
 }
 
@@ -217,12 +221,22 @@ fn new_ids_reuse_a_parent_that_differs_only_in_its_blanked_secrets() {
              INSERT INTO members VALUES (1, 1), (2, 1), (1, 2), (1, 3)"#,
         );
         let delivery = shop.export(TENANT);
-        shop.sql("DELETE FROM members; DELETE FROM tickets; DELETE FROM tenants WHERE id = 1; UPDATE accounts SET name = 'stranger' WHERE id = 2");
-        shop.run(&format!("import {delivery} --into DB {TENANT} --new-ids"))
-            .succeeded();
+        shop.sql("DELETE FROM members WHERE account_id = 3");
+        let without_third = shop.export(TENANT);
+        shop.sql("DELETE FROM members; DELETE FROM tickets; DELETE FROM tenants WHERE id = 1");
+        let import = format!("import {delivery} --into DB {TENANT} --new-ids");
+        let refusal = "rows of accounts: accounts.api_token, accounts.password";
+        // Nothing but its number shows who the third account is.
+        shop.run(&import).failed(1, refusal);
+
+        let import = format!("import {without_third} --into DB {TENANT} --new-ids");
+        shop.sql("UPDATE accounts SET name = 'stranger' WHERE id = 2");
+        shop.run(&import).failed(1, refusal);
+        shop.sql("UPDATE accounts SET name = 'old' WHERE id = 2");
+        shop.run(&import).succeeded();
         assert_eq!(
-            shop.sql("SELECT account_id FROM members ORDER BY 1"),
-            "1\n4\n5"
+            shop.sql("SELECT account_id FROM members ORDER BY 1; SELECT count(*) FROM accounts"),
+            "1\n2\n3"
         );
     }
 }
@@ -254,5 +268,90 @@ fn only_columns_that_the_delivery_has_blanked_keep_a_row_from_returning() {
         for input in [&delivery, "--input one.json"] {
             shop.assert_refuses(input, "", "accounts id=1: accounts.motto");
         }
+    }
+}
+
+#[test]
+fn no_map_lets_a_put_back_write_blanked_settings_or_passwords() {
+    let shop = Shop::sqlite();
+    shop.sql(
+        "CREATE TABLE accounts (id integer PRIMARY KEY, password text, api_token text); INSERT INTO accounts VALUES (1, 'hash', 'open');
+         CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
+         INSERT INTO members VALUES (1, 1), (2, 1);
+         CREATE TABLE prefs (id integer PRIMARY KEY, account_id integer NOT NULL REFERENCES accounts, name text, value text);
+         INSERT INTO prefs VALUES (1, 1, 'smtp_password', 'praline'), (2, 1, 'theme', NULL)",
+    );
+    let map = r#"reference = [{ from = "accounts.id", to = "members.account_id", joint = true }]"#;
+    shop.sandbox.write(
+        "map.toml",
+        format!("{map}\nnot-secret = ['accounts.api_token']"),
+    );
+    shop.export(&format!(
+        "{TENANT} --map map.toml --format json --output one.json"
+    ));
+    let file = shop.sandbox.read("one.json");
+    assert!(!file.contains("praline"));
+    // Older programs refuse a put-back unless the first rule names the tenant.
+    assert!(file.contains(r#""only":["a tenant with blanks"#));
+
+    shop.sandbox.write(
+        "map.toml",
+        format!("{map}\nnot-secret = ['accounts.password', 'prefs.value']"),
+    );
+    shop.sql("DELETE FROM members WHERE tenant_id = 2; DELETE FROM prefs WHERE id = 2");
+    shop.put_back("--input one.json", "--map map.toml")
+        .succeeded();
+    assert_eq!(shop.sql("SELECT id, value FROM prefs"), "1|praline\n2|");
+    shop.sql("DELETE FROM members; DELETE FROM prefs; DELETE FROM accounts");
+    for row in [
+        "accounts id=1: accounts.password",
+        "prefs id=1: prefs.value",
+    ] {
+        shop.assert_refuses("--input one.json", "--map map.toml", row);
+    }
+}
+
+#[test]
+fn row_with_a_real_secret_loses_the_secrets_that_it_got_since() {
+    let shop = Shop::sqlite();
+    shop.sql(
+        "CREATE TABLE accounts (id integer PRIMARY KEY, tenant_id integer NOT NULL REFERENCES tenants, password text, api_token text, settings text);
+         INSERT INTO accounts VALUES (1, 1, 'hash', 'one', NULL), (2, 1, 'hash', NULL, NULL);
+         CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
+         INSERT INTO members VALUES (1, 1), (2, 1), (1, 2)",
+    );
+    let delivery = shop.export(TENANT);
+    let select = "SELECT * FROM accounts ORDER BY 1";
+    let wanted = shop.sql(select);
+    shop.sql(r#"UPDATE accounts SET api_token = 'new', settings = '{"api_key":"k"}' WHERE id = 2"#);
+    let import = shop.put_back(&delivery, "").succeeded();
+    import.assert_stderr_has("stay as they are: accounts.api_token, accounts.password");
+    assert_eq!(shop.sql(select), wanted);
+}
+
+#[test]
+fn password_that_an_erasure_has_overwritten_is_no_real_secret() {
+    for replacement in ["", "replacements.password = 'locked'"] {
+        let shop = Shop::sqlite();
+        shop.sql(
+            "CREATE TABLE accounts (id integer PRIMARY KEY, tenant_id integer NOT NULL REFERENCES tenants, email text, password text NOT NULL, api_token text);
+             INSERT INTO accounts VALUES (1, 1, 'both@one.test', 'hash', 'token');
+             CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
+             INSERT INTO members VALUES (1, 1), (2, 1)",
+        );
+        let delivery = shop.export(TENANT);
+        let mapped = shop
+            .run("subject map DB --not-personal totals --not-personal countries")
+            .succeeded();
+        let (path, table) = (mapped.stdout.trim(), "[personal.accounts]");
+        let rule = format!("{table}\nerase = 'overwrite'\noverwrite = ['password']\n{replacement}");
+        shop.sandbox
+            .write(path, shop.sandbox.read(path).replace(table, &rule));
+        shop.run("subject erase both@one.test --yes").succeeded();
+        shop.sql("DELETE FROM members WHERE tenant_id = 2");
+        shop.put_back(&delivery, "").succeeded();
+        assert_eq!(shop.sql("SELECT api_token FROM accounts"), "token");
+        shop.sql("DELETE FROM members; DELETE FROM accounts");
+        shop.assert_refuses(&delivery, "", "accounts.api_token");
     }
 }

@@ -7,6 +7,7 @@ mod new_ids;
 mod parents;
 mod postgres;
 mod refusals;
+mod strangers;
 
 use souverain_tests::program::{CommandOutput, Sandbox, of_type};
 

@@ -1,0 +1,51 @@
+//! Rows of other customers that a snapshot does not have.
+
+use super::{Shop, TENANT};
+
+#[test]
+fn delivery_deletes_no_row_of_another_tenant_silently() {
+    let shop = Shop::sqlite();
+    shop.sql(
+        "CREATE TABLE files (id text PRIMARY KEY, tenant_id integer NOT NULL REFERENCES tenants, created_at text);
+         INSERT INTO files VALUES ('own', 1, '2020-01-01 10:00:00'), ('moved', 2, '2021-01-01 10:00:00')",
+    );
+    let delivery = shop.export(TENANT);
+    shop.sql("DELETE FROM files WHERE id = 'own'; INSERT INTO files VALUES ('new', 1, datetime('now', '+1 day'))");
+    let import = shop.put_back(&delivery, "").succeeded();
+    assert_eq!(import.stderr, "");
+    assert_eq!(shop.undo(&import).stderr, "");
+
+    shop.sql(
+        "UPDATE notes SET tenant_id = 1, user_id = 1 WHERE id = 2; UPDATE files SET tenant_id = 1",
+    );
+    shop.assert_refuses(&delivery, "", "notes id=2, by its id");
+    shop.assert_refuses(&delivery, "--dry-run", "files id=moved, by its created_at");
+    shop.put_back(&delivery, "--delete-older-rows").succeeded();
+    assert_eq!(shop.sql("SELECT id FROM files"), "own");
+
+    shop.sql("UPDATE tickets SET user_id = 1 WHERE id = 2");
+    let dry_run = shop.put_back(&delivery, "--dry-run").succeeded();
+    dry_run.assert_stderr_has("from another tenant: tickets id=2");
+    shop.undo(&import).assert_stderr_has("tickets id=2");
+}
+
+#[test]
+fn successor_is_recognised_without_a_roster() {
+    let shop = Shop::sqlite();
+    shop.sql("ALTER TABLE tenants ADD created_at text DEFAULT '2020-01-01'");
+    let snapshots = [shop.export(""), shop.export(TENANT)];
+    shop.sql("UPDATE tenants SET name = 'Next', created_at = '2024-01-01' WHERE id = 1");
+    let next = shop.rows();
+    for snapshot in &snapshots {
+        shop.assert_refuses(snapshot, "", "belongs to another row");
+    }
+    let [whole, _] = &snapshots;
+    shop.run(&format!(
+        "import {whole} --into DB --tenant tenant_id=1 --put-back"
+    ))
+    .failed(1, "belongs to another row");
+    let import = shop.put_back(whole, "--accept-row").succeeded();
+    assert_ne!(shop.rows(), next);
+    shop.undo(&import);
+    assert_eq!(shop.rows(), next);
+}
