@@ -131,7 +131,7 @@ impl<'a> Search<'a> {
         Ok(changes)
     }
 
-    /// Says so if a tenant would get the row to which another one is bound.
+    /// Returns a warning if a change would give a tenant the row to which another tenant is bound.
     fn doubt(&self, change: &Change<'_>) -> Option<String> {
         if *self.decision == Decision::Follow {
             return None;
@@ -187,7 +187,8 @@ impl<'a> Search<'a> {
         Ok(changes)
     }
 
-    /// Lets the holders of the new ids follow their rows too. Returns those that have left, and so give their ids up.
+    /// Adds changes for the tenants that now have the wanted ids, so that they follow their rows too. Returns
+    /// the departed tenants whose ids must be released.
     fn make_room(&mut self, changes: &mut Vec<Change<'a>>) -> Result<Vec<&'a Tenant>, Error> {
         let mut departed = Vec::new();
         let mut position = 0;

@@ -13,7 +13,7 @@ use tlog::Event;
 use super::{Account, Selection};
 use crate::{
     DeliveryError, files,
-    roster::{Roster, Tenant},
+    roster::{Roster, RowChange, Tenant},
 };
 
 const FILE: &str = "row.json";
@@ -45,15 +45,6 @@ pub struct RowLoss {
     /// See [`BoundRow::database`].
     pub database: String,
     pub change: RowChange,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum RowChange {
-    Vanished,
-    Replaced,
-    /// The row has another id.
-    Renamed,
 }
 
 /// Binding in the roster or in a home. Either can come back from a backup.
@@ -90,18 +81,6 @@ impl Stored {
     }
 }
 
-impl RowChange {
-    /// Returns the `detail` of the stop in the roster.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Vanished => "vanished",
-            Self::Replaced => "replaced",
-            Self::Renamed => "renamed",
-        }
-    }
-}
-
 impl Binding {
     pub fn of(tenant: &Tenant) -> Result<Self, DeliveryError> {
         let Some(Stored {
@@ -126,7 +105,7 @@ impl Binding {
             .map_or_else(|| Self::read_copy(home), |tenant| Self::of(&tenant))
     }
 
-    /// Returns the mark that a plan has read, or else one from the same database.
+    /// Returns the mark that a plan has read, or else another plan's mark from the same database.
     #[must_use]
     pub fn mark(&self, plan: &str, database: &str) -> Option<&RowMark> {
         let own = self.rows.get(plan).filter(|_| !plan.is_empty());
@@ -160,6 +139,12 @@ impl Binding {
         Ok(())
     }
 
+    /// Returns the id that [`Account::release_id`] has replaced with this one.
+    #[must_use]
+    pub fn released_id(id: &str) -> Option<&str> {
+        Some(id.strip_suffix(" left)")?.rsplit_once(" (until ")?.0)
+    }
+
     /// Reads the copy in a home, which can be older than the roster.
     pub fn read_copy(home: &Path) -> Result<Self, DeliveryError> {
         Ok(files::read_state(&files::path(home, FILE))?.unwrap_or_default())
@@ -167,7 +152,7 @@ impl Binding {
 }
 
 impl Account<'_> {
-    /// Logs a decision about the row of the tenant, and gives the tenant this id. The caller makes sure that no other one keeps it.
+    /// Logs a decision about the tenant's row, and sets its id. The caller makes sure that no other tenant keeps the id.
     pub fn decide_row(&self, decision: &str, id: &str) -> Result<(), DeliveryError> {
         self.change(|state| {
             self.record(vec![Event {
@@ -205,6 +190,6 @@ impl Tenant {
     #[must_use]
     pub fn released_id(&self) -> Option<&str> {
         let id = self.id.as_deref().filter(|_| self.has_left)?;
-        Some(id.strip_suffix(" left)")?.rsplit_once(" (until ")?.0)
+        Binding::released_id(id)
     }
 }

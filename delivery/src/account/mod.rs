@@ -9,6 +9,7 @@ mod rekey;
 mod requests;
 mod restore;
 mod subscribers;
+pub mod tenure;
 mod terms;
 mod tickets;
 
@@ -22,14 +23,11 @@ use store::log::LogReader;
 use tlog::{Event, LogError, OwnLog, statement::stored::digest};
 
 pub use self::{
-    binding::{Binding, BoundRow, RowChange, RowLoss},
+    binding::{Binding, BoundRow, RowLoss},
     keys::{AddedKey, Challenge, is_node},
     leaving::{DEPARTURE_HEADER, Departure, verify_departure},
     reach::Reaches,
     tickets::Revoked,
-};
-pub use crate::account_state::{
-    IssuedTicket, Leaving, Left, Pending, Selection, State, Subscriber,
 };
 use crate::{
     Contents, DeliveryError, History, Promise,
@@ -38,6 +36,10 @@ use crate::{
     format::entries::{Receipt, inline},
     history::Delivery,
     roster::{Roster, guard},
+};
+pub use crate::{
+    account_state::{IssuedTicket, Leaving, Left, Pending, Selection, State, Subscriber},
+    roster::RowChange,
 };
 
 /// Maximum length of an id in bytes.

@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl Binding {
-    /// Gives the requests of persons in the server's register the new ids of their tenants, which still have the old ones here.
+    /// Updates the tenant ids in the server's register of requests. `moves` pairs each tenant, still with its old id, with its new id.
     pub fn move_requests(roster: &Roster, moves: &[(&Tenant, &str)]) -> Result<(), DeliveryError> {
         let home = Home::open(roster.home())?;
         if moves.is_empty() || requests_unchecked(&home)?.is_empty() {
@@ -22,7 +22,7 @@ impl Binding {
             let (tenant, new) = moves
                 .iter()
                 .find(|(tenant, _)| tenant.id.as_deref().is_some_and(|old| is_same_id(old, id)))?;
-            // Since the stop, the id has named its new holder.
+            // Requests received after the stop belong to the new owner of the id.
             let stop = tenant.stop(StopKind::Row);
             stop.is_none_or(|stop| received <= time(stop.since_ms))
                 .then(|| (*new).to_owned())

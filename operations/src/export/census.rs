@@ -13,6 +13,7 @@ use super::{
     Options, TenantOptions,
     binding::{Bindings, database_name},
     databases,
+    tenant_files::NO_FILES,
 };
 use crate::{Error, Session, text::Printable};
 
@@ -22,6 +23,8 @@ pub(crate) struct Trial {
     pub(crate) problems: Vec<Error>,
     /// Patterns that select no file, which can be right for a new application.
     unmatched: Vec<String>,
+    /// True if there are hosted tenants and no pattern has a match, so that each run gives a warning.
+    lacks_files: bool,
     /// See [`Census::blind_spot`].
     pub(crate) blind_spot: Option<String>,
 }
@@ -35,6 +38,16 @@ impl Trial {
         };
         warn_of(session, others)?;
         Err(first.clone())
+    }
+
+    /// Fails if each run would, because it finds no file and the plan has not `accepted` that.
+    pub(crate) fn check_files(&self, accepted: &[String]) -> Result<(), Error> {
+        let accepts = |one: &String| one == "unused-pattern" || NO_FILES.contains(one.as_str());
+        if !self.lacks_files || accepted.iter().any(accepts) {
+            return Ok(());
+        }
+        Err(Error::failed(format!("each run would fail: {NO_FILES}")).with_hint(
+            "correct the pattern; if the tenants have no files yet, add unused-pattern to `accept-warnings` in plans.toml"))
     }
 
     pub(crate) fn report(&self, session: &Session) -> Result<(), Error> {
@@ -81,7 +94,7 @@ impl Options {
             })
     }
 
-    /// Takes the place of a round in which no tenant needs a delivery.
+    /// Compares the tenants with their rows in a round that delivers nothing. A dry run checks the options instead.
     pub(crate) fn without_deliveries(&self, session: &Session, home: &Home) -> Result<(), Error> {
         if self.dry_run {
             return self.trial(session, home).check(session);
@@ -93,7 +106,7 @@ impl Options {
         }
         match self.census(session, &ids, bindings.known_column()) {
             Ok((database, census)) => bindings.compare(&database, &census, None),
-            // No tenant misses anything.
+            // Only a warning, because no delivery is due.
             Err(error) => warn_of(session, &[error]),
         }
     }
@@ -112,6 +125,9 @@ impl Options {
         if let Err(error) = self.try_sources(session, home, &ids, &mut trial) {
             trial.problems.insert(0, error);
         }
+        trial.lacks_files = !ids.is_empty()
+            && self.tenant.has_files()
+            && trial.unmatched.len() == self.tenant.file_patterns().count();
         trial
     }
 

@@ -110,6 +110,7 @@ impl Plan {
     pub(super) fn check_database(&self, session: &Session) -> Result<(), Error> {
         let trial = self.export.trial(session, &session.open_home()?);
         trial.check(session)?;
+        trial.check_files(&self.accepted_warnings)?;
         self.warn_of_missing_holders(session)?;
         trial.blind_spot.iter().try_for_each(|reason| {
             session.caution("reuse-unseen", format!(

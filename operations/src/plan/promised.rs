@@ -28,6 +28,7 @@ pub(super) fn end_promises(home: &Path, plan: &str, session: [u8; 16]) -> Result
     };
     let mut outcome = Ok(());
     for hosted in homes::list(Path::new(&OsString::from_vec(directory)))? {
+        delivery::rollback::ask_once(&hosted.path, session);
         let end = || Ok(Account::new(&Home::open(&hosted.path)?, session).end_promise(plan)?);
         let within =
             |error: Error| error.within(format!("cannot end the promise to {}", hosted.name));
@@ -38,7 +39,8 @@ pub(super) fn end_promises(home: &Path, plan: &str, session: [u8; 16]) -> Result
     Ok(fs::remove_file(file)?)
 }
 
-/// Fails if the promise of a plan could not be ended, so that a tenant would become overdue once its home is back.
+/// Fails if a home with the plan's promise is unreadable. The promise could not be ended, so the tenant would
+/// be overdue once the home is back.
 pub(super) fn require_homes(home: &Path, plan: &str) -> Result<(), Error> {
     if !state::path(home, plan, PROMISED).exists() {
         return Ok(());

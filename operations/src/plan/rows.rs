@@ -11,7 +11,7 @@ use delivery::{
 use super::Plan;
 use crate::{
     Error, Session,
-    export::binding::{Bindings, Bound},
+    export::binding::{Bindings, Bound, Predecessors},
 };
 
 /// Binds the tenants that have no row yet, or `only` one of them. Stops nobody.
@@ -55,14 +55,32 @@ pub fn bind_tenants(session: &Session, only: Option<&str>) -> Result<(), Error> 
                 continue;
             }
         };
+        let predecessors =
+            Predecessors::find(served.iter().copied(), &plan.name, &database, &census);
+        // If most rows are the same, the database of the plan has moved, and was not a wrong one.
+        let votes = served.iter().filter_map(|one| {
+            let row = one
+                .binding
+                .rows
+                .get(&plan.name)
+                .filter(|row| row.database != database)?;
+            Some(one.vote(row, &plan.name, &database, &census))
+        });
+        let has_moved = votes.sum::<i64>() > 0;
         for one in served {
             let Some(mark) = census.find(&one.id).map(|row| row.mark) else {
                 continue;
             };
+            let own = one.binding.rows.get(&plan.name).filter(|_| has_moved);
+            let earlier = own.or_else(|| predecessors.row(one, &plan.name, &database, &census));
+            let earlier = earlier
+                .map(|row| &row.mark)
+                .filter(|old| old.column == mark.column);
             let is_known =
                 |row: &BoundRow| row.database == database && row.mark.column == mark.column;
             if !one.binding.rows.values().any(is_known)
-                && one.change(&plan.name, None, &census).is_none()
+                && (one.change(&plan.name, earlier, &census).is_none()
+                    || (only.is_some() && one.is_new()))
             {
                 let database = database.clone();
                 let binding = found
@@ -76,7 +94,7 @@ pub fn bind_tenants(session: &Session, only: Option<&str>) -> Result<(), Error> 
     }
     let mut changed = Vec::new();
     for Bound { tenant, .. } in &open {
-        // A run or the operator can have been faster.
+        // Skip tenants that a run or the operator has changed meanwhile.
         if let Some(binding) = found.remove(tenant.name.as_str())
             && roster
                 .tenant(&tenant.name)?
@@ -118,19 +136,32 @@ pub fn check_tenant(session: &Session, name: &str) -> Result<(), Error> {
         {
             Ok((database, census)) => {
                 has_read = true;
-                // The first run of a new plan compares all tenants, and so recognises a moved database.
                 let mark = bound.binding.mark(&plan.name, &database);
-                // An id without a row is that of no other customer.
+                // Only all tenants together show whether a new plan reads a moved database.
+                let mut all = Vec::new();
+                if mark.is_none() && !rows.is_empty() {
+                    all.extend(roster.tenants()?.into_iter().filter_map(unstopped));
+                }
+                let predecessors =
+                    Predecessors::find(plan.served(&server, &all)?, &plan.name, &database, &census);
+                let inherited = predecessors.row(&bound, &plan.name, &database, &census);
+                let mark = mark.or(inherited.map(|row| &row.mark));
+                // An id without a row cannot belong to another customer.
                 if census.find(&bound.id).is_some()
                     && bound.change(&plan.name, mark, &census).is_some()
                 {
                     let now = roster.tenant(name)?.filter(|now| now.id == bound.tenant.id);
-                    return Bindings::of(roster, &plan.export, Vec::from_iter(now))?
-                        .compare(&database, &census, None);
+                    return Bindings::of(roster, &plan.export, Vec::from_iter(now))?.compare_with(
+                        &predecessors,
+                        &database,
+                        &census,
+                        None,
+                    );
                 }
             }
-            // With a command before it, only a run may reach the database.
-            Err(_) if rows.is_empty() || plan.before.is_some() => {}
+            // The database may be reachable only after the plan's `before` command.
+            Err(_) if plan.before.is_some() => {}
+            Err(_) if rows.is_empty() && bound.newest_ms().is_none() => {}
             Err(error) => failure = Some(error),
         }
     }

@@ -32,7 +32,7 @@ pub struct LastRun {
     /// True if `souverain serve` started the run, and so knows more about it.
     #[serde(default)]
     pub is_job: bool,
-    /// True if the roster has the whole error as failures of tenants, so that it ends with them.
+    /// True if the error consists only of failures of tenants in the roster. It then ends when they end.
     #[serde(default)]
     pub is_of_tenants: bool,
     /// End of the last run that delivered to tenants, which can be an earlier one. RFC 3339 in UTC.

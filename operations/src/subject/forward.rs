@@ -70,7 +70,9 @@ impl Tenants {
                         former_ids: binding.former_ids.clone(),
                     });
                     tenants.addressees.extend(addressees);
-                    if binding.rows.values().any(|row| row.mark.column.is_some()) {
+                    if binding.rows.is_empty()
+                        || binding.rows.values().any(|row| row.mark.column.is_some())
+                    {
                         tenants.bindings.insert(hosted.path, binding);
                     }
                 }
@@ -107,21 +109,58 @@ impl Tenants {
 
     /// Leaves out the tenants whose ids have gone to other customers since the last round.
     pub(super) fn drop_replaced(&mut self, session: &Session, maps: &[StoredMap]) {
-        let (homes, bound): (Vec<_>, Vec<_>) = (self.addressees.iter())
-            .filter_map(|one| Some((&one.home, (&one.tenant, self.bindings.get(&one.home)?))))
-            .unzip();
         // The erasure itself reports a database or a column that cannot be read.
-        let search = |stored: &StoredMap| {
-            binding::replaced(session, &mut *stored.open().ok()?, &stored.map, &bound).ok()
-        };
-        let found = maps.iter().filter(|_| !bound.is_empty()).filter_map(search);
-        let replaced = BTreeSet::from_iter(found.flatten().map(|position| homes[position].clone()));
+        let search = |stored: &StoredMap| self.find_replaced(session, stored).ok();
+        let has_tenants = self
+            .addressees
+            .iter()
+            .any(|one| self.bindings.contains_key(&one.home));
+        let found = maps.iter().filter(|_| has_tenants).filter_map(search);
+        let replaced = BTreeSet::from_iter(found.flatten());
         self.addressees.retain(|one| !replaced.contains(&one.home));
         for home in replaced {
             let error = Error::failed("its id no longer leads to its row");
             self.failures
                 .push((format!("the tenant {}", name_of(&home)), error));
         }
+    }
+
+    /// Returns the homes of the tenants whose ids lead to other rows in the database of a map.
+    fn find_replaced(&self, session: &Session, stored: &StoredMap) -> Result<Vec<PathBuf>, Error> {
+        let mut database = stored.open()?;
+        let source = &database.description().source;
+        let name = format!("{}\0{}", source.engine, source.name);
+        let address = binding::database_name(&database.description().identity);
+        let mut bound = Vec::new();
+        let mut unbound = Vec::new();
+        for one in &self.addressees {
+            let Some(mut known) = self.bindings.get(&one.home).cloned() else {
+                continue;
+            };
+            // An erasure finds its tenants by the name of the database, so also at an address that no run has read yet.
+            if one.database == name && known.mark("", &address).is_none() {
+                let addresses =
+                    BTreeSet::from_iter(known.rows.values().map(|row| row.database.clone()));
+                if addresses.len() == 1 {
+                    for row in known.rows.values_mut() {
+                        row.database.clone_from(&address);
+                    }
+                } else {
+                    unbound.push((&one.tenant, one.home.as_path()));
+                }
+            }
+            bound.push((one, known));
+        }
+        let marks = Vec::from_iter(bound.iter().map(|(one, known)| (&one.tenant, known)));
+        let changed = binding::replaced(session, &mut *database, &stored.map, &marks)?;
+        let mut found = Vec::from_iter(changed.into_iter().map(|at| bound[at].0.home.clone()));
+        let late = binding::replaced_unbound(session, &mut *database, &stored.map, &unbound);
+        found.extend(
+            late.unwrap_or_default()
+                .into_iter()
+                .map(|at| unbound[at].1.to_path_buf()),
+        );
+        Ok(found)
     }
 
     /// Offers the changed lists to the nodes of their tenants, and returns the names of these tenants.
@@ -149,6 +188,7 @@ pub(super) fn name_of(home: &Path) -> String {
 
 fn publish(session: &Session, path: &Path) -> Result<(), Error> {
     let home = Home::open(path)?;
+    delivery::rollback::ask_once(path, session.id.into_bytes());
     Ok(Account::new(&home, session.id.into_bytes()).publish_erasures()?)
 }
 

@@ -28,7 +28,7 @@ use crate::{
         person::{Coverage, PersonLanguage, TableFormat},
     },
     subjects::{
-        self, Submission,
+        self, Submission, holder,
         name::Person,
         register::{self, SubjectRequest, SubjectRight},
         target,
@@ -328,7 +328,7 @@ fn cover(
 ) -> Result<Coverage> {
     caller.token.require(Scope::Subject)?;
     let (tenant, tenant_id) = named;
-    target::limit(
+    let coverage = target::limit(
         service,
         &caller.token,
         Coverage {
@@ -336,7 +336,8 @@ fn cover(
             tenant_id,
             all_tenants,
         },
-    )
+    )?;
+    holder::check(service, coverage)
 }
 
 fn submission<'a>(caller: &'a Caller, request: JobRequest, who: &Person) -> Result<Submission<'a>> {

@@ -127,7 +127,10 @@ fn find_or_add(
     let name = name.map_or_else(|| default_name(service, id), str::to_owned);
     let (token, settings) = (Some(creator.id.as_str()), TenantSettings::default());
     match hosting::add_tenant(service, token, &name, Some(id), Keys::Later, settings) {
-        Ok(()) => service.tenants.find(&name),
+        Ok(()) => {
+            rows::bind(service, Some(&name));
+            service.tenants.find(&name)
+        }
         // Another request may have added the tenant meanwhile.
         Err(error) => find()?.ok_or(error),
     }

@@ -1,6 +1,7 @@
 //! Accepts the requests of persons, and starts the jobs that answer them. `docs/api-requests.md` describes them.
 
 pub(crate) mod case;
+pub(crate) mod holder;
 pub(crate) mod name;
 pub(crate) mod register;
 pub(crate) mod target;

@@ -10,6 +10,7 @@ use operations::subject::{
 };
 use snapshot::home::Home;
 
+use super::holder;
 use crate::{
     ServeError, Service,
     error::{Refusal, Result, not_found},
@@ -180,14 +181,9 @@ impl Target {
 impl Customer {
     fn find(service: &Service, coverage: &Coverage) -> Result<Option<Self>> {
         let hosted = match (&coverage.tenant, &coverage.tenant_id) {
-            (Some(name), _) => {
-                let tenant = service.tenants.find(name)?;
-                tenant.require_row()?;
-                Some(tenant)
-            }
+            (Some(name), _) => Some(holder::named(service, name)?),
+            (None, Some(id)) => holder::with_id(service, id)?,
             (None, None) => return Ok(None),
-            (None, id) => (service.tenants.all()?.into_iter())
-                .find(|tenant| tenant.account.id == *id && tenant.require_row().is_ok()),
         };
         if let Some(problem) = hosted.as_ref().and_then(|tenant| tenant.problem.clone()) {
             return Err(ServeError::Refused(Refusal::Conflict, problem));

@@ -3,10 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use delivery::{
-    account::{Binding, BoundRow, RowChange},
+    account::{Binding, BoundRow, RowChange, tenure},
     roster::Tenant,
 };
 use privacy::tenant::{Census, RowMark, RowState};
+use snapshot::clock::now_ms;
+
+/// Time by which an operator may add a tenant before its row exists. No time zone has this offset.
+const LEAD_MS: u64 = 90 * 60 * 1000;
+/// Time within which the command that gives a tenant its id reads the row.
+const COMMAND_MS: u64 = 60 * 1000;
 
 pub(crate) struct Bound {
     pub(crate) id: String,
@@ -14,9 +20,9 @@ pub(crate) struct Bound {
     pub(crate) binding: Binding,
 }
 
-/// Plans whose rows count for a new plan with another address. Other plans can read a second database, with rows of its own.
+/// Plans whose bindings a new plan inherits, although its database has another address. Other plans may read an unrelated database.
 #[derive(Default)]
-pub(super) struct Predecessors<'a> {
+pub(crate) struct Predecessors<'a> {
     /// Plans that have delivered, and promise nothing now.
     ended: BTreeSet<&'a str>,
     /// Plans that have at least half of their rows in the new database.
@@ -24,22 +30,31 @@ pub(super) struct Predecessors<'a> {
 }
 
 impl Bound {
-    /// `mark` is the one that counts for the plan.
+    /// Returns the change of the tenant's row, if any. `mark` identifies the row that the plan expects.
     pub(crate) fn change(
         &self,
         plan: &str,
         mark: Option<&RowMark>,
         census: &Census,
     ) -> Option<RowChange> {
-        let records = self.tenant.plans.iter();
-        let newest_ms = records.filter_map(|one| one.delivered_ms).max();
+        let newest_ms = self.newest_ms();
         let Some(mark) = mark else {
             let own_ms = self.delivered_ms(plan);
             return match census.find(&self.id) {
-                Some(row) => row
-                    .mark
-                    .is_created_after(own_ms.or(newest_ms)?)
-                    .then_some(RowChange::Replaced),
+                Some(row) => {
+                    // A second database can get the row of a tenant at any time.
+                    let is_first_database = self
+                        .binding
+                        .rows
+                        .keys()
+                        .all(|name| name == plan && !plan.is_empty());
+                    let is_late = own_ms
+                        .or(newest_ms)
+                        .is_some_and(|time_ms| row.mark.is_created_after(time_ms))
+                        || ((own_ms.is_some() || is_first_database)
+                            && self.predates(plan, &row.mark, census));
+                    is_late.then_some(RowChange::Replaced)
+                }
                 // An earlier version has delivered without a binding.
                 None => own_ms.map(|_| RowChange::Vanished),
             };
@@ -54,6 +69,38 @@ impl Bound {
             RowState::Vanished => Some(RowChange::Vanished),
             RowState::Replaced => Some(RowChange::Replaced),
         }
+    }
+
+    /// Returns true if the tenant has only just got its id, so that the present row is its own whatever time it has.
+    pub(crate) fn is_new(&self) -> bool {
+        self.newest_ms().is_none()
+            && matches!(tenure::assigned_ms(&self.tenant.path), Ok(Some(time_ms)) if now_ms().abs_diff(time_ms) < COMMAND_MS)
+    }
+
+    pub(crate) fn newest_ms(&self) -> Option<u64> {
+        let records = self.tenant.plans.iter();
+        records.filter_map(|one| one.delivered_ms).max()
+    }
+
+    /// Returns true if a row was created after the first delivery, or without one, well after the tenant got its id.
+    fn predates(&self, plan: &str, row: &RowMark, census: &Census) -> bool {
+        row.has_time()
+            && self
+                .row_due_ms(plan)
+                .is_some_and(|limit_ms| census.is_late(row, limit_ms))
+    }
+
+    /// Returns the time by which the tenant's own row existed. If the log cannot be read, the roster gives a later time.
+    fn row_due_ms(&self, plan: &str) -> Option<u64> {
+        let home = &self.tenant.path;
+        if let Some(newest_ms) = self.newest_ms() {
+            let first = tenure::first_delivery_ms(home, self.delivered_ms(plan).and(Some(plan)));
+            return Some(first.ok().flatten().unwrap_or(newest_ms));
+        }
+        let promised = self.tenant.plans.iter().map(|one| one.promised_ms);
+        let promised_ms = promised.filter(|time_ms| *time_ms > 0).min();
+        let assigned_ms = tenure::assigned_ms(home).ok().flatten().or(promised_ms)?;
+        Some(assigned_ms.saturating_add(LEAD_MS))
     }
 
     fn delivered_ms(&self, plan: &str) -> Option<u64> {
@@ -71,13 +118,32 @@ impl Bound {
         rows.map(|(name, row)| (name.as_str(), row)).collect()
     }
 
+    /// Returns 1 if `census` seems to be of the database in which `row` was bound, -1 if not, and 0 without evidence.
+    pub(crate) fn vote(&self, row: &BoundRow, plan: &str, database: &str, census: &Census) -> i64 {
+        if self.has_row(row, census) {
+            return 1;
+        }
+        // A young row in the same table is also what a moved database has after a reuse.
+        let is_unexplained = census.find(&self.id).is_some_and(|now| {
+            now.mark.column != row.mark.column
+                || self.binding.mark(plan, database).is_some()
+                || !self.predates(plan, &now.mark, census)
+        });
+        -i64::from(is_unexplained)
+    }
+
     fn has_row(&self, row: &BoundRow, census: &Census) -> bool {
         census.compare(&self.id, &row.mark) == RowState::Same
     }
 }
 
 impl<'a> Predecessors<'a> {
-    pub(super) fn find(tenants: &'a [Bound], plan: &str, database: &str, census: &Census) -> Self {
+    pub(crate) fn find(
+        tenants: impl IntoIterator<Item = &'a Bound>,
+        plan: &str,
+        database: &str,
+        census: &Census,
+    ) -> Self {
         let mut ended = BTreeSet::new();
         let mut promised = BTreeSet::new();
         let mut votes = BTreeMap::<&str, i64>::new();
@@ -89,10 +155,15 @@ impl<'a> Predecessors<'a> {
                     ended.insert(record.plan.as_str());
                 }
             }
-            for (name, row) in bound.rows_elsewhere(plan, database) {
-                if bound.binding.loss.is_none() && census.find(&bound.id).is_some() {
-                    *votes.entry(name).or_default() +=
-                        if bound.has_row(row, census) { 1 } else { -1 };
+            if bound.binding.loss.is_some() || census.find(&bound.id).is_none() {
+                continue;
+            }
+            // Tenants that the plan has bound vote too, because another id can get its row in a later run.
+            let own = bound.binding.mark(plan, database);
+            for (name, row) in &bound.binding.rows {
+                if row.database != database && own.is_none_or(|own| own.column == row.mark.column) {
+                    *votes.entry(name.as_str()).or_default() +=
+                        bound.vote(row, plan, database, census);
                 }
             }
         }
@@ -104,7 +175,7 @@ impl<'a> Predecessors<'a> {
     }
 
     /// Returns the row with which a new plan compares the one that it finds.
-    pub(super) fn row<'b>(
+    pub(crate) fn row<'b>(
         &self,
         bound: &'b Bound,
         plan: &str,

@@ -5,10 +5,10 @@
 mod bound;
 mod round;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 use connectors::database::Database;
-use delivery::account::{Binding, State};
+use delivery::account::{Binding, State, tenure};
 use privacy::{
     map::Map,
     subject::TenantName,
@@ -16,7 +16,10 @@ use privacy::{
     tenant::{Census, CensusRequest, EachTenant, RowMark, RowState},
 };
 
-pub(crate) use self::{bound::Bound, round::Bindings};
+pub(crate) use self::{
+    bound::{Bound, Predecessors},
+    round::Bindings,
+};
 use crate::{Error, Session};
 
 /// Fails if a command in a hosted home would select rows by an id that is no longer that of its tenant.
@@ -48,6 +51,15 @@ pub(crate) fn admit(
     {
         return Err(refusal);
     }
+    if binding.rows.is_empty()
+        && State::read(home.path())?
+            .selections
+            .iter()
+            .any(|one| one.tenant == name)
+        && !replaced_unbound(session, database, &request.map, &[(&name, home.path())])?.is_empty()
+    {
+        return Err(refusal);
+    }
     Ok(())
 }
 
@@ -66,13 +78,9 @@ pub(crate) fn replaced(
     let own = database_name(&database.description().identity);
     let mut by_column = BTreeMap::<_, Vec<_>>::new();
     for (position, (name, binding)) in tenants.iter().enumerate() {
-        let column = match name {
-            TenantName::Key { column, .. } => column.as_str(),
-            TenantName::Schema(_) => "schema",
-        };
         if let Some(mark) = binding.mark("", &own).filter(|mark| mark.column.is_some()) {
             by_column
-                .entry(column)
+                .entry(column_of(name))
                 .or_default()
                 .push((position, name.value(), mark));
         }
@@ -96,7 +104,44 @@ pub(crate) fn replaced(
     Ok(positions)
 }
 
-/// Returns true if an id leads to another row than that of `mark`, which is one of `binding`.
+/// Does the same as [`replaced`] for the homes of tenants to which an earlier version has delivered without a binding.
+pub(crate) fn replaced_unbound(
+    session: &Session,
+    database: &mut dyn Database,
+    map: &Map,
+    tenants: &[(&TenantName, &Path)],
+) -> Result<Vec<usize>, Error> {
+    let mut by_column = BTreeMap::<&str, Vec<usize>>::new();
+    for (position, (name, _)) in tenants.iter().enumerate() {
+        by_column.entry(column_of(name)).or_default().push(position);
+    }
+    let mut late = Vec::new();
+    for (column, positions) in by_column {
+        let Ok(each) = column.parse::<EachTenant>() else {
+            continue;
+        };
+        let ids = Vec::from_iter(positions.iter().map(|&at| tenants[at].0.value().to_owned()));
+        let wanted = CensusRequest {
+            each: &each,
+            map,
+            ids: &ids,
+            known_column: None,
+        };
+        let census = Census::read(database, wanted, &session.progress)?;
+        for position in positions {
+            let (name, home) = tenants[position];
+            if let Some(row) = census.find(name.value()).filter(|row| row.mark.has_time())
+                && let Ok(Some(first_ms)) = tenure::first_delivery_ms(home, None)
+                && census.is_late(&row.mark, first_ms)
+            {
+                late.push(position);
+            }
+        }
+    }
+    Ok(late)
+}
+
+/// Returns true if an id now leads to a different row than `mark`, which must belong to `binding`.
 pub(crate) fn is_replaced(census: &Census, id: &str, mark: &RowMark, binding: &Binding) -> bool {
     census.compare(id, mark) == RowState::Replaced
         || binding
@@ -107,4 +152,11 @@ pub(crate) fn is_replaced(census: &Census, id: &str, mark: &RowMark, binding: &B
 /// Returns the name under which a binding knows a database.
 pub(crate) fn database_name(identity: &[u8]) -> String {
     blake3::hash(identity).to_hex()[..16].to_owned()
+}
+
+fn column_of(name: &TenantName) -> &str {
+    match name {
+        TenantName::Key { column, .. } => column.as_str(),
+        TenantName::Schema(_) => "schema",
+    }
 }

@@ -9,10 +9,10 @@ use std::{
 use delivery::{
     account::{Binding, BoundRow, RowChange, RowLoss, State},
     homes,
-    roster::{Roster, Stop, StopKind, Tenant},
+    roster::{LostRow, Roster, Stop, StopKind, Tenant},
 };
 use privacy::tenant::Census;
-use snapshot::{clock::now_ms, home::Home};
+use snapshot::home::Home;
 
 use super::bound::{Bound, Predecessors};
 use crate::{Error, export::Options, text::shell_quoted};
@@ -101,13 +101,24 @@ impl Bindings {
         census: &Census,
         only: Option<&str>,
     ) -> Result<(), Error> {
-        let mut changed = Vec::new();
-        let mut stops = Vec::new();
         // Tenants that are compared one by one have databases, and no rows.
         let predecessors = match only {
             Some(_) => Predecessors::default(),
             None => Predecessors::find(&self.tenants, &self.plan, database, census),
         };
+        self.compare_with(&predecessors, database, census, only)
+    }
+
+    /// Does the same as [`Self::compare`], with predecessors that the caller has found among all tenants.
+    pub(crate) fn compare_with(
+        &self,
+        predecessors: &Predecessors<'_>,
+        database: &str,
+        census: &Census,
+        only: Option<&str>,
+    ) -> Result<(), Error> {
+        let mut changed = Vec::new();
+        let mut stops = Vec::new();
         for bound in self
             .tenants
             .iter()
@@ -157,7 +168,7 @@ impl Bindings {
             }
         }
         if let Some(roster) = &self.roster {
-            // After a kill between the two, the next round finds the loss, and adds its stop.
+            // If the process is killed between these two writes, the next round finds the loss, and adds its stop.
             Binding::store(roster, &changed)?;
             stops
                 .iter()
@@ -201,60 +212,32 @@ impl Bindings {
 
     fn stop(&self, bound: &Bound, binding: &Binding, loss: &RowLoss, census: &Census) -> Stop {
         let Bound { id, tenant, .. } = bound;
-        let command = |verb: &str, option: &str| {
-            format!(
-                "`souverain tenant {verb} {} {option}{}`",
-                tenant.name, self.location
-            )
-        };
-        let end = if tenant.plans.iter().any(|plan| plan.deliveries > 0) {
-            format!(
-                "{} lets it leave with its last delivery",
-                command("leave", "--without-receipt")
-            )
-        } else {
-            format!("{} removes it with its tokens", command("remove", "--yes"))
-        };
-        let accept = format!(
-            "if the customer is gone, {end}; if the data with this id is certainly its own, {} delivers it",
-            command("resume", "--accept-row")
-        );
-        let (what, hint) = match loss.change {
-            RowChange::Vanished => (
-                format!("the id {id:?} has vanished from the database"),
-                accept,
+        let mark = binding.mark(&loss.plan, &loss.database);
+        let reason = match loss.change {
+            RowChange::Vanished => format!("the id {id:?} has vanished from the database"),
+            RowChange::Replaced if mark.is_none() => format!(
+                "the id {id:?} seems to belong to another row, which was created after the tenant got this id"
             ),
-            RowChange::Replaced => (
-                format!(
-                    "the id {id:?} now belongs to another row, with another primary key or time of creation"
-                ),
-                accept,
+            RowChange::Replaced => format!(
+                "the id {id:?} now belongs to another row, with another primary key or time of creation"
             ),
             RowChange::Renamed => {
-                let row = binding
-                    .mark(&loss.plan, &loss.database)
-                    .and_then(|mark| census.follow(mark));
+                let row = mark.and_then(|mark| census.follow(mark));
                 let new = row.map_or("another id".to_owned(), |row| {
                     format!("the id {:?}", row.id)
                 });
                 let doubt = census
                     .blind_spot()
                     .map_or("", |_| ", but a new customer can have got that key");
-                (
-                    format!("the row with the primary key of {id:?} now has {new}{doubt}"),
-                    format!(
-                        "if that is the same customer, {} gives it the new id; if not, {end}",
-                        command("resume", "--follow-row")
-                    ),
-                )
+                format!("the row with the primary key of {id:?} now has {new}{doubt}")
             }
         };
-        Stop {
-            kind: StopKind::Row,
-            text: format!("deliveries are stopped: {what}"),
-            hint,
-            detail: loss.change.name().to_owned(),
-            since_ms: now_ms(),
-        }
+        let lost = LostRow {
+            name: &tenant.name,
+            location: &self.location,
+            has_deliveries: tenant.plans.iter().any(|plan| plan.deliveries > 0),
+            change: loss.change,
+        };
+        lost.stop(&reason)
     }
 }

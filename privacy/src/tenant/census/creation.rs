@@ -8,6 +8,12 @@ const DAY_US: i128 = 86_400 * SECOND_US;
 /// Each time zone differs from UTC by a multiple of this.
 const ZONE_STEP_US: i128 = 900 * SECOND_US;
 const ZONE_MAX_US: i128 = 56 * ZONE_STEP_US;
+/// Tolerated difference between the clocks of the application and the server.
+const SKEW_US: i128 = 300 * SECOND_US;
+/// A value further in the future is a placeholder, or a number such as 20240301100000.
+const FUTURE_MAX_US: i128 = 36_500 * DAY_US;
+/// Time within which a migration dates all rows.
+pub(super) const MIGRATION_US: i128 = 600 * SECOND_US;
 const JULIAN_DAY_OF_1970: f64 = 2_440_587.5;
 
 /// Words for the event, and for its time, in names such as `created_at` and `DateJoined`.
@@ -36,7 +42,7 @@ const TIMES: [&str; 9] = [
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Creation {
+pub(crate) struct Creation {
     text: String,
     sql_type: String,
 }
@@ -62,14 +68,14 @@ pub(super) fn is_name(name: &str) -> bool {
 }
 
 impl Creation {
-    pub(super) fn new(text: &str, sql_type: &str) -> Self {
+    pub(crate) fn new(text: &str, sql_type: &str) -> Self {
         Self {
             text: text.trim().to_owned(),
             sql_type: sql_type.to_owned(),
         }
     }
 
-    /// Returns true if a migration can have made this value of an earlier one.
+    /// Returns true if this can be the same time as `earlier`, after rounding or a migration.
     pub(super) fn can_be(&self, earlier: &Self) -> bool {
         let has_new_type = self.sql_type != earlier.sql_type;
         let (Some((now, form)), Some((then, old_form))) = (self.parse(), earlier.parse()) else {
@@ -97,6 +103,40 @@ impl Creation {
     pub(super) fn can_be_after(&self, time_ms: u64) -> bool {
         self.parse()
             .is_some_and(|(time, _)| time > i128::from(time_ms) * 1000 - ZONE_MAX_US)
+    }
+
+    /// Returns the earliest and the latest time that the value can mean, in milliseconds since 1970. Returns `None` for a
+    /// placeholder such as 0.
+    pub(crate) fn bounds_ms(&self, is_utc: bool) -> Option<[i128; 2]> {
+        let (time, form) = self.parse().filter(|(time, _)| *time > 365 * DAY_US)?;
+        let (zone, length) = match form {
+            Form::Date => (ZONE_MAX_US, DAY_US),
+            Form::Local if !is_utc => (ZONE_MAX_US, SECOND_US),
+            _ => (0, SECOND_US),
+        };
+        Some([(time - zone) / 1000, (time + zone + length) / 1000])
+    }
+
+    /// Returns true if this is later than `limit_ms`, allowing for time zones and for clocks that differ.
+    pub(super) fn is_late(&self, limit_ms: u64, now_ms: u64) -> bool {
+        let Some((time, form)) = self.parse() else {
+            return false;
+        };
+        let [limit, now] = [limit_ms, now_ms].map(|ms| i128::from(ms) * 1000);
+        let tolerance = match form {
+            // A time in the future is a local one, even if it claims a zone.
+            _ if time > now + SECOND_US => ZONE_MAX_US + SKEW_US,
+            Form::Date => ZONE_MAX_US + SKEW_US,
+            // The time of an older row is unlikely to fall into so short a period by its zone.
+            _ if now - limit < SKEW_US => 0,
+            Form::Local => ZONE_MAX_US + SKEW_US,
+            Form::Number | Form::Zoned => SKEW_US,
+        };
+        time > limit + tolerance && time < now + FUTURE_MAX_US
+    }
+
+    pub(super) fn time_us(&self) -> Option<i128> {
+        self.parse().map(|(time, _)| time)
     }
 
     /// Returns microseconds since 1970. A time without a zone counts as UTC.
@@ -155,6 +195,34 @@ mod tests {
             assert_eq!(
                 Creation::new(text, sql_type).can_be(&earlier),
                 is_same,
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
+    fn time_zone_makes_no_row_late() {
+        // 2024-03-01 10:00:00 UTC
+        let limit_ms = 1_709_287_200_000;
+        for (text, minutes_since, is_late) in [
+            ("2024-03-01 10:10:00+00", 2000, true),
+            ("1709287800", 2000, true),
+            ("2024-03-02 01:00:00", 2000, true),
+            ("2024-03-03", 3000, true),
+            ("2024-03-01 10:00:02", 1, true),
+            ("2024-03-01 10:02:00+00", 2000, false),
+            ("2024-03-01 18:59:00+09", 2000, false),
+            ("2024-03-01 23:59:00", 2000, false),
+            ("2024-03-02", 2000, false),
+            ("2024-03-01 11:00:00", 1, false),
+            ("2024-03-01 12:00:00+00", 1, false),
+            ("20240301090000", 2000, false),
+            ("soon", 2000, false),
+        ] {
+            let now_ms = limit_ms + minutes_since * 60_000;
+            assert_eq!(
+                Creation::new(text, "text").is_late(limit_ms, now_ms),
+                is_late,
                 "{text}"
             );
         }

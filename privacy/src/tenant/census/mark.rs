@@ -53,6 +53,19 @@ impl RowMark {
             .any(|time| time.is_after(time_ms))
     }
 
+    #[must_use]
+    pub fn has_time(&self) -> bool {
+        self.earliest_time().is_some()
+    }
+
+    /// Returns the earliest time of creation, also in microseconds since 1970. A column such as `joined_at` can be set later.
+    pub(super) fn earliest_time(&self) -> Option<(i128, &Creation)> {
+        let times = self.created.values().flatten();
+        times
+            .filter_map(|time| Some((time.time_us()?, time)))
+            .min_by_key(|(time_us, _)| *time_us)
+    }
+
     pub(super) fn contradicts(&self, earlier: &Self) -> bool {
         let is_other_key = |(now, then): (&KeyPart, &KeyPart)| {
             // A migration from numbers to UUIDs gives each row a new key.
@@ -95,7 +108,8 @@ impl RowMark {
     }
 
     /// Returns true if the row has a column for its time of creation, but no time.
-    pub(super) fn is_undated(&self) -> bool {
+    #[must_use]
+    pub fn is_undated(&self) -> bool {
         !self.created.is_empty() && self.created.values().all(Option::is_none)
     }
 
@@ -118,16 +132,10 @@ impl MarkColumns {
                     .iter()
                     .all(|key| key.last() != Some(column))
         };
-        let is_creation = |column: &usize| {
-            let found = &table.columns[*column];
-            creation::is_name(&found.name)
-                && found.domain.kind != ColumnType::Boolean
-                && !declares(schema, table, *column, "ON UPDATE")
-        };
         Self {
             id,
             key: table.primary.iter().copied().filter(is_key).collect(),
-            created: (0..table.columns.len()).filter(is_creation).collect(),
+            created: creation_columns(schema, table),
         }
     }
 
@@ -145,7 +153,7 @@ impl MarkColumns {
         }
         let reason = match self.key[..] {
             [] => format!("no primary key other than {}", table.columns[self.id].name),
-            // Such a key is one more than the greatest one in the table.
+            // SQLite assigns the greatest key plus one, so it can reuse the key of a deleted row.
             [key]
                 if !schema.syntax.features().row_number_names.is_empty()
                     && table.columns[key]
@@ -213,7 +221,18 @@ impl KeyPart {
     }
 }
 
-fn declares(schema: &Schema, table: &Table, column: usize, words: &str) -> bool {
+/// Returns the positions of the columns that hold the time at which a row was created.
+pub(crate) fn creation_columns(schema: &Schema, table: &Table) -> Vec<usize> {
+    let is_creation = |column: &usize| {
+        let found = &table.columns[*column];
+        creation::is_name(&found.name)
+            && found.domain.kind != ColumnType::Boolean
+            && !declares(schema, table, *column, "ON UPDATE")
+    };
+    (0..table.columns.len()).filter(is_creation).collect()
+}
+
+pub(crate) fn declares(schema: &Schema, table: &Table, column: usize, words: &str) -> bool {
     let definition = (schema.declarations).column(table.own_name(), &table.columns[column].name);
     definition.is_some_and(|found| Cursor(&found.tokens).find(words))
 }

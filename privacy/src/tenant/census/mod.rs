@@ -6,10 +6,14 @@ mod mark;
 use std::collections::{BTreeSet, HashMap};
 
 use connectors::database::Database;
-use snapshot::progress::Progress;
+use snapshot::{clock::now_ms, progress::Progress};
 
 use self::mark::MarkColumns;
 pub use self::mark::RowMark;
+pub(super) use self::{
+    creation::Creation,
+    mark::{creation_columns, declares},
+};
 use super::EachTenant;
 use crate::{
     PrivacyError,
@@ -47,6 +51,8 @@ pub struct Census {
     column: Option<String>,
     blind_spot: Option<String>,
     has_undated_rows: bool,
+    /// The two earliest times of creation in ascending order, in microseconds since 1970.
+    earliest_us: Vec<i128>,
 }
 
 #[derive(Clone, Debug)]
@@ -62,7 +68,7 @@ pub struct TenantRow {
 pub struct CensusRequest<'a> {
     pub each: &'a EachTenant,
     pub map: &'a Map,
-    /// Without a table of tenants, the search ends once it has found these. Without any, it finds all.
+    /// Ids to find. Without a table of tenants, the search ends once it has found them. If empty, it finds all tenants.
     pub ids: &'a [String],
     /// [`RowMark::column`] of an earlier census. A table that has lost the rows of all schemas is not recognised otherwise.
     pub known_column: Option<&'a str>,
@@ -137,7 +143,7 @@ impl Census {
             if row.mark.column.is_none() && earlier.column.is_some() && self.column.is_some() {
                 return RowState::Vanished;
             }
-            // A migration gives all rows a time, and the application only a new one.
+            // A migration would have dated all rows. If others are still undated, this row is new.
             if row.mark.contradicts(earlier)
                 || (self.has_undated_rows && row.mark.has_gained_time(earlier))
             {
@@ -161,6 +167,23 @@ impl Census {
         };
         self.rows_of(id)
             .any(|row| row.mark.has_new_time(earlier, since_ms) && is_alone(&row.mark))
+    }
+
+    /// Returns true if a row of this census was created after `limit_ms`, and not merely dated by a migration.
+    #[must_use]
+    pub fn is_late(&self, mark: &RowMark, limit_ms: u64) -> bool {
+        let Some((time_us, time)) = mark.earliest_time() else {
+            return false;
+        };
+        // A migration that adds the column gives all existing rows about the same time.
+        let is_migrated = match self.earliest_us[..] {
+            [first, second] => {
+                first > i128::from(limit_ms) * 1000
+                    && time_us.max(second) - first <= creation::MIGRATION_US
+            }
+            _ => false,
+        };
+        !is_migrated && time.is_late(limit_ms, now_ms())
     }
 
     /// Returns the row with the primary key and the time of creation of a mark, whatever its id is now.
@@ -324,6 +347,11 @@ impl Census {
         let id = self.domain.canonical(&row.id).into_owned();
         self.by_id.entry(id).or_default().push(self.rows.len());
         self.has_undated_rows |= row.mark.is_undated();
+        if let Some((time_us, _)) = row.mark.earliest_time() {
+            self.earliest_us.push(time_us);
+            self.earliest_us.sort_unstable();
+            self.earliest_us.truncate(2);
+        }
         self.rows.push(row);
     }
 }

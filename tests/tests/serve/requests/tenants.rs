@@ -360,5 +360,28 @@ fn tenant_gets_no_person_of_the_next_customer_with_its_id() {
         &host,
         "UPDATE clinics SET created_at = '2021-01-01' WHERE id = 1",
     );
+    // Without a plan, only the job reads the database.
+    host.cli("plan remove nightly --yes");
     host.export(&token, LOU, "failed");
+    host.cli("plan add nightly sqlite:app/clinics.db --each-tenant clinics.id");
+    let application = host.cli("token create --scope subject");
+    let erasure = format!("POST requests/erasures {{{LOU},'tenant':'north'}}");
+    host.call_as(&application, &erasure).refused(409, "its row");
+}
+
+#[test]
+fn request_by_id_fails_while_the_home_or_account_of_its_tenant_is_lost() {
+    let mut host = Host::of_clinics();
+    let application = host.open_to_application();
+    host.shell("rm tenants/north/delivery/account.json; mv tenants/south away");
+    let request = |id: u32| {
+        let call = format!("POST requests {{'kind':'access',{KIM},'tenant_id':'{id}'}}");
+        host.call_as(&application, &call)
+    };
+    request(1).refused(409, "the tenant north");
+    request(2).refused(409, "the tenant south");
+    host.cli("tenant set north --id 1");
+    host.shell("mv away tenants/south");
+    assert_eq!(request(1).ok()["tenant"], "north");
+    assert_eq!(request(2).ok()["tenant"], "south");
 }
