@@ -18,6 +18,7 @@ pub mod format;
 mod give_back;
 pub mod history;
 pub mod homes;
+mod misdated;
 mod pause;
 pub mod periods;
 mod recap;

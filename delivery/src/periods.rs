@@ -12,12 +12,11 @@ use serde::Serialize;
 use crate::{
     Fingerprint, History, Promise,
     history::{Delivery, Promised},
+    misdated::{CLOCK_SKEW_MS, LATER_MAX, Neighbours},
 };
 
 /// Maximum number of missing periods in a row that get a line each.
 const MISSING_LINES_MAX: u64 = 60;
-/// Time by which a receipt may precede its delivery, because clocks differ.
-const CLOCK_SKEW_MS: u64 = 5 * 60 * 1000;
 
 /// The periods of all plans in a log.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -105,6 +104,8 @@ struct Timeline<'a> {
     plan: &'a str,
     horizon: Horizon,
     running: Option<Running>,
+    /// Stated time of the last delivery.
+    previous_ms: Option<u64>,
     periods: &'a mut Vec<Period>,
 }
 
@@ -119,18 +120,20 @@ pub fn judge(history: &History, horizon: Horizon) -> Report {
             plan,
             horizon,
             running: None,
+            previous_ms: None,
             periods: &mut report.periods,
         };
         let promises = history.promises.iter().filter(|one| one.plan == *plan);
         let mut promises = promises.peekable();
         let deliveries = Vec::from_iter(history.deliveries.iter().filter(|one| one.plan == *plan));
-        for (delivery, limit_ms) in deliveries.iter().zip(limits(&deliveries, horizon)) {
+        for (position, limit_ms) in limits(&deliveries, horizon).into_iter().enumerate() {
+            let delivery = deliveries[position];
             while let Some(promised) = promises.next_if(|one| one.seq < delivery.seq) {
-                timeline.change(promised);
+                timeline.change(promised, &deliveries[position..]);
             }
-            timeline.deliver(delivery, limit_ms);
+            timeline.deliver(delivery, limit_ms, &deliveries[position + 1..]);
         }
-        promises.for_each(|promised| timeline.change(promised));
+        promises.for_each(|promised| timeline.change(promised, &[]));
         timeline.miss_before(horizon.complete_ms);
         report
             .open
@@ -143,7 +146,7 @@ pub fn judge(history: &History, horizon: Horizon) -> Report {
     report
 }
 
-/// Returns for each delivery the earliest time of those after it, or of the end of the log.
+/// Returns an upper bound for the time of each delivery: the earliest time of any later delivery, or of the end of the log.
 fn limits(deliveries: &[&Delivery], horizon: Horizon) -> Vec<u64> {
     let end_ms = if horizon.complete_ms == 0 {
         u64::MAX
@@ -184,8 +187,28 @@ impl Running {
 }
 
 impl Timeline<'_> {
-    fn change(&mut self, promised: &Promised) {
-        let now_ms = promised.time_ms;
+    /// Returns the time of an entry that no receipt dates.
+    fn place(&self, stated_ms: u64, later: &[&Delivery]) -> u64 {
+        // Without a horizon, a guess would only postpone the alarm of a subscriber.
+        let Some(running) = self.running.filter(|_| self.horizon.complete_ms > 0) else {
+            return stated_ms;
+        };
+        let neighbours = Neighbours {
+            base_ms: running.base_ms,
+            previous_ms: self.previous_ms,
+            due_ms: running.due_ms,
+            later_ms: later
+                .iter()
+                .take(LATER_MAX)
+                .map(|one| one.time_ms)
+                .collect(),
+            end_ms: self.history.end_ms.max(self.horizon.complete_ms),
+        };
+        neighbours.place(stated_ms)
+    }
+
+    fn change(&mut self, promised: &Promised, later: &[&Delivery]) {
+        let now_ms = self.place(promised.time_ms, later);
         let Some(old) = self.running else {
             self.running = promised.promise.map(|new| Running::new(new, now_ms));
             return;
@@ -214,14 +237,15 @@ impl Timeline<'_> {
         };
     }
 
-    fn deliver(&mut self, delivery: &Delivery, limit_ms: u64) {
+    fn deliver(&mut self, delivery: &Delivery, limit_ms: u64, later: &[&Delivery]) {
         let receipt = delivery.receipts.iter().min_by_key(|one| one.time_ms);
-        let made_ms = self
-            .running
-            .zip(receipt)
-            .map_or(delivery.time_ms, |(running, receipt)| {
+        let made_ms = match self.running.zip(receipt) {
+            Some((running, receipt)) => {
                 running.corrected(delivery.time_ms, receipt.time_ms, limit_ms)
-            });
+            }
+            None => self.place(delivery.time_ms, later),
+        };
+        self.previous_ms = Some(delivery.time_ms);
         let grace_ms = self.running.map_or(0, |one| one.promise.interval_s * 500);
         self.miss_before(made_ms.saturating_sub(grace_ms));
         let due_ms = self.running.map(|running| running.due_ms);
@@ -231,7 +255,9 @@ impl Timeline<'_> {
                 made_ms != delivery.time_ms
                     || made_ms.saturating_sub(receipt.time_ms) > CLOCK_SKEW_MS
             }
-            None => self.running.is_some_and(|one| made_ms < one.base_ms),
+            None => {
+                made_ms != delivery.time_ms || self.running.is_some_and(|one| made_ms < one.base_ms)
+            }
         };
         let signer = receipt.and_then(|receipt| {
             let mut subscribers = self.history.subscribers.iter().rev();
@@ -433,6 +459,33 @@ mod tests {
                 .filter(|one| matches!(one.state, Missing | Late));
             assert_eq!(broken.count(), missing, "{stated} {last}");
         }
+    }
+
+    #[test]
+    fn order_corrects_a_wrong_clock_and_hides_no_gap() {
+        let cases: [(&[u32], u64, usize); 13] = [
+            (&[3, 9000, 51], 52, 0),
+            (&[3, 9000, 75], 76, 1),
+            (&[3, 9000, 9024, 75], 76, 0),
+            (&[3, 99, 51, 75, 99], 100, 0),
+            (&[3, 9000], 28, 0),
+            (&[3, 9000, 4], 60, 2),
+            (&[3, 27, 1, 75], 76, 0),
+            (&[3, 27, 10, 75], 76, 0),
+            (&[3, 27, 1, 99], 100, 1),
+            (&[3, 27, 1], 52, 0),
+            (&[3, 27, 1], 100, 1),
+            (&[3, 27, 51, 1, 25, 123], 124, 0),
+            (&[3, 75, 99, 123, 20, 171], 172, 2),
+        ];
+        for (hours, until_hour, expected) in cases {
+            let events = Vec::from_iter(hours.iter().map(|hour| (f64::from(*hour), None)));
+            let periods = periods(&history(&events), until_hour);
+            let broken = periods.iter().filter(|one| one.state != Unconfirmed);
+            assert_eq!(broken.count(), expected, "{hours:?}");
+        }
+        let promised = history(&[(3.0, None), (9000.0, Some(50)), (27.0, None)]);
+        assert_eq!(periods(&promised, 28).len(), 2);
     }
 
     #[test]
