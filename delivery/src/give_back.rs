@@ -52,7 +52,7 @@ pub(crate) fn offer(
             Answer::Wanted(next) if wanted < next && next < size => wanted = next,
             _ => return Err(unexpected()),
         }
-        // The common entry shows a fork.
+        // Include the last common entry, so that the server can detect a fork.
         first = wanted - 1;
     }
 }

@@ -19,7 +19,8 @@ const CHECKPOINTS_MAX: usize = 256;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Pause {
-    /// Identity of the files of the log. In a backup of a paused home, no answer and no confirmation counts.
+    /// Identity of the log's files. A backup of a paused home has another identity, which invalidates the
+    /// recorded answers and the confirmation.
     identity: String,
     /// Size of the log when the pause began.
     pub(crate) from: u64,
@@ -28,9 +29,9 @@ pub(crate) struct Pause {
     /// Roots of the checkpoints of these proofs.
     pub(crate) checkpoints: BTreeSet<String>,
     pub(crate) is_forked: bool,
-    /// Node whose bare claim began the pause.
+    /// Node whose unproven claim began the pause.
     pub(crate) claimant: Option<String>,
-    /// Size of the copy of each node, by its own word.
+    /// Log size that each node claims to have.
     pub(crate) heard: BTreeMap<String, u64>,
     pub(crate) has_read_bucket: bool,
     /// Holder whose later copy began the pause.
@@ -51,17 +52,19 @@ pub(crate) enum Reason {
     Holder,
 }
 
-/// Evidence that begins no further pause.
+/// Evidence that the operator has overruled, and that must not pause the home again.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Overruled {
-    /// Nodes whose bare claims do not count.
+    /// Nodes whose unproven claims are ignored.
     pub(crate) nodes: BTreeSet<String>,
+    /// Time up to which removals of the tenant do not count.
+    pub(crate) taken_back_ms: u64,
     pub(crate) checkpoints: BTreeSet<String>,
 }
 
 impl Pause {
-    /// Returns a pause that begins now, unless the home has a valid record.
+    /// Reads the recorded pause. Without a valid record, returns a new pause that begins now.
     pub(crate) fn read(home: &Path) -> Result<Self, DeliveryError> {
         let identity = hosted::log_identity(home)?;
         match files::read_state::<Self>(&hosted::pause_file(home)) {

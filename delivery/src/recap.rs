@@ -1,4 +1,4 @@
-//! The account of a tenant according to its log and the roster, which can be newer than its file.
+//! Reconstructs the state of a tenant from its log and the roster. After a restore, both can be newer than the account file.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,12 +17,17 @@ use tlog::LogError;
 use crate::{
     DeliveryError, Fingerprint, History,
     account_state::State,
+    format::entries::inline,
     homes,
     pause::{Pause, own_log},
     roster::guard::{roster_of, size_in_roster},
 };
 
-/// Actions whose effect the log does not have, and whose loss can expose data.
+/// Subject of the `config` entry with which a departure begins.
+pub(crate) const LEAVING: &[u8] = b"leaving";
+const LEAVE_COMMAND: &str = "tenant leave";
+
+/// Actions that cannot be replayed from their log entries. The operator must repeat them, or data can be exposed.
 const UNREPEATABLE: [Action; 9] = [
     Action::CONFIG,
     Action::DELIVER_ERASURES,
@@ -39,21 +44,22 @@ const UNREPEATABLE: [Action; 9] = [
 pub(crate) struct Recap {
     pub(crate) size: u64,
     pub(crate) history: History,
-    /// Subscriptions that the log has not ended, by their nodes.
+    /// Subscriptions without an `unsubscribe` entry, by node.
     pub(crate) subscriptions: BTreeMap<String, Logged>,
-    /// Size of the log according to the roster, if the home lacks some of that.
+    /// Size of the log according to the roster. `None` unless the home is behind the roster.
     pub(crate) size_in_roster: Option<u64>,
-    /// True if the tenant has left, by the log or by the roster.
+    /// True if the log or the roster says that the tenant has left.
     pub(crate) has_left: bool,
     pub(crate) was_removed: bool,
-    /// Those of [`UNREPEATABLE`] in the entries that have come back, and commands that only the roster has seen.
+    /// Actions that the operator must repeat: the [`UNREPEATABLE`] ones in recovered entries, and commands
+    /// that only the roster has recorded.
     pub(crate) to_repeat: BTreeSet<String>,
     /// Subscriptions that the roster or the operator has ended.
     revoked: BTreeSet<Fingerprint>,
     nodes_in_roster: BTreeSet<String>,
 }
 
-/// Entry of a subscription.
+/// Log entry that began a subscription.
 #[derive(Debug)]
 pub(crate) struct Logged {
     pub(crate) digest: Cid,
@@ -92,7 +98,7 @@ impl Recap {
                 recap.has_left |= tenant.has_left;
                 recap.was_removed = tenant.was_removed;
                 if tenant.is_leaving && State::read(home)?.leaving.is_none() {
-                    recap.to_repeat.insert("tenant leave".to_owned());
+                    recap.to_repeat.insert(LEAVE_COMMAND.to_owned());
                 }
                 if tenant.is_suspended && !homes::is_suspended(home) {
                     recap.to_repeat.insert("tenant suspend".to_owned());
@@ -109,7 +115,7 @@ impl Recap {
         Ok(recap)
     }
 
-    /// Returns the subscriptions that nothing has ended.
+    /// Iterates over the node and fingerprint of each subscription that is not revoked.
     pub(crate) fn active(&self) -> impl Iterator<Item = (&String, Fingerprint)> {
         let all = self.subscriptions.iter();
         all.map(|(node, one)| (node, Fingerprint::of(&one.digest)))
@@ -130,7 +136,11 @@ impl Recap {
 
     fn add(&mut self, fields: &EntryFields, returned_from: u64) {
         if fields.seq >= returned_from && UNREPEATABLE.contains(&fields.action) {
-            self.to_repeat.insert(fields.action.to_string());
+            self.to_repeat.insert(if fields.subject == inline(LEAVING) {
+                LEAVE_COMMAND.to_owned()
+            } else {
+                fields.action.to_string()
+            });
         }
         let Some(&digest) = fields.subject.first() else {
             return;

@@ -38,7 +38,7 @@ use crate::{
         wire::{ANSWER_FILL, Answer, Ask, BLOCKS_MAX, Refusal, Request},
     },
     homes,
-    rollback::subscribers::Sender,
+    rollback::{ask_once, subscribers::Sender},
     roster::Roster,
     terms::Terms,
 };
@@ -263,6 +263,9 @@ impl Server {
             .bandwidth
             .map_or(ANSWER_FILL as u64, |rate| rate.saturating_mul(2));
         let fill = fill.min(ANSWER_FILL as u64) as usize;
+        if admitted.refusal.is_none() {
+            ask_once(&admitted.home, self.session);
+        }
         let open = || Home::open(&admitted.home);
         let sender = Sender {
             home: &admitted.home,

@@ -29,9 +29,9 @@ pub(crate) struct Hosted {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Needs {
     Blocks,
-    /// A log that has not gone back in time.
+    /// The log, which must not be rolled back.
     Log,
-    /// Such a log, and the holders.
+    /// The log and the holders.
     Holders,
 }
 
@@ -145,7 +145,7 @@ impl Hosted {
             ..plan.attempt.clone().unwrap_or_default()
         };
         let write = || {
-            // A run during the check knows better.
+            // Do not overwrite the result of a run that has ended during the check.
             match self
                 .roster
                 .tenant(name)?

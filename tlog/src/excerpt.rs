@@ -78,7 +78,7 @@ impl Excerpt {
                 Relation::Contradicts
             });
         }
-        // Each entry links to the one before it, so the last common one stands for all.
+        // Entries form a hash chain, so comparing the last common one is enough.
         if let Some((index, entry)) = (self.first..size).zip(&self.entries).last()
             && contradiction(log, index, entry)?.is_some()
         {

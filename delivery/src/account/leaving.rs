@@ -11,7 +11,10 @@ use tlog::{
 };
 
 use super::{Account, Binding, Leaving, Left, bucket};
-use crate::{DeliveryError, History, Promise, files, history::Delivery, periods::time};
+use crate::{
+    DeliveryError, History, Promise, files, format::entries::inline, history::Delivery,
+    periods::time, recap::LEAVING,
+};
 
 /// First line of the statement.
 pub const DEPARTURE_HEADER: &str = "souverain departure 1";
@@ -52,6 +55,9 @@ impl Account<'_> {
             ));
         }
         self.change(|state| {
+            if state.leaving.is_none() {
+                self.record(vec![self.event(Action::CONFIG, inline(LEAVING))])?;
+            }
             let (since, keep_s, left) = (self.log()?.head().size, keep.as_secs(), None);
             let new = Leaving {
                 since,

@@ -1,6 +1,6 @@
 //! Changes the keys of a subscribed node.
 //!
-//! The signature of the node is no consent: a thief of a home without an identity must not get a key into the deliveries.
+//! The node's signature is not enough: a thief who has the home but not the identity must not be able to add a key.
 
 use protocol::{block::sha256, log::entry::Action};
 use serde_bytes::ByteBuf;
@@ -55,7 +55,7 @@ impl Account<'_> {
         })
     }
 
-    /// Ends the use of a key that the operator or the portal has named, if the node shows that it has this very key.
+    /// Removes a recipient that the operator or the portal has added, if the node proves that it has the secret key.
     pub(crate) fn retire(
         &self,
         origin: &str,
@@ -97,7 +97,7 @@ impl Account<'_> {
     }
 }
 
-/// The time to compare hashes reveals nothing about the solution.
+/// Checks a solution by comparing hashes, so that the timing reveals nothing about it.
 fn is_solution(given: Option<&ByteBuf>, expected: [u8; 32]) -> bool {
     given.is_some_and(|given| sha256(given) == sha256(&expected))
 }

@@ -48,7 +48,7 @@ impl Account<'_> {
         })
     }
 
-    /// Adds a subscriber that only the log has, if these are its keys. Returns true if it was added.
+    /// Restores a subscriber that the account lacks, if `recipients` match its digest in the log. Returns true if it was added.
     pub(crate) fn readmit(
         &self,
         recap: &Recap,
@@ -102,7 +102,7 @@ impl Account<'_> {
         })
     }
 
-    /// Ends the pause with an entry that says so, and ends the subscriptions in the log that the account does not have.
+    /// Logs the end of the pause, and ends the logged subscriptions that the account lacks.
     pub(crate) fn resume_log(&self, recap: &Recap) -> Result<(), DeliveryError> {
         self.change(|state| {
             let mut events = vec![self.event(Action::DELIVER_RESUME, Vec::new())];

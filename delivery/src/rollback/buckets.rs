@@ -7,7 +7,7 @@ use snapshot::{home::Home, progress::Progress};
 
 use super::{
     is_stopped,
-    poll::{TIMEOUT, poll},
+    poll::{TIMEOUT, compare},
     restore::Restore,
 };
 use crate::{DeliveryError, bucket, pause::own_log};
@@ -20,7 +20,7 @@ pub fn ask_buckets(homes: &[&Path], session: [u8; 16]) {
     let buckets = homes.iter();
     let buckets =
         Vec::from_iter(buckets.filter_map(|&home| Some((home, bucket::find(home).ok()??))));
-    poll(&buckets, |home, bucket| ask(home, bucket, session));
+    compare(&buckets, |home, bucket| ask(home, bucket, session));
 }
 
 fn ask(home: &Path, bucket: &Settings, session: [u8; 16]) -> Result<(), DeliveryError> {

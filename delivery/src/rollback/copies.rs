@@ -11,12 +11,13 @@ use snapshot::{home::Home, name::Name, progress::Progress};
 
 use super::{
     is_stopped,
-    poll::{TIMEOUT, poll},
+    poll::{TIMEOUT, compare},
+    removal,
     restore::Restore,
 };
 use crate::{DeliveryError, History, pause::own_log};
 
-/// Pauses each home that does not know its newest copy in one of these directories or buckets.
+/// Pauses each home that does not know its newest copy in one of these directories or buckets, or was removed according to one.
 pub fn ask_holders(
     server: &Path,
     names: &[Name],
@@ -36,7 +37,7 @@ pub fn ask_holders(
             Some((home, own.or_else(|| shared.clone())?))
         }));
     }
-    poll(&holders, |home, holder| {
+    compare(&holders, |home, holder| {
         let caller = Caller {
             home: &Home::open(home)?,
             session,
@@ -45,7 +46,7 @@ pub fn ask_holders(
             progress: &Progress::default(),
         };
         if !is_ahead(caller, holder)? {
-            return Ok(());
+            return removal::ask(caller, holder);
         }
         let mut restore = Restore::lock(home, session)?;
         if is_stopped(home)? {
@@ -58,7 +59,7 @@ pub fn ask_holders(
 
 fn is_ahead(caller: Caller<'_>, holder: &Settings) -> Result<bool, DeliveryError> {
     let home = caller.home.path();
-    // The holder is read first, because it follows the records and the log.
+    // List the holder first: it is written after the records and the log, so a concurrent copy cannot look unknown.
     let listed = holder.list_snapshots(caller, TIMEOUT)?;
     let records = Records::read(home, &holder.name)?;
     let is_recorded = |root: &Cid| records.get(root).is_some();
@@ -83,7 +84,7 @@ fn is_ahead(caller: Caller<'_>, holder: &Settings) -> Result<bool, DeliveryError
     Ok(!is_confirmed && !knows_newest(&listed, is_known))
 }
 
-/// Older copies do not count: they can be left from any earlier restore.
+/// Returns true if the newest copy is known, or there is none. Older copies are ignored, because an earlier restore can have left them.
 fn knows_newest(listed: &[(Cid, Option<Timestamp>)], is_known: impl Fn(&Cid) -> bool) -> bool {
     let newest = listed
         .iter()

@@ -5,16 +5,22 @@
 
 mod buckets;
 mod copies;
+mod first_use;
+mod leftovers;
 mod lost;
 mod poll;
+mod removal;
 mod restore;
 mod review;
+mod shared;
 pub(crate) mod subscribers;
 
 pub use self::{
     buckets::ask_buckets,
     copies::ask_holders,
+    first_use::ask_once,
     lost::LostDeliveries,
+    removal::{find_removals, record_removal},
     restore::{Decision, confirm, take_bundle},
     review::{Awaited, Review},
 };

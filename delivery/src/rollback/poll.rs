@@ -1,8 +1,8 @@
 //! Asks the holders of many hosted homes, without a long wait for silent ones.
 
 use std::{
-    collections::HashMap,
-    path::Path,
+    collections::{BTreeSet, HashMap},
+    path::{Path, PathBuf},
     sync::{
         Mutex,
         atomic::{AtomicUsize, Ordering},
@@ -20,6 +20,28 @@ const THREADS_MAX: usize = 8;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 /// Number of silent buckets in a row after which the others at their endpoint are not asked.
 const SILENCES_MAX: usize = 16;
+
+/// Homes, with the names of the holders that this process has compared them with, or has tried to.
+static COMPARED: Mutex<BTreeSet<(PathBuf, String)>> = Mutex::new(BTreeSet::new());
+
+pub(super) fn was_compared(home: &Path, holder: &Settings) -> bool {
+    let compared = COMPARED.lock().expect("no panic while it is held");
+    compared.contains(&(home.to_owned(), holder.name.to_string()))
+}
+
+/// Like [`poll`], but spares these holders a further request before the first signature.
+pub(super) fn compare(
+    holders: &[(&Path, Settings)],
+    ask: impl Fn(&Path, &Settings) -> Result<(), DeliveryError> + Sync,
+) {
+    poll(holders, ask);
+    let mut compared = COMPARED.lock().expect("no panic while it is held");
+    compared.extend(
+        holders
+            .iter()
+            .map(|(home, holder)| (home.to_path_buf(), holder.name.to_string())),
+    );
+}
 
 /// Calls `ask` for each home with its holder. A holder that cannot be read proves nothing.
 pub(super) fn poll(

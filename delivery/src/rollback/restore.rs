@@ -9,7 +9,7 @@ use tlog::{
     hosted,
 };
 
-use super::{LostDeliveries, Review, is_stopped};
+use super::{LostDeliveries, Review, is_stopped, leftovers};
 use crate::{
     Account, DeliveryError, Fingerprint, files,
     pause::{Overruled, Pause, Reason, own_log},
@@ -21,7 +21,7 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub struct Decision {
     pub revoke: Vec<Fingerprint>,
-    /// True to sign again although somebody may have further entries.
+    /// True to sign again although somebody may have further entries. After a fork, this revokes all subscribers.
     pub force: bool,
 }
 
@@ -50,6 +50,11 @@ pub fn confirm(
         }
     }
     restore.pause.revoked.extend(&decision.revoke);
+    if decision.force && restore.pause.is_forked {
+        // The other history may have revoked any of them.
+        let all = subscribers.iter().map(|one| one.fingerprint);
+        restore.pause.revoked.extend(all);
+    }
     restore.pause.is_confirmed = true;
     restore.pause.actor = actor.map(str::to_owned);
     let mut review = restore.settle()?;
@@ -140,7 +145,7 @@ impl Restore {
         Ok(())
     }
 
-    /// Makes the account follow the log.
+    /// Applies the changes in the log to the account.
     pub(super) fn replay(&mut self) -> Result<Recap, DeliveryError> {
         let recap = self.recap()?;
         let removed = self.account().replay(&recap)?;
@@ -168,10 +173,13 @@ impl Restore {
         if self.pause.is_forked || self.pause.proven > size {
             overruled.checkpoints.extend(self.pause.checkpoints.clone());
         }
+        if self.recap()?.was_removed {
+            overruled.taken_back_ms = snapshot::clock::now_ms();
+        }
         overruled.write(home)
     }
 
-    /// Each step can be repeated, and the last one ends the pause.
+    /// Ends the pause, in the last of its steps. The others are idempotent, so a retry is safe.
     fn resume(&mut self) -> Result<(), DeliveryError> {
         // Members of the federation can have further entries.
         match tlog::confirm_log(&self.home) {
@@ -185,6 +193,7 @@ impl Restore {
         if self.pause.reason(home)? != Reason::Claim {
             self.account().close_tickets()?;
         }
+        leftovers::set_aside(home)?;
         // A damaged list must not keep the tenant stopped.
         let mut lost = LostDeliveries::read(home).unwrap_or_default();
         let delivered = recap.history.deliveries.iter().map(|one| one.seq);

@@ -1,4 +1,4 @@
-//! Everything that the operator sees before it confirms a restore.
+//! Summary that the operator reviews before confirming a restore.
 
 use std::{collections::BTreeSet, fmt, path::Path};
 
@@ -109,7 +109,7 @@ impl fmt::Display for Awaited {
             Self::Proven { entries } => write!(f, "a checkpoint proves further entries: {entries}"),
             Self::Bucket => f.write_str("the log in the tenant's bucket has not been read"),
             Self::Removed => f.write_str("the tenant was removed, and returns only by force"),
-            Self::Forked => f.write_str("the two histories cannot be joined"),
+            Self::Forked => f.write_str("the two histories cannot be joined: remove the tenant and invite it again. Force revokes all its subscribers, and no node with the other history can subscribe again"),
         }
     }
 }

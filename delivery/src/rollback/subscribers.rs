@@ -10,7 +10,7 @@ use tlog::{
 
 use super::{is_stopped, restore::Restore};
 use crate::{
-    DeliveryError,
+    DeliveryError, History,
     format::wire::{Answer, Offer, Refusal},
     pause::{Overruled, Pause, own_log},
 };
@@ -60,7 +60,12 @@ impl Sender<'_> {
         restore.settle().map(drop)
     }
 
-    /// Takes entries from any node, because their signatures prove them. Without such, a stranger learns and changes nothing.
+    fn has_subscribed(&self) -> Result<bool, DeliveryError> {
+        let history = History::read(&own_log(self.home)?)?;
+        Ok(history.subscribers.iter().any(|one| one.node == self.node))
+    }
+
+    /// Accepts entries from any node, because they are signed. Without valid entries, an unknown node learns and changes nothing.
     pub(crate) fn offers(&self, offer: &Offer) -> Result<Answer, DeliveryError> {
         let checkpoint = UnverifiedCheckpoint::parse(&offer.checkpoint);
         let copy = Excerpt {
@@ -71,7 +76,8 @@ impl Sender<'_> {
         let unchanged = self.refusal.map_or(Answer::Done, Answer::Refused);
         let matters = match copy.compare(&own_log(self.home)?)? {
             Relation::Longer => true,
-            Relation::Contradicts => self.refusal.is_none(),
+            // A node that only the other history has would get nothing, and nobody would know.
+            Relation::Contradicts => self.refusal.is_none() || !self.has_subscribed()?,
             Relation::Contained => hosted::is_paused(self.home)?,
             Relation::Unproven => false,
         };

@@ -164,7 +164,8 @@ impl<'a> Copier<'a> {
 
     /// Marks a copy in a directory or bucket as forgotten, if a restored home has no record of it.
     pub fn forget_lost(&self, root: &Cid) -> Result<(), CopyError> {
-        let (home, settings) = (self.caller.home, &self.settings);
+        let home = self.caller.home;
+        let settings = &self.settings;
         if !matches!(settings.address, Address::Directory(_) | Address::Bucket(_))
             || Records::read(home.path(), &settings.name)?
                 .get(root)

@@ -73,7 +73,7 @@ fn replace(
     record: impl FnOnce(&OwnLog<'_>) -> Result<Recorded, Error>,
 ) -> Result<(NewKey, PathBuf), Error> {
     let home = session.open_home()?;
-    delivery::rollback::check(home.path())?;
+    session.check_rollback(&home)?;
     tlog::confirm_log(&home)?;
     let recorded = record(&OwnLog::new(&home, session.id.into_bytes()))?;
     session.log_entry.submit(&home);

@@ -188,8 +188,9 @@ impl Session {
         }
     }
 
-    /// Pauses the home of a hosted tenant that is older than the roster of its server. Fails if it is paused.
+    /// Pauses the home of a hosted tenant that is older than the roster or its holders. Fails if it is paused.
     pub fn check_rollback(&self, home: &Home) -> Result<(), Error> {
+        delivery::rollback::ask_once(home.path(), self.id.into_bytes());
         Ok(delivery::rollback::check(home.path())?)
     }
 

@@ -50,6 +50,8 @@ pub fn stopped(service: &Service) -> Result<Vec<Arc<Tenant>>> {
     let mut tenants = service.tenants.all()?;
     // A log that cannot be read is another problem, which must not hold up the other tenants.
     tenants.retain(|tenant| rollback::is_stopped(&tenant.home).unwrap_or(false));
+    let homes = Vec::from_iter(tenants.iter().map(|tenant| tenant.home.as_path()));
+    rollback::find_removals(&service.roster()?, &homes, service.session());
     Ok(tenants)
 }
 
@@ -105,6 +107,14 @@ pub fn confirm(
     tenant: &Tenant,
     decision: &Decision,
 ) -> Result<RestoreStatus> {
+    // A client of the API need not have asked for the list.
+    if token.is_some() {
+        rollback::find_removals(
+            &service.roster()?,
+            &[tenant.home.as_path()],
+            service.session(),
+        );
+    }
     let review = rollback::confirm(&tenant.home, service.session(), token, decision)?;
     let mut status = RestoreStatus::new(tenant, review.clone());
     if review.awaited.contains(&rollback::Awaited::Bucket) {

@@ -1,9 +1,9 @@
-//! A server that is restored from a backup, and subscribers that only say so.
+//! Tests restoring a server from a backup, and subscribers that falsely claim a longer log.
 
-use std::{fs, sync::Arc};
+use std::{fs, sync::Arc, time::Duration};
 
 use delivery::{
-    DeliveryError,
+    Account, DeliveryError,
     client::Client,
     format::wire::{Answer, Ask, Offer, Refusal},
     subscription,
@@ -18,6 +18,7 @@ use tlog::{Event, OwnLog};
 
 use super::service::{Service, notes, run, sync};
 
+const SESSION: [u8; 16] = *b"\x01\x9b\x7c\x5e\x9d\x08\x7c\xc3\x98\xc4\xdc\x0c\x0c\x07\x39\x8f";
 const ACME: &str = "tenants/acme";
 const ALL: [&str; 2] = ["home", "tenants"];
 
@@ -25,6 +26,25 @@ impl Service {
     fn without_files() -> Self {
         let service = Self::start();
         service.operator.write("uploads/1/scan.bin", "small");
+        service
+    }
+
+    /// Returns a stopped server that has delivered once to acme, which has no node, and to a holder.
+    fn with_vault() -> Self {
+        let mut service = Self::without_files();
+        service.server = None;
+        for line in [
+            "--home node init",
+            "tenant add acme --id 1 --to node/recipients.txt",
+            "copy add vault ./vault",
+            "plan remove nightly --yes",
+            "plan add nightly sqlite:app.db --each-tenant tenants.id --copy-to vault --keep-last 2",
+            "run nightly",
+        ] {
+            run(&service.operator, line).succeeded();
+        }
+        service.back_up(&[]);
+        service.server = None;
         service
     }
 
@@ -114,10 +134,7 @@ fn nodes_return_the_entries_with_their_revocations_and_subscriptions() {
     let (later, _) = service.further_node();
     // More than fit into one request.
     let home = Home::open(&service.operator.path(ACME)).expect("a home");
-    let log = OwnLog::new(
-        &home,
-        *b"\x01\x9b\x7c\x5e\x9d\x08\x7c\xc3\x98\xc4\xdc\x0c\x0c\x07\x39\x8f",
-    );
+    let log = OwnLog::new(&home, SESSION);
     (log.record(tlog::now_ms(), &vec![Event::success(Action::READ); 300])).expect("records");
     sync(&acme);
     sync(&later);
@@ -142,6 +159,24 @@ fn nodes_return_the_entries_with_their_revocations_and_subscriptions() {
     let listed = &of_type(&objects, "restored_home")[0];
     assert_eq!(listed["revoked"][0], revoked);
     assert_eq!(listed["subscribers"].as_array().map(Vec::len), Some(2));
+    service.assert_delivers(&[&acme, &later]);
+}
+
+#[test]
+fn roster_takes_no_later_subscriber_for_revoked_because_the_backup_lacks_it() {
+    let mut service = Service::without_files();
+    let acme = service.acme();
+    service.back_up(&[&acme]);
+    let (later, _) = service.further_node();
+    sync(&later);
+    sync(&acme);
+    service.go_back(&[ACME]);
+    service.restart_for(&[&acme]);
+    sync(&acme);
+    run(&service.operator, "status").failed(1, "confirm-restore");
+    service.redirect(&later);
+    sync(&later);
+    service.confirm("--yes").succeeded();
     service.assert_delivers(&[&acme, &later]);
 }
 
@@ -236,6 +271,19 @@ fn later_delivery_at_the_holder_of_the_plan_stops_a_reset_server_once() {
     }
     service.back_up(&[]);
     service.deliver();
+    for line in [
+        "tenant invite acme",
+        "tenant suspend acme",
+        "--home tenants/acme export uploads/1",
+        "--home tenants/acme log key rotate",
+    ] {
+        service.go_back(&ALL);
+        service.hide_copy();
+        let before = service.checkpoint();
+        let refused = run(&service.operator, line);
+        assert!(refused.stderr.contains("confirm-restore"), "{refused:#?}");
+        assert_eq!(service.checkpoint(), before, "{line}");
+    }
     service.go_back(&ALL);
     service.hide_copy();
     let before = service.checkpoint();
@@ -283,6 +331,7 @@ fn restored_roster_gives_no_tenant_the_next_row_with_its_id() {
         .operator
         .sqlite("app.db", "INSERT INTO tenants VALUES (1)");
     service.go_back(&["home"]);
+    run(&service.operator, "status").failed(1, "tenant leave acme");
     run(&service.operator, "run nightly").failed(1, "deliveries are stopped");
     run(&service.operator, "tenant resume acme --accept-row").succeeded();
     run(&service.operator, "status").succeeded();
@@ -357,4 +406,93 @@ fn copy_of_a_lost_delivery_goes_after_the_earlier_ones() {
         assert_eq!(fs::read_dir(&records).expect("lists").count(), count);
     }
     run(&service.operator, "copy test vault").succeeded();
+}
+
+#[test]
+fn backup_over_the_homes_stops_them_and_the_confirmation_clears_its_leftovers() {
+    let mut service = Service::with_vault();
+    service.deliver();
+    service.go_back(&["home"]);
+    let operator = &service.operator;
+    copy(&operator.path("backup/tenants"), &operator.path(""));
+    run(operator, "status").failed(1, "confirm-restore");
+    service.confirm("--yes").succeeded();
+    let home = Home::open(&operator.path(ACME)).expect("a home");
+    let records = operator.path(&format!("vault/{}/snapshots", home.peer_id()));
+    // Nobody has returned the entry of the second delivery, so no rule may delete its copy.
+    for _ in 0..3 {
+        service.deliver();
+        assert_eq!(fs::read_dir(&records).expect("lists").count(), 3);
+    }
+    run(operator, "copy test vault").succeeded();
+}
+
+#[test]
+fn holder_keeps_a_removal_that_the_restored_roster_lacks() {
+    let mut service = Service::with_vault();
+    run(&service.operator, "tenant remove acme --yes").succeeded();
+    service.go_back(&ALL);
+    service.hide_copy();
+    run(&service.operator, "run nightly").failed(1, "was removed");
+    service.go_back(&ALL);
+    service.confirm("--yes").failed(1, "was removed");
+    service.confirm("acme --force --yes").succeeded();
+    service.deliver();
+}
+
+#[test]
+fn later_subscriber_shows_a_begun_departure_or_its_other_history() {
+    let mut service = Service::without_files();
+    run(&service.operator, "tenant add acme --id 1").succeeded();
+    service.back_up(&[]);
+    let acme = service.acme();
+    let home = Home::open(&service.operator.path(ACME)).expect("a home");
+    let account = Account::new(&home, SESSION);
+    account
+        .begin_leaving(Duration::from_secs(60))
+        .expect("begins");
+    run(&acme, "sync");
+    service.go_back(&ALL);
+    service.restart_for(&[]);
+    let redirect = |service: &Service| {
+        run(
+            &acme,
+            &format!("subscribe --address {}", service.server().tcp()),
+        );
+        run(&acme, "sync");
+    };
+    redirect(&service);
+    let listed = service.confirm("--dry-run").succeeded().stdout;
+    assert!(listed.contains("tenant leave"), "{listed}");
+
+    service.go_back(&ALL);
+    service.confirm("--yes").succeeded();
+    service.restart_for(&[]);
+    redirect(&service);
+    run(&service.operator, "status").failed(1, "continues with the history of this home");
+}
+
+#[test]
+fn force_after_a_fork_returns_no_key_that_the_other_history_has_revoked() {
+    let mut service = Service::without_files();
+    let _first = service.acme();
+    let (stolen, revoked) = service.further_node();
+    service.back_up(&[]);
+    service.operator.ok(&["tenant", "revoke", "acme", &revoked]);
+    let (later, _) = service.further_node();
+    sync(&later);
+    service.go_back(&ALL);
+    service.confirm("--force --yes").exited(0, "--revoke");
+    service.restart_for(&[]);
+    let address = service.server().tcp();
+    run(&later, &format!("subscribe --address {address}"));
+    run(&later, "sync");
+    run(&service.operator, "status").failed(1, "revokes its subscribers");
+    assert!(service.encrypts_to(&stolen));
+
+    service.confirm("acme --force --yes").succeeded();
+    let fresh = Sandbox::empty();
+    service.subscribe(&fresh, "acme");
+    service.assert_delivers(&[&fresh]);
+    assert!(!service.encrypts_to(&stolen));
 }

@@ -9,7 +9,7 @@ use std::{
     io,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 
 use snapshot::{disk::durable_file, federation::Federation};
@@ -34,6 +34,30 @@ pub fn is_copied(home: &Path) -> Result<bool, LogError> {
         recorded => recorded.map_err(|cause| LogError::io("read", &record(home), cause))?,
     };
     Ok(recorded != log_identity(home)?)
+}
+
+/// Returns true if a backup was written over the files of the log, with its times, as by `cp -a` or `rsync -a --inplace`.
+///
+/// Each checkpoint is a new file, so its content is never older than the file. New owners, modes and links change neither time.
+pub(crate) fn is_overwritten(home: &Path) -> bool {
+    let check = || {
+        let file = fs::metadata(own_dir(home).join("checkpoint")).ok()?;
+        let written = file.modified().ok()?;
+        let changed = Duration::new(
+            file.ctime().try_into().ok()?,
+            file.ctime_nsec().try_into().ok()?,
+        );
+        // If the clock jumps back during a write, the time of the last change does too.
+        let created = file.created().ok()?.min(SystemTime::UNIX_EPOCH + changed);
+        // Some file systems round only the time of the content.
+        let precision = Duration::from_millis(if file.mtime_nsec() == 0 { 2000 } else { 20 });
+        // In a moved or copied home, `entries` is younger than the content as well.
+        Some(
+            created.duration_since(written).ok()? > precision
+                && fs::metadata(entries(home)).ok()?.created().ok()? < written,
+        )
+    };
+    check() == Some(true)
 }
 
 /// Returns a text that differs for each copy of the log.

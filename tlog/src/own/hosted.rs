@@ -1,7 +1,7 @@
 //! The rollback guard of a home whose log goes to the subscribers of a tenant.
 //!
 //! The home cannot ask them for a later state, and the entries that it lacks can revoke keys. So it is *paused* if it is a
-//! copy, or has the file `HOME/log/own/paused`, and only [`OwnLog::resume`](crate::OwnLog::resume) ends that.
+//! copy, was overwritten, or has the file `HOME/log/own/paused`, and only [`OwnLog::resume`](crate::OwnLog::resume) ends that.
 
 use std::path::{Path, PathBuf};
 
@@ -28,7 +28,7 @@ pub fn is_paused(home: &Path) -> Result<bool, LogError> {
     let path = pause_file(home);
     let exists = path.try_exists();
     Ok(exists.map_err(|cause| LogError::io("read", &path, cause))?
-        || (is_hosted(home) && is_copied(home)?))
+        || (is_hosted(home) && (is_copied(home)? || copy_detection::is_overwritten(home))))
 }
 
 /// Pauses a log durably. Keeps the content of an existing [`pause_file`].

@@ -12,7 +12,7 @@ impl OwnLog<'_> {
         }
     }
 
-    /// Appends entries, and then ends the pause. So no other entry gets before them.
+    /// Appends entries, and only then ends the pause, so that no other entry can precede them.
     pub fn resume(&self, now_ms: u64, events: &[Event]) -> Result<(), LogError> {
         let recorded = self.record_while_paused(now_ms, events);
         // If returned entries have changed the key, the pause must not prevent its recovery.

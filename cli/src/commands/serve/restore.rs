@@ -17,6 +17,7 @@ use serve::{
 use crate::{context::Context, output::is_confirmed};
 
 const EFFECT: &str = "lets the listed subscribers and keys have all later deliveries";
+const LATER_CHANGES: &str = "Let nodes that subscribed after the backup sync before you confirm, or the log forks. If the list still has a subscriber that you have revoked, add `--revoke FINGERPRINT`.";
 
 /// List the subscribers of restored or copied homes, and let deliveries go on
 ///
@@ -72,6 +73,12 @@ impl ConfirmRestoreArgs {
         if listed.is_empty() && failure.is_none() {
             context.note("no restore needs a confirmation");
         }
+        if listed
+            .iter()
+            .any(|(_, status)| !status.subscribers.is_empty())
+        {
+            context.note(LATER_CHANGES);
+        }
         if !listed.is_empty() && !self.dry_run {
             if !self.yes && !is_confirmed(&context.ui, EFFECT, "confirm") {
                 return Err(Error::failed("not confirmed; the deliveries stay stopped")
@@ -104,7 +111,7 @@ impl ConfirmRestoreArgs {
         Ok(())
     }
 
-    /// Goes on after a tenant has failed.
+    /// Confirms the restore of each listed tenant, even if some of them fail.
     fn confirm_all(
         &self,
         context: &Context,
@@ -138,7 +145,7 @@ impl ConfirmRestoreArgs {
                 "tenants that may have entries which the server lacks: {waiting}"
             ))
             .with_hint(
-                "keep the server running: each continues by itself when its nodes have synced. For a node of an earlier release, pass its log with `--bundle FILE`. If nobody has further entries, add `--force`; otherwise that forks the log for good",
+                "keep the server running: each continues by itself when its nodes have synced, but a key that was not listed needs another confirmation. For a node of an earlier release, pass its log with `--bundle FILE`. If nobody has further entries, add `--force`; otherwise that forks the log for good",
             )),
         }
     }
