@@ -54,7 +54,7 @@ pub fn update(
     }
 }
 
-/// Each answer begins with the last known entry, so that a fork shows at once.
+/// Appends the server's new entries to the local copy. Each request includes the last known entry, to detect a fork at once.
 fn fetch(
     home: &Path,
     subscription: &Subscription,

@@ -181,6 +181,35 @@ pub(crate) fn suspension(home: &Path) -> Option<bool> {
     settings.get("suspended").map_or(Some(false), Item::as_bool)
 }
 
+/// Returns true if `tenant.toml` has only known names, with values of their types. The server checks the values.
+pub(crate) fn has_known_settings(home: &Path) -> bool {
+    let has_only = |item: &Item, names: &str, fits: fn(&Item) -> bool| {
+        item.as_table_like().is_some_and(|table| {
+            table
+                .iter()
+                .all(|(name, value)| names.split(' ').any(|one| one == name) && fits(value))
+        })
+    };
+    let Ok(document) = settings(&home.join(SETTINGS)) else {
+        return false;
+    };
+    document.iter().all(|(name, item)| match name {
+        "suspended" => item.is_bool(),
+        "roots" | "urls" | "listen" => item.is_array(),
+        "quota" => has_only(
+            item,
+            "jobs job_seconds job-seconds bandwidth",
+            Item::is_integer,
+        ),
+        "maintenance" => has_only(
+            item,
+            "verify prune archive_log archive-log time_zone time-zone",
+            Item::is_str,
+        ),
+        _ => false,
+    })
+}
+
 /// Returns the limit of a tenant in bytes per second.
 pub(crate) fn bandwidth(home: &Path) -> Option<u64> {
     let rate = setting(home, &["quota", "bandwidth"]).as_integer()?;

@@ -74,7 +74,7 @@ impl Rekey<'_> {
                 solution,
             });
             match is_done {
-                // An earlier version cannot say. It withdraws the keys that a node brought.
+                // Earlier servers refuse this request as malformed, but withdraw the keys that a node brought anyway.
                 Ok(true) | Err(DeliveryError::Refused(Refusal::Malformed)) => {
                     subscription.keys.retiring.retain(|other| *other != key);
                     subscription.keys.retired.push(key);

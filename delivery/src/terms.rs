@@ -56,7 +56,7 @@ impl Terms {
 }
 
 impl Offer {
-    /// Returns false if the node knows a longer log, which a new entry would fork.
+    /// Logs the missing promises and addresses. Returns false instead if the node knows a longer log, which a new entry would fork.
     fn write(&self, path: &Path, session: [u8; 16], from: u64) -> Result<bool, DeliveryError> {
         if tlog::open_own(path)?.is_none_or(|log| log.head().size <= from) {
             return Ok(false);

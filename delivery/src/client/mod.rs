@@ -119,13 +119,18 @@ impl Client {
 
     fn ask_routes(&self, request: &[u8]) -> Result<Answer, DeliveryError> {
         let (count, first) = (self.routes.len(), self.preferred.get());
-        let (mut reasons, mut is_unknown) = (Vec::new(), false);
+        let mut reasons = Vec::new();
+        let mut refused = None;
         for position in (first..count).chain(0..first) {
             let answer = self.send(&self.routes[position], request)?;
             let parse = |bytes: Vec<u8>| Answer::parse(&bytes).ok_or("not a server".into());
             match answer.and_then(parse) {
                 // An address such as 127.0.0.1 can lead to another server.
-                Ok(Answer::Refused(Refusal::Unknown)) => is_unknown = true,
+                Ok(Answer::Refused(Refusal::Unknown)) => {
+                    refused = refused.or(Some(Refusal::Unknown))
+                }
+                // The home of the tenant may have moved to the server at another address.
+                Ok(Answer::Refused(Refusal::Failed)) => refused = Some(Refusal::Failed),
                 Ok(answer) => {
                     self.preferred.set(position);
                     return match answer {
@@ -136,9 +141,9 @@ impl Client {
                 Err(cause) => reasons.push(self.routes[position].describe(&*cause)),
             }
         }
-        Err(match is_unknown {
-            true => Refusal::Unknown.into(),
-            false => DeliveryError::Unreachable(reasons.join("; ")),
+        Err(match refused {
+            Some(refusal) => refusal.into(),
+            None => DeliveryError::Unreachable(reasons.join("; ")),
         })
     }
 

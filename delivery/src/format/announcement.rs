@@ -23,7 +23,7 @@ pub fn subjects(addresses: &[Address]) -> Vec<Cid> {
     inline(text.as_bytes())
 }
 
-/// Skips lines that are no address for this version.
+/// Parses the addresses, and skips those that this version does not understand.
 #[must_use]
 pub fn parse(subjects: &[Cid]) -> Vec<Address> {
     let bytes = inlined(subjects);

@@ -10,13 +10,13 @@ const ROUTINE_ROWS_MAX: u64 = 10;
 const TRANSIENT: &[&str] = &[
     "basket", "cache", "cart", "lock", "outbox", "queue", "session", "token",
 ];
-/// Words that can stand beside those. Any other can change the meaning, as in `therapy_sessions`.
+/// Words that may accompany a [`TRANSIENT`] word. Any other word can change the meaning, as in `therapy_sessions`.
 const NEUTRAL: &[&str] = &[
     "access", "app", "auth", "django", "email", "entries", "entry", "item", "job", "line", "login",
     "mail", "message", "oauth", "password", "product", "refresh", "reset", "shop", "shopping",
     "task", "user", "web",
 ];
-/// Maximum number of rows of a table whose name excuses the loss of nearly all of them.
+/// Maximum number of rows of a transient table for which losing nearly all of them is routine.
 const EMPTIED_ROWS_MAX: u64 = 1000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,7 +89,8 @@ impl Contents {
         earlier.tables.iter().filter_map(loss).collect()
     }
 
-    /// Sorts the [`losses`](Self::losses). Those of a few rows are routine while they add up to less than a third of all rows.
+    /// Classifies the [`losses`](Self::losses). Small losses are routine if the total, apart from normal
+    /// turnover, is below a third of all rows.
     #[must_use]
     pub fn compare(&self, earlier: &Self) -> Shrinkage {
         let losses = self.losses(earlier);

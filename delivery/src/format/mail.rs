@@ -1,11 +1,12 @@
-//! Undoes what mail and chat programs do to a long word. A checksum must decide which reading is right.
+//! Undoes the encoding, wrapping and quoting that mail and chat programs apply to a ticket. The caller picks
+//! the right result by its checksum.
 
 use data_encoding::{BASE64, HEXUPPER_PERMISSIVE};
 use zeroize::Zeroizing;
 
-/// Least length of the first line of a part in Base64.
+/// Minimum length of the first line of a Base64 part.
 const BASE64_LINE_MIN: usize = 40;
-/// Maximum length of an entity of HTML, between `&` and `;`.
+/// Maximum length of an HTML entity, between `&` and `;`.
 const ENTITY_LEN_MAX: usize = 8;
 
 /// Passes each possible reading of a mail to `read`. Headers are not needed, because people paste mails without them.
@@ -50,7 +51,7 @@ fn base64_parts(text: &str) -> String {
     plain
 }
 
-/// Removes marks such as `Ann> ` before each line, and the line breaks in a string of JSON.
+/// Joins the lines, without quote prefixes such as `Ann> ` and without JSON's escaped line breaks.
 fn without_quoting(text: &str) -> String {
     let lines = text.lines().flat_map(|line| line.split("\\n"));
     lines

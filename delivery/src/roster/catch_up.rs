@@ -10,7 +10,7 @@ use std::{
 use snapshot::name::Name;
 
 use super::{
-    Cause, Result, Roster, Tenant, changes,
+    Cause, Result, Roster, Tenant,
     database::{self, Database},
     guard, intake, lost_row,
     places::{self, Place, local_name},
@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{DeliveryError, homes};
 
-/// Number of readings of a home while others write theirs first. Theirs are then new enough.
+/// Maximum number of attempts to read a home while concurrent updates keep winning. After that, their result is recent enough.
 const READINGS_MAX: usize = 8;
 
 /// Reason to look at a directory. It decides between two directories with copies of one home.
@@ -90,7 +90,7 @@ impl Roster {
         }
     }
 
-    /// Takes the log and the subscribers of a tenant as its home has them now, even if they are older. Ends no stop.
+    /// Resets the roster's log position and subscribers of a tenant to those in its home, even if they are older. Keeps its stops.
     pub fn accept_home(&self, name: &str) -> Result<()> {
         let Some(Place { path, .. }) = self.read(|sql| places::named(sql, name))? else {
             return Ok(());
@@ -154,7 +154,7 @@ impl Roster {
                     Ok(true)
                 )
             };
-            // A copy of a server works with its own roster, whichever the directory names.
+            // Prefer an open roster: a copied server must use its own, even if the directory still names the original.
             let open = Database::all_shared().into_iter();
             let roster = (open.map(|database| Self { database }).find(has_it))
                 .or_else(|| Self::open(&owner(directory)?).ok())?;
@@ -209,7 +209,8 @@ impl Roster {
         (unseen.values()).try_for_each(|place| self.visit(&place.path, Purpose::View))
     }
 
-    /// Lets commands in the homes of a directory find this roster, unless they find another one that has them.
+    /// Points a directory of tenants at this server, so that commands in its homes find the roster. Keeps a
+    /// valid pointer to another server.
     fn mark(&self, directory: &Path) -> Result<()> {
         if !self.database.is_in_memory
             && homes::server_of(directory).as_deref() != Some(self.home())
@@ -262,7 +263,7 @@ impl Roster {
         self.store(path, place.as_ref(), Some(&stamp), &reading)
     }
 
-    /// Returns the tenant whose home has come to a path: by a move, or as a copy of the same name.
+    /// Returns the previous place of the home at `path`, if it was moved there, or copied under the same name.
     fn earlier_place(&self, path: &Path, present: Option<&Place>) -> Result<Option<Place>> {
         let log = reading::identity(path);
         if present.is_some_and(|place| place.log == log) {
@@ -314,8 +315,8 @@ impl Roster {
         }
         // A pause that cannot be read still keeps the home from signing, and a round then names the error.
         let pause = stamp.and_then(|_| guard::stop(path, local_name(path)).ok());
-        // For a known tenant, the home can be older than a decision in the roster.
-        let row_change = place.is_none().then(|| lost_row::read(path)).flatten();
+        // A home that is behind can also be that of another tenant.
+        let binding = lost_row::read(path).filter(|_| !matches!(reading, Reading::Behind));
         self.write(|sql| {
             if places::at(sql, path)?.as_ref() != place {
                 return Ok(false);
@@ -324,18 +325,20 @@ impl Roster {
                 Some(place) => place.name.clone(),
                 None => places::add(sql, path)?,
             };
-            if let Some(change) = &row_change {
-                changes::stop(sql, &name, &lost_row::stop(path, &name, change, reading))?;
-            }
             if let Some(pause) = &pause {
                 intake::take_pause(sql, &name, pause.as_ref())?;
             }
-            intake::take(sql, &name, stamp, reading).map(|()| true)
+            intake::take(sql, &name, stamp, reading)?;
+            if let Some((copy, change)) = &binding {
+                lost_row::take(sql, path, &name, copy, *change)?;
+            }
+            Ok(true)
         })
     }
 }
 
-/// Returns the server that a directory names, if its roster has the directory. A copied directory names that of the original.
+/// Returns the server that a directory names, if its roster has the directory. This rules out a copy, which
+/// still names the original's server.
 fn owner(directory: &Path) -> Option<PathBuf> {
     let server = homes::server_of(directory)?;
     database::peek(&server, |sql| places::has_directory(sql, directory))?.then_some(server)

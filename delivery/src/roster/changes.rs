@@ -1,16 +1,18 @@
 //! Records the outcomes of rounds and the decisions of the operator. Each function ignores a name that is no tenant.
 
+use std::path::Path;
+
 use rusqlite::params;
 
 use super::{
-    Attempt, Result, Roster, Stop, StopKind, places,
+    Attempt, Result, Roster, Stop, StopKind, places, reading,
     sql::{Sql, number},
 };
 
 impl Roster {
     /// Replaces the last attempts of a plan, by the names of the tenants. Does not wait for the disk.
     pub fn record(&self, plan: &str, attempts: &[(&str, Attempt)]) -> Result<()> {
-        // A delivery that the roster found only later would end the failure.
+        // Catch up first. Otherwise, an older delivery that the roster finds later would clear the new failure.
         for (name, _) in attempts {
             if let Some(place) = self.read(|sql| places::named(sql, name))?
                 && let Err(error) = self.catch_up_at(&place.path, Some(&place))
@@ -27,7 +29,7 @@ impl Roster {
         self.write_durably(|sql| sql.run(update, [plan]))
     }
 
-    /// Stops a tenant. If it has a stop of this kind, only the time of that one stays. Durable on return.
+    /// Stops a tenant. Replaces an existing stop of the same kind, but keeps its start time. Durable on return.
     pub fn stop(&self, name: &str, new: &Stop) -> Result<()> {
         let is_same = |old: &Stop| {
             (old.kind, &old.text, &old.hint, &old.detail)
@@ -52,6 +54,25 @@ impl Roster {
         let update = "UPDATE tenants SET bound_row = ?2 WHERE name = ?1";
         self.write_durably(|sql| {
             (rows.iter()).try_for_each(|(name, row)| sql.run(update, (name, row)))
+        })
+    }
+
+    /// Returns true if the tenant with the log of this home was removed.
+    pub(crate) fn knows_removal(&self, home: &Path) -> Result<bool> {
+        let log = reading::identity(home);
+        let query = "SELECT 1 FROM removals WHERE log = ?1";
+        Ok(self.read(|sql| sql.value::<u8>(query, [log]))?.is_some())
+    }
+
+    /// Stops a tenant whose removal the roster has lost.
+    pub(crate) fn recall_removal(&self, name: &str) -> Result<()> {
+        let remember = "INSERT INTO removals SELECT log FROM tenants WHERE name = ?1 AND log IS NOT NULL ON CONFLICT DO NOTHING";
+        self.write_durably(|sql| {
+            sql.run(remember, [name])?;
+            sql.run(
+                "UPDATE tenants SET is_behind = TRUE WHERE name = ?1",
+                [name],
+            )
         })
     }
 

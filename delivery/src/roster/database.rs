@@ -23,11 +23,11 @@ const VERSION: u32 = 1;
 const ADDITIONS: &str = include_str!("additions.sql");
 /// Mark of the databases that the job of a tenant refuses as a source.
 const APPLICATION_ID: i32 = i32::from_be_bytes(*b"Svrn");
-/// Empty file that tells a lost roster from the first one.
+/// Empty marker file that distinguishes a lost roster from one that was never created.
 const CREATED: &str = "roster.created";
 const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 const STATEMENTS_MAX: usize = 64;
-/// With these settings, a commit waits for no disk.
+/// Connection settings, with which a commit does not wait for the disk.
 const SETTINGS: &str =
     "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA foreign_keys = ON;
     PRAGMA temp_store = MEMORY; PRAGMA journal_size_limit = 8388608";
@@ -102,7 +102,8 @@ impl Database {
             Ok::<_, Error>(connection)
         };
         let copied = |source: rusqlite::Result<Connection>| {
-            let (mut source, mut target) = (source?, empty()?);
+            let mut source = source?;
+            let mut target = empty()?;
             let version = version(&source)?;
             if version == VERSION {
                 copy(&mut source, &mut target)?;
@@ -227,7 +228,7 @@ fn create(connection: &mut Connection, is_rebuilt: bool) -> rusqlite::Result<()>
     transaction.execute_batch(ADDITIONS)?;
     transaction.pragma_update(None, "application_id", APPLICATION_ID)?;
     transaction.pragma_update(None, "user_version", VERSION)?;
-    // The time as the first revision keeps a rebuilt roster from repeating those of the lost one.
+    // Start the revision at the current time, so that a rebuilt roster does not repeat revisions of the lost one.
     let values = (now_ms(), is_rebuilt.then(now_ms));
     transaction.execute("INSERT INTO roster VALUES (?1, ?2)", values)?;
     transaction.commit()
@@ -254,7 +255,7 @@ fn copy(source: &mut Connection, target: &mut Connection) -> rusqlite::Result<()
     target.commit()
 }
 
-/// Creates an empty file. Keeps the one before it as `roster.damaged`.
+/// Moves the existing file to `roster.damaged`, and creates an empty one.
 fn replace(path: &Path) -> Result<()> {
     let cannot = DeliveryError::io("create", path);
     if path.try_exists().map_err(&cannot)? {
@@ -283,7 +284,7 @@ fn is_damage(error: &Error) -> bool {
 }
 
 fn failure(path: &Path, error: Error) -> DeliveryError {
-    // SQLite has other codes if it is the shared memory that finds no space.
+    // SQLite uses other error codes if there is no space for its shared memory.
     let has_no_space =
         || rustix::fs::statvfs(path.with_file_name("")).is_ok_and(|disk| disk.f_bavail == 0);
     let cause = match error.sqlite_error_code() {

@@ -21,7 +21,7 @@ pub fn removal_hint(name: &str) -> String {
     )
 }
 
-/// Fails if a hosted home must not sign. Pauses one of which the roster knows a later state.
+/// Fails if a hosted home must not sign. Pauses the home if the roster knows a later state.
 pub fn check(home: &Path) -> Result<(), LogError> {
     if !is_stopped(home)? {
         return Ok(());
@@ -52,7 +52,7 @@ pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryErro
     let force = format!("`souverain tenant confirm-restore {name} --force`");
     let hint = if pause.is_forked {
         format!(
-            "{force} continues with the history of this home; a node with the other one gets deliveries only after you remove the tenant and invite it again"
+            "run `souverain tenant remove {name}`, and invite the tenant again. {force} continues with the history of this home, but revokes its subscribers, and no node with the other history can subscribe again"
         )
     } else if pause.is_confirmed || kind == StopKind::Claim {
         format!(
@@ -114,7 +114,7 @@ pub(crate) fn roster_of(home: &Path) -> Option<(Roster, String)> {
     Roster::of_hosted(home).ok().flatten()
 }
 
-/// Makes the stops in the roster those of the home. After a failure, the roster catches up later.
+/// Updates the roster's stops to match the pause of the home. After a failure, the roster catches up later.
 pub(crate) fn show_in_roster(home: &Path) {
     let Some((roster, name)) = roster_of(home) else {
         return;

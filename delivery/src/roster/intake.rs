@@ -36,7 +36,7 @@ pub(super) fn take(
     )
 }
 
-/// Makes the stops for a rollback those of the home, which has the record of its pause.
+/// Updates a tenant's rollback stops to match the pause that its home records.
 pub(super) fn take_pause(sql: Sql<'_>, name: &str, pause: Option<&Stop>) -> Result<()> {
     let query = "SELECT kind FROM stops WHERE tenant = ?1";
     for kind in sql.rows(query, [name], |row| row.get::<_, StopKind>(0))? {
@@ -102,7 +102,7 @@ fn take_tenant(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
         ],
     )?;
     sql.run("DELETE FROM lost_settings WHERE tenant = ?1", [name])?;
-    if facts.lacks_settings || facts.is_suspended.is_none() {
+    if facts.lacks_settings || facts.has_invalid_settings {
         sql.run(
             "INSERT INTO lost_settings VALUES (?1, ?2)",
             (name, facts.lacks_settings),
@@ -123,35 +123,27 @@ fn take_subscribers(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
     let known = queries::subscribers(sql, name)?;
     let logged = facts.news.subscribers.values();
     let former = (logged.filter(|one| one.revoked_ms.is_some()))
-        .chain(known.iter().filter(|one| one.revoked_ms.is_none()))
+        .chain(
+            known
+                .iter()
+                .filter(|one| one.revoked_ms.is_none() && !facts.was_paused),
+        )
         .filter(|old| active.iter().all(|one| one.fingerprint != old.fingerprint));
+    let store = |fingerprint: String, node: &str, since_ms: u64, revoked_ms: Option<i64>| {
+        sql.run(put, (name, fingerprint, node, number(since_ms), revoked_ms))
+    };
     for one in former {
-        let revoked_ms = number(one.revoked_ms.unwrap_or_else(now_ms));
-        let fingerprint = one.fingerprint.to_string();
-        sql.run(
-            put,
-            (
-                name,
-                fingerprint,
-                &one.node,
-                number(one.since_ms),
-                revoked_ms,
-            ),
+        let revoked_ms = Some(number(one.revoked_ms.unwrap_or_else(now_ms)));
+        store(
+            one.fingerprint.to_string(),
+            &one.node,
+            one.since_ms,
+            revoked_ms,
         )?;
     }
-    active.iter().try_for_each(|one| {
-        let fingerprint = one.fingerprint.to_string();
-        sql.run(
-            put,
-            (
-                name,
-                fingerprint,
-                &one.node,
-                number(one.time_ms),
-                None::<i64>,
-            ),
-        )
-    })
+    active
+        .iter()
+        .try_for_each(|one| store(one.fingerprint.to_string(), &one.node, one.time_ms, None))
 }
 
 fn take_promises(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
@@ -252,7 +244,7 @@ fn end_failure(sql: Sql<'_>, name: &str, plan: &str) -> Result<()> {
     )
 }
 
-/// Keeps the recent deliveries, the one from which their first period counts, and the promises that held for them.
+/// Deletes old deliveries and promises. Keeps those needed to compute the last [`PERIODS`] periods.
 fn trim(sql: Sql<'_>, name: &str, plan: &str) -> Result<()> {
     let oldest = "SELECT seq FROM deliveries WHERE tenant = ?1 AND plan = ?2 ORDER BY seq DESC LIMIT 1 OFFSET ?3";
     let Some(oldest) = sql.value::<u64>(oldest, (name, plan, PERIODS))? else {

@@ -35,10 +35,11 @@ use rusqlite::{Connection, TransactionBehavior};
 
 use self::{database::Database, sql::Sql};
 pub use self::{
+    lost_row::LostRow,
     overview::{Group, Overview},
     records::{
-        Attempt, Cause, Checkpoint, Failure, PlanRecord, Severity, State, Stop, StopKind,
-        Subscriber, Tenant,
+        Attempt, Cause, Checkpoint, Failure, PlanRecord, RowChange, Severity, State, Stop,
+        StopKind, Subscriber, Tenant,
     },
     status::TenantStatus,
 };
@@ -119,7 +120,7 @@ impl Roster {
         self.connected(|connection| commit(connection, &work))
     }
 
-    /// Commits a change that no home could repeat.
+    /// Commits a change and waits for the disk. Use it for changes that cannot be recovered from the homes.
     fn write_durably<T>(&self, work: impl Fn(Sql<'_>) -> rusqlite::Result<T>) -> Result<T> {
         self.connected(|connection| database::durably(connection, |it| commit(it, &work)))
     }

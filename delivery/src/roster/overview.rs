@@ -9,7 +9,7 @@ use crate::{homes::Served, periods::time};
 
 /// Maximum number of tenants that the text of a group names.
 const NAMES_MAX: usize = 5;
-/// Time for which a rebuilt roster says so.
+/// Duration for which the overview mentions that the roster was rebuilt.
 const NOTE_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,9 +18,9 @@ pub struct Overview {
     pub tenants: Vec<TenantStatus>,
     /// Worst first. A tenant is in at most one group.
     pub groups: Vec<Group>,
-    /// Next time at which a promise passes.
+    /// Next deadline of any promise.
     pub next_due_ms: Option<u64>,
-    /// Facts that keep no tenant from its delivery.
+    /// Remarks that do not affect any delivery.
     pub notes: Vec<String>,
 }
 
@@ -71,7 +71,7 @@ impl Roster {
 }
 
 impl Overview {
-    /// Judges some tenants, or tenants with only some of their plans.
+    /// Computes the states of these tenants, and groups their failures. The caller can leave out tenants or plans.
     #[must_use]
     pub fn of(tenants: Vec<Tenant>, now_ms: u64) -> Self {
         let plans = tenants.iter().flat_map(|tenant| &tenant.plans);

@@ -57,7 +57,7 @@ pub(super) fn add(sql: Sql<'_>, path: &Path) -> Result<String> {
     Ok(name)
 }
 
-/// Gives a tenant another path. A tenant that had this path is gone then, until its own home is found.
+/// Changes the path of a tenant. Another tenant at that path is marked as gone, until its own home is found.
 pub(super) fn relocate(sql: Sql<'_>, place: &Place, path: &Path) -> Result<()> {
     let update =
         "UPDATE tenants SET name = ?2, path = ?3, defect = ?4, stamp = NULL WHERE path = ?1";

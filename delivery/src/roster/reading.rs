@@ -42,9 +42,12 @@ pub(super) enum Reading {
 
 pub(super) struct Facts {
     pub(super) account: State,
+    /// True if a restore went on during the reading. The account can then lack subscribers whose nodes have yet to return.
+    pub(super) was_paused: bool,
     pub(super) has_key: bool,
     /// `None` if the settings cannot be read.
     pub(super) is_suspended: Option<bool>,
+    pub(super) has_invalid_settings: bool,
     pub(super) lacks_settings: bool,
     pub(super) log: Option<([u8; 32], Head)>,
     pub(super) news: News,
@@ -70,6 +73,7 @@ pub(super) fn stamp(home: &Path) -> Option<Vec<u8>> {
     for file in [
         State::path(home),
         home.join(homes::SETTINGS),
+        files::path(home, "row.json"),
         home.join("recipients.txt"),
         log.join("checkpoint"),
         tlog::hosted::pause_file(home),
@@ -95,7 +99,8 @@ pub(super) fn identity(home: &Path) -> Option<[u8; 32]> {
     tlog::open_own(home).ok()??.node(0, 0).ok()
 }
 
-/// Fails only for a reason that says nothing about the home. `head` is the size and the root of the checkpoint.
+/// Reads a home from `head` on, which is the size and root of a checkpoint. Fails only for lack of file
+/// descriptors: other errors are defects of the home.
 pub(super) fn read(home: &Path, head: Option<(u64, [u8; 32])>) -> Result<Reading> {
     let defect = |error, cause| {
         if lacks_descriptors(&error) {
@@ -103,19 +108,33 @@ pub(super) fn read(home: &Path, head: Option<(u64, [u8; 32])>) -> Result<Reading
         }
         Ok(Reading::Defect(cause))
     };
+    let was_paused = is_paused(home);
     match State::read(home) {
         Ok(account) if account.is_blank() => Ok(Reading::Defect(Cause::AccountGone)),
-        Ok(account) => read_log(home, account, head).or_else(|error| defect(error, Cause::Damage)),
+        Ok(account) => {
+            read_log(home, account, head, was_paused).or_else(|error| defect(error, Cause::Damage))
+        }
         Err(error) => defect(error, Cause::AccountDamaged),
     }
 }
 
-fn read_log(home: &Path, account: State, head: Option<(u64, [u8; 32])>) -> Result<Reading> {
+fn is_paused(home: &Path) -> bool {
+    tlog::hosted::pause_file(home).exists()
+}
+
+fn read_log(
+    home: &Path,
+    account: State,
+    head: Option<(u64, [u8; 32])>,
+    was_paused: bool,
+) -> Result<Reading> {
     let mut facts = Box::new(Facts {
         account,
         has_key: !lacks_recipients(home),
         is_suspended: homes::suspension(home),
+        has_invalid_settings: !homes::has_known_settings(home),
         lacks_settings: !home.join(homes::SETTINGS).exists(),
+        was_paused,
         log: None,
         news: News::default(),
     });
@@ -130,6 +149,7 @@ fn read_log(home: &Path, account: State, head: Option<(u64, [u8; 32])>) -> Resul
     }
     facts.news = News::read(&log, head.map_or(0, |(size, _)| size))?;
     facts.log = Some((log.node(0, 0)?, log.head().clone()));
+    facts.was_paused |= is_paused(home);
     Ok(Reading::Sound(facts))
 }
 

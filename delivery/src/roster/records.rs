@@ -96,6 +96,16 @@ named! {
 }
 
 named! {
+    /// Reason for a stop of the kind [`StopKind::Row`]. Its name is the `detail` of the stop.
+    RowChange {
+        Vanished = "vanished",
+        Replaced = "replaced",
+        /// The row has another id.
+        Renamed = "renamed",
+    }
+}
+
+named! {
     Severity {
         Ok = "ok",
         Notice = "notice",

@@ -21,6 +21,8 @@ impl Roster {
             return Ok(());
         };
         if let Some(own) = state.id.as_ref().filter(|own| !homes::is_same_id(own, id)) {
+            let tenant = roster.tenant(&name)?.unwrap_or_default();
+            let own = tenant.released_id().unwrap_or(own);
             return Err(DeliveryError::not_allowed(
                 format!("the account of the tenant is lost, and it had the id {own}"),
                 "pass that id to write the account again",

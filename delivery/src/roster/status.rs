@@ -171,7 +171,7 @@ impl Tenant {
                 hint: Some(guard::removal_hint(self.local_name())),
             });
         }
-        // No decision about a row can be logged before the log is in order.
+        // Report a rollback first, because it prevents logging a decision about a row.
         let stop =
             (self.stops.first()).filter(|stop| stop.kind != StopKind::Row || !self.is_behind);
         let (cause, text, hint) = match stop {
@@ -196,7 +196,7 @@ impl Tenant {
             "`souverain tenant remove {} --yes` gives the tenant up",
             self.name
         );
-        let mend_account = || match &self.id {
+        let mend_account = || match self.released_id().or(self.id.as_deref()) {
             Some(id) => format!(
                 "`souverain tenant set {} --id={} --tenants {}` writes it again from the roster",
                 self.local_name(),
@@ -279,7 +279,7 @@ pub(super) fn retry_hint(plan: &PlanRecord, only: Option<&str>) -> String {
     }
 }
 
-/// Returns a text as one word of a shell.
+/// Quotes a text as one shell word.
 pub(super) fn quoted(text: &str) -> String {
     let is_plain = |letter: char| letter.is_alphanumeric() || "/._-@:+".contains(letter);
     if text.chars().all(is_plain) {

@@ -33,20 +33,21 @@ struct Server {
 
 impl Server {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = tempfile::tempdir().expect("a directory");
         for name in ["home", "a", "b"] {
-            fs::create_dir(folder.path().join(name)).unwrap();
+            fs::create_dir(folder.path().join(name)).expect("a directory");
         }
-        fs::write(folder.path().join("home/serve.toml"), "tenants = '../a'").unwrap();
-        let roster = Roster::open(&folder.path().join("home")).unwrap();
+        fs::write(folder.path().join("home/serve.toml"), "tenants = '../a'")
+            .expect("a written file");
+        let roster = Roster::open(&folder.path().join("home")).expect("a roster");
         let server = Self { roster, folder };
         for name in ["one", "two"] {
             server.add(&format!("a/{name}"));
-            server.roster.refresh().unwrap();
+            server.roster.refresh().expect("a refresh");
             server
                 .roster
                 .bind(&[(name, Some(name.to_owned()))])
-                .unwrap();
+                .expect("a binding");
         }
         server
     }
@@ -56,16 +57,16 @@ impl Server {
     }
 
     fn add(&self, path: &str) {
-        let home = Home::init(&self.path(path), &InitOptions::default()).unwrap();
-        fs::write(home.path().join("tenant.toml"), "").unwrap();
+        let home = Home::init(&self.path(path), &InitOptions::default()).expect("a home");
+        fs::write(home.path().join("tenant.toml"), "").expect("a written file");
         let account = Account::new(&home, SESSION);
-        account.set_id(path).unwrap();
-        account.promise("hourly", HOURLY).unwrap();
+        account.set_id(path).expect("an id");
+        account.promise("hourly", HOURLY).expect("a promise");
     }
 
     fn with<T>(&self, path: &str, work: impl FnOnce(Account<'_>) -> T) -> T {
         work(Account::new(
-            &Home::open(&self.path(path)).unwrap(),
+            &Home::open(&self.path(path)).expect("a home"),
             SESSION,
         ))
     }
@@ -74,8 +75,8 @@ impl Server {
     fn after(&self, script: &str) -> String {
         let mut shell = Command::new("sh");
         shell.args(["-ec", script]).current_dir(&self.folder);
-        assert!(shell.status().unwrap().success());
-        self.roster.refresh().unwrap();
+        assert!(shell.status().expect("a shell").success());
+        self.roster.refresh().expect("a refresh");
         let describe = |tenant: &Tenant| {
             let cause = tenant.obstacle().map_or("ok", |one| one.cause.name());
             format!(
@@ -84,11 +85,23 @@ impl Server {
                 tenant.row.as_deref().unwrap_or_default()
             )
         };
-        Vec::from_iter(self.roster.tenants().unwrap().iter().map(describe)).join(" ")
+        Vec::from_iter(
+            self.roster
+                .tenants()
+                .expect("the tenants")
+                .iter()
+                .map(describe),
+        )
+        .join(" ")
     }
 
     fn record(&self, name: &str) -> PlanRecord {
-        self.roster.tenant(name).unwrap().unwrap().plans.remove(0)
+        self.roster
+            .tenant(name)
+            .expect("a roster")
+            .expect("a tenant")
+            .plans
+            .remove(0)
     }
 }
 
@@ -105,7 +118,7 @@ fn deliver(account: Account<'_>) {
         selection,
         Reach::default(),
     ))
-    .unwrap();
+    .expect("success");
 }
 
 fn failed(cause: Cause) -> Attempt {
@@ -152,10 +165,13 @@ fn keeps_namesakes_in_two_directories_apart() {
     let round = server
         .roster
         .for_round(&server.path("b"), "hourly")
-        .unwrap();
+        .expect("the tenants");
     assert_eq!((round.len(), round[0].local_name()), (1, "one"));
     assert_eq!(server.after(":"), "one=one:ok one@2=:ok two=two:ok");
-    server.roster.adopt(&server.path("b")).unwrap();
+    server
+        .roster
+        .adopt(&server.path("b"))
+        .expect("an adopted directory");
     assert_eq!(server.after(":"), "one=:ok one@3=one:ok two=two:ok");
 }
 
@@ -169,7 +185,7 @@ fn takes_nothing_from_an_older_home_until_it_is_accepted() {
     assert_eq!(server.record("one").deliveries, 1);
     assert_eq!(server.after(swap), "one=one:ok two=two:ok");
     server.after(swap);
-    server.roster.accept_home("one").unwrap();
+    server.roster.accept_home("one").expect("an accepted home");
     assert_eq!(server.after(":"), "one=one:ok two=two:ok");
     assert_eq!(server.record("one").deliveries, 0);
 }
@@ -177,20 +193,26 @@ fn takes_nothing_from_an_older_home_until_it_is_accepted() {
 #[test]
 fn older_account_brings_no_revoked_key_back() {
     let server = Server::new();
-    let other = Home::open(&server.path("a/two")).unwrap();
-    let keys = other.default_recipients().unwrap();
+    let other = Home::open(&server.path("a/two")).expect("a home");
+    let keys = other.default_recipients().expect("recipients");
     server.after(": > a/one/recipients.txt");
-    let key = keys.strings().next().unwrap();
+    let key = keys.strings().next().expect("a key");
     server
         .with("a/one", |account| account.add_key(key))
-        .unwrap();
+        .expect("a subscriber");
     server.after("cp a/one/delivery/account.json .");
-    let subscriber = || server.roster.subscribers("one").unwrap().remove(0);
+    let subscriber = || {
+        server
+            .roster
+            .subscribers("one")
+            .expect("the subscribers")
+            .remove(0)
+    };
     server
         .with("a/one", |account| {
             account.remove_subscriber(subscriber().fingerprint)
         })
-        .unwrap();
+        .expect("a removal");
     assert_eq!(
         server.after("cp account.json a/one/delivery"),
         "one=one:rollback two=two:ok"
@@ -201,22 +223,26 @@ fn older_account_brings_no_revoked_key_back() {
 #[test]
 fn copies_and_idle_refreshes_change_nothing() {
     let server = Server::new();
-    let revision = server.roster.revision().unwrap();
+    let revision = server.roster.revision().expect("a revision");
     server.after("cp -a home a b; rm b/a/*/log/own/created");
     server.with("b/a/one", deliver);
-    let copy = Roster::open(&server.path("b/home")).unwrap();
-    copy.adopt(&server.path("b/a")).unwrap();
+    let copy = Roster::open(&server.path("b/home")).expect("a roster");
+    copy.adopt(&server.path("b/a"))
+        .expect("an adopted directory");
     server.with("b/a/one", deliver);
-    assert_eq!(copy.tenants().unwrap()[0].plans[0].deliveries, 2);
-
-    let in_memory = Roster::open_read_only(server.roster.home()).unwrap();
     assert_eq!(
-        in_memory.tenants().unwrap(),
-        server.roster.tenants().unwrap()
+        copy.tenants().expect("the tenants")[0].plans[0].deliveries,
+        2
     );
-    in_memory.remove("one").unwrap();
+
+    let in_memory = Roster::open_read_only(server.roster.home()).expect("a roster");
+    assert_eq!(
+        in_memory.tenants().expect("the tenants"),
+        server.roster.tenants().expect("the tenants")
+    );
+    in_memory.remove("one").expect("a removal");
     assert_eq!(server.after(":"), "one=one:ok two=two:ok");
-    assert_eq!(server.roster.revision().unwrap(), revision);
+    assert_eq!(server.roster.revision().expect("a revision"), revision);
 }
 
 #[test]
@@ -227,12 +253,19 @@ fn has_the_last_periods_of_the_log_also_after_it_was_lost() {
         for round in 0..=PERIODS + 6 {
             deliver(account);
             if round % 3 == 0 {
-                let newest = account.newest("hourly").unwrap().unwrap();
+                let newest = account
+                    .newest("hourly")
+                    .expect("a log")
+                    .expect("a delivery");
                 let receipt = Receipt::sign(&node, &newest.entry, u64::MAX >> round);
-                assert!(account.add_receipt(newest.seq, &receipt).unwrap());
+                assert!(
+                    account
+                        .add_receipt(newest.seq, &receipt)
+                        .expect("a receipt")
+                );
             }
         }
-        account.history().unwrap()
+        account.history().expect("a history")
     });
     let complete_ms = now_ms() + 8_000_000;
     let all = periods::judge(
@@ -245,20 +278,23 @@ fn has_the_last_periods_of_the_log_also_after_it_was_lost() {
     .periods;
     for notes in [0, 1] {
         assert_eq!(
-            server.roster.periods("one", complete_ms).unwrap(),
+            server
+                .roster
+                .periods("one", complete_ms)
+                .expect("the periods"),
             all[all.len() - PERIODS..]
         );
         let rows = server
             .roster
             .read(|sql| sql.value("SELECT count(*) FROM deliveries", []));
-        assert_eq!(rows.unwrap(), Some(PERIODS + 1));
+        assert_eq!(rows.expect("a count"), Some(PERIODS + 1));
         assert_eq!(server.record("one").deliveries, 37);
-        let overview = server.roster.overview(now_ms()).unwrap();
+        let overview = server.roster.overview(now_ms()).expect("an overview");
         assert_eq!(
             (overview.count(State::Holds), overview.notes.len()),
             (1, notes)
         );
-        fs::remove_file(server.path("home/delivery/roster.sqlite")).unwrap();
+        fs::remove_file(server.path("home/delivery/roster.sqlite")).expect("a removal");
     }
 }
 
@@ -269,16 +305,32 @@ fn delivery_ends_only_failures_of_the_stages_before_it() {
         ("one", failed(Cause::Database)),
         ("two", failed(Cause::Holder)),
     ];
-    server.roster.record("hourly", &attempts).unwrap();
+    server
+        .roster
+        .record("hourly", &attempts)
+        .expect("recorded attempts");
     server.with("a/one", deliver);
     server.with("a/two", deliver);
-    let groups = server.roster.overview(now_ms()).unwrap().groups;
+    let groups = server
+        .roster
+        .overview(now_ms())
+        .expect("an overview")
+        .groups;
     assert_eq!(
         (groups.len(), groups[0].key()),
         (1, "holder/hourly".to_owned())
     );
-    server.roster.forget_plan("hourly").unwrap();
-    assert!(server.roster.overview(u64::MAX).unwrap().is_healthy());
+    server
+        .roster
+        .forget_plan("hourly")
+        .expect("a forgotten plan");
+    assert!(
+        server
+            .roster
+            .overview(u64::MAX)
+            .expect("an overview")
+            .is_healthy()
+    );
 }
 
 #[test]

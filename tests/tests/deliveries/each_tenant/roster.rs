@@ -164,6 +164,10 @@ fn status_names_lost_settings_and_damaged_ones_end_no_suspension() {
         .run(&[])
         .ended(0, &["delivered", "suspended", "delivered"]);
     sandbox.ok(&["tenant", "set", "acme"]);
+    sandbox.write("tenants/bolt/tenant.toml", "suspend = true");
+    sandbox
+        .run(&["status"])
+        .exited(0, "cannot be read for bolt");
     sandbox.write("tenants/bolt/tenant.toml", "");
     assert!(!sandbox.run(&["status"]).stderr.contains("tenant.toml"));
 }
