@@ -28,4 +28,4 @@ pub use evidence::{
     tenant::{Tenant, Tenants},
 };
 pub use finding::{Finding, Fix, Status};
-pub use report::{Change, RecordedAudit, Report, Scope, audit, holders};
+pub use report::{Change, RecordedAudit, Report, Scope, audit, audit_alone, holders};

@@ -27,7 +27,19 @@ impl RecordedAudit {
 
     /// Returns the audit in the log of a home whose OSCAL results have a digest, or else the last one.
     pub fn find(home: &Home, digest: Option<&Cid>) -> Result<Option<Self>, AuditError> {
-        last_digests(home, digest)?
+        last_digests(home, |digests| {
+            digest.is_none_or(|wanted| *wanted == digests[0])
+        })?
+        .map(|digests| Self::read(home, digests))
+        .transpose()
+    }
+
+    /// Returns the last audit that [is not withheld](Report::is_withheld).
+    pub fn find_for_home(home: &Home) -> Result<Option<Self>, AuditError> {
+        let is_withheld = |digests: [Cid; 2]| {
+            Self::read(home, digests).is_ok_and(|audit| audit.report.is_withheld())
+        };
+        last_digests(home, |digests| !is_withheld(digests))?
             .map(|digests| Self::read(home, digests))
             .transpose()
     }
@@ -38,7 +50,10 @@ impl RecordedAudit {
     }
 }
 
-fn last_digests(home: &Home, wanted: Option<&Cid>) -> Result<Option<[Cid; 2]>, LogError> {
+fn last_digests(
+    home: &Home,
+    is_wanted: impl Fn([Cid; 2]) -> bool,
+) -> Result<Option<[Cid; 2]>, LogError> {
     let Some(reader) = tlog::open_own(home.path())? else {
         return Ok(None);
     };
@@ -68,9 +83,7 @@ fn last_digests(home: &Home, wanted: Option<&Cid>) -> Result<Option<[Cid; 2]>, L
                 fields.subject[..]
                     .try_into()
                     .ok()
-                    .filter(|[digest, _]: &[Cid; 2]| {
-                        is_audit && wanted.is_none_or(|wanted| wanted == digest)
-                    })
+                    .filter(|digests: &[Cid; 2]| is_audit && is_wanted(*digests))
             });
         if found.is_some() {
             return Ok(found);

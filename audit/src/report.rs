@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 
 use crate::{
-    AuditError, Finding, Inputs, Status, attachments,
-    checks::CHECKS,
+    AuditError, Finding, Inputs, Status, Tenants, attachments,
+    checks::{CHECKS, register},
     evidence::Evidence,
     tenants::Survey,
     text::{Language, Message, Text, message, rfc_3339},
@@ -125,6 +125,22 @@ pub fn audit(inputs: &Inputs<'_>) -> Result<Report, AuditError> {
     })
 }
 
+/// Audits a home without its tenants, for the readers from whom its full report [is withheld](Report::is_withheld).
+pub fn audit_alone(mut inputs: Inputs<'_>) -> Result<Report, AuditError> {
+    inputs.tenants = Tenants::default();
+    let mut report = audit(&inputs)?;
+    // Changes repeat parts of the earlier report.
+    let previous = RecordedAudit::find_for_home(inputs.home);
+    report.is_previous_lost = previous.is_err();
+    let previous = previous.ok().flatten().map(|audit| audit.report);
+    report.changes = changes(
+        previous.as_ref().map_or(&[], |earlier| &earlier.findings),
+        &report.findings,
+    );
+    report.previous = previous.map(|earlier| earlier.date);
+    Ok(report)
+}
+
 /// Returns the holders that the log or the access rights name.
 pub fn holders(inputs: &Inputs<'_>) -> Result<Vec<String>, AuditError> {
     let evidence = Evidence::gather(inputs)?;
@@ -140,11 +156,23 @@ impl Report {
             .filter(move |finding| finding.status == status)
     }
 
-    /// Returns true for the audit of a server with tenants, which none of them may read.
+    /// Returns true if the report covers the tenants of a server. No tenant may read such a report.
     #[must_use]
     pub fn names_tenants(&self) -> bool {
         let mut evidence = self.findings.iter().flat_map(|finding| &finding.evidence);
         evidence.any(|line| line.key == "tenants.count")
+    }
+
+    /// Returns true if the right to read the audited home does not suffice for this report.
+    ///
+    /// It suffices if a plan of the home delivers, because the runs of that plan name all tenants too.
+    #[must_use]
+    pub fn is_withheld(&self) -> bool {
+        let delivers = self
+            .findings
+            .iter()
+            .any(|finding| finding.check == register::CHECK.id);
+        self.names_tenants() && !delivers
     }
 
     /// Returns the time at which the first result expires.

@@ -15,7 +15,7 @@ use crate::{
     text::{Value, message},
 };
 
-/// Subject of the findings that stand beside those about the server itself.
+/// Subject of findings about tenants that are reported separately from the server's.
 const SUBJECT: &str = "tenants";
 /// Maximum number of tenants that a finding names, and for which it has commands.
 const NAMES_MAX: usize = 10;
@@ -39,7 +39,7 @@ struct Group {
 }
 
 impl Survey {
-    /// Reads one home at a time.
+    /// Runs the checks for all tenants, one home at a time.
     pub(crate) fn of(server: &Evidence<'_>) -> Self {
         let homes = &server.inputs.tenants.homes;
         let mut survey = Self {
@@ -128,15 +128,16 @@ impl Survey {
         Ok(())
     }
 
-    /// Fails one check, so that the fault is reported once, and keeps the others from passing.
+    /// Records an unreadable home. Only the check of the log fails, so that the fault is reported once; the others are "not checked".
     fn add_unreadable(&mut self, server: &Evidence<'_>, tenant: &Tenant, defect: &str) {
         for check in in_each_home() {
             let title = message!("tenants.unreadable");
-            let finding = match check.id == log_integrity::CHECK.id {
-                true => Finding::new(Status::Fail, title)
+            let finding = if check.id == log_integrity::CHECK.id {
+                Finding::new(Status::Fail, title)
                     .because([message!("evidence.error", error = defect)])
-                    .fixed_by([server.command("status")]),
-                false => Finding::new(Status::NotChecked, title),
+                    .fixed_by([server.command("status")])
+            } else {
+                Finding::new(Status::NotChecked, title)
             };
             self.add(check, &tenant.name, finding);
         }
@@ -186,7 +187,7 @@ fn in_each_home() -> impl Iterator<Item = &'static Check> {
         .filter(|check| check.tenants != ForTenants::AtServer)
 }
 
-/// Orders findings from the worst to the one that says least.
+/// Returns the sort key of a finding: failures first, inapplicable checks last.
 fn rank(finding: &Finding) -> u8 {
     match finding.status {
         Status::Fail => 0,

@@ -37,19 +37,13 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             limit = limit
         );
         if percent > limit {
-            failed.push((
-                share,
-                [
-                    match evidence.lacks_tenant_key() {
-                        // A run prints the same warnings.
-                        true => export.clone(),
-                        false => {
-                            evidence.command(format!("show {cid}{}", evidence.identity_option()))
-                        }
-                    },
-                    export,
-                ],
-            ));
+            let show_warnings = if evidence.lacks_tenant_key() {
+                // A run prints the same warnings.
+                export.clone()
+            } else {
+                evidence.command(format!("show {cid}{}", evidence.identity_option()))
+            };
+            failed.push((share, [show_warnings, export]));
             continue;
         }
         lines.push(share);

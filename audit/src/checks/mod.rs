@@ -18,7 +18,7 @@ mod public_snapshots;
 mod recipients;
 mod recover_script;
 mod recovery_key;
-mod register;
+pub(crate) mod register;
 mod statements;
 mod subject_requests;
 
@@ -33,14 +33,15 @@ pub(crate) struct Check {
     pub(crate) run: fn(&Evidence<'_>) -> Vec<Finding>,
 }
 
-/// Way in which a check covers the tenants of a server.
+/// Scope of a check in the audit of a server with tenants.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ForTenants {
-    /// The home of the server has the evidence for all.
+    /// The check runs only in the server's home, which has the evidence for all tenants.
     AtServer,
-    /// It runs in each home, and the worst result counts.
+    /// The check runs in each home, and the report shows the worst result.
     Merged,
-    /// It runs in each home, but usually has no result there. That must not hide the result of the server.
+    /// The check runs in each home, but is usually inconclusive for tenants. Their results are reported
+    /// separately, so that they do not hide the server's.
     Apart,
 }
 
@@ -75,7 +76,7 @@ pub(crate) const CHECKS: &[Check] = &[
     statements::RECORDS,
 ];
 
-/// Returns the result of a check that the operator cannot make pass.
+/// Returns "not checked", for a check that needs the secret key of a tenant.
 fn needs_tenant_key() -> Finding {
     Finding::new(Status::NotChecked, message!("tenants.needs-key"))
 }

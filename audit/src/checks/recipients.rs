@@ -58,17 +58,16 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
             quote(evidence.inputs.home.path().join("recipients.txt").display())
         )
     });
-    let known = match others.is_empty() {
-        true => Finding::new(Status::Pass, message!("readers.pass"))
-            .examples(declared.iter().map(describe)),
-        false if evidence.lacks_tenant_key() && !defaults => {
-            Finding::new(Status::NotChecked, message!("tenants.former-key"))
-                .examples(others.iter().map(describe))
-        }
-        false => Finding::new(Status::Fail, message!("readers.fail"))
+    let known = if others.is_empty() {
+        Finding::new(Status::Pass, message!("readers.pass")).examples(declared.iter().map(describe))
+    } else if evidence.lacks_tenant_key() && !defaults {
+        Finding::new(Status::NotChecked, message!("tenants.former-key"))
+            .examples(others.iter().map(describe))
+    } else {
+        Finding::new(Status::Fail, message!("readers.fail"))
             .examples(others.iter().map(describe))
             .fixed_by(edit.into_iter().chain(removals))
-            .note(message!("readers.note")),
+            .note(message!("readers.note"))
     };
     let unknown = evidence
         .snapshots

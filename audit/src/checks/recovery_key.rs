@@ -57,7 +57,7 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     vec![finding]
 }
 
-/// The keys of all tenants have the same name, so one command moves them, and adds the names of the tenants.
+/// Returns a command that moves a key offline. For a hosted home, it moves this file of every tenant, and prefixes the tenant's name.
 fn removal(evidence: &Evidence<'_>, key: &Path) -> String {
     let home = evidence.inputs.home.path();
     match (&evidence.hosting, home.parent(), key.strip_prefix(home)) {

@@ -11,7 +11,7 @@ use crate::{
     text::{Message, Value, message},
 };
 
-pub(super) const CHECK: Check = Check {
+pub(crate) const CHECK: Check = Check {
     id: "portability-register",
     criteria: &[
         "data-act-categories",

@@ -81,13 +81,13 @@ impl<'a> Evidence<'a> {
     pub(crate) fn gather(inputs: &'a Inputs<'a>) -> Result<Self, AuditError> {
         let home = inputs.home;
         let (settings, places) = (Settings::read(home.path())?, Places::read(home.path())?);
-        let default_recipients = match inputs.is_hosted && home.lacks_recipients() {
-            true => BTreeSet::new(),
-            false => home
-                .default_recipients()?
+        let default_recipients = if inputs.is_hosted && home.lacks_recipients() {
+            BTreeSet::new()
+        } else {
+            home.default_recipients()?
                 .strings()
                 .map(str::to_owned)
-                .collect(),
+                .collect()
         };
         let mut log = LogFacts::read(home, &inputs.progress)?;
         let store = Store::open_read(home.path(), "audit")?;

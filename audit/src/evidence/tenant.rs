@@ -1,4 +1,4 @@
-//! Evidence in the home of a tenant, under the rules of the server that hosts it.
+//! Gathers the evidence in a tenant's home, using the places and limits of its server.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +13,7 @@ use crate::AuditError;
 pub struct Tenants {
     pub homes: Vec<Tenant>,
     pub has_deliveries: bool,
-    /// One sentence for each cause that keeps deliveries from tenants.
+    /// Causes of missing deliveries, each as one sentence.
     pub problems: Vec<String>,
 }
 
@@ -22,7 +22,7 @@ pub struct Tenant {
     pub name: String,
     /// Absolute path.
     pub home: PathBuf,
-    /// Reason why the home is no evidence.
+    /// Reason why the home cannot be audited.
     pub defect: Option<String>,
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct Hosting {
     pub(crate) key_files: Vec<PathBuf>,
     /// Path of the home, if the server has declared a place for it.
     pub(crate) place: Option<String>,
-    /// True if the tenant has taken copies to undeclared places of its own choice.
+    /// True if the tenant has downloaded or copied snapshots to places that the server has not declared.
     pub(crate) has_own_copies: bool,
 }
 
@@ -47,13 +47,14 @@ impl<'a> Evidence<'a> {
         key_files: &[PathBuf],
     ) -> Result<Self, AuditError> {
         let mut evidence = Self::gather(inputs)?;
-        let (own, of_server) = (&mut evidence.settings, &server.settings);
+        let own = &mut evidence.settings;
+        let of_server = &server.settings;
         own.post_quantum |= of_server.post_quantum;
         own.left_out_percent = of_server.left_out_percent;
         own.limits.verification = of_server.limits.verification;
         evidence.places = server.places.clone();
         evidence.federation = server.federation.clone();
-        // The entries of two logs have only their times in common.
+        // Indexes of different logs cannot be compared, so compare the times.
         for (stated, holder, _) in server.log.deletions() {
             let all = evidence.copies.iter_mut();
             for (_, copies) in all.filter(|(name, _)| Path::new(name).starts_with(holder)) {
@@ -74,7 +75,8 @@ impl<'a> Evidence<'a> {
         Ok(evidence)
     }
 
-    /// Leaves out the tenant's downloads and holders, unless their places are declared. Returns true if there were any copies.
+    /// Removes the tenant's own holders from the evidence, and its copies and downloads at undeclared places.
+    /// Returns true if a copy was removed.
     fn remove_own_copies(&mut self) -> bool {
         let home = self.inputs.home.path();
         let own = self
@@ -95,7 +97,7 @@ impl<'a> Evidence<'a> {
 }
 
 impl Hosting {
-    /// Returns the command of the server that takes the place of one in the home of the tenant.
+    /// Translates a command for the tenant's home into one for the server's home. Returns `None` if there is no equivalent.
     pub(super) fn command(&self, arguments: &str) -> Option<String> {
         let arguments = match Vec::from_iter(arguments.split(' '))[..] {
             ["audit", "place" | "deleted", ..] | ["copy", ..] => arguments.to_owned(),

@@ -84,10 +84,18 @@ pub fn run(
     let home = &open_home(session)?;
     // First, so that a wrong path does not leave an audit without its files.
     let files = ReportFiles::create(options.oscal.as_deref(), options.html.as_deref())?;
-    let report = audit::audit(&inputs(session, home, options.is_default_home)?)?;
+    let inputs = inputs(session, home, options.is_default_home)?;
+    let report = audit::audit(&inputs)?;
+    let alone = report
+        .is_withheld()
+        .then(|| audit::audit_alone(inputs))
+        .transpose()?;
     session.stop_if_interrupted()?;
     let audit = session.logged(|| {
-        record(session, home, report.clone()).or_else(|error| {
+        // The full report comes second, so that it is the last audit.
+        let first = alone.map(|alone| record(session, home, alone)).transpose();
+        let recorded = first.and_then(|_| record(session, home, report.clone()));
+        recorded.or_else(|error| {
             // The findings matter most when the log is forked or the disk is full.
             on_event(Event::Unrecorded(&report))?;
             Err(error.with_more_hints(

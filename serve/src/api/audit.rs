@@ -6,7 +6,6 @@ use audit::{
     text::Language,
 };
 use axum::{Json, response::IntoResponse};
-use operations::plan::{self, Plan};
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 use utoipa::{IntoParams, ToSchema};
@@ -19,7 +18,6 @@ use crate::{
         input::{Path, Query},
         range::attachment,
     },
-    tenants::OWN_TENANT,
     tokens::Scope,
 };
 
@@ -150,22 +148,16 @@ async fn download_audit_signature(
 
 fn find(caller: &Caller, tenant: &str) -> Result<(Home, RecordedAudit)> {
     let home = Home::open(&caller.tenant(tenant, Scope::Log)?.home)?;
-    let audit = RecordedAudit::find(&home, None)?.ok_or_else(|| {
+    let audit = if caller.token.tenant.is_some() {
+        RecordedAudit::find_for_home(&home)?
+    } else {
+        RecordedAudit::find(&home, None)?
+    };
+    let audit = audit.ok_or_else(|| {
         Refusal::NotFound.with(
             "the tenant has no audit",
             "the job `audit`, or `souverain --home HOME audit`, makes one",
         )
     })?;
-    // A home that delivers is the operator's: its jobs and incidents name all tenants too.
-    let delivers = || {
-        tenant == OWN_TENANT
-            && plan::read(home.path()).is_ok_and(|plans| plans.iter().any(Plan::delivers))
-    };
-    if caller.token.tenant.is_some() && audit.report.names_tenants() && !delivers() {
-        return Err(Refusal::Forbidden.with(
-            "this audit covers other tenants",
-            "use a token for all tenants",
-        ));
-    }
     Ok((home, audit))
 }

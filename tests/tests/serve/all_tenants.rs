@@ -46,7 +46,17 @@ fn jobs_cover_each_tenant_once_and_none_for_a_limited_token() {
     host.call_as(&host.token("acme", "admin"), audit)
         .refused(404, "tenant");
     host.shell(": > home/plans.toml");
-    host.call_as(&limited, audit).refused(403, "other tenants");
+    host.call_as(&limited, audit).ok();
+    done(
+        host.call_as(&limited, "POST tenants/default/jobs {'command':'audit'}")
+            .ok(),
+    );
+    assert!(host.call(audit).ok().to_string().contains("acme, birch"));
+    let alone = host.call_as(&limited, audit).ok().to_string();
+    assert!(
+        !alone.contains("acme") && !alone.contains("birch"),
+        "{alone}"
+    );
 
     host.call("PUT tenants/default {'maintenance':{'verify':'* * * * * *'}}")
         .ok();
