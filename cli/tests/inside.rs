@@ -250,6 +250,8 @@ fn find_lists_each_version_with_its_snapshots() {
     sandbox
         .run(&["find", "absent"])
         .exited(1, "no file in the snapshots matches absent");
+    let hint = sandbox.run(&["find", "%%%"]).stderr;
+    assert!(!hint.contains(" is ;"), "{hint}");
 }
 
 #[test]

@@ -186,12 +186,18 @@ impl Reporter {
     }
 
     fn accepts(&self, code: &'static str, text: &str) -> bool {
+        let is_accepted = self.would_accept(code, text);
         let mut tally = self.tally();
-        let is_accepted = tally.expected.contains(&code)
-            || (tally.accepted.iter()).any(|one| one == code || text.contains(one));
         tally.others += u64::from(!is_accepted);
         tally.other_codes.extend((!is_accepted).then_some(code));
         is_accepted
+    }
+
+    /// Returns true if a warning would not count.
+    pub(crate) fn would_accept(&self, code: &'static str, text: &str) -> bool {
+        let tally = self.tally();
+        tally.expected.contains(&code)
+            || (tally.accepted.iter()).any(|one| one == code || text.contains(one))
     }
 
     fn tally(&self) -> MutexGuard<'_, Tally> {

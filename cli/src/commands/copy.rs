@@ -115,7 +115,8 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
 }
 
 fn print_checked(context: &Context, checked: &test::Checked) -> Result<(), Error> {
-    let (name, intact) = (&checked.holder, checked.intact);
+    let name = &checked.holder;
+    let intact = checked.intact;
     let all = intact + checked.failed.len();
     let counts = format!("{name}  {intact} of {all} copies passed the check");
     let mut text = match checked.tenants {

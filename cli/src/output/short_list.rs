@@ -6,7 +6,7 @@ use super::Ui;
 
 const ITEMS_MAX: usize = 10;
 
-/// List of which people get the first items, and programs all.
+/// List that is truncated in text output, and complete in JSON.
 #[derive(Default)]
 pub(crate) struct ShortList {
     items: usize,

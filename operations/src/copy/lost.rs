@@ -8,7 +8,7 @@ use snapshot::catalog;
 
 use crate::{Error, Session};
 
-/// Marks those that are older than each delivery that the rules of a plan have kept. The next prune releases them.
+/// Marks the copies of lost deliveries as forgotten, if they precede the oldest kept delivery of the plan. The next prune releases them.
 pub(crate) fn forget(session: &Session, path: &Path, plan: &str) -> Result<(), Error> {
     let mut lost = LostDeliveries::read(path)?;
     if lost.entries.is_empty() {

@@ -101,7 +101,8 @@ fn is_from_server(home: &Home, own: &Settings) -> Result<bool, Error> {
     Ok(can_follow(home, own) && (is_marked(home, own) || was_added_by_round(home, own)?))
 }
 
-/// Recognises a holder without a mark, as earlier versions have added it: the same command has made a delivery.
+/// Returns true if the command that added a holder also made a delivery. This recognises shared holders of
+/// earlier versions, which wrote no [`MARK`].
 fn was_added_by_round(home: &Home, own: &Settings) -> Result<bool, Error> {
     let details = ClearDetails::read(home.path())?;
     let address = own.address.in_log();

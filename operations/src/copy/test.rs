@@ -96,15 +96,15 @@ pub(super) fn test_holder(
 
 /// Returns the result for a holder that has got its missing copies.
 pub(super) fn verdict(name: &Name, is_intact: bool) -> Result<(), Error> {
-    match is_intact {
-        true => Ok(()),
-        false => Err(Error::unverified(format!(
-            "{name} had lost or damaged copies; they are complete again"
-        ))
-        .with_hint(format!(
-            "find out why; `souverain copy test {name} --all` checks every block"
-        ))),
+    if is_intact {
+        return Ok(());
     }
+    Err(Error::unverified(format!(
+        "{name} had lost or damaged copies; they are complete again"
+    ))
+    .with_hint(format!(
+        "find out why; `souverain copy test {name} --all` checks every block"
+    )))
 }
 
 /// Checks the copies at a holder, and reports the result. Returns true if all are intact.

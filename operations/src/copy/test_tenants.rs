@@ -21,7 +21,7 @@ struct Test<'a> {
     server: &'a Path,
     /// Plans, each with a holder that must have its deliveries.
     planned: &'a [(String, Name)],
-    /// Holders of the server that did not answer it. Each tenant would wait for them again.
+    /// Holders that did not answer in the server's own test. Without this list, each tenant would wait for them again.
     silent: Vec<(Address, Error)>,
 }
 
@@ -94,10 +94,10 @@ pub(super) fn run(
     own.and(of_tenants)
         .and(hosted.require_known())
         .and(planned)?;
-    match sums.is_empty() {
-        true => Err(no_holders()),
-        false => Ok(()),
+    if sums.is_empty() {
+        return Err(no_holders());
     }
+    Ok(())
 }
 
 impl Test<'_> {

@@ -1,4 +1,4 @@
-//! Resources of the machine whose lack can be the cause of any error.
+//! Shortages of disk space or file descriptors, which can cause any error.
 
 use std::{error::Error, io};
 

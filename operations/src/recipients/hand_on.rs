@@ -14,7 +14,8 @@ use store::Store;
 
 use crate::{Error, Session, erasures::ErasureOptions, input::KeyOptions};
 
-/// Returns true for a listed snapshot that this home has not exported. One with a passphrase can have no further key.
+/// Returns true for a listed snapshot that another home has exported. Excludes snapshots with a passphrase,
+/// which cannot have a further key.
 pub(super) fn is_foreign(
     session: &Session,
     store: &Store,

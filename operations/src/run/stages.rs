@@ -162,7 +162,9 @@ pub(super) fn assess(
     if session.reporter.unaccepted_warnings() == 0 {
         circumstances::set_lacks_data(store, root, false)?;
         series::accept_sizes(store, &report.sizes)?;
-    } else if report.coverage.left_out > 0 {
+    } else if report.coverage.left_out > 0
+        || (report.warnings.iter()).any(|one| connectors::gaps::is_hidden(one))
+    {
         circumstances::set_lacks_data(store, root, true)?;
         store.commit()?;
     }

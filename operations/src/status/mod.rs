@@ -118,9 +118,10 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     let listed = catalog::snapshots(&session.open_store_to_read("status")?)?;
     let copies = Copies::read(&home, &listed)?;
     let mut subjects = options.subjects(session, &copies)?;
-    let hosted = match options.plans.is_empty() || subjects.iter().any(|one| one.delivers) {
-        true => Hosted::find(home.path()),
-        false => Ok(None),
+    let hosted = if options.plans.is_empty() || subjects.iter().any(|one| one.delivers) {
+        Hosted::find(home.path())
+    } else {
+        Ok(None)
     };
     for subject in subjects.iter_mut().filter(|one| one.delivers) {
         if let (Ok(Some(hosted)), Some(plan)) = (&hosted, &subject.plan) {

@@ -60,7 +60,7 @@ pub(super) fn report(
         }))?;
         let mut losses = Vec::from_iter(health.losses.iter().map(ToString::to_string));
         if losses.is_empty() && subscription.is_smaller() {
-            losses.push("a source is gone or much smaller".to_owned());
+            losses.push("a source is gone, incomplete or much smaller".to_owned());
         }
         for loss in losses {
             let text = format!(

@@ -23,10 +23,10 @@ pub struct Tenants<'a> {
     pub tenants: usize,
     /// Number of tenants in each state.
     pub states: BTreeMap<&'static str, usize>,
-    /// These numbers in words.
+    /// The counts of `states`, as a line of text.
     #[serde(skip)]
     pub summary: String,
-    /// Worst first.
+    /// State of each tenant, worst first.
     #[serde(skip)]
     pub each: Vec<TenantState<'a>>,
     #[serde(skip)]
@@ -45,7 +45,7 @@ pub struct TenantState<'a> {
     pub cause: Option<&'static str>,
     pub text: &'a str,
     pub hint: Option<&'a str>,
-    /// True for a state that is worth a line, and that no problem covers.
+    /// True if text output should list this tenant, although no [`TenantProblem`] includes it.
     #[serde(skip)]
     pub is_notable: bool,
 }
@@ -64,7 +64,8 @@ pub struct TenantProblem<'a> {
 }
 
 impl Hosted {
-    /// Returns the last run for all tenants, corrected by what has happened to single tenants since.
+    /// Updates the last full run of a plan with later retries of single tenants: clears a resolved error, and
+    /// advances the time of delivery.
     pub(crate) fn amend(&self, plan: &str, last_run: Option<LastRun>) -> Option<LastRun> {
         let mut run = last_run?;
         if run.is_of_tenants && self.failing(plan).next().is_none() {
@@ -82,11 +83,11 @@ impl Hosted {
         Some(run)
     }
 
-    /// Iterates over the tenants for which the operator must act so that a plan keeps its promise.
+    /// Iterates over the tenants that have a problem which affects this plan.
     pub(super) fn failing(&self, plan: &str) -> impl Iterator<Item = &TenantStatus> {
         let now_ms = clock::now_ms();
         self.overview.tenants.iter().filter(move |status| {
-            // The state names only one of the plans that have failed.
+            // The status names only one failed plan, so check this plan's record too.
             let record = status.tenant.plan(plan);
             status.severity == Severity::Problem
                 && (status.plan.as_ref().is_none_or(|named| named == plan)
@@ -95,7 +96,7 @@ impl Hosted {
         })
     }
 
-    /// Returns the groups that concern some plans, or all groups.
+    /// Returns the groups of failures that affect any of `plans`, or all groups if `plans` is empty.
     pub(super) fn groups(&self, plans: &[String]) -> Vec<&Group> {
         let failing = plans.iter().flat_map(|plan| self.failing(plan));
         let failing: HashSet<_> = failing.map(|status| &status.tenant.name).collect();
@@ -146,7 +147,8 @@ impl<'a> Tenants<'a> {
     }
 }
 
-/// Chooses between the problems of the tenants and that of a plan. The first know a cause better, unless they are only overdue.
+/// Chooses the error that `status` returns. Prefers a problem of the tenants, which is more specific than
+/// `of_plan`, unless they are only overdue.
 pub(super) fn first_problem(groups: &[&Group], of_plan: Option<Error>) -> Option<Error> {
     let serious = groups
         .iter()

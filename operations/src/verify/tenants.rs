@@ -200,7 +200,7 @@ fn known_damage(session: &Session) -> Result<BTreeSet<String>, Error> {
     Ok(damaged.map(|one| one.root.to_string()).collect())
 }
 
-/// Tells the roster about the newest delivery of each plan.
+/// Records in the roster that the newest delivery of a plan was found damaged or repaired.
 fn record(hosted: &Hosted, tenant: &Tenant, found: &TenantVerified) {
     for plan in &tenant.plans {
         match &plan.cid {

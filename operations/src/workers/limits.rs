@@ -6,7 +6,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// A small tenant spends most of its time waiting for the disk.
 const BUSY_PER_CORE: usize = 2;
-/// Each has an open store, and the threads and buffers of an export.
+/// Maximum number of busy workers. Each has an open store, and the threads and buffers of an export.
 const BUSY_MAX: usize = 16;
 /// Further workers that can wait for holders.
 const WAITING_MAX: usize = 32;

@@ -82,7 +82,7 @@ pub(crate) fn run<J: Send>(
                     let _ = sender.send((number, job, next));
                 });
             }
-            // Only now, so that no worker is idle meanwhile.
+            // Report results after starting the next steps, so that no worker is idle meanwhile.
             for job in done.drain(..) {
                 outcome = outcome.and_then(|()| on_done(job));
             }
@@ -138,7 +138,7 @@ impl<J> Queues<J> {
         self.waiting[lane as usize].push_back(job);
     }
 
-    /// Returns a job whose step can begin, and counts that as running.
+    /// Dequeues a job that can start, and marks it as running. Returns it with the number of its step.
     fn begin(&mut self, now: Instant) -> Option<(usize, J)> {
         let lane = self.open_lane(now)?;
         let job = self.waiting[lane as usize].pop_front()?;
@@ -164,7 +164,7 @@ impl<J> Queues<J> {
             }
         }
         let waits = |lane: Lane| !self.waiting[lane as usize].is_empty();
-        // Each step in a home that ends hands its place to the next one, so copies get only the other places.
+        // Local steps have priority, so copies get only the remaining workers.
         if self.running.len() >= total {
             None
         } else if waits(Lane::Local) && local < busy {

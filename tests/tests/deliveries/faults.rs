@@ -162,7 +162,9 @@ fn kills_lose_nothing_and_deliver_nothing_twice() {
 #[test]
 fn lost_account_or_home_needs_no_new_ticket() {
     let service = Service::start();
-    let (operator, acme, revoked) = (&service.operator, service.acme(), Sandbox::empty());
+    let operator = &service.operator;
+    let acme = service.acme();
+    let revoked = Sandbox::empty();
     let fingerprint = service.subscribe(&revoked, "birch --id 2");
     operator.ok(&["tenant", "revoke", "birch", &fingerprint]);
     for (lost, node, hint) in [

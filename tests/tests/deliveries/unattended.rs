@@ -111,3 +111,20 @@ fn emptied_cart_and_dropped_empty_table_do_not_stop_the_rules() {
     assert!(kept.len() == 2 && kept.contains(&full[0]), "{kept:?}");
     assert_eq!(night(fill).len(), 1);
 }
+
+#[test]
+fn node_tries_its_next_address_if_the_home_has_left_a_server() {
+    let [old, new] = [Service::start(), Service::start()];
+    let [first, second] = [&old, &new].map(|service| service.server().url(""));
+    let acme = Sandbox::empty();
+    old.subscribe(
+        &acme,
+        &format!("acme --id 1 --address {first} --address {second}"),
+    );
+    old.deliver();
+    let away = old.operator.path("away");
+    std::fs::rename(old.operator.path("tenants/acme"), &away).expect("moves");
+    run(&acme, "sync").failed(1, "the server failed");
+    std::fs::rename(away, new.operator.path("tenants/acme")).expect("moves");
+    assert_eq!(sync(&acme).len(), 1);
+}

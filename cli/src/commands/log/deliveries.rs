@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::{context::Context, output::ShortList};
 
-/// Maximum number of late and missing periods that people see of each hosted tenant.
+/// Maximum number of late and missing periods to print for each hosted tenant, except in JSON.
 const PERIODS_MAX: usize = 3;
 
 #[derive(Serialize)]
@@ -67,9 +67,10 @@ fn print_tenant(context: &Context, report: &Report) -> Result<(), Error> {
         report,
         format!("{tenant}: {}", report.counts()),
     )?;
-    let first = match ui.is_json() {
-        true => 0,
-        false => report.periods.len().saturating_sub(PERIODS_MAX),
+    let first = if ui.is_json() {
+        0
+    } else {
+        report.periods.len().saturating_sub(PERIODS_MAX)
     };
     report.periods[first..].iter().try_for_each(|period| {
         ui.print_result(

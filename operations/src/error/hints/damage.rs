@@ -25,7 +25,7 @@ pub(super) fn remedy(path: &Path) -> String {
              backup; or, to begin a new log, move this folder and all files `log-*.key` out of the home"
             .to_owned(),
         Some("index") => format!(
-            "if you have unpacked a backup over this home, restore it again into an empty directory. Otherwise, {NEW_HOME}; {FROM_PACKS}"
+            "if you have unpacked a backup over this home, move the last of the files `index/snap.*` out of it, or restore it again into an empty directory. Otherwise, {NEW_HOME}; {FROM_PACKS}"
         ),
         _ => format!("{NEW_HOME}; {FROM_PACKS}"
         ),

@@ -138,7 +138,9 @@ impl Explain for SourceError {
                 "to back it up, stop its agent and copy the directory with `cp -a`: docs/keys.md, \"Backups of a home\"",
             ),
             Self::Io { cause, .. } => match cause.kind() {
-                io::ErrorKind::NotFound => failed(SOURCES),
+                io::ErrorKind::NotFound => failed(format!(
+                    "check the path, and that its disk is mounted; {SOURCES}"
+                )),
                 io::ErrorKind::PermissionDenied => {
                     failed("run as a user who can read it, or pass `--skip-unreadable`")
                 }

@@ -22,7 +22,7 @@ const SILENCE: Duration = Duration::from_secs(60);
 /// Number of tenants in a row for which a holder of the server must be silent before a round gives it up.
 const SILENCES_MAX: usize = 8;
 
-/// Counts the silences in a row of each holder of the server, so that not each of thousands of tenants waits for it.
+/// Counts the consecutive silences of each of the server's holders, so that a round does not wait for a dead holder once for each tenant.
 #[derive(Default)]
 pub(super) struct Silences(Mutex<BTreeMap<Name, usize>>);
 
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn gives_up_only_the_holder_that_is_silent_many_times_in_a_row() {
-        let [vault, other] = ["vault", "other"].map(|name| name.parse::<Name>().unwrap());
+        let [vault, other] = ["vault", "other"].map(|name| name.parse::<Name>().expect("a name"));
         let silences = Silences::default();
         silences.add(&vault, true);
         silences.add(&vault, false);

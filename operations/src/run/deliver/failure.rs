@@ -10,12 +10,12 @@ use crate::{Error, error::Shortage, text::shell_quoted};
 pub(super) struct Failure {
     pub(super) cause: Cause,
     pub(super) error: Error,
-    /// True if the roster knows the failure by itself. A record of it would outlast its end.
+    /// True if the roster derives this failure from the tenant's state. A recorded attempt would still show it after its cause has ended.
     pub(super) is_obstacle: bool,
 }
 
 impl Failure {
-    /// `cause` counts unless the machine lacks something.
+    /// Creates a failure. A lack of file descriptors or of local disk space overrides `cause`.
     pub(super) fn new(cause: Cause, error: Error) -> Self {
         let (cause, error) = match error.shortage() {
             Some(Shortage::Descriptors) => (
@@ -97,7 +97,7 @@ mod tests {
             let error = Error::failed("x").with_cause(&std::io::Error::from(errno));
             let failure = Failure::new(stage, error.with_hint("its own")).for_roster();
             assert_eq!(failure.cause, cause);
-            assert!(failure.hint.unwrap().contains(hint), "{errno}");
+            assert!(failure.hint.expect("a hint").contains(hint), "{errno}");
         }
     }
 

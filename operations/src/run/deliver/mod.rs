@@ -216,7 +216,7 @@ impl<'a> Round<'a> {
         }
         let _bar = session.step("delivering");
         self.serve_turns(&pass, on_event)?;
-        // A part of the tenants may well have no file.
+        // A pattern is unused only if all tenants were exported: some may have no files.
         let has_seen_all = self.plan.export.tenant.only.is_empty()
             && self.tally.summary.failed == 0
             && self.attempts.as_ref().is_none_or(Attempts::is_empty);

@@ -45,7 +45,7 @@ pub struct Summary {
     pub suspended: usize,
     pub left: usize,
     pub failed: usize,
-    /// Those of `failed` that have their delivery: only a copy or the rules have failed.
+    /// Number of `failed` tenants that have their delivery: only a copy or the retention has failed.
     #[serde(skip)]
     pub(super) failed_later: usize,
     pub dry_run: bool,

@@ -60,13 +60,14 @@ impl<'a> Retention<'a> {
         if self.knowledge == Knowledge::LacksData || turn.unaccepted().is_some() {
             return;
         }
-        let is_in_doubt = self.knowledge == Knowledge::Partial && misses_files;
+        let is_in_doubt =
+            self.knowledge == Knowledge::Partial && misses_files && !turn.has_accepted_loss;
         turn.in_session(worker, self.plan, |turn, session| {
             let apply = || -> Result<(), Error> {
                 if is_in_doubt && self.warn_of_lost_files(session, &turn.tenant)? {
                     return Ok(());
                 }
-                let Some(rules) = rules else {
+                let Some(rules) = rules.filter(|_| !turn.lacks_files) else {
                     return Ok(());
                 };
                 forget(session, rules)?;
@@ -82,7 +83,8 @@ impl<'a> Retention<'a> {
         });
     }
 
-    /// Returns true if a tenant without files has had some. A retry for single tenants must not hide a missing disk.
+    /// Warns and returns true if a tenant without files had files in an earlier snapshot. A retry for single
+    /// tenants must not hide a missing disk.
     fn warn_of_lost_files(&self, session: &Session, tenant: &Tenant) -> Result<bool, Error> {
         let snapshots = catalog::snapshots(&session.open_store_to_read("run")?)?;
         let mut own = (snapshots.iter()).filter(|(_, one)| one.tags.contains(&self.plan.name));

@@ -1,4 +1,4 @@
-//! Takes the result of each tenant to the operator, and to the roster.
+//! Reports the result of each tenant to the operator, and records it in the roster.
 
 use std::sync::atomic::Ordering;
 
@@ -29,7 +29,7 @@ pub(super) struct Tally<'a> {
     /// Codes of the warnings that concern all tenants, and that the plan does not accept.
     pub(super) common_warnings: Vec<&'static str>,
     failures: Vec<(String, Error)>,
-    /// First error of the roster. It keeps no tenant from its delivery.
+    /// First error in writing to the roster. Deliveries continue after it.
     unrecorded: Option<Error>,
     has_failed_attempts: bool,
 }
@@ -56,6 +56,12 @@ impl<'a> Tally<'a> {
         self.record(std::slice::from_ref(&turn));
         let mut report = turn.report;
         for warning in turn.warnings {
+            // The round has said this once for all tenants.
+            if connectors::gaps::is_hidden(&warning.text)
+                && self.common_warnings.contains(&warning.code)
+            {
+                continue;
+            }
             let text = format!("tenant {}: {}", Printable(&report.tenant), warning.text);
             let code = warning.code;
             if warning.is_serious {
@@ -142,7 +148,10 @@ impl<'a> Tally<'a> {
             Some(failure) if failure.is_obstacle => return None,
             Some(failure) => Some(failure.for_roster()),
             None if turn.report.cid.is_none() => return None,
-            None => self.incomplete(turn).or_else(|| own_bucket(turn)),
+            None => self
+                .lost_files(turn)
+                .or_else(|| self.incomplete(turn))
+                .or_else(|| own_bucket(turn)),
         };
         Some(Attempt {
             time_ms: now_ms(),
@@ -150,6 +159,18 @@ impl<'a> Tally<'a> {
             rows: turn.report.rows,
             bytes_read: turn.bytes_read,
             bytes_written: turn.report.bytes_written,
+        })
+    }
+
+    fn lost_files(&self, turn: &Turn) -> Option<roster::Failure> {
+        let what = turn.large_loss.as_ref()?;
+        let plan = &self.plan.name;
+        Some(roster::Failure {
+            cause: Cause::Incomplete,
+            text: format!("its deliveries lack {}", Printable(what)),
+            hint: Some(format!(
+                "bring the files back, and run `souverain run {plan}`; for a tenant that has deleted them on purpose, add --only NAME --accept-smaller"
+            )),
         })
     }
 

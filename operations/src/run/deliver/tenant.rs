@@ -8,7 +8,7 @@ use std::{
 use cid::Cid;
 use delivery::roster::Cause;
 use holders::copies::Settings;
-use snapshot::{home::Home, name::Name};
+use snapshot::{catalog::circumstances, home::Home, name::Name};
 
 use super::{
     Outcome,
@@ -161,7 +161,7 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         }
         let exported = session
             .stop_if_interrupted()
-            .and_then(|()| divided.export(position, session, home));
+            .and_then(|()| divided.export(&self.plan.name, position, session, home));
         let is_stopped = exported.is_err() && divided.is_stopped(position);
         let cause = if is_stopped {
             Cause::Row
@@ -174,12 +174,22 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         turn.report.bytes_written += report.bytes_written;
         turn.bytes_read += report.bytes_read;
         turn.has_files = export.has_files;
+        turn.lacks_files = export.missing_files.has_any;
+        turn.large_loss.clone_from(&export.missing_files.large_loss);
+        turn.has_accepted_loss = export.missing_files.are_accepted;
         self.retention.count(turn);
         let Some(root) = report.root.filter(|_| !self.plan.export.dry_run) else {
             turn.skip(Outcome::WouldDeliver);
             return None;
         };
         turn.check(session, cause, assess(session, &store, self.plan, report))?;
+        if turn.lacks_files {
+            let mark = || -> Result<(), Error> {
+                circumstances::set_lacks_data(&store, &root, true)?;
+                Ok(store.commit()?)
+            };
+            turn.check(session, cause, mark())?;
+        }
         let Some(mut options) = self.plan.verify.clone() else {
             return Some((root, export));
         };
@@ -239,7 +249,7 @@ fn second_attempt(turn: &mut Turn) -> Option<Lane> {
         Cause::Damage => Lane::Local,
         _ if turn.report.cid.is_some() => return None,
         Cause::Quota => Lane::Local,
-        // Another tenant may have taken what was lacking.
+        // A concurrent export may have used up the resource.
         Cause::DiskFull | Cause::Descriptors => Lane::Alone,
         _ => return None,
     };

@@ -23,6 +23,12 @@ pub(super) struct Turn {
     pub(super) report: TenantReport,
     pub(super) bytes_read: u64,
     pub(super) has_files: bool,
+    /// True if its delivery lacks files, so that it forgets nothing.
+    pub(super) lacks_files: bool,
+    /// Describes these files, if they are so many that the operator must look.
+    pub(super) large_loss: Option<String>,
+    /// True if the operator has accepted each loss of its files.
+    pub(super) has_accepted_loss: bool,
     pub(super) warnings: Vec<Warning>,
     /// First failure.
     pub(super) failure: Option<Failure>,
@@ -47,6 +53,9 @@ impl Turn {
             is_second_attempt: false,
             bytes_read: 0,
             has_files: false,
+            lacks_files: false,
+            large_loss: None,
+            has_accepted_loss: false,
             warnings: Vec::new(),
             failure: None,
         }

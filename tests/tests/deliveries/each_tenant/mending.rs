@@ -1,4 +1,4 @@
-//! A round ends what it can by itself, and records the rest in the roster.
+//! Tests that a round repairs failures where it can, and records the others in the roster.
 
 use std::{
     fs::{self, File},
