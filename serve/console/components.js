@@ -107,7 +107,7 @@ export function tenantChoice(screen) {
   // A token without the scope `read` cannot list the tenants.
   const form = h('form.inline', { onsubmit: submitted((fields) => navigate({ tenant: fields.get('tenant').trim() })) },
     input('tenant', '', { 'aria-label': t('Name'), required: true }), h('button', t('Find')));
-  return part({ title: t('Tenant') }, links.length > 0 ? h('ul.row.pad', links) : form);
+  return part({ title: t('Tenant') }, links.length > 0 && !view.hasMoreTenants ? h('ul.row.pad', links) : form);
 }
 
 /**

@@ -4,7 +4,7 @@
 // A screen with `pagesTenants` has its own search for tenants, and does not wait for the list of all.
 
 import { actionButton, closeDialogs } from './actions.js';
-import { call, forgetSession, hasSecret, list, logIn, may, path, readSession, session } from './api.js';
+import { call, forgetSession, hasSecret, logIn, may, path, readSession, session } from './api.js';
 import { button, command, errorWithHint, field, input, part, select, status, submitted } from './components.js';
 import { h, patch } from './dom.js';
 import * as access from './screens/access.js';
@@ -17,7 +17,7 @@ import * as runs from './screens/runs.js';
 import * as snapshots from './screens/snapshots.js';
 import * as tenants from './screens/tenants.js';
 import { duration, language, t } from './text.js';
-import { address, view } from './view.js';
+import { address, readTenants, view } from './view.js';
 
 const SCREENS = { overview, runs, snapshots, deliveries, requests, tenants, log, audit, access };
 /** Pauses between updates: while a job runs, and otherwise. */
@@ -51,7 +51,7 @@ async function enter(secret) {
 
 /** Drops everything that the last token has read. */
 function leave() {
-  Object.assign(view, { screen: '', tenants: [], local: {} });
+  Object.assign(view, { screen: '', tenants: [], hasMoreTenants: false, local: {} });
   Object.assign(state, { loaded: null, error: null, turn: state.turn + 1 });
   closeDialogs();
 }
@@ -87,9 +87,10 @@ async function update() {
     if (!session.token) await readSession();
     readAddress();
     const { pagesTenants, load } = SCREENS[view.screen];
-    const [known, loaded] = await Promise.all([may('read') && !pagesTenants ? list('/tenants') : [], load()]);
+    const loading = load();
+    const [known, loaded] = await Promise.all([pagesTenants ? { tenants: [], hasMoreTenants: false } : readTenants(loading), loading]);
     if (turn !== state.turn) return;
-    view.tenants = known;
+    Object.assign(view, known);
     Object.assign(state, { loaded, loadedAt: Date.now(), error: null });
   } catch (error) {
     if (turn !== state.turn) return;
@@ -148,12 +149,15 @@ function preferences() {
     return button(label, store(name, isOn ? off : on), { look: 'plain', 'aria-pressed': String(isOn) });
   };
   const [lang, languageName] = language() === 'fr' ? ['en', 'English'] : ['fr', 'Français'];
-  const onchange = ({ target }) => location.assign(address(view.screen, { tenant: target.value }));
+  const onchange = ({ target }) => location.assign(address(view.screen, { tenant: target.value.trim() }));
   // The address can name a new tenant before the list has it. Without its option, the selector would show all tenants.
   const names = new Set([...view.tenants.map(({ name }) => name), view.parameters.tenant].filter(Boolean));
   const choices = [['', t('All tenants')], ...[...names].map((name) => [name])];
+  const value = view.parameters.tenant ?? '';
   return [
-    view.tenants.length > 1 && select({ 'aria-label': t('Tenant'), value: view.parameters.tenant ?? '', onchange }, choices),
+    view.hasMoreTenants
+      ? input('tenant', value, { key: `tenant ${value}`, 'aria-label': t('Tenant'), placeholder: t('All tenants'), onchange })
+      : view.tenants.length > 1 && select({ 'aria-label': t('Tenant'), value, onchange }, choices),
     h('div.preferences',
       session.token && toggle(t('Exact times'), 'times', 'exact', 'ages'),
       toggle(t('Dark'), 'theme', 'dark', 'light'),

@@ -232,6 +232,19 @@ test('the overview finds the worst of 1,000 plans on the last page', async () =>
   assert.equal(await page.locator('tbody th a').first().textContent(), 'plan-999');
 });
 
+test('a screen reads one page of many tenants, and finds the others by name', async () => {
+  const tenant = await server.call('GET', '/tenants/lumen-dental');
+  const items = Array.from({ length: 500 }, (_, index) => ({ ...tenant, name: `a-${index}` }));
+  const tenants = /\/api\/v1\/tenants\?/;
+  await page.route(tenants, (route) => (route.request().url().includes('cursor') ? route.abort() : route.fulfill({ json: { items, next: 'b' } })));
+  await show('tenants');
+  await page.getByText('The list has only 500 of the tenants.').waitFor();
+  await page.locator('.bar input').fill('lumen-dental');
+  await page.keyboard.press('Enter');
+  await page.locator('h1', { hasText: 'lumen-dental has' }).waitFor();
+  await page.unroute(tenants);
+});
+
 test('a new token shows once, and gets a console within its scopes until it is revoked', async () => {
   await show('access?tenant=nordwind-cargo');
   await button('Create token').click();

@@ -7,6 +7,7 @@ export default {
   'Delivery is ready': 'Livraison prête',
   'Holds the newest': 'Détient la dernière',
   'Incomplete': 'Incomplète',
+  'Delivery has lost data': 'Données perdues dans une livraison',
   'Deliveries stopped': 'Livraisons arrêtées',
   '{n} tenant is stopped.|{n} tenants are stopped.': '{n} client est arrêté.|{n} clients sont arrêtés.',
   'The delivery to {n} tenant failed.|The deliveries to {n} tenants failed.':

@@ -139,6 +139,8 @@ export default {
     '{n} entrée est invérifiable ici.|{n} entrées sont invérifiables ici.',
   '{n} other on this page verifies.|{n} others on this page verify.':
     '{n} autre sur cette page est valide.|{n} autres sur cette page sont valides.',
+  'The list has only {n} of the tenants. Enter a name at the top to see another one.':
+    'La liste ne contient que {n} des clients. Saisissez un nom en haut pour en voir un autre.',
   'Find': 'Chercher',
   'this page needs HTTPS or localhost, and a browser with Ed25519':
     'cette page nécessite HTTPS ou localhost, et un navigateur avec Ed25519',

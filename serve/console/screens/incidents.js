@@ -19,7 +19,7 @@ export function incidentPart(incidents, isExplained) {
     run_failed: t('Run failed'), run_missed: t('Run missed'), damage: t('Damaged'), low_disk_space: t('Low disk space'),
     log_conflict: t('Log conflict'), token_expires: t('Token expires'), invalid_settings: t('Unreadable settings'),
     agent_failed: t('Agent failed'), copy_failed: t('Copy failed'), delivery_missed: t('Delivery missed'),
-    ticket_reused: t('Ticket used again'), delivery_stopped: t('Deliveries stopped'),
+    ticket_reused: t('Ticket used again'), delivery_stopped: t('Deliveries stopped'), delivery_smaller: t('Delivery has lost data'),
   };
   /** @param {Incident} incident */
   const below = (incident) => !isExplained(incident) && errorWithHint(incident.failure, { isWarning: incident.severity === 'warning' });

@@ -7,7 +7,7 @@ import { causePart } from '../deliveries/remedies.js';
 import { problems as deliveryProblems } from '../deliveries/states.js';
 import { h } from '../dom.js';
 import { duration, size, t } from '../text.js';
-import { address, chosenTenant, shownTenants, view } from '../view.js';
+import { address, chosenTenant, LISTED_MAX, omitsTenants, shownTenants, view } from '../view.js';
 import { addTenantButton } from '../tenants/dialogs.js';
 import { incidentPart } from './incidents.js';
 import { createButton, editButton, showWarning } from './plan.js';
@@ -21,13 +21,13 @@ export const title = () => t('Overview');
 
 export async function load() {
   const filter = { tenant: chosenTenant() };
-  const lists = [list('/plans', filter), list('/usage', filter), list('/incidents', { ...filter, open: true })];
+  const lists = [list('/plans', filter), list('/usage', filter, LISTED_MAX), list('/incidents', { ...filter, open: true })];
   // The plans of the server's own home deliver to all tenants.
   const summary = session.hosted && read('/roster/summary', filter.tenant === 'default' ? {} : filter);
   const [plans, usage, incidents, roster] = await Promise.all([...lists, summary]);
   for (const plan of plans) plan.failsTenants = Boolean(roster) && failsTenants(plan, roster);
   plans.sort((a, b) => b.overdue - a.overdue || Boolean(failureOf(b)) - Boolean(failureOf(a)) || shareOfLimit(b) - shareOfLimit(a));
-  return { plans, usage, incidents, roster, isBusy: plans.some((plan) => plan.job) };
+  return { plans, usage, incidents, roster, owners: plans.map((plan) => plan.tenant), isBusy: plans.some((plan) => plan.job) };
 }
 
 export function draw({ plans, usage, incidents, roster }) {
@@ -48,7 +48,7 @@ export function draw({ plans, usage, incidents, roster }) {
         { n: disclosing.length }),
       verdict(groups, broken, roster),
       further && t('{n} open incident.|{n} open incidents.', { n: further })),
-    summary: sentences(t('{n} tenant.|{n} tenants.', { n: tenants.length }), t('{n} plan.|{n} plans.', { n: plans.length })),
+    summary: sentences(!omitsTenants() && t('{n} tenant.|{n} tenants.', { n: tenants.length }), t('{n} plan.|{n} plans.', { n: plans.length })),
     content: [
       roster && causePart(roster, h('p.pad', h('a', { href: address('deliveries') }, t('Show the deliveries')))),
       broken.length > 0 && part({ title: t('Unreadable settings') },
@@ -177,7 +177,10 @@ function trends(tenants, usage) {
     return h('div.trend', chart(bars, `${total}, ${peak}`), h('span.sub', { 'aria-hidden': 'true' }, total, h('br'), peak));
   };
   const title = t('Last 30 days');
-  return part({ title, note: t('Bars start at zero. Red marks a day with a failed run.') }, longTable(rows, [
+  const note = sentences(t('Bars start at zero. Red marks a day with a failed run.'),
+    (omitsTenants() || tenants.length > LISTED_MAX)
+      && t('The list has only {n} of the tenants. Enter a name at the top to see another one.', { n: rows.length }));
+  return part({ title, note }, longTable(rows, [
     [t('Tenant'), 'name.c-tenant', (tenant) => [tenant.name, h('span.sub.narrow', size(tenant.stored_bytes))]],
     [t('Stored'), 'num.medium.c-size', (tenant) => size(tenant.stored_bytes)],
     [t('Quota'), 'num.quiet.medium.c-size', (tenant) => size(tenant.settings.quota.bytes)],

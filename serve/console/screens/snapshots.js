@@ -9,7 +9,7 @@ import { h } from '../dom.js';
 import { download, fileName, openInReader } from '../download.js';
 import { finish } from '../jobs.js';
 import { duration, number, shortCid, size, t } from '../text.js';
-import { address, choose, chosenTenant, navigate, shownTenants, view } from '../view.js';
+import { address, choose, chosenTenant, navigate, omitsTenants, shownTenants, view } from '../view.js';
 
 /** Numbers of newest snapshots that the screen reads, without and with a search. */
 const [READ_MIN, SEARCHED_MAX] = [500, 5000];
@@ -31,7 +31,7 @@ export async function load() {
   const chosen = cid ? { tenant: owner, cid } : matches.find((item) => item.cid === view.local.shown) ?? matches[0];
   view.local.shown = chosen?.cid;
   const details = chosen && await find(path`/tenants/${chosen.tenant}/snapshots/${chosen.cid}`);
-  return { all, matches, plans, details, isChosen: Boolean(cid), isPartial: all.length === count };
+  return { all, matches, plans, details, owners: [chosen?.tenant], isChosen: Boolean(cid), isPartial: all.length === count };
 }
 
 export function draw({ all, matches, plans, details, isChosen, isPartial }) {
@@ -45,7 +45,7 @@ export function draw({ all, matches, plans, details, isChosen, isPartial }) {
       uncopied && t('{n} snapshot lacks its copy.|{n} snapshots lack their copy.', { n: uncopied }),
     ) || t('No snapshot is known to be damaged.'),
     summary: sentences(
-      t('{n} snapshot, {size} on this server.|{n} snapshots, {size} on this server.',
+      !omitsTenants() && t('{n} snapshot, {size} on this server.|{n} snapshots, {size} on this server.',
         { n: sum('snapshots'), size: size(sum('stored_bytes')) }),
       isPartial && t('This page covers the newest {n}.', { n: all.length })),
     content: h(isChosen ? 'div.split.chosen' : 'div.split',

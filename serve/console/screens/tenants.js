@@ -54,6 +54,7 @@ function drawList(tenants) {
       broken && t('{n} tenant has unreadable settings.|{n} tenants have unreadable settings.', { n: broken }),
       keyless && t('{n} tenant has no key yet.|{n} tenants have no key yet.', { n: keyless }),
       suspended && t('{n} tenant is suspended.|{n} tenants are suspended.', { n: suspended }),
+      view.hasMoreTenants && t('The list has only {n} of the tenants. Enter a name at the top to see another one.', { n }),
     ) || (n > 0 ? t('No tenant needs attention.') : t('No tenant yet.')),
     summary: n > 0 && t('Choose a tenant to see its settings, its portal and its holders.'),
     content: part({ title: t('Tenants'), count: n },
