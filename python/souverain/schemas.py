@@ -296,7 +296,7 @@ class Holder(TypedDict):
 
 IncidentKind: TypeAlias = (
     Literal["run_failed", "run_missed", "damage", "low_disk_space", "log_conflict", "token_expires", "invalid_settings", "agent_failed",
-    "copy_failed", "delivery_missed", "delivery_stopped", "ticket_reused", "test"]
+    "copy_failed", "delivery_missed", "delivery_smaller", "delivery_stopped", "ticket_reused", "test"]
 )
 
 

@@ -199,6 +199,8 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
     service
         .database
         .write(|tables| forget_tenant(tables, &tenant.name))?;
+    drop(home);
+    delivery::rollback::record_removal(&roster, &target, service.session());
     Ok(target)
 }
 

@@ -166,6 +166,7 @@ impl Service {
     pub(crate) fn command(&self, tenant: &Tenant) -> Command {
         let mut command = Command::new(&self.program);
         if tenant.name != OWN_TENANT {
+            delivery::rollback::ask_once(&tenant.home, self.session());
             // A confined job cannot read the roster. It finds the pause in the home, and reports it if it must sign.
             let _ = delivery::rollback::check(&tenant.home);
             let inherited = ENVIRONMENT
@@ -199,6 +200,7 @@ impl Service {
                 "use fewer or shorter values",
             ));
         }
+        delivery::rollback::ask_once(home, self.session());
         delivery::rollback::check(home)?;
         let home = Home::open(home)?;
         let has_followers = tlog::confirm_log(&home)?;

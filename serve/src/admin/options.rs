@@ -111,7 +111,8 @@ impl Location {
 
     /// Lists the tenants without the database of the server, which cannot be opened on a full disk.
     pub fn list_tenants(&self, session: &Session) -> Result<Listing, Error> {
-        let (home, config) = (session.open_home()?, self.config(session)?);
+        let home = session.open_home()?;
+        let config = self.config(session)?;
         let service = Service::open_with(&home, config, session.id, |_| Database::unused())?;
         Ok(service.list_tenants(self.tenants.is_none())?)
     }

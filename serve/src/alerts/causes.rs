@@ -45,7 +45,7 @@ pub(super) enum Role {
     Summary,
 }
 
-/// Makes sure that one cause, or each, has a lead for exactly as long as it has incidents.
+/// Gives each cause with open incidents a lead, and ends summaries without parts. `only` limits this to one cause.
 pub(crate) fn settle(service: &Service, tables: Tables<'_>, only: Option<&Cause>) -> Result<()> {
     let open: Vec<Tracked> = tables.all(
         "ended IS NULL AND (?1 IS NULL OR json -> 'cause' = json(?1)) ORDER BY tenant, id",
@@ -60,7 +60,7 @@ pub(crate) fn settle(service: &Service, tables: Tables<'_>, only: Option<&Cause>
     for (cause, all) in by_cause {
         let (mut parts, mut leads): (Vec<_>, Vec<_>) =
             all.into_iter().partition(|one| one.role == Role::Part);
-        // The incidents of the server know more than those of a tenant.
+        // Prefer the server's incidents, which have more detail than a tenant's.
         parts.sort_by_key(|part| part.incident.is_hosted());
         if leads.is_empty() {
             let lead = choose_lead(&cause, &parts);
@@ -74,7 +74,7 @@ pub(crate) fn settle(service: &Service, tables: Tables<'_>, only: Option<&Cause>
     Ok(())
 }
 
-/// `parts` is not empty.
+/// Returns the incident that represents a cause to the operator. `parts` must not be empty.
 fn choose_lead(cause: &Cause, parts: &[Tracked]) -> Tracked {
     let first = &parts[0];
     let holder = match cause {
@@ -131,7 +131,7 @@ fn follow_parts(
     Ok(())
 }
 
-/// `parts` is not empty.
+/// Describes the incidents of a cause as one failure. `parts` must not be empty.
 fn summarize(cause: &Cause, parts: &[Tracked]) -> Failure {
     let first: &Incident = &parts[0].incident;
     let Some(name) = first.tenant.as_ref().filter(|_| first.is_hosted()) else {

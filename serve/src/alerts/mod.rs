@@ -34,6 +34,7 @@ pub(crate) enum Kind {
     AgentFailed,
     CopyFailed,
     DeliveryMissed,
+    DeliverySmaller,
     DeliveryStopped,
     TicketReused,
     Test,
@@ -97,6 +98,7 @@ impl Incident {
             | Kind::AgentFailed
             | Kind::CopyFailed
             | Kind::DeliveryMissed
+            | Kind::DeliverySmaller
             | Kind::DeliveryStopped
             | Kind::TicketReused => Severity::Error,
         };
@@ -125,6 +127,7 @@ impl Incident {
             Kind::AgentFailed => "the agent failed",
             Kind::CopyFailed => "a copy or its check failed",
             Kind::DeliveryMissed => "a delivery was missed",
+            Kind::DeliverySmaller => "a delivery has lost data",
             Kind::DeliveryStopped => "deliveries have stopped",
             Kind::TicketReused => "a ticket was used again",
             Kind::Test => "test alert",

@@ -122,7 +122,8 @@ pub(crate) fn spawn(
     is_responsible: impl Fn() -> bool + Clone + Send + 'static,
 ) {
     for name in service.config.alerts.keys() {
-        let (service, name) = (service.clone(), name.clone());
+        let service = service.clone();
+        let name = name.clone();
         let is_responsible = is_responsible.clone();
         thread::spawn(move || run(&service, &name, is_responsible));
     }

@@ -21,7 +21,7 @@ pub(crate) const LEADS: &str = "json ->> 'role' IS NOT 'part'";
 /// Time for which ended incidents are kept, in seconds.
 const KEPT_TIME: i64 = 30 * DAY;
 
-/// Incident as it is stored. The further members can name any tenant, so no alert and no answer has them.
+/// Stored incident. The additional fields can name any tenant, so alerts and API responses leave them out.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Tracked {
     #[serde(flatten)]
@@ -39,7 +39,7 @@ impl Record for Tracked {
     const TABLE: &str = Incident::TABLE;
 }
 
-/// Identity of a finding that its subject does not tell from others.
+/// Distinguishes findings that have the same subject.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Key {
@@ -158,14 +158,15 @@ impl Tracked {
         }
     }
 
-    /// A plan that first misses a run and then fails has one incident.
+    /// Returns true if both describe one problem. With a subject, the kind is ignored: a plan that misses a
+    /// run and then fails has one incident.
     fn is_same(&self, other: &Self) -> bool {
         self.key == other.key
             && self.incident.subject == other.incident.subject
             && (self.incident.subject.is_some() || self.incident.kind == other.incident.kind)
     }
 
-    /// Takes the text and the cause that the problem has now.
+    /// Updates an open incident with the current tenants, text and cause of its problem.
     fn continue_as(&self, service: &Service, tables: Tables<'_>, new: Self) -> Result<()> {
         let mut next = Self {
             tenants: new.tenants,

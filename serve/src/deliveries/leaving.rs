@@ -88,7 +88,7 @@ pub(crate) fn last_plans(service: &Service, tenant: &Tenant, terms: &Terms) -> R
     })
 }
 
-/// Returns true if a last delivery that nothing confirms is gone, or a reader has met damage that can be in it.
+/// Returns true if an unconfirmed last delivery is missing or damaged, or if its store has any known damage.
 fn knows_of_damage(service: &Service, tenant: &Tenant) -> Result<bool> {
     let roots = with_account(service, None, tenant, |account| account.unconfirmed())?;
     if roots.is_empty() {

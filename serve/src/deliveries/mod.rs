@@ -15,7 +15,12 @@ pub(crate) mod watch;
 use std::time::Duration;
 
 pub use delivery::Fingerprint;
-use delivery::{Account, DeliveryError, account::Revoked, homes, roster::Cause};
+use delivery::{
+    Account, DeliveryError,
+    account::Revoked,
+    homes,
+    roster::{self, Cause},
+};
 use snapshot::home::Home;
 
 pub use self::status::{LeavingStatus, SubscriberState, SubscriberStatus, Via};
@@ -34,6 +39,15 @@ pub(crate) fn set_id(
     id: &str,
 ) -> Result<()> {
     let _lock = lock_file(&service.path("tenants.lock"))?;
+    // A tenant that has released this id gets its lost account back, but not the id.
+    let released = service.roster()?.tenant(&tenant.name)?.filter(|known| {
+        tenant.account.id.is_none()
+            && known
+                .released_id()
+                .is_some_and(|old| homes::is_same_id(old, id))
+    });
+    let stored = released.and_then(|known| known.id);
+    let id = stored.as_deref().unwrap_or(id);
     require_free_id(service, &tenant.name, id)?;
     with_account(service, token, tenant, |account| account.set_id(id))?;
     service.roster()?.catch_up(&tenant.home)?;
@@ -48,8 +62,8 @@ pub(crate) fn set_id(
     Ok(())
 }
 
-/// Fails if another tenant has an id, unless that one can release it. The caller holds `tenants.lock`.
-pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result<()> {
+/// Returns the tenants that have an id in any spelling, and are in the directory of the server or have lost their homes.
+pub(crate) fn holders(service: &Service, id: &str) -> Result<Vec<roster::Tenant>> {
     let roster = service.roster()?;
     let directory = service
         .tenants_directory()
@@ -60,15 +74,29 @@ pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result
             roster.catch_up(&known.path)?;
         }
     }
+    let mut found = Vec::new();
     for holder in roster.names_with_id(id)? {
-        let Some(known) = roster.tenant(&holder)? else {
-            continue;
-        };
         // Each directory has its own ids, but a lost home does not move with its directory.
-        let is_here = known.path.parent() == directory.as_deref();
-        if known.local_name() == name || !(is_here || known.defect == Some(Cause::HomeGone)) {
+        found.extend(roster.tenant(&holder)?.filter(|known| {
+            known.path.parent() == directory.as_deref() || known.defect == Some(Cause::HomeGone)
+        }));
+    }
+    Ok(found)
+}
+
+/// Fails if another tenant has an id, unless that one can release it. The caller holds `tenants.lock`.
+pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result<()> {
+    let roster = service.roster()?;
+    for known in holders(service, id)? {
+        if known.local_name() == name {
             continue;
         }
+        let holder = &known.name;
+        if known.has_left && known.defect.is_none() {
+            // The id can have a new row since the last run. If the database cannot be read, the id stays taken.
+            let _ = rows::check(service, holder);
+        }
+        let is_here = known.defect != Some(Cause::HomeGone);
         let other = service.tenants.find(known.local_name()).ok();
         let Some(other) = other.filter(|other| is_here && other.has_spare_id()) else {
             let hint = match known.defect {
@@ -81,7 +109,7 @@ pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result
                 Refusal::Conflict.with(format!("the id belongs to the tenant {holder}"), hint)
             );
         };
-        delivery::account::Binding::retire_requests(&roster, &holder)?;
+        delivery::account::Binding::retire_requests(&roster, holder)?;
         with_account(service, None, &other, |account| {
             account.release_id(&other.name)
         })?;
@@ -131,6 +159,7 @@ pub(crate) fn with_account<T>(
         ));
     }
     let home = Home::open(&tenant.home)?;
+    delivery::rollback::ask_once(&tenant.home, service.session());
     Ok(work(Account::new(&home, service.session()).by(token))?)
 }
 

@@ -25,7 +25,7 @@ pub(crate) fn offer(service: &Arc<Service>, node: &Node, url: &str) {
     });
 }
 
-/// Returns true if the settings fix an address. Others would add an entry to each log after each start.
+/// Returns true if an address stays the same after a restart. Announcing other addresses would add an entry to each log at each start.
 fn lasts(config: &Config, url: &str, address: &str) -> bool {
     if !config.announce.is_empty() {
         return true;
@@ -36,7 +36,7 @@ fn lasts(config: &Config, url: &str, address: &str) -> bool {
     address != url || !config.listen.ends_with(":0")
 }
 
-/// Invalid plans or settings promise nothing. They have their own incidents.
+/// Returns the promises for a home. Invalid plans or settings give none, and have their own incidents.
 fn promises(service: &Service, home: &Path) -> Option<BTreeMap<String, Promise>> {
     let tenant = service.tenants.find(home.file_name()?.to_str()?).ok()?;
     watch::promises(service)

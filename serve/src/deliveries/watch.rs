@@ -151,7 +151,10 @@ pub(crate) fn failing_subscriptions(home: &Path) -> Vec<Finding> {
         };
         [
             problem.map(|failure| keyed(Key::Subscription(one.origin().to_owned()), failure)),
-            loss.map(|failure| keyed(Key::Loss(one.origin().to_owned()), failure)),
+            loss.map(|failure| Finding {
+                kind: Kind::DeliverySmaller,
+                ..keyed(Key::Loss(one.origin().to_owned()), failure)
+            }),
         ]
     };
     match subscription::list(home) {
@@ -163,7 +166,7 @@ pub(crate) fn failing_subscriptions(home: &Path) -> Vec<Finding> {
 fn lost_data(one: &subscription::Subscription, health: &subscription::Health) -> Option<Failure> {
     let loss = match health.losses.first() {
         Some(loss) => loss.to_string(),
-        None if one.is_smaller() => "a source is gone or much smaller".to_owned(),
+        None if one.is_smaller() => "a source is gone, incomplete or much smaller".to_owned(),
         None => return None,
     };
     let text = format!("in the newest delivery for {}, {loss}", one.tenant);

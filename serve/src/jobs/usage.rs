@@ -82,11 +82,11 @@ impl Usage {
         tables.put(&usage)
     }
 
-    /// Counts the deliveries that the roster has got since the last call. Of several, it has only the rows of the last one.
+    /// Adds the deliveries since the last call. If a plan has delivered several times, only the rows of its last delivery are counted.
     pub(crate) fn add_deliveries(service: &Service) -> Result<()> {
         let roster = service.roster()?;
         service.database.write(|tables| {
-            // Within the transaction, so that no older totals follow newer ones.
+            // Read within the transaction, so that older totals cannot overwrite newer ones.
             for tenant in roster.tenants()? {
                 let mut usage = Self::of(tables, &tenant.name)?;
                 let totals = tenant

@@ -56,9 +56,12 @@ impl Metrics {
             let (head, samples): (Vec<&str>, Vec<&str>) = metric
                 .split_inclusive('\n')
                 .partition(|line| line.starts_with('#'));
-            let labelled = samples.iter().map(|line| match line.contains('{') {
-                true => line.replacen('{', &format!("{{tenant=\"{}\",", tenant.name), 1),
-                false => line.replacen(' ', &format!("{{tenant=\"{}\"}} ", tenant.name), 1),
+            let labelled = samples.iter().map(|line| {
+                if line.contains('{') {
+                    line.replacen('{', &format!("{{tenant=\"{}\",", tenant.name), 1)
+                } else {
+                    line.replacen(' ', &format!("{{tenant=\"{}\"}} ", tenant.name), 1)
+                }
             });
             self.libp2p
                 .entry(head.concat())

@@ -43,7 +43,7 @@ pub(crate) fn spawn(service: Service) {
 }
 
 fn check(service: &Service) -> Result<()> {
-    server::check_disks(service, service.tenants_directory().as_slice())?;
+    server::check_disks(service, service.tenants_directory().as_slice(), true)?;
     let own = service.tenants.find_or_own(OWN_TENANT)?;
     homes::check(service, &own, Some(Ok(())))?;
     service.database.write(|tables| {

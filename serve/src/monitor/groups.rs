@@ -39,7 +39,7 @@ pub(super) fn findings(
     waves(group, open).into_iter().map(finding).collect()
 }
 
-/// Returns true if nothing shows that an incident has ended, because its tenants now fail at an earlier stage.
+/// Returns true if the tenants of an incident now fail at an earlier stage, so that its own cause may still exist.
 pub(super) fn is_hidden(overview: &Overview, open: &Tracked) -> bool {
     let Some(Key::Roster { group, wave }) = &open.key else {
         return false;
@@ -55,7 +55,7 @@ pub(super) fn is_hidden(overview: &Overview, open: &Tracked) -> bool {
         .filter(|one| stage(one.cause) < stage(cause));
     let tenants = earlier.flat_map(|one| &one.tenants);
     let hidden = tenants.filter(|name| open.tenants.contains(*name)).count();
-    // One tenant that gets past a common cause shows its end.
+    // A shared cause has ended as soon as one tenant gets past it.
     hidden > 0 && (hidden == open.tenants.len() || !wave.is_empty())
 }
 

@@ -22,26 +22,26 @@ use crate::{
     tenants::{OWN_TENANT, Stamp, Tenant, stamps},
 };
 
-/// Interval for checking what changes in a home with time alone.
+/// Interval for checking an unchanged home, because some problems arise only from the passing of time.
 const INTERVAL: Duration = Duration::from_secs(300);
-/// Interval for checking a home with a problem, which can end without a change of the watched files.
+/// Interval for checking a home that has a problem. A repair need not change any watched file.
 const PROBLEM_INTERVAL: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
 pub(super) struct Homes {
     pub(super) promises: Promises,
     checked: HashMap<String, Checked>,
-    /// One home on each device.
+    /// Path of one home on each device, by device id, for checking the free space.
     disks: HashMap<u64, PathBuf>,
 }
 
 /// State of the files of a home at its last check.
 struct Checked {
     stamps: Vec<Stamp>,
-    /// State of the plans of the server, whose promises the home has.
+    /// Stamps of the server's plans. If they change, the home may need new promises.
     promises: Vec<Stamp>,
     agent: Option<Result<(), Failure>>,
-    /// Time at which the home is checked again in any case.
+    /// Time of the next check, even if nothing changes.
     next: Instant,
 }
 
@@ -50,14 +50,15 @@ impl Homes {
         self.disks.values().map(PathBuf::as_path)
     }
 
-    /// Forgets all other homes.
+    /// Drops the cached state of all homes that are not in `tenants`.
     pub(super) fn retain(&mut self, service: &Service, tenants: &[Arc<Tenant>]) {
         let names: HashSet<&str> = tenants.iter().map(|one| one.name.as_str()).collect();
         self.checked.retain(|name, _| names.contains(name.as_str()));
         service.known_homes.retain(|name| names.contains(name));
     }
 
-    /// Returns true if the files of the home have changed since its last check.
+    /// Checks a home if its files, its agent or the server's plans have changed, or a check is due. Returns
+    /// true if its files have changed, or it is gone.
     pub(super) fn check_if_changed(&mut self, service: &Service, tenant: &Tenant) -> bool {
         let files = stamps(&tenant.home, &["head", "log/own", "plans", SOCKET]);
         let mut now = Checked {
@@ -73,11 +74,11 @@ impl Homes {
         if !(are_new || has_changed || is_due) {
             return false;
         }
-        // The scan can have begun minutes ago.
+        // Reload the tenant, because the scan may have begun minutes ago.
         let Ok(tenant) = &service.tenants.find(&tenant.name) else {
             return true;
         };
-        // If one of these fails, the log has its incident, and the next check or run repeats the step.
+        // Only report failures here: a broken log has its own incident, and the next check or run tries again.
         service.report(
             "state a promise",
             self.promises.state(service, tenant, are_new),
@@ -110,7 +111,7 @@ pub(super) fn check(
     let is_own = tenant.name == OWN_TENANT;
     let gets_deliveries = tenant.account.id.is_some();
     let unreadable = failure(snapshots::refresh(service, tenant));
-    // Reading a store can need space. A full disk is no damage, and has its own incident.
+    // Reading a store can fail on a full disk. That is not damage, and has its own incident.
     let lacks_space = unreadable.is_some() && runs::full_disk(tenant).is_some();
     let unreadable = unreadable.filter(|_| !lacks_space);
     let mut checks = vec![
@@ -139,10 +140,10 @@ pub(super) fn check(
     kinds.push(Kind::CopyFailed);
     findings.extend(copies::findings(service, tenant));
     if is_own {
-        kinds.push(Kind::DeliveryMissed);
+        kinds.extend([Kind::DeliveryMissed, Kind::DeliverySmaller]);
         findings.extend(watch::failing_subscriptions(&tenant.home));
     }
-    // Without its account, nothing is known of the tickets of a tenant.
+    // If the account is unreadable, the state of the tickets is unknown, so leave their incident unchanged.
     if tenant.problem.is_none() {
         kinds.push(Kind::TicketReused);
         findings.extend(watch::reused_ticket(tenant));

@@ -26,7 +26,7 @@ use crate::{
 const TICK: Duration = Duration::from_secs(3);
 /// Time that each tenant adds to the interval of scans, so that an idle server does as much work for any number of tenants.
 const SCAN_INTERVAL_PER_TENANT: Duration = Duration::from_millis(10);
-/// Interval for checking what changes in the server with time alone.
+/// Interval for the checks of the server that depend on time, such as the expiry of tokens.
 const SERVER_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Watches until the sender of `stop` is dropped. Then stops the agents.
@@ -63,8 +63,7 @@ impl Monitor {
             self.begin_scan(service);
         }
         agents::supervise(service, &self.with_agents);
-        let disks = Vec::from_iter(self.homes.disks().chain(service.tenants_directory()));
-        service.report("check the disks", server::check_disks(service, &disks));
+        self.check_disks(service, false);
         if self.next_server_check <= Some(now) {
             let checked = service.report("check the server", server::check(service));
             self.next_server_check = checked.map(|()| now + SERVER_INTERVAL);
@@ -86,7 +85,17 @@ impl Monitor {
         }
         if is_scanning && self.waiting.is_empty() {
             service.report("check the roster", self.roster.run(service));
+            // Deliveries that a full disk has failed must join its incident before it ends, or they get a second alert.
+            self.check_disks(service, !self.roster.is_waiting());
         }
+    }
+
+    fn check_disks(&self, service: &Service, may_end: bool) {
+        let disks = Vec::from_iter(self.homes.disks().chain(service.tenants_directory()));
+        service.report(
+            "check the disks",
+            server::check_disks(service, &disks, may_end),
+        );
     }
 
     fn begin_scan(&mut self, service: &Service) {

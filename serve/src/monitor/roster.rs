@@ -26,7 +26,7 @@ pub(super) struct RosterCheck {
     /// True if the roster may have missed a change of a home.
     pub(super) is_stale: bool,
     waits_since: Option<Instant>,
-    /// Revision of the roster whose deliveries the usage has.
+    /// Revision of the roster at which its deliveries were last added to the usage.
     counted: Option<u64>,
 }
 
@@ -34,7 +34,7 @@ impl RosterCheck {
     /// Checks the roster, and then gives each cause its alert.
     pub(super) fn run(&mut self, service: &Service) -> Result<()> {
         let own = service.tenants.find_or_own(OWN_TENANT)?;
-        // Before the roster, which then has the causes of each run that has ended.
+        // Read the plans before the roster, so that the roster has the causes of each finished run.
         let plans = tasks::plan_statuses(service.database.read(), &own, Time::now(), |plan| {
             runs::delivers(&own, plan)
         })?;
@@ -68,6 +68,11 @@ impl RosterCheck {
             }
             causes::settle(service, tables, None)
         })
+    }
+
+    /// Returns true if the last check was put off until the end of a round.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.waits_since.is_some()
     }
 
     fn read(&mut self, service: &Service, has_plans: bool) -> Result<Overview> {
@@ -125,7 +130,7 @@ fn update(
                 finding.cause = Some(downtime.clone());
             }
         }
-        // A failed run comes before the promises that it has broken, so that it leads them.
+        // Add a failed run before the promises that it has broken, so that it becomes their lead.
         if let Some(failed) = unexplained_failure(tables, overview, plan, &mut task)? {
             findings.insert(0, failed.caused_by(cause));
         }

@@ -22,7 +22,7 @@ const EXPIRY_NOTICE: i64 = 7 * DAY;
 
 pub(super) fn check(service: &Service) -> Result<()> {
     let now = Time::now();
-    // As a tenant, the home has its own incident.
+    // If the server's home is also a tenant, the check of that home reports this.
     let log = logs::check(&service.tenants.own_home)
         .err()
         .filter(|_| service.tenants.find(OWN_TENANT).is_err());
@@ -46,8 +46,8 @@ pub(super) fn check(service: &Service) -> Result<()> {
     })
 }
 
-/// Checks the disk of the own home, and those of `others`.
-pub(super) fn check_disks(service: &Service, others: &[&Path]) -> Result<()> {
+/// Checks the disk of the own home, and those of `others`. Ends their incident only if it `may_end`.
+pub(super) fn check_disks(service: &Service, others: &[&Path], may_end: bool) -> Result<()> {
     let paths = others
         .iter()
         .copied()
@@ -59,7 +59,7 @@ pub(super) fn check_disks(service: &Service, others: &[&Path]) -> Result<()> {
     // The incident ends only well above the limit, so that temporary files cause no series of alerts.
     let limit = service.config.min_free_space;
     let is_low = free < limit.saturating_add(if was_low { limit / 4 } else { 0 });
-    if is_low == was_low {
+    if is_low == was_low || (was_low && !may_end) {
         return Ok(());
     }
     let mut hint = "add disk space; `souverain prune` frees that of forgotten snapshots".to_owned();

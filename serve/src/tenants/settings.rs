@@ -1,4 +1,4 @@
-//! Settings of a tenant: `tenant.toml` and `quota` in its home.
+//! Settings of a tenant: `tenant.toml` and `quota` in its home. For `status`, `delivery::homes` has their names too.
 
 use std::path::Path;
 

@@ -1,4 +1,6 @@
-//! One cause is one alert, and its hint ends it. These tests wait for the monitor, which looks every 3 seconds.
+//! Tests that each cause raises exactly one alert, and that following its hint resolves it.
+//!
+//! These tests are slow, because they wait for the monitor, which runs every 3 seconds.
 
 use std::fs;
 
@@ -49,7 +51,8 @@ impl Host {
         alerts
     }
 
-    /// Waits until the operator's incidents, newest first, have begun and ended with one alert each.
+    /// Waits for two alerts per incident: its start and its end. Asserts that the incidents have these kinds,
+    /// newest first, and have all ended.
     #[track_caller]
     fn assert_resolved(&self, kinds: &[&str]) {
         self.alerts("all", 2 * kinds.len());
@@ -59,7 +62,7 @@ impl Host {
         assert!(items.iter().all(|one| one["ended"].is_string()), "{list:#}");
     }
 
-    /// Runs the first command in the hint of an incident that begins with `verb`.
+    /// Runs the first `souverain VERB …` command in the hint of an incident, with the clock set to `time`.
     fn follow_hint(&self, incident: &Value, verb: &str, time: &str) {
         let hint = text(&incident["failure"]["hint"]);
         let mut commands = hint
@@ -332,6 +335,7 @@ fn agent_of_a_tenant_reports_lost_data_until_it_is_accepted() {
         error.contains("orders has shrunk from 199 rows to 0"),
         "{error}"
     );
+    assert_eq!(host.alerts("all", 1)[0]["kind"], "delivery_smaller");
     host.run("--home node status").succeeded();
     host.run("--home node sync --accept-smaller").succeeded();
     assert!(host.alerts("all", 2)[1]["ended"].is_string());

@@ -257,3 +257,22 @@ fn link_tells_texts_apart_that_are_the_same_number() {
         "a"
     );
 }
+
+#[test]
+fn link_by_id_sees_a_reuse_before_the_first_run_of_a_new_plan() {
+    let host = start("('1', 'a'), ('2', 'b')");
+    host.sandbox.sqlite(
+        "shop.db",
+        "ALTER TABLE tenants ADD created_at DEFAULT '2020-01-01'",
+    );
+    host.cli("tenant add --from-plan nightly");
+    host.shell("mv shop.db new.db");
+    host.sandbox.sqlite(
+        "new.db",
+        "REPLACE INTO tenants VALUES ('2', 'other', '2021-02-03')",
+    );
+    host.cli("plan add new sqlite:new.db --each-tenant tenants.id");
+    host.call("POST portal-links {'tenant_id':'2'}")
+        .refused(409, "its row");
+    host.call("POST portal-links {'tenant_id':'1'}").ok();
+}

@@ -27,7 +27,8 @@ pub(super) fn routes() -> OpenApiRouter {
 
 /// Returns the states that the caller asks for and may see, or `None` if the server hosts no tenants.
 fn visible(caller: &Caller, wanted: Option<&str>) -> Result<Option<(Roster, Overview)>> {
-    let (service, token) = (&caller.service, &caller.token);
+    let service = &caller.service;
+    let token = &caller.token;
     if wanted.is_some_and(|name| !token.sees(name)) {
         return Err(not_found("tenant"));
     }
@@ -92,7 +93,7 @@ struct Running {
 }
 
 impl Running {
-    /// Call it before reading the states, so that they have the result of each job that is not running.
+    /// Reads the active jobs. Call it before reading the states, so that these include the result of each finished job.
     fn read(service: &Service) -> Result<Self> {
         let own = service.tenants.find_or_own(OWN_TENANT)?;
         let condition = format!("tenant = ? AND {UNFINISHED}");
