@@ -13,6 +13,8 @@ use super::{
 
 const PLAN: &str = "plan add nightly sqlite:app.sqlite --each-tenant tenants.slug --files uploads/{id}/** --copy-to vault --keep-last 3";
 const CUSTOMERS_MIN: usize = 2;
+/// Number of files whose loss must raise an alarm.
+const LARGE_LOSS: usize = 5;
 /// A run or a sync of the debug build takes about this long.
 const KILL_DELAY_MS_MAX: u64 = 600;
 
@@ -54,6 +56,7 @@ impl Life {
             Event::FullDisk => self.fill_disk(),
             Event::VanishedDisk => self.unmount("disk/tenants"),
             Event::VanishedUploads => self.unmount("uploads"),
+            Event::ReplacedUploads => self.replace_uploads(chosen),
             Event::VanishedDatabase => self.unmount("app.sqlite"),
             Event::OlderDisk => self.restore("disk/tenants", chosen),
             Event::OlderServer => self.restore("disk/tenants server", chosen),
@@ -272,6 +275,23 @@ impl Life {
         self.failing_night(&format!(
             "mv -T {path} $(mktemp -u {path}.XXXXXX); mv -T {path}.away {path}"
         ));
+    }
+
+    fn replace_uploads(&mut self, customer: usize) {
+        for _ in 0..LARGE_LOSS {
+            self.model.give(customer, "file");
+        }
+        self.healthy_day();
+        let folder = format!("uploads/{}", self.model.customers[customer].id);
+        self.model.give(customer, "file");
+        self.world.shell(&format!("cp -a {folder} lost"));
+        self.pass(24);
+        self.world.shell(&format!(
+            "for file in $(ls lost); do rm {folder}/$file; done"
+        ));
+        // The run delivers what is there, so only the status has to fail.
+        self.world.run(SERVER, "run nightly");
+        self.mend(&format!("mv lost/* {folder}; rmdir lost"));
     }
 
     /// The backup lacks a night, and often a change of keys that must not be undone.

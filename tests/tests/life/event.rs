@@ -1,4 +1,4 @@
-//! What can happen to a service.
+//! The events of the life test, and their seeded order.
 
 use souverain_tests::program::Random;
 
@@ -34,6 +34,8 @@ events! {
     FullDisk,
     VanishedDisk,
     VanishedUploads,
+    /// The folder of one customer is lost, and the application goes on writing to an empty one.
+    ReplacedUploads,
     VanishedDatabase,
     /// The homes of the tenants come back from a backup.
     OlderDisk,

@@ -16,10 +16,11 @@ use super::{
 const KEPT_MAX: usize = 4;
 
 impl Life {
-    /// Each node that is online gets exactly the data of its customer, and so does the bucket. Only late nodes are red.
+    /// Checks that each online node and the bucket get exactly the customer's data, and that only late nodes are red.
     pub(super) fn expect_health(&mut self) {
         let world = &self.world;
         for customer in &mut self.model.customers {
+            customer.delivered.clone_from(&customer.data);
             for position in 0..customer.nodes.len() {
                 let node = &customer.nodes[position];
                 if node.is_online() {
@@ -45,7 +46,7 @@ impl Life {
         self.expect_copy_in_the_bucket();
     }
 
-    /// During a failure, no node gets foreign data, loses what it holds, or takes a part for the whole.
+    /// Checks during a failure that no node gets foreign data, loses what it holds, or takes a part for the whole.
     pub(super) fn expect_no_harm(&self) {
         let world = &self.world;
         for customer in &self.model.customers {
@@ -55,11 +56,15 @@ impl Life {
                 let data = restore(world, &node.home, "latest");
                 assert!(data.is_subset(&customer.owned), "only its own: {data:?}");
                 let held = node.held.as_ref().expect("it had a healthy night");
-                if data != customer.data && data != held.data {
+                // A node that has been silent can catch up with the last healthy night.
+                let earlier = [&held.data, &customer.delivered];
+                if data != customer.data && !earlier.contains(&&data) {
                     assert!(warns(&synced), "all of its own: no word of the loss");
-                    assert!(listed.contains(&held.cid), "held stays held: {held:?}");
-                    let kept = restore(world, &node.home, &held.cid);
-                    assert_eq!(kept, held.data, "held stays held");
+                    let mut kept = listed.iter().map(|cid| restore(world, &node.home, cid));
+                    assert!(
+                        kept.any(|data| earlier.contains(&&data)),
+                        "held stays held: {held:?}"
+                    );
                 }
             }
         }
@@ -85,7 +90,7 @@ impl Life {
         });
     }
 
-    /// All incidents end, and there were no more of them than causes. Then counts anew.
+    /// Waits until all incidents end, and checks that there were at most `causes` since the last call.
     pub(super) fn expect_calm(&mut self, causes: usize) {
         let mut shown = BTreeMap::new();
         wait_until("red means act: an incident does not end", || {

@@ -110,7 +110,8 @@ fn live(seed: u64, events: &[Event]) -> Result<(), String> {
         note(format_args!("seed {seed} passed {} events", events.len()));
     }));
     outcome.map_err(|_| {
-        let (end, events) = (seed + 1, past.join(","));
+        let end = seed + 1;
+        let events = past.join(",");
         format!("LIFE_SEEDS={seed}..{end} LIFE_EVENTS={events} tests/run long life::")
     })
 }

@@ -1,4 +1,4 @@
-//! What is true, whatever the program says. It uses no code of the program.
+//! The expected state of customers and nodes. It uses no code of the program.
 
 use std::collections::BTreeSet;
 
@@ -26,6 +26,8 @@ pub(super) struct Customer {
     pub(super) primary_key: u32,
     pub(super) created_s: u32,
     pub(super) data: Data,
+    /// Its data in the last healthy night.
+    pub(super) delivered: Data,
     /// Everything that it has ever owned.
     pub(super) owned: Data,
     /// Its node, and a copy of that if there is one.
@@ -65,6 +67,7 @@ impl Model {
             id: self.new_name("id"),
             primary_key: self.serial,
             created_s: 1_700_000_000 + self.serial * 1000,
+            delivered: Data::new(),
             owned: data.clone(),
             data,
             nodes: Vec::new(),

@@ -1,4 +1,4 @@
-//! What follows each event: a run, the syncs of the nodes, and after a failure the work of the operator on call.
+//! Runs the plan and syncs the nodes after each event. After a failure, follows the hints.
 
 use souverain_tests::program::CommandOutput;
 
@@ -32,11 +32,16 @@ impl Life {
         }
     }
 
-    /// A night that cannot succeed. `repair` is what the operator does outside the program.
+    /// Runs a night that must fail, and then a healthy one.
     pub(super) fn failing_night(&mut self, repair: &str) {
         let has_run = self.world.succeeds(SERVER, "run nightly");
-        self.expect_no_harm();
         assert!(!has_run, "green means arrived: the run succeeds");
+        self.mend(repair);
+    }
+
+    /// Expects an alarm, and ends it. `repair` is what the operator does outside the program.
+    pub(super) fn mend(&mut self, repair: &str) {
+        self.expect_no_harm();
         self.expect_alarm();
         self.world.shell(repair);
         self.follow_hints();
@@ -44,7 +49,7 @@ impl Life {
         self.expect_calm(1);
     }
 
-    /// A night after a fault that the server may mend by itself.
+    /// Runs a night after a fault that the server may mend by itself.
     pub(super) fn doubtful_night(&mut self) {
         if self.world.succeeds(SERVER, "run nightly") && self.world.succeeds(SERVER, "status") {
             self.expect_health();

@@ -109,7 +109,8 @@ impl World {
     }
 
     pub(super) fn bucket_options(&self) -> String {
-        let (endpoint, file) = (self.proxy.endpoint(), self.buckets.credentials());
+        let endpoint = self.proxy.endpoint();
+        let file = self.buckets.credentials();
         format!("--endpoint {endpoint} --credentials {}", file.display())
     }
 
