@@ -67,6 +67,25 @@ jobs:
         if: github.ref == 'refs/heads/main'
         with: { path: target/site }
 
+  long:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    container:
+      image: rust:1.95.0-bookworm
+      options: --privileged --init --shm-size 2g --volume /var/tmp --volume /tmp
+    steps:
+      - uses: actions/checkout@v4
+        # Some tests build an earlier release.
+        with: { persist-credentials: false, fetch-depth: 0 }
+      - uses: actions/setup-node@v4
+        with: { node-version: 20 }
+      - uses: actions/setup-go@v5
+        with: { go-version: "1.26", cache: false }
+      - run: git config --global --add safe.directory '*'
+      - name: Run the long tests, with ten other lives each time
+        run: LIFE_SEEDS=$((GITHUB_RUN_NUMBER * 10))..$((GITHUB_RUN_NUMBER * 10 + 10)) ./tests/run long
+
   site:
     if: github.ref == 'refs/heads/main'
     needs: tests

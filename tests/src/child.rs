@@ -3,6 +3,8 @@
 use std::{
     ffi::OsStr,
     io::Write,
+    os::unix::fs::PermissionsExt,
+    path::PathBuf,
     process::{Command, Output, Stdio},
 };
 
@@ -12,7 +14,8 @@ const PREFIXES: [&str; 5] = ["PG", "MYSQL", "MARIADB_", "LIBMYSQL_", "AWS_"];
 /// Returns a command that inherits no variables of PostgreSQL, MySQL, MariaDB and AWS.
 #[must_use]
 pub fn command(program: impl AsRef<OsStr>) -> Command {
-    let mut command = Command::new(program);
+    let program = program.as_ref();
+    let mut command = Command::new(find(program).unwrap_or_else(|| program.into()));
     for (name, _) in std::env::vars_os() {
         let begins_with = |prefix: &&str| name.as_encoded_bytes().starts_with(prefix.as_bytes());
         if PREFIXES.iter().any(begins_with) {
@@ -44,4 +47,16 @@ pub fn answer(asking: &Command, typed: &str) -> Output {
     let mut keyboard = child.stdin.take().expect("is piped");
     keyboard.write_all(typed.as_bytes()).expect("writes");
     child.wait_with_output().expect("ends")
+}
+
+/// Looks for a program in PATH. With a bare name and another PATH, `Command` would fork, and copy the page tables of all tests.
+fn find(program: &OsStr) -> Option<PathBuf> {
+    if program.as_encoded_bytes().contains(&b'/') {
+        return None;
+    }
+    let is_executable =
+        |file: std::fs::Metadata| file.is_file() && file.permissions().mode() & 0o111 != 0;
+    std::env::split_paths(&std::env::var_os("PATH")?)
+        .map(|folder| folder.join(program))
+        .find(|path| path.is_absolute() && path.metadata().is_ok_and(is_executable))
 }

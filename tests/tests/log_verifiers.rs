@@ -112,14 +112,16 @@ fn all_verifiers_accept_small_logs() {
 }
 
 #[test]
-fn all_verifiers_accept_an_archived_log_with_three_tile_levels() {
-    let (sandbox, agent, urls) = serving(&[65_537]);
+fn all_verifiers_accept_an_archived_log() {
+    // The full size has three levels of tiles.
+    let size = souverain_tests::part::size(1025, 65_537);
+    let (sandbox, agent, urls) = serving(&[size]);
     let args = ["--json", "log", "archive", "--older-than", "0s", "--origin"];
     let (url, _) = &urls[0];
     let cid = url.rsplit('/').next().expect("a CID");
     let archives = sandbox.run(&[&args[..], &[cid]].concat()).succeeded();
-    assert_eq!(archives.objects()[0]["to"], 65_535);
-    hold((sandbox, agent, urls), &[65_537]);
+    assert_eq!(archives.objects()[0]["to"], size - 2);
+    hold((sandbox, agent, urls), &[size]);
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod audit;
 mod bad_input;
 mod bucket_files;
 mod clock;
+mod console;
 mod convert;
 mod copies;
 mod damage;

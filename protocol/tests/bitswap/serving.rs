@@ -48,11 +48,12 @@ fn serves_fifty_peers_at_similar_rates() {
         .map(|i| block(i, [2_000, 300_000, 1 << 20][i as usize % 3]))
         .collect();
     let peers = crowd(&mut world, 50, &blocks, Rates::default());
-    world.run(Duration::from_secs(40), |_| false);
+    let seconds = part::size(20, 40);
+    world.run(Duration::from_secs(seconds), |_| false);
     let got: Vec<u64> = peers.iter().map(|p| world.nodes[*p].got_bytes).collect();
     let (least, most) = (got.iter().min(), got.iter().max());
     let (least, most) = (*least.expect("50"), *most.expect("50"));
-    assert!(least > 20 << 20, "{got:?}");
+    assert!(least > (seconds / 2) << 20, "{got:?}");
     assert!(most - least <= most / 5, "{least} to {most}: {got:?}");
     assert!(world.engine(0).usage().outgoing_bytes <= OUTGOING_BYTES_MAX + MESSAGE_SIZE_MAX);
 }

@@ -113,7 +113,7 @@ fn swarm(seed: u64) {
 
 #[test]
 fn every_available_block_arrives_once() {
-    for seed in seeds(part::size(25, 150)) {
+    for seed in seeds(part::size(10, 150)) {
         swarm(seed);
     }
 }

@@ -279,7 +279,7 @@ fn report(line: &str) {
 fn proves_visible_forks_and_blames_no_honest_log() {
     let seeds = match variable("SOUVERAIN_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..variable("SOUVERAIN_SEEDS").unwrap_or(part::size(100, 200)),
+        None => 0..variable("SOUVERAIN_SEEDS").unwrap_or(part::size(50, 200)),
     };
     let count = seeds.end - seeds.start;
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -308,7 +308,7 @@ fn proves_visible_forks_and_blames_no_honest_log() {
          accused; {behind} with a node that found itself rolled back, {healed} with one that has all again",
         slowest / 1000,
     ));
-    assert!(count < 100 || (proven > count / 3 && accused > 0 && healed > 0));
+    assert!(count < 50 || (proven > count / 3 && accused > 0 && healed > 0));
 }
 
 #[test]

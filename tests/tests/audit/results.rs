@@ -100,6 +100,7 @@ fn audit_only_adds_its_entry_and_gives_the_same_findings_again() {
 
 /// This test is slow because it installs and starts trestle.
 #[test]
+#[ignore = "long: installs Trestle"]
 fn trestle_and_the_schema_of_nist_accept_the_results_and_refuse_changes() {
     let (sandbox, root) = exported();
     shell(

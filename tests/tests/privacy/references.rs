@@ -81,6 +81,7 @@ fn generalize_adult(
 }
 
 #[test]
+#[ignore = "long: searches the whole Adult data set"]
 fn reaches_both_optima_of_arx_on_the_adult_data() {
     for (goal, levels, loss, suppressed, classes) in [
         ("k = 5", [0, 4, 1, 1, 3, 2, 2, 1, 0], "0.63554384", 0, 24),
@@ -120,6 +121,7 @@ fn reaches_both_optima_of_arx_on_the_adult_data() {
 }
 
 #[test]
+#[ignore = "long: installs pycanon"]
 fn report_has_the_measures_of_pycanon_and_no_values() {
     let sandbox = Sandbox::new();
     let risk = generalize_adult(
@@ -158,6 +160,7 @@ fn report_has_the_measures_of_pycanon_and_no_values() {
 }
 
 #[test]
+#[ignore = "long: installs and searches the data of Presidio"]
 fn draft_finds_the_structured_identifiers_of_presidios_people_without_column_names() {
     let people = packaged_file(
         "presidio-evaluator==0.3.2",

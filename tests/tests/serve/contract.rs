@@ -1,11 +1,8 @@
-//! Other programs that use the description of the API, and the console in Chromium. They take long to install and to start.
+//! Other programs that use the description of the API. They take long to install and to start.
 
 use std::process::Command;
 
-use souverain_tests::{
-    child, loopback, namespace, npm, part, program::program, python, running::RunningAgent, s3::S3,
-    tools,
-};
+use souverain_tests::{child, loopback, namespace, npm, part, python, running::RunningAgent};
 
 use super::{Host, succeed};
 
@@ -42,6 +39,7 @@ fn tell_story(client: impl FnOnce(&Host) -> Command) {
 }
 
 #[test]
+#[ignore = "long: generates a client"]
 fn generated_python_client_runs_the_story() {
     tell_story(|host| {
         host.write("generator.yml", "post_hooks: []");
@@ -53,6 +51,7 @@ fn generated_python_client_runs_the_story() {
 }
 
 #[test]
+#[ignore = "long: installs Spectral, and generates a client"]
 fn description_passes_spectral_and_generated_typescript_client_runs_the_story() {
     let folder = npm::install("api");
     succeed(
@@ -118,27 +117,4 @@ fn run_schemathesis() {
             .envs(variables),
     );
     host.call("GET tenants/a").ok();
-}
-
-/// `BLESS=1` updates the screenshots in `docs/screens`.
-#[test]
-fn console_and_verifier_pass_their_tests_in_chromium() {
-    namespace::isolated(
-        || (npm::install("console"), tools::installed("weed")),
-        run_tests_in_chromium,
-    );
-}
-
-fn run_tests_in_chromium() {
-    let s3 = S3::start();
-    s3.create_bucket("portal", false);
-    let output = succeed(
-        child::command("node")
-            .arg("--test")
-            .env("SOUVERAIN", program())
-            .env("PROJECT", PROJECT)
-            .env("S3_ENDPOINT", s3.endpoint())
-            .current_dir(npm::install("console")),
-    );
-    assert!(!output.contains("# pass 0"), "{output}");
 }

@@ -319,7 +319,7 @@ fn column(objects: &[Value], name: &str) -> Value {
 }
 
 #[track_caller]
-fn succeed(command: &mut Command) -> String {
+pub(crate) fn succeed(command: &mut Command) -> String {
     let output = command.output().expect("is installed");
     let (stdout, stderr) = (
         String::from_utf8_lossy(&output.stdout),
