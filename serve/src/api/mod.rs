@@ -195,21 +195,15 @@ async fn scrape(caller: Caller, headers: HeaderMap) -> Result<impl IntoResponse>
             .to_str()
             .is_ok_and(|types| types.contains("openmetrics"))
     });
-    let scraped = caller.run(move |caller, service| {
-        let text = metrics::collect(service, &caller.token)?;
-        Ok(match is_current {
-            true => (
-                "application/openmetrics-text; version=1.0.0; charset=utf-8",
-                text,
-            ),
-            false => (
-                "text/plain; version=0.0.4; charset=utf-8",
-                metrics::to_prometheus_text(&text),
-            ),
-        })
-    });
-    let (media_type, text) = scraped.await?.0;
-    Ok(([(header::CONTENT_TYPE, media_type)], text))
+    let format = if is_current {
+        metrics::Format::OpenMetrics
+    } else {
+        metrics::Format::Prometheus
+    };
+    let scraped =
+        caller.run(move |caller, service| metrics::collect(service, &caller.token, format));
+    let text = scraped.await?.0;
+    Ok(([(header::CONTENT_TYPE, format.media_type())], text))
 }
 
 #[cfg(test)]

@@ -28,15 +28,15 @@ use crate::{
 };
 
 pub use self::catalogue::describe_metrics;
-pub(crate) use self::{homes::remember_home, text::to_prometheus_text};
+pub(crate) use self::{homes::remember_home, text::Format};
 
 /// Alert rules for Prometheus, in YAML.
 pub const ALERT_RULES: &str = include_str!("../../monitoring/rules.yml");
 /// Dashboard for Grafana, in JSON.
 pub const DASHBOARD: &str = include_str!("../../monitoring/dashboard.json");
 
-/// Returns the metrics of the tenants that a token may see, in the text format of OpenMetrics.
-pub(crate) fn collect(service: &Service, token: &Token) -> Result<String> {
+/// Returns the metrics of the tenants that a token may see.
+pub(crate) fn collect(service: &Service, token: &Token, format: Format) -> Result<String> {
     let mut metrics = Metrics::default();
     let only = token.tenant.as_deref();
     let rows = Rows {
@@ -67,7 +67,7 @@ pub(crate) fn collect(service: &Service, token: &Token) -> Result<String> {
     if only.is_none() {
         metrics.add_server(service, rows)?;
     }
-    Ok(metrics.finish())
+    Ok(metrics.finish(format))
 }
 
 /// Rows of one tenant or of all. One query for each table keeps a scrape of many tenants fast.

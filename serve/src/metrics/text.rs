@@ -5,10 +5,17 @@ use std::{collections::BTreeMap, fmt::Write};
 use super::catalogue::{Kind, Metric, PREFIX};
 use crate::tenants::Tenant;
 
+#[derive(Clone, Copy)]
+pub(crate) enum Format {
+    OpenMetrics,
+    /// The older text format, in which the name of a counter includes its suffix.
+    Prometheus,
+}
+
 #[derive(Default)]
 pub(super) struct Metrics {
     /// Description and samples of each metric, by its name.
-    families: BTreeMap<&'static str, String>,
+    families: BTreeMap<&'static str, (String, String)>,
     /// Samples of the agents, by the lines that describe their metric.
     libp2p: BTreeMap<String, String>,
 }
@@ -32,7 +39,8 @@ impl Metrics {
             Kind::Gauge => ("gauge", ""),
         };
         let head = || format!("# HELP {PREFIX}_{name} {help}.\n# TYPE {PREFIX}_{name} {kind}\n");
-        let text = self.families.entry(name).or_insert_with(head);
+        let family = self.families.entry(name);
+        let (_, text) = family.or_insert_with(|| (head(), String::new()));
         text.extend([PREFIX, "_", name, suffix, "{"]);
         for (position, (label, value)) in metric.labels.iter().zip(labels).enumerate() {
             text.extend([if position == 0 { "" } else { "," }, label, "=\""]);
@@ -70,31 +78,35 @@ impl Metrics {
         }
     }
 
-    /// Returns the text in the format of OpenMetrics.
-    pub(super) fn finish(self) -> String {
-        let agents = self
-            .libp2p
-            .into_iter()
-            .map(|(head, samples)| head + &samples);
-        agents
-            .chain(self.families.into_values())
-            .chain(["# EOF\n".to_owned()])
-            .collect()
+    /// Returns the text. It can have tens of megabytes, so the samples are copied only once.
+    pub(super) fn finish(self, format: Format) -> String {
+        let mut parts = Vec::new();
+        for (head, samples) in self.libp2p.into_iter().chain(self.families.into_values()) {
+            parts.extend([format.describe(head), samples]);
+        }
+        parts.push("# EOF\n".to_owned());
+        parts.concat()
     }
 }
 
-/// Converts OpenMetrics to the older text format of Prometheus, in which the name of a counter includes its suffix.
-pub(crate) fn to_prometheus_text(text: &str) -> String {
-    let counters: Vec<&str> = text
-        .lines()
-        .filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"))
-        .collect();
-    let convert = |line: &str| match line
-        .strip_prefix("# ")
-        .and_then(|rest| rest.split(' ').nth(1))
-    {
-        Some(name) if counters.contains(&name) => line.replacen(name, &format!("{name}_total"), 1),
-        _ => line.to_owned(),
-    };
-    text.split_inclusive('\n').map(convert).collect()
+impl Format {
+    pub(crate) fn media_type(self) -> &'static str {
+        match self {
+            Self::OpenMetrics => "application/openmetrics-text; version=1.0.0; charset=utf-8",
+            Self::Prometheus => "text/plain; version=0.0.4; charset=utf-8",
+        }
+    }
+
+    /// Converts the lines that describe one metric in OpenMetrics.
+    fn describe(self, head: String) -> String {
+        let counter = head
+            .lines()
+            .find_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"));
+        let (Self::Prometheus, Some(name)) = (self, counter) else {
+            return head;
+        };
+        head.split_inclusive('\n')
+            .map(|line| line.replacen(name, &format!("{name}_total"), 1))
+            .collect()
+    }
 }
