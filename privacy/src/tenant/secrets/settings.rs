@@ -40,6 +40,8 @@ const KEY_LEN_MIN: usize = 16;
 pub(in crate::tenant) struct Settings {
     pub(in crate::tenant) names: Vec<usize>,
     pub(super) values: Vec<usize>,
+    /// Columns such as `config`, which have several settings in one text.
+    documents: Vec<usize>,
     /// True if the name of the table says that it has settings.
     is_certain: bool,
 }
@@ -53,12 +55,14 @@ impl Settings {
         let mut has_labels = is_called("translation i18n locale localization");
         let mut names = Vec::new();
         let mut values = Vec::new();
+        let mut documents = Vec::new();
         for (position, column) in table.columns.iter().enumerate() {
             let name = words(&column.name);
             let Some(last) = name.last() else {
                 continue;
             };
             has_labels |= !is_certain && has_word("locale lang language", last);
+            documents.extend(has_word(TABLES, &singular(last)).then_some(position));
             let is_number = column.domain.is_number();
             let is_name = last.ends_with("key")
                 || last.ends_with("name")
@@ -86,6 +90,7 @@ impl Settings {
         Self {
             names,
             values,
+            documents,
             is_certain,
         }
     }
@@ -107,9 +112,12 @@ impl Settings {
                     return Ok(Some(Finding::SettingName));
                 }
             }
-            if has_secret_text(rest.as_deref().unwrap_or(text)) {
-                return Ok(Some(Finding::SettingText));
-            }
+        }
+        let is_data = self.values.contains(&column)
+            || self.documents.contains(&column)
+            || is_serialised(text);
+        if is_data && !is_switch(text) && has_secret_text(rest.as_deref().unwrap_or(text)) {
+            return Ok(Some(Finding::SettingText));
         }
         Ok(rest.map(|_| Finding::Members))
     }
@@ -155,6 +163,14 @@ fn is_switch(text: &str) -> bool {
         || SWITCHES
             .split(' ')
             .any(|word| word.eq_ignore_ascii_case(text))
+}
+
+/// Returns true for YAML, serialised PHP, a list, and a URL with a login. Prose can mention a password without having one.
+fn is_serialised(text: &str) -> bool {
+    let is_php = (text.starts_with("a:") || text.starts_with("O:")) && text.ends_with('}');
+    let has_login =
+        text.contains('@') && text.contains("://") && !text.contains(char::is_whitespace);
+    is_php || has_login || text.starts_with("---") || text.starts_with("[\"")
 }
 
 fn has_secret_text(text: &str) -> bool {

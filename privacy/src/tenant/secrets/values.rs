@@ -13,6 +13,7 @@ use crate::{
         secrets::without_secrets,
     },
     schema::{Array, Table, hstore},
+    subject::text_without_secrets,
 };
 
 /// Words for secrets that also name things, such as currencies and diplomas.
@@ -56,8 +57,17 @@ fn in_element(text: &str) -> Option<String> {
 }
 
 fn in_json(text: &str) -> Option<String> {
-    let rest = without_secrets(text)?;
+    let rest = without_secrets(text);
+    let rest = in_strings(rest.as_deref().unwrap_or(text)).or(rest)?;
     (rest != Json::parse(text.trim_start())?.to_text()).then_some(rest)
+}
+
+/// Removes secrets such as the password in a URL. Only JSON with an object loses parts, because a put-back recognises no other.
+fn in_strings(json: &str) -> Option<String> {
+    if !json.trim_start().starts_with(['{', '[']) || !json.contains('{') {
+        return None;
+    }
+    text_without_secrets(json)
 }
 
 /// Returns true if the names allow that a column such as `coins.token` has no secrets.

@@ -56,6 +56,27 @@ fn shared_settings_and_json_in_any_column_lose_only_their_secrets() {
 }
 
 #[test]
+fn serialised_settings_lose_their_secrets_in_any_table_and_prose_stays() {
+    let sandbox = with_database(&format!(
+        r#"{ORGS}
+        CREATE TABLE services (id INTEGER PRIMARY KEY, body TEXT, prefs TEXT);
+        INSERT INTO services VALUES (1, '{{"a":1,"url":"amqp://u:praline@mq.test"}}', 'theme=dark'),
+            (2, '---' || char(10) || 'password: praline', 'host=db password=praline'),
+            (3, 'a:1:{{s:4:"pass";s:1:"x";}}', '["amqp://u:praline@mq.test"]'),
+            (4, 'amqp://u:praline@mq.test', 'https://a.test/@ann'), (5, 'Set password=yours', 'on')"#
+    ));
+    let rows = "SELECT ifnull(body, '-'), ifnull(prefs, '-') FROM services";
+    assert_eq!(
+        query(
+            &sandbox,
+            export(&sandbox, &format!("{PLAIN} --shared services")),
+            rows
+        ),
+        r#"{"a":1,"url":"amqp://u:@mq.test"}|theme=dark -|- -|- -|https://a.test/@ann Set password=yours|on"#
+    );
+}
+
+#[test]
 fn unlinking_stops_at_a_row_of_two_tenants_until_the_map_decides() {
     let sandbox = with_database(&format!(
         "{ORGS}
