@@ -57,7 +57,8 @@ impl Run<'_> {
             .find(id)
             .map(|row| (row.mark, row.label))
             .unwrap_or_default();
-        if !mark.has_facts() && claims.is_empty() {
+        let has_evidence = mark.has_facts() || !claims.is_empty();
+        if !has_evidence && mark.column.is_none() {
             return Ok(());
         }
         let mut target = connectors::open_database(self.url.as_ref())?;
@@ -66,10 +67,20 @@ impl Run<'_> {
             &request.map,
             (column, id),
             mark.column.as_deref(),
-        )?;
+        );
+        // The put-back itself reports a table of tenants that has changed.
+        if now.is_err() && !has_evidence {
+            return Ok(());
+        }
+        let now = now?;
+        // A later migration can have added the time of creation.
+        let is_younger = then.blind_spot().is_some()
+            && now
+                .find(id)
+                .is_some_and(|row| now.is_late(&row.mark, time_ms));
         match now.compare(id, &mark) {
             RowState::Vanished => return Ok(()),
-            RowState::Same if !now.seems_new(id, &mark, time_ms) => {}
+            RowState::Same if !is_younger && !now.seems_new(id, &mark, time_ms) => {}
             _ => return Err(refusal("now belongs to another row")),
         }
         if mark.has_facts()

@@ -49,3 +49,16 @@ fn successor_is_recognised_without_a_roster() {
     shop.undo(&import);
     assert_eq!(shop.rows(), next);
 }
+
+#[test]
+fn successor_is_recognised_by_a_column_that_the_snapshot_lacks() {
+    let shop = Shop::sqlite();
+    let whole = shop.export("");
+    let later = "UPDATE tenants SET created_at = date('now', '+3 days')";
+    shop.sql("ALTER TABLE tenants ADD created_at text DEFAULT '2020-01-01'");
+    shop.sql(&format!("{later}, name = 'Next' WHERE id = 1"));
+    shop.assert_refuses(&whole, "", "belongs to another row");
+    // A migration gives all rows one time.
+    shop.sql(later);
+    shop.put_back(&whole, "").succeeded();
+}
