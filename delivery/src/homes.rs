@@ -121,9 +121,13 @@ pub(crate) fn paths(directory: &Path) -> Result<Vec<PathBuf>, DeliveryError> {
 }
 
 /// Returns true if a directory has no trace of a tenant, like a mount point without its disk.
-pub(crate) fn is_bare(directory: &Path) -> bool {
-    let paths = paths(directory).unwrap_or_default();
-    !directory.join(REMOVED).exists() && !paths.iter().any(|path| path.is_dir())
+#[must_use]
+pub fn is_bare(directory: &Path) -> bool {
+    let is_home = |entry: fs::DirEntry| {
+        entry.file_name().to_string_lossy().parse::<Name>().is_ok() && entry.path().is_dir()
+    };
+    let mut entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    !directory.join(REMOVED).exists() && !entries.any(is_home)
 }
 
 /// Returns the directories that the settings and the last runs of a server name.
@@ -158,7 +162,8 @@ pub(crate) fn served(home: &Path) -> Vec<Served> {
 }
 
 /// Returns an absolute path without links, as far as it exists.
-pub(crate) fn resolve(path: &Path) -> PathBuf {
+#[must_use]
+pub fn resolve(path: &Path) -> PathBuf {
     path.canonicalize().unwrap_or_else(|_| resolve_parent(path))
 }
 

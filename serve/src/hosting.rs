@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use delivery::{Account, roster::Roster};
+use delivery::{Account, homes, roster::Roster};
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
 use snapshot::home::{Home, InitOptions};
@@ -78,6 +78,7 @@ pub(crate) fn add_tenant(
         ));
     }
     id.map_or(Ok(()), |id| deliveries::require_free_id(service, name, id))?;
+    require_disk(service, directory)?;
     // The server must never see half a home.
     let staging = tempfile::Builder::new()
         .prefix(".new-")
@@ -117,6 +118,25 @@ pub(crate) fn add_tenant(
         Some(_) => Ok(()),
         None => service.remember_start(last.url, last.addresses),
     }
+}
+
+/// Fails if all homes are gone from a directory. A new one would vanish below the disk when that is mounted again.
+fn require_disk(service: &Service, directory: &Path) -> Result<()> {
+    if !homes::is_bare(directory) {
+        return Ok(());
+    }
+    let roster = service.roster()?;
+    roster.refresh()?;
+    if !roster.directories()?.contains(&homes::resolve(directory)) {
+        return Ok(());
+    }
+    Err(Refusal::Conflict.with(
+        format!(
+            "cannot add a tenant: all homes in {} are gone",
+            directory.display()
+        ),
+        "mount their disk; `souverain status` says how to give them up",
+    ))
 }
 
 /// Replaces the settings of a tenant by the result of `change`, which gets the present ones.

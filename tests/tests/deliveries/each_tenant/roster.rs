@@ -49,6 +49,7 @@ fn tenants_without_homes_fail_by_name_until_they_are_back_or_removed() {
     sandbox.run(&["status"]).failed(1, "acme, bolt, cora");
     service.run(&[]).ended(1, &["failed"; 3]);
     (sandbox.run(&["tenant", "add", "acme", "--id", "1"])).failed(1, "mount its disk");
+    (sandbox.run(&["tenant", "add", "dune", "--id", "4"])).failed(1, "mount their disk");
     sandbox.ok(&["tenant", "remove", "cora", "--dry-run"]);
     assert_eq!(listed(&service), ["home_gone"; 3]);
 
