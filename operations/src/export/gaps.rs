@@ -83,11 +83,11 @@ pub(crate) struct MissingFiles {
 }
 
 impl Folders {
-    /// `home` is that of the tenant. `found` has the patterns, each with the digests of its paths.
+    /// `home` is that of the tenant. `found` has the digests of the paths in each folder, by its tree and its path in that tree.
     pub(super) fn compare(
         home: &Home,
         plan: &str,
-        found: &BTreeMap<String, BTreeSet<u64>>,
+        found: &BTreeMap<(String, String), BTreeSet<u64>>,
     ) -> Self {
         let path = home.path().join(format!("plans/{plan}.folders"));
         let mut earlier: BTreeMap<String, Folder> = read(&path);
@@ -97,13 +97,23 @@ impl Folders {
             lost: Vec::new(),
         };
         let now = clock::now_text();
-        for (name, paths) in found {
-            let mut folder = earlier.remove(name).unwrap_or_default();
+        let mut found = Vec::from_iter(
+            found
+                .iter()
+                .map(|((tree, inner), paths)| (format!("{tree}/{inner}"), inner, paths)),
+        );
+        // Only a folder that has not kept its name can be the origin of a new one.
+        found.sort_by_key(|(name, ..)| !earlier.contains_key(name));
+        for (name, inner, paths) in found {
+            let known = earlier
+                .remove(&name)
+                .or_else(|| take_moved(&mut earlier, inner, paths));
+            let mut folder = known.unwrap_or_default();
             if folder.update(paths, &now) {
                 folders.lost.push(name.clone());
             }
             if folder.has_had_files() {
-                folders.known.insert(name.clone(), folder);
+                folders.known.insert(name, folder);
             }
         }
         folders
@@ -133,6 +143,7 @@ impl Folders {
         let mut missing = BTreeMap::new();
         for (name, folder) in &self.known {
             for loss in &folder.losses {
+                let name = loss.former_name.as_ref().unwrap_or(name);
                 missing.insert(
                     format!("the files in {name} since {}", loss.since),
                     loss.is_large(),
@@ -196,6 +207,23 @@ impl Folders {
                 Error::failed(format!("cannot write {}", path.display())).with_cause(&cause)
             })
     }
+}
+
+/// Takes the record of the folder that had the path `inner` in another tree, as before a move to a new disk.
+fn take_moved(
+    earlier: &mut BTreeMap<String, Folder>,
+    inner: &str,
+    paths: &BTreeSet<u64>,
+) -> Option<Folder> {
+    let alike = earlier
+        .iter()
+        .filter(|(name, _)| Path::new(name).ends_with(inner));
+    let name = alike.max_by_key(|(_, one)| one.overlap(paths))?.0.clone();
+    let mut folder = earlier.remove(&name)?;
+    for loss in &mut folder.losses {
+        loss.former_name.get_or_insert_with(|| name.clone());
+    }
+    Some(folder)
 }
 
 fn read<T: DeserializeOwned + Default>(path: &Path) -> T {

@@ -23,11 +23,13 @@ pub(super) struct Folder {
 #[derive(Serialize, Deserialize)]
 pub(super) struct Loss {
     pub(super) since: String,
+    /// Name that the folder had then, if it has moved.
+    pub(super) former_name: Option<String>,
     sample: Vec<u64>,
 }
 
 impl Folder {
-    /// Takes the digests of today's paths. Returns true if all files of the last delivery are lost.
+    /// Takes the digests of today's paths. Returns true if all or nearly all files of the last delivery are lost.
     pub(super) fn update(&mut self, paths: &BTreeSet<u64>, now: &str) -> bool {
         let present = |sample: &[u64]| sample.iter().filter(|one| paths.contains(one)).count();
         self.losses
@@ -35,15 +37,26 @@ impl Folder {
         let lowest = paths.iter().copied().take(SAMPLE_LEN).collect();
         let sample = std::mem::replace(&mut self.sample, lowest);
         let is_replaced = sample.len() <= FEW.min(paths.len());
-        if is_replaced || present(&sample) > 0 {
+        // A deployment brings back files such as `.htaccess`.
+        let left = present(&sample);
+        let is_lost = left == 0 || (4 * left <= sample.len() && sample.len() - left > FEW);
+        if is_replaced || !is_lost {
             return false;
         }
         if self.losses.len() >= LOSSES_MAX {
             self.losses.remove(1);
         }
-        let since = now.to_owned();
-        self.losses.push(Loss { since, sample });
+        self.losses.push(Loss {
+            since: now.to_owned(),
+            former_name: None,
+            sample,
+        });
         true
+    }
+
+    /// Counts the paths of the sample that are among these.
+    pub(super) fn overlap(&self, paths: &BTreeSet<u64>) -> usize {
+        self.sample.iter().filter(|one| paths.contains(one)).count()
     }
 
     pub(super) fn has_had_files(&self) -> bool {
@@ -83,6 +96,12 @@ mod tests {
         assert_eq!(losses([0..6, 10..11]), ["1"]);
         assert_eq!(losses([0..6, 10..99]), ["1"]);
         assert_eq!(losses([0..2, 0..0, 10..11, 10..99]), ["1"]);
+    }
+
+    #[test]
+    fn few_surviving_files_hide_no_loss() {
+        assert_eq!(losses([0..20, 18..99, 18..99]), ["1"]);
+        assert!(losses([0..5, 4..5]).is_empty());
     }
 
     #[test]

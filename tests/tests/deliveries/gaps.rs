@@ -129,3 +129,34 @@ fn new_upload_does_not_end_the_loss_of_a_folder() {
     service.deliver();
     assert_eq!(hosted().lines().count(), 1);
 }
+
+#[test]
+fn emptied_files_are_a_loss_also_beside_a_survivor_and_after_a_move() {
+    let service = Service::start();
+    let operator = &service.operator;
+    let fill = |tree: &str, content: &str| {
+        for number in 0..6 {
+            operator.write(&format!("{tree}/1/{number}"), content);
+        }
+    };
+    let relocate = |old: &str, new: &str| {
+        fs::create_dir_all(operator.path(new)).expect("creates");
+        fs::rename(operator.path(old), operator.path(new)).expect("renames");
+        let plans = operator.read("home/plans.toml");
+        operator.write("home/plans.toml", plans.replace(old, new));
+        service.deliver();
+    };
+    fill("uploads", "small");
+    let acme = subscribed(&service, "sqlite:app.db --files uploads/{id}/**");
+    relocate("uploads", "second/uploads");
+    run(operator, "status").succeeded();
+    sync(&acme);
+
+    fill("second/uploads", "");
+    relocate("second/uploads", "third/uploads");
+    run(operator, "status").failed(1, "bring the files back");
+    assert_kept_until_accepted(&acme, "has been gone since", || service.deliver());
+    run(operator, "run nightly --accept-smaller").succeeded();
+    relocate("third/uploads", "fourth/uploads");
+    run(operator, "status").succeeded();
+}

@@ -95,8 +95,8 @@ pub struct SelectedFiles<'a> {
     pub disputes: Vec<String>,
     /// Number of the files of others that a pattern without the tenant matches, and that are left out.
     pub withheld: usize,
-    /// Patterns for whole folders of the tenant, each with the digests of the paths of its files.
-    pub folders: BTreeMap<String, BTreeSet<u64>>,
+    /// Digests of the paths in each whole folder of the tenant, by its tree and its pattern in that tree.
+    pub folders: BTreeMap<(String, String), BTreeSet<u64>>,
 }
 
 impl<'a> TenantSource<'a> {
@@ -186,9 +186,10 @@ impl<'a> TenantSource<'a> {
             if let Some(folder) = glob.folder() {
                 let mut matched = own.clone();
                 matched.retain(|path| matches!(glob.selects(path, PathKind::Directory), Ok(true)));
-                selected
-                    .folders
-                    .insert(format!("{name}/{folder}"), tree.path_digests(&matched)?);
+                selected.folders.insert(
+                    (name.to_string(), folder.to_owned()),
+                    tree.path_digests(&matched)?,
+                );
             }
         }
         found.append(&mut own);

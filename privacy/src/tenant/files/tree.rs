@@ -104,7 +104,8 @@ impl Tree<'_> {
         }
     }
 
-    /// Returns a digest of each path that is no directory, at or below some paths that [`Self::find`] has returned.
+    /// Returns a digest of each path that is no directory, at or below some paths that [`Self::find`] has returned. On a disk, it leaves
+    /// out empty files, because a failed copy or a crash can leave nothing else.
     pub(super) fn path_digests(
         &self,
         paths: &BTreeSet<PathBuf>,
@@ -113,7 +114,7 @@ impl Tree<'_> {
         if let Self::Live(root) = self {
             for path in paths {
                 if let Ok(found) = root.join(path).symlink_metadata() {
-                    add_digests(root, path, found.file_type(), &mut digests);
+                    add_digests(root, path, &found, &mut digests);
                 }
             }
         } else {
@@ -293,9 +294,9 @@ fn walk(root: &Path, glob: &Glob, found: &mut BTreeSet<PathBuf>) -> Result<(), S
 }
 
 /// Follows no links. The export reports what cannot be read.
-fn add_digests(root: &Path, path: &Path, kind: fs::FileType, digests: &mut BTreeSet<u64>) {
-    if !kind.is_dir() {
-        digests.insert(digest(path));
+fn add_digests(root: &Path, path: &Path, found: &fs::Metadata, digests: &mut BTreeSet<u64>) {
+    if !found.is_dir() {
+        digests.extend((found.len() > 0).then(|| digest(path)));
         return;
     }
     for entry in fs::read_dir(root.join(path))
@@ -303,8 +304,8 @@ fn add_digests(root: &Path, path: &Path, kind: fs::FileType, digests: &mut BTree
         .flatten()
         .flatten()
     {
-        if let Ok(inner) = entry.file_type() {
-            add_digests(root, &path.join(entry.file_name()), inner, digests);
+        if let Ok(inner) = entry.metadata() {
+            add_digests(root, &path.join(entry.file_name()), &inner, digests);
         }
     }
 }
