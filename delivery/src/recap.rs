@@ -17,14 +17,19 @@ use tlog::LogError;
 use crate::{
     DeliveryError, Fingerprint, History,
     account_state::State,
-    format::entries::inline,
+    format::entries::{inline, inlined},
     homes,
     pause::{Pause, own_log},
-    roster::guard::{roster_of, size_in_roster},
+    roster::{
+        RowChange,
+        guard::{roster_of, size_in_roster},
+    },
 };
 
 /// Subject of the `config` entry with which a departure begins.
 pub(crate) const LEAVING: &[u8] = b"leaving";
+/// Start of the subject of the `config` entry for a lost row. The change and the plan follow, with a space between them.
+pub(crate) const ROW_LOST: &str = "row ";
 const LEAVE_COMMAND: &str = "tenant leave";
 
 /// Actions that cannot be replayed from their log entries. The operator must repeat them, or data can be exposed.
@@ -51,6 +56,8 @@ pub(crate) struct Recap {
     /// True if the log or the roster says that the tenant has left.
     pub(crate) has_left: bool,
     pub(crate) was_removed: bool,
+    /// Change and plan of the first lost row in the recovered entries. The log cannot give back a later decision about it.
+    pub(crate) lost_row: Option<(RowChange, String)>,
     /// Actions that the operator must repeat: the [`UNREPEATABLE`] ones in recovered entries, and commands
     /// that only the roster has recorded.
     pub(crate) to_repeat: BTreeSet<String>,
@@ -136,6 +143,10 @@ impl Recap {
 
     fn add(&mut self, fields: &EntryFields, returned_from: u64) {
         if fields.seq >= returned_from && UNREPEATABLE.contains(&fields.action) {
+            if let Some(lost) = lost_row(fields) {
+                self.lost_row.get_or_insert(lost);
+                return;
+            }
             self.to_repeat.insert(if fields.subject == inline(LEAVING) {
                 LEAVE_COMMAND.to_owned()
             } else {
@@ -156,4 +167,11 @@ impl Recap {
             self.subscriptions.retain(|_, one| one.digest != digest);
         }
     }
+}
+
+fn lost_row(fields: &EntryFields) -> Option<(RowChange, String)> {
+    let text = String::from_utf8(inlined(&fields.subject)).ok()?;
+    let (name, plan) = text.strip_prefix(ROW_LOST)?.split_once(' ')?;
+    let change = RowChange::ALL.into_iter().find(|one| one.name() == name)?;
+    (fields.action == Action::CONFIG).then(|| (change, plan.to_owned()))
 }

@@ -13,6 +13,8 @@ use tlog::Event;
 use super::{Account, Selection};
 use crate::{
     DeliveryError, files,
+    format::entries::inline,
+    recap::ROW_LOST,
     roster::{Roster, RowChange, Tenant},
 };
 
@@ -139,6 +141,27 @@ impl Binding {
         Ok(())
     }
 
+    /// Stops a tenant again for a loss that a restore has undone. The roster takes the stop from the home.
+    pub(crate) fn recall_loss(
+        tenant: &Tenant,
+        change: RowChange,
+        plan: &str,
+    ) -> Result<(), DeliveryError> {
+        let mut binding = Self::of(tenant)?;
+        let row = binding.rows.get(plan).or(binding.rows.values().next());
+        binding.loss.get_or_insert(RowLoss {
+            plan: plan.to_owned(),
+            database: row.map(|row| row.database.clone()).unwrap_or_default(),
+            change,
+        });
+        files::write_state(
+            &files::path(&tenant.path, FILE),
+            &Stored::next(tenant, &binding),
+        )?;
+        Roster::write_through(&tenant.path);
+        Ok(())
+    }
+
     /// Returns the id that [`Account::release_id`] has replaced with this one.
     #[must_use]
     pub fn released_id(id: &str) -> Option<&str> {
@@ -152,6 +175,12 @@ impl Binding {
 }
 
 impl Account<'_> {
+    /// Logs that the tenant has lost its row, so that its nodes can tell a server that was restored from an earlier backup.
+    pub fn log_loss(&self, loss: &RowLoss) -> Result<(), DeliveryError> {
+        let text = format!("{ROW_LOST}{} {}", loss.change.name(), loss.plan);
+        self.record(vec![self.event(Action::CONFIG, inline(text.as_bytes()))])
+    }
+
     /// Logs a decision about the tenant's row, and sets its id. The caller makes sure that no other tenant keeps the id.
     pub fn decide_row(&self, decision: &str, id: &str) -> Result<(), DeliveryError> {
         self.change(|state| {

@@ -11,10 +11,15 @@ use tlog::{
 
 use super::{LostDeliveries, Review, is_stopped, leftovers};
 use crate::{
-    Account, DeliveryError, Fingerprint, files,
+    Account, DeliveryError, Fingerprint,
+    account::Binding,
+    files,
     pause::{Overruled, Pause, Reason, own_log},
     recap::Recap,
-    roster::guard::{roster_of, show_in_roster},
+    roster::{
+        Tenant,
+        guard::{roster_of, show_in_roster},
+    },
 };
 
 /// The operator's answer to a [`Review`].
@@ -200,8 +205,16 @@ impl Restore {
         lost.entries
             .extend(delivered.filter(|seq| *seq >= self.pause.from));
         lost.write(home)?;
+        let mut tenant = Tenant {
+            path: home.to_owned(),
+            ..Tenant::default()
+        };
         if let Some((roster, name)) = roster_of(home) {
             roster.accept_home(&name)?;
+            tenant = roster.tenant(&name)?.unwrap_or(tenant);
+        }
+        if let Some((change, plan)) = &recap.lost_row {
+            Binding::recall_loss(&tenant, *change, plan)?;
         }
         let resumed = self.account().resume_log(&recap);
         show_in_roster(home);

@@ -140,7 +140,7 @@ impl Options {
                 entry.add_detail("source", &location::redact(&source.to_string_lossy()));
             }
         }
-        let bindings = &Bindings::read(home, self)?;
+        let bindings = &Bindings::read(session, home, self)?;
         let example = self.example(ids);
         // No database of a tenant has opened, but the server may say that they are gone.
         if example.is_err()
@@ -336,7 +336,7 @@ impl Divided<'_> {
         }
         for name in &lost {
             let text = format!(
-                "all its files in {name} are gone since its last delivery; find out whether they were lost"
+                "all its files in {name}, or nearly all, are gone or empty since its last delivery; find out whether they were lost"
             );
             session.caution("smaller", Printable(&text))?;
         }

@@ -151,12 +151,8 @@ pub fn check_tenant(session: &Session, name: &str) -> Result<(), Error> {
                     && bound.change(&plan.name, mark, &census).is_some()
                 {
                     let now = roster.tenant(name)?.filter(|now| now.id == bound.tenant.id);
-                    return Bindings::of(roster, &plan.export, Vec::from_iter(now))?.compare_with(
-                        &predecessors,
-                        &database,
-                        &census,
-                        None,
-                    );
+                    return Bindings::of(session, roster, &plan.export, Vec::from_iter(now))?
+                        .compare_with(&predecessors, &database, &census, None);
                 }
             }
             // The database may be reachable only after the plan's `before` command.

@@ -496,3 +496,45 @@ fn force_after_a_fork_returns_no_key_that_the_other_history_has_revoked() {
     service.assert_delivers(&[&fresh]);
     assert!(!service.encrypts_to(&stolen));
 }
+
+#[test]
+fn node_returns_the_stop_for_a_row_whose_reuse_cannot_be_seen() {
+    let mut service = Service::without_files();
+    let acme = service.acme();
+    service.deliver();
+    service.back_up(&[&acme]);
+    let gone = "DELETE FROM notes WHERE tenant_id = 1; DELETE FROM tenants WHERE id = 1";
+    service.operator.sqlite("app.db", gone);
+    run(&service.operator, "run nightly").exited(1, "has vanished");
+    sync(&acme);
+    service
+        .operator
+        .sqlite("app.db", "INSERT INTO tenants VALUES (1)");
+    service.add_note("of the successor");
+
+    service.go_back(&ALL);
+    service.restart_for(&[&acme]);
+    run(&acme, "sync");
+    service.confirm("--yes").succeeded();
+    run(&service.operator, "status").exited(1, "has vanished");
+    run(&service.operator, "run nightly").exited(1, "has vanished");
+    sync(&acme);
+    assert_eq!(notes(&acme, "latest"), "anvil axe");
+    run(&service.operator, "tenant resume acme --accept-row").succeeded();
+    service.assert_delivers(&[&acme]);
+}
+
+#[test]
+fn hint_ends_the_subscription_to_a_tenant_that_the_backup_lacks() {
+    let mut service = Service::without_files();
+    service.back_up(&[]);
+    let acme = Sandbox::empty();
+    let old = service.subscribe(&acme, "acme --id 1");
+    service.go_back(&ALL);
+    service.restart();
+    acme.run(&["subscribe", "--address", service.server().tcp()]);
+    service.subscribe(&acme, "acme --id 1");
+    run(&acme, "sync").exited(1, "subscribe --cancel --name FINGERPRINT");
+    run(&acme, &format!("subscribe --cancel --name {old}")).succeeded();
+    service.assert_delivers(&[&acme]);
+}

@@ -50,7 +50,10 @@ impl Explain for DeliveryError {
 
 fn advice_on(refusal: Refusal) -> Advice {
     failed(match refusal {
-        Refusal::Unknown | Refusal::Expired | Refusal::Revoked => NEW_TICKET,
+        Refusal::Unknown => {
+            "ask the operator for a new ticket; if `souverain status` then still lists the old subscription, `souverain subscribe --cancel --name FINGERPRINT` ends it"
+        }
+        Refusal::Expired | Refusal::Revoked => NEW_TICKET,
         Refusal::Used => {
             "if that was not you, somebody else has the ticket: tell the operator at once, who got an alert"
         }

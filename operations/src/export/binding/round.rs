@@ -7,20 +7,22 @@ use std::{
 };
 
 use delivery::{
+    Account, DeliveryError,
     account::{Binding, BoundRow, RowChange, RowLoss, State},
-    homes,
+    homes, rollback,
     roster::{LostRow, Roster, Stop, StopKind, Tenant},
 };
 use privacy::tenant::Census;
 use snapshot::home::Home;
 
 use super::bound::{Bound, Predecessors};
-use crate::{Error, export::Options, text::shell_quoted};
+use crate::{Error, Session, export::Options, text::shell_quoted};
 
 /// The bindings of all tenants in the directory of a plan, also of those that get no delivery in this round.
 pub(crate) struct Bindings {
     /// `None` in a dry run.
     roster: Option<Roster>,
+    session: [u8; 16],
     plan: String,
     /// Option by which a command in a hint finds the tenants, if it needs one.
     location: String,
@@ -32,7 +34,7 @@ pub(crate) struct Bindings {
 }
 
 impl Bindings {
-    pub(crate) fn read(home: &Home, options: &Options) -> Result<Self, Error> {
+    pub(crate) fn read(session: &Session, home: &Home, options: &Options) -> Result<Self, Error> {
         let roster = if options.dry_run {
             Roster::open_read_only(home.path())?
         } else {
@@ -42,11 +44,12 @@ impl Bindings {
         if let Some(directory) = homes::directory(home.path(), options.tenant.tenants.as_deref())? {
             listed = roster.for_round(&directory, &options.tenant.plan)?;
         }
-        Self::of(roster, options, listed)
+        Self::of(session, roster, options, listed)
     }
 
     /// Returns the bindings of only some tenants.
     pub(crate) fn of(
+        session: &Session,
         roster: Roster,
         options: &Options,
         listed: Vec<Tenant>,
@@ -74,6 +77,7 @@ impl Bindings {
         }
         Ok(Self {
             roster: (!options.dry_run).then_some(roster),
+            session: session.id.into_bytes(),
             plan,
             location,
             tenants,
@@ -159,7 +163,11 @@ impl Bindings {
                     .unwrap_or_else(|| self.stop(bound, &binding, loss, census));
                 let error = Error::failed(&stop.text).with_hint(&stop.hint);
                 self.refusals().insert(bound.id.clone(), error);
-                stops.extend(known.is_none().then_some((&bound.tenant.name, stop)));
+                stops.extend(
+                    known
+                        .is_none()
+                        .then_some((&bound.tenant, stop, loss.clone())),
+                );
                 is_outdated |=
                     !Binding::read_copy(&bound.tenant.path).is_ok_and(|copy| copy == binding);
             }
@@ -172,7 +180,13 @@ impl Bindings {
             Binding::store(roster, &changed)?;
             stops
                 .iter()
-                .try_for_each(|(name, stop)| roster.stop(name, stop))?;
+                .try_for_each(|(tenant, stop, _)| roster.stop(&tenant.name, stop))?;
+            for (tenant, _, loss) in &stops {
+                // The stop holds without its entry.
+                if let Err(error) = self.log_loss(tenant, loss) {
+                    tracing::info!(%error, "cannot log the loss of a row");
+                }
+            }
         }
         Ok(())
     }
@@ -204,6 +218,14 @@ impl Bindings {
         error.with_hint(format!(
             "`souverain tenant suspend {name}{location}` pauses the tenant while it has no row; if its id is wrong, correct it with `souverain tenant set {name} --id VALUE{location}`"
         ))
+    }
+
+    fn log_loss(&self, tenant: &Tenant, loss: &RowLoss) -> Result<(), DeliveryError> {
+        if tenant.has_left || tenant.defect.is_some() {
+            return Ok(());
+        }
+        rollback::ask_once(&tenant.path, self.session);
+        Account::new(&Home::open(&tenant.path)?, self.session).log_loss(loss)
     }
 
     fn refusals(&self) -> MutexGuard<'_, BTreeMap<String, Error>> {
