@@ -99,7 +99,7 @@ impl Options {
         if self.dry_run {
             return self.trial(session, home).check(session);
         }
-        let bindings = Bindings::read(home, self)?;
+        let bindings = Bindings::read(session, home, self)?;
         let ids = bindings.ids();
         if ids.is_empty() {
             return Ok(());
@@ -180,7 +180,13 @@ impl Options {
                 trial.problems.extend(problems.into_iter().map(of_files));
                 let (_, census) = tenant.census(session, &mut *database, &request, ids, None)?;
                 let all = census.tenants().map(|row| &row.id).chain(ids);
-                trial.unmatched = claims.unmatched(&Vec::from_iter(all.map(String::as_str)), trees);
+                let all = Vec::from_iter(all.map(String::as_str));
+                trial.unmatched = claims.unmatched(&all, trees);
+                let hosted = Vec::from_iter(ids.iter().map(String::as_str));
+                let tried = if hosted.is_empty() { &all } else { &hosted };
+                trial
+                    .problems
+                    .extend(claims.overlap(tried, &all, trees).map(of_files));
                 trial.blind_spot = trial
                     .blind_spot
                     .take()

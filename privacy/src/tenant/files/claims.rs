@@ -226,6 +226,10 @@ impl Rivals<'_> {
         })
     }
 
+    pub(super) fn may_overlap(&self) -> bool {
+        may_overlap(&self.templates)
+    }
+
     /// Fails if another tenant gets one of the `found` paths, or anything below them, unless it is `shared`.
     pub(super) fn refuse_overlap(
         &mut self,
@@ -233,7 +237,7 @@ impl Rivals<'_> {
         found: &BTreeSet<PathBuf>,
         shared: &BTreeSet<PathBuf>,
     ) -> Result<(), PrivacyError> {
-        if !may_overlap(&self.templates) {
+        if !self.may_overlap() {
             return Ok(());
         }
         let is_deep =

@@ -6,11 +6,13 @@ use connectors::database::Description;
 use protocol::paths::PathKind;
 use snapshot::source::SourceError;
 
-use super::{FileClaims, SPECIAL, Tree, Wanted, is_inside, split_column, tree::Glob};
+use super::{FileClaims, FilePattern, SPECIAL, Tree, Wanted, is_inside, split_column, tree::Glob};
 use crate::{PrivacyError, Problem, schema::Schema, subset::Request};
 
 /// Maximum number of paths for which a check compares every path with every id.
 const COMPARED_PATHS_MAX: usize = 1000;
+/// Maximum number of tenants whose files a check compares with those of the others.
+const COMPARED_TENANTS_MAX: usize = 100;
 
 /// Pattern for one tenant.
 pub(super) enum Expanded {
@@ -135,6 +137,51 @@ impl FileClaims {
             }
         }
         unmatched
+    }
+
+    /// Returns the error for a file on a disk that the patterns give to one of the `tried` tenants, and to another one among `all`.
+    #[must_use]
+    pub fn overlap(
+        mut self,
+        tried: &[&str],
+        all: &[&str],
+        trees: &[Tree<'_>],
+    ) -> Option<PrivacyError> {
+        all.iter().for_each(|id| self.ids.insert(id));
+        let mut on_disks = trees.iter().filter(|tree| matches!(tree, Tree::Live(_)));
+        on_disks.find_map(|tree| {
+            let mut ids = tried.iter().take(COMPARED_TENANTS_MAX);
+            ids.find_map(|id| self.overlap_of(id, tree, trees))
+        })
+    }
+
+    fn overlap_of(&self, id: &str, tree: &Tree<'_>, trees: &[Tree<'_>]) -> Option<PrivacyError> {
+        // The name of a schema need not be the id.
+        let names = self.names.iter().filter(|name| *name != "{schema}");
+        let names = Vec::from_iter(names.map(|name| (name.clone(), id.to_owned())));
+        let find = |patterns: &[FilePattern]| {
+            let mut wanted = Wanted::default();
+            for pattern in tree.relative(patterns, trees) {
+                match Expanded::new(tree, &pattern, &names).ok()? {
+                    Expanded::Glob(glob) => wanted.globs.push(glob),
+                    Expanded::Column { .. } => return None,
+                }
+            }
+            tree.find(&wanted).ok()
+        };
+        let mut own = self.patterns.clone();
+        own.retain(|pattern| {
+            names
+                .iter()
+                .any(|(name, _)| pattern.as_str().contains(name))
+        });
+        let mut rivals = self.rivals(&tree.relative(&own, trees), vec![id]);
+        if !rivals.may_overlap() {
+            return None;
+        }
+        rivals
+            .refuse_overlap(tree, &find(&own)?, &find(&self.shared)?)
+            .err()
     }
 
     /// Returns `None` if only an export can tell.

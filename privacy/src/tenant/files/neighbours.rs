@@ -27,11 +27,9 @@ impl Rivals<'_> {
         tree.visit(found, true, |path, kind| {
             entries.insert(path.to_owned(), kind);
         })?;
-        let numbered = (entries.keys().flat_map(|path| path.ancestors())).filter(|path| {
-            let name = name_of(path);
-            is_number(stem(&name)) && self.is_other_id(stem(&name)).is_some()
-        });
-        let numbered = BTreeSet::from_iter(numbered.filter_map(Path::parent));
+        let numbered = (entries.keys().flat_map(|path| path.ancestors()))
+            .filter(|path| self.is_other_id(first_word(&name_of(path))).is_some());
+        let numbered = BTreeSet::from_iter(numbered.filter_map(numbering));
         let root = tree.name();
         let mut removed = BTreeSet::<&Path>::new();
         let mut files = Vec::new();
@@ -60,7 +58,7 @@ impl Rivals<'_> {
         root: &str,
         pattern: &str,
         path: &Path,
-        numbered: &BTreeSet<&Path>,
+        numbered: &BTreeSet<(&Path, bool)>,
     ) -> bool {
         let is_for_all = self.claims.is_for_all;
         let mut steps = Vec::from_iter(path.ancestors().map(|step| (step, name_of(step))));
@@ -68,9 +66,8 @@ impl Rivals<'_> {
         // The operator has given these very names to the one tenant.
         steps.retain(|(_, name)| is_for_all || !pattern.split('/').any(|own| own == name));
         let by_id = steps.iter().find_map(|(step, name)| {
-            let is_among_ids = step.parent().is_some_and(|above| numbered.contains(above));
-            self.has_other_id(name)
-                .or((is_among_ids && is_number(stem(name))).then_some(true))
+            let is_among_ids = numbering(step).is_some_and(|form| numbered.contains(&form));
+            self.has_other_id(name).or(is_among_ids.then_some(true))
         });
         let by_root = || {
             self.is_other_id(&name_of(Path::new(root)))
@@ -120,6 +117,17 @@ fn name_of(path: &Path) -> String {
         .unwrap_or_default()
         .to_string_lossy()
         .into_owned()
+}
+
+/// Returns the directory of a name that begins with a number, and true if words follow: `2.pdf` says nothing about `2024-terms.pdf`.
+fn numbering(path: &Path) -> Option<(&Path, bool)> {
+    let name = name_of(path);
+    let directory = path.parent()?;
+    is_number(first_word(&name)).then(|| (directory, !is_number(stem(&name))))
+}
+
+fn first_word(name: &str) -> &str {
+    name.split(SEPARATORS).next().unwrap_or_default()
 }
 
 fn stem(name: &str) -> &str {

@@ -120,11 +120,19 @@ fn pattern_without_a_tenant_is_refused_unless_the_plan_has_it_already() {
 fn pattern_without_a_tenant_withholds_the_files_of_others() {
     let service = Service::new();
     let sandbox = &service.sandbox;
-    let own = ["1/2/a", "flat/1.pdf", "flat/page-2.html", "terms.txt"];
+    let own = [
+        "1/2/a",
+        "flat/1.pdf",
+        "flat/page-2.html",
+        "terms.txt",
+        "2024-prices.pdf",
+    ];
     // The tenant 12 is deleted.
     let others = [
         "2/1/b",
         "12/c",
+        "deals/2-contract.pdf",
+        "deals/12-offer.pdf",
         "t3/d",
         "bolt/e",
         "flat/2.pdf",
@@ -142,7 +150,7 @@ fn pattern_without_a_tenant_withholds_the_files_of_others() {
     service
         .run(&[])
         .delivered_to_all()
-        .assert_says("those of other tenants: 7");
+        .assert_says("those of other tenants: 9");
     let content = service.content("tenants/acme");
     for file in own.iter().chain(&others) {
         assert_eq!(
@@ -269,4 +277,17 @@ fn hint_ends_the_failure_of_a_tenant_that_has_no_files_left() {
         // Without the folder, the newest delivery of that source stays too.
         assert_eq!(service.snapshots("acme"), 1 + usize::from(is_folder_gone));
     }
+}
+
+#[test]
+fn check_names_a_pattern_that_fits_two_tenants_before_the_first_one() {
+    let service = Service::without_tenants();
+    let sandbox = &service.sandbox;
+    sandbox.sqlite("saas.sqlite", super::DATABASE);
+    sandbox.write("up/1-acme/a", "x");
+    service.plan(&["--files", "up/{id}*/**"]);
+    run(sandbox, "plan check nightly").succeeded();
+    sandbox.sqlite("saas.sqlite", "INSERT INTO tenants VALUES (12, 'lark')");
+    sandbox.write("up/12-lark/b", "x");
+    run(sandbox, "plan check nightly").exited(2, "also to a tenant with the id");
 }
