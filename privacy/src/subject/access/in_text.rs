@@ -25,7 +25,7 @@ static TOKEN: LazyLock<Regex> = LazyLock::new(|| {
           \b((?:[sr]k_(?:live|test)_|whsec_|gh[pousr]_|github_pat_|glpat-|xox[abeprs]-)[\w-]+)
         | \b(eyJ[\w-]+\.[\w-]+\.[\w-]*)
         | \b[Bb]earer\x20+([0-9A-Za-z_.~+/=-]{20,}|[A-Za-z][\w.~+/=-]*[0-9][\w.~+/=-]*|[0-9]+[A-Za-z][\w.~+/=-]{4,})
-        | ://[^\s/:@]*:([^\s/@]+)@",
+        | ://[^\s/:@,?]*:([^\s/@]+)@",
     )
 });
 
@@ -94,7 +94,13 @@ fn after_names(
 
 fn tokens(text: &str) -> Vec<Range<usize>> {
     after_names(text, &TOKEN, |found, _| {
-        Some(found.iter().skip(1).flatten().next()?.range())
+        let secret = found.iter().skip(1).flatten().next()?;
+        // A port and a query, as in `://host:8443?to=ann@corp.test`, only look like a password.
+        let is_query = secret
+            .as_str()
+            .split_once('?')
+            .is_some_and(|(port, query)| port.parse::<u16>().is_ok() && query.contains('='));
+        (!is_query).then(|| secret.range())
     })
 }
 
@@ -113,7 +119,7 @@ fn in_assignments(text: &str) -> Vec<Range<usize>> {
 fn in_entries(text: &str) -> Vec<Range<usize>> {
     after_names(text, &ENTRY, |found, mut end| {
         let (name, value) = (&found[2], found.get(3)?);
-        if !is_secret_member(name) {
+        if !is_secret_member(name) || matches!(value.as_str().trim(), "true" | "false") {
             return None;
         }
         let is_data = text.starts_with("---") || name.contains([':', '_', '-']);
@@ -151,11 +157,22 @@ fn block_length(rest: &str, depth: usize, can_be_list: bool) -> usize {
 fn in_php(text: &str) -> Vec<Range<usize>> {
     after_names(text, &PHP_NAME, |found, end| {
         let rest = &text[end..];
-        let is_secret =
-            is_secret_member(&found[1]) && PHP_PART.is_match(rest) && !rest.starts_with(['}', 'N']);
+        let is_secret = is_secret_member(&found[1])
+            && PHP_PART.is_match(rest)
+            && !rest.starts_with(['}', 'N'])
+            && !is_in_list(&text[..end - found[0].len()], rest);
         // The end of a damaged value is unknown.
         is_secret.then(|| end..end + php_length(rest).unwrap_or(rest.len()))
     })
+}
+
+/// Returns true for the text around an element of a list, as in `i:0;s:8:"password";i:1;`.
+fn is_in_list(before: &str, after: &str) -> bool {
+    let next = after
+        .strip_prefix("i:")
+        .and_then(|rest| rest.split_once(';'));
+    let own = next.and_then(|(index, _)| index.parse::<u32>().ok()?.checked_sub(1));
+    own.is_some_and(|index| before.ends_with(&format!("i:{index};")))
 }
 
 /// Returns the length of the serialised value with which a text begins.
@@ -174,6 +191,30 @@ fn php_length(text: &str) -> Option<usize> {
         }
         if depth == 0 {
             return Some(end);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keeps_text_that_only_resembles_a_secret() {
+        for (harmless, secret) in [
+            (
+                "https://h.test:8443?to=a@b.test",
+                "https://ann:8443?x@b.test",
+            ),
+            ("https://h.test,mail:bob@h.test", "https://ann:b,b@h.test"),
+            ("---\nshow_password: true", "---\npassword: truely"),
+            (
+                r#"a:2:{i:0;s:8:"password";i:1;N;}"#,
+                r#"a:2:{s:1:"a";i:0;s:8:"password";i:4711;}"#,
+            ),
+        ] {
+            assert_eq!(without_secrets(harmless), None);
+            assert!(without_secrets(secret).is_some(), "{secret}");
         }
     }
 }
