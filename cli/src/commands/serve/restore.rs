@@ -17,7 +17,7 @@ use serve::{
 use crate::{context::Context, output::is_confirmed};
 
 const EFFECT: &str = "lets the listed subscribers and keys have all later deliveries";
-const LATER_CHANGES: &str = "Let nodes that subscribed after the backup sync before you confirm, or the log forks. If the list still has a subscriber that you have revoked, add `--revoke FINGERPRINT`.";
+const LATER_CHANGES: &str = "Let nodes that subscribed after the backup sync before you confirm, or the log forks. If the list still has a subscriber that you have revoked, add `--revoke FINGERPRINT`. Before the next run, remove each tenant whose id has gone to another customer since the backup.";
 
 /// List the subscribers of restored or copied homes, and let deliveries go on
 ///
