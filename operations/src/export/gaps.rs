@@ -8,7 +8,7 @@ use std::{
 
 use cid::Cid;
 use connectors::gaps;
-use privacy::tenant::TenantSource;
+use privacy::tenant::{FileDigests, TenantSource};
 use serde::{Serialize, de::DeserializeOwned};
 use snapshot::{
     catalog::{self, circumstances},
@@ -87,7 +87,7 @@ impl Folders {
     pub(super) fn compare(
         home: &Home,
         plan: &str,
-        found: &BTreeMap<(String, String), BTreeSet<u64>>,
+        found: &BTreeMap<(String, String), FileDigests>,
     ) -> Self {
         let path = home.path().join(format!("plans/{plan}.folders"));
         let mut earlier: BTreeMap<String, Folder> = read(&path);
@@ -213,7 +213,7 @@ impl Folders {
 fn take_moved(
     earlier: &mut BTreeMap<String, Folder>,
     inner: &str,
-    paths: &BTreeSet<u64>,
+    paths: &FileDigests,
 ) -> Option<Folder> {
     let alike = earlier
         .iter()

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use privacy::tenant::FileDigests;
 use serde::{Deserialize, Serialize};
 
 const SAMPLE_LEN: usize = 32;
@@ -15,7 +16,7 @@ const LOSSES_MAX: usize = 8;
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Folder {
     /// The lowest digests of the paths in the last delivery.
-    sample: Vec<u64>,
+    sample: FileDigests,
     /// Oldest first. A loss stays here when the operator accepts it, because the tenant decides for its own copy.
     pub(super) losses: Vec<Loss>,
 }
@@ -25,16 +26,26 @@ pub(super) struct Loss {
     pub(super) since: String,
     /// Name that the folder had then, if it has moved.
     pub(super) former_name: Option<String>,
-    sample: Vec<u64>,
+    sample: FileDigests,
 }
 
 impl Folder {
     /// Takes the digests of today's paths. Returns true if all or nearly all files of the last delivery are lost.
-    pub(super) fn update(&mut self, paths: &BTreeSet<u64>, now: &str) -> bool {
-        let present = |sample: &[u64]| sample.iter().filter(|one| paths.contains(one)).count();
+    pub(super) fn update(&mut self, paths: &FileDigests, now: &str) -> bool {
+        let names = BTreeSet::from_iter(paths.values());
+        let present = |sample: &FileDigests| {
+            sample
+                .iter()
+                .filter(|(path, name)| paths.contains_key(path) || names.contains(name))
+                .count()
+        };
         self.losses
             .retain(|loss| 2 * present(&loss.sample) <= loss.sample.len());
-        let lowest = paths.iter().copied().take(SAMPLE_LEN).collect();
+        let lowest = paths
+            .iter()
+            .map(|(path, name)| (*path, *name))
+            .take(SAMPLE_LEN)
+            .collect();
         let sample = std::mem::replace(&mut self.sample, lowest);
         let is_replaced = sample.len() <= FEW.min(paths.len());
         // A deployment brings back files such as `.htaccess`.
@@ -55,8 +66,11 @@ impl Folder {
     }
 
     /// Counts the paths of the sample that are among these.
-    pub(super) fn overlap(&self, paths: &BTreeSet<u64>) -> usize {
-        self.sample.iter().filter(|one| paths.contains(one)).count()
+    pub(super) fn overlap(&self, paths: &FileDigests) -> usize {
+        self.sample
+            .keys()
+            .filter(|one| paths.contains_key(one))
+            .count()
     }
 
     pub(super) fn has_had_files(&self) -> bool {
@@ -81,7 +95,10 @@ mod tests {
     fn losses(nights: impl IntoIterator<Item = Range<u64>>) -> Vec<String> {
         let mut folder = Folder::default();
         for (night, paths) in nights.into_iter().enumerate() {
-            folder.update(&paths.collect(), &night.to_string());
+            folder.update(
+                &paths.map(|path| (path, path)).collect(),
+                &night.to_string(),
+            );
         }
         folder.losses.into_iter().map(|loss| loss.since).collect()
     }

@@ -160,3 +160,22 @@ fn emptied_files_are_a_loss_also_beside_a_survivor_and_after_a_move() {
     relocate("third/uploads", "fourth/uploads");
     run(operator, "status").succeeded();
 }
+
+#[test]
+fn renamed_directory_is_no_loss() {
+    let service = Service::start();
+    let operator = &service.operator;
+    for number in 0..6 {
+        operator.write(&format!("uploads/1/docs/{number}"), "small");
+    }
+    let acme = subscribed(&service, "sqlite:app.db --files uploads/{id}/**");
+    fs::rename(
+        operator.path("uploads/1/docs"),
+        operator.path("uploads/1/papers"),
+    )
+    .expect("renames");
+    service.deliver();
+    run(operator, "status").succeeded();
+    sync(&acme);
+    assert_eq!(acme.snapshot_cids().len(), 1);
+}

@@ -96,8 +96,11 @@ pub struct SelectedFiles<'a> {
     /// Number of the files of others that a pattern without the tenant matches, and that are left out.
     pub withheld: usize,
     /// Digests of the paths in each whole folder of the tenant, by its tree and its pattern in that tree.
-    pub folders: BTreeMap<(String, String), BTreeSet<u64>>,
+    pub folders: BTreeMap<(String, String), FileDigests>,
 }
+
+/// Maps the digest of each path to that of the file's name and size, which a move keeps. In a bucket, both are that of the path.
+pub type FileDigests = BTreeMap<u64, u64>;
 
 impl<'a> TenantSource<'a> {
     /// A pattern applies to the trees whose path it begins with. If there is none, it is relative to each tree.

@@ -13,7 +13,7 @@ use globset::{GlobBuilder, GlobMatcher};
 use protocol::paths::PathKind;
 use snapshot::source::SourceError;
 
-use super::{FilePattern, SPECIAL, Wanted, covers, is_inside, normal};
+use super::{FileDigests, FilePattern, SPECIAL, Wanted, covers, is_inside, normal};
 
 /// Directory with the files of all tenants.
 #[derive(Debug)]
@@ -109,8 +109,8 @@ impl Tree<'_> {
     pub(super) fn path_digests(
         &self,
         paths: &BTreeSet<PathBuf>,
-    ) -> Result<BTreeSet<u64>, SourceError> {
-        let mut digests = BTreeSet::new();
+    ) -> Result<FileDigests, SourceError> {
+        let mut digests = FileDigests::new();
         if let Self::Live(root) = self {
             for path in paths {
                 if let Ok(found) = root.join(path).symlink_metadata() {
@@ -119,7 +119,7 @@ impl Tree<'_> {
             }
         } else {
             self.visit(paths, true, |path, kind| {
-                digests.extend((kind != PathKind::Directory).then(|| digest(path)));
+                digests.extend((kind != PathKind::Directory).then(|| (digest(path), digest(path))));
             })?;
         }
         Ok(digests)
@@ -294,9 +294,10 @@ fn walk(root: &Path, glob: &Glob, found: &mut BTreeSet<PathBuf>) -> Result<(), S
 }
 
 /// Follows no links. The export reports what cannot be read.
-fn add_digests(root: &Path, path: &Path, found: &fs::Metadata, digests: &mut BTreeSet<u64>) {
+fn add_digests(root: &Path, path: &Path, found: &fs::Metadata, digests: &mut FileDigests) {
     if !found.is_dir() {
-        digests.extend((found.len() > 0).then(|| digest(path)));
+        let name = digest(Path::new(path.file_name().unwrap_or_default()));
+        digests.extend((found.len() > 0).then(|| (digest(path), name ^ found.len())));
         return;
     }
     for entry in fs::read_dir(root.join(path))
