@@ -194,8 +194,9 @@ impl Roster {
                 continue;
             }
             // The tenants of a directory that cannot be read fail by their names.
-            for path in homes::paths(directory).unwrap_or_default() {
-                let Some(stamp) = reading::stamp(&path) else {
+            let paths = homes::paths(directory).unwrap_or_default();
+            for (stamp, path) in reading::stamps(&paths).into_iter().zip(paths) {
+                let Some(stamp) = stamp else {
                     continue;
                 };
                 let place = unseen.remove(path.as_os_str());

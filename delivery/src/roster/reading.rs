@@ -5,7 +5,8 @@ use std::{
     error::Error,
     io, iter,
     os::unix::fs::MetadataExt,
-    path::Path,
+    path::{Path, PathBuf},
+    thread,
 };
 
 use cid::Cid;
@@ -86,6 +87,24 @@ pub(super) fn stamp(home: &Path) -> Option<Vec<u8>> {
         stamp.extend(values.map(u64::to_le_bytes).as_flattened());
     }
     Some(stamp)
+}
+
+/// Returns the [`stamp`] of each home. With thousands of homes, these take half the time of a view, so two threads share them.
+pub(super) fn stamps(homes: &[PathBuf]) -> Vec<Option<Vec<u8>>> {
+    const SHARED_HOMES_MIN: usize = 100;
+    let of = |part: &[PathBuf]| Vec::from_iter(part.iter().map(|home| stamp(home)));
+    if homes.len() < SHARED_HOMES_MIN {
+        return of(homes);
+    }
+    let (first, second) = homes.split_at(homes.len() / 2);
+    thread::scope(|scope| {
+        let Ok(helper) = thread::Builder::new().spawn_scoped(scope, || of(second)) else {
+            return of(homes);
+        };
+        let mut stamps = of(first);
+        stamps.extend(helper.join().expect("a stamp causes no panic"));
+        stamps
+    })
 }
 
 /// Returns true if a home gets deliveries, or has the traces of an account that got some.

@@ -394,3 +394,14 @@ fn sorts_states_worst_first_and_groups_one_cause() {
     );
     assert_eq!(overview.next_due_ms, Some(3_601_001));
 }
+
+#[test]
+fn stamps_of_many_homes_keep_their_order() {
+    let server = Server::new();
+    let mut homes = vec![server.path("a/gone"); 301];
+    homes[7] = server.path("a/one");
+    homes[300] = server.path("a/two");
+    let expected = Vec::from_iter(homes.iter().map(|home| super::reading::stamp(home)));
+    assert_eq!(expected.iter().flatten().count(), 2);
+    assert_eq!(super::reading::stamps(&homes), expected);
+}
