@@ -3,6 +3,7 @@
 use std::{env, os::unix::process::CommandExt, process::Command};
 
 use rustix::process::{Resource, getrlimit};
+use serve::FEW_ARENAS;
 
 const KEY_LOG_VARIABLE: &str = "SSLKEYLOGFILE";
 const ARENAS: &str = "MALLOC_ARENA_MAX";
@@ -22,23 +23,36 @@ pub(crate) fn with_fitting_environment() {
         let _ = Command::new(program)
             .arg0(name)
             .args(arguments)
-            .envs(arenas.map(|count| (ARENAS, count.to_string())))
+            .envs(arenas)
             .env_remove(KEY_LOG_VARIABLE)
             .exec();
     }
 }
 
-/// Returns the number of arenas that glibc should use, unless it is set already.
-fn arenas() -> Option<u64> {
+/// Returns the variable that limits the arenas of glibc, unless it is set already.
+fn arenas() -> Option<(&'static str, String)> {
     if !cfg!(target_env = "gnu") || env::var_os(ARENAS).is_some() {
         return None;
     }
     // Dozens of threads receive large buffers. Each arena would keep its freed ones, which doubles the memory.
     if may_stream_from_holder() {
-        return Some(1);
+        return Some((ARENAS, "1".to_owned()));
     }
     // Each arena reserves 64 MiB of addresses, which is 1 GiB during an export, and can exceed `ulimit -v`.
-    Some(1 + getrlimit(Resource::As).current? / SPACE_PER_ARENA)
+    if let Some(space) = getrlimit(Resource::As).current {
+        return Some((ARENAS, (1 + space / SPACE_PER_ARENA).to_string()));
+    }
+    let (variable, value) = FEW_ARENAS;
+    (may_be_server() && env::var_os(variable).is_none()).then(|| (variable, value.to_owned()))
+}
+
+/// Returns true for `serve` without a subcommand.
+fn may_be_server() -> bool {
+    let mut rest = env::args_os().skip_while(|word| word != "serve");
+    rest.next().is_some()
+        && rest
+            .next()
+            .is_none_or(|word| word.as_encoded_bytes().starts_with(b"-"))
 }
 
 /// Looks at the arguments before they are parsed. A false positive only costs a restart.

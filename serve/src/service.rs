@@ -24,6 +24,8 @@ use crate::{
 
 /// Maximum size of a detail of a log entry, in bytes.
 const DETAIL_SIZE_MAX: usize = 16 << 10;
+/// Variable and value with which a server should start. Each arena of glibc would keep the memory of a view of all tenants.
+pub const FEW_ARENAS: (&str, &str) = ("GLIBC_TUNABLES", "glibc.malloc.arena_max=2");
 /// Variables that the jobs of hosted tenants inherit. Others can contain the operator's passwords.
 const ENVIRONMENT: [&str; 6] = [
     "PATH",
@@ -165,6 +167,11 @@ impl Service {
     /// Returns a command line for the home of a tenant.
     pub(crate) fn command(&self, tenant: &Tenant) -> Command {
         let mut command = Command::new(&self.program);
+        // The threads of an export would wait for each other.
+        let (variable, value) = FEW_ARENAS;
+        if std::env::var_os(variable).is_some_and(|found| found == value) {
+            command.env_remove(variable);
+        }
         if tenant.name != OWN_TENANT {
             delivery::rollback::ask_once(&tenant.home, self.session());
             // A confined job cannot read the roster. It finds the pause in the home, and reports it if it must sign.
