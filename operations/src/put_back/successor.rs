@@ -61,7 +61,11 @@ impl Run<'_> {
         if !has_evidence && mark.column.is_none() {
             return Ok(());
         }
-        let mut target = connectors::open_database(self.url.as_ref())?;
+        let mut target = match connectors::open_database(self.url.as_ref()) {
+            // This needs the rights of an export, which the put-back itself does not.
+            Err(_) if !has_evidence => return Ok(()),
+            opened => opened?,
+        };
         let now = self.census(
             &mut *target,
             &request.map,
