@@ -36,6 +36,8 @@ ONLY_COMPUTING = ("fuzz/", "protocol/")
 PROCESSORS = len(os.sched_getaffinity(0))
 # Seconds in which some test of a suite must end. Otherwise a test that hangs would use up the time of CI, and stay unnamed.
 SILENCE_MAX = float(os.environ.get("SOUVERAIN_TEST_SILENCE_MAX", "1200"))
+# A suite with the lowest priority gets a hundredth of a busy processor, so it may be silent for longer.
+IDLE_PATIENCE = 3
 
 
 class Run:
@@ -126,6 +128,8 @@ class Run:
             variables["RUSTC_BOOTSTRAP"] = "1"
             command += ["-Zunstable-options", "--report-time"]
         silence_max = math.inf if part == "long" else SILENCE_MAX
+        if program.name.startswith(ONLY_COMPUTING):
+            silence_max *= IDLE_PATIENCE
         return replace(program, command=command, variables=program.variables | variables, silence_max=silence_max)
 
     def selected(self, candidates: checks.Checks) -> list[Job]:
