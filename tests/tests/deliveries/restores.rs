@@ -532,7 +532,7 @@ fn hint_ends_the_subscription_to_a_tenant_that_the_backup_lacks() {
     let old = service.subscribe(&acme, "acme --id 1");
     service.go_back(&ALL);
     service.restart();
-    acme.run(&["subscribe", "--address", service.server().tcp()]);
+    service.redirect(&acme);
     service.subscribe(&acme, "acme --id 1");
     run(&acme, "sync").exited(1, "subscribe --cancel --name FINGERPRINT");
     run(&acme, &format!("subscribe --cancel --name {old}")).succeeded();
