@@ -10,7 +10,13 @@ fn continues_the_deliveries_of_an_earlier_release() {
 #[test]
 fn continues_with_a_stored_roster() {
     let home = OldHome::unpack("deliveries-2");
-    let listed = home.shell("mv tenants/birch away; souverain tenant list; mv away tenants/birch");
+    // By today's clock, the archived delivery is overdue.
+    let listed = home.shell(
+        "mv tenants/birch away
+        age=$(($(date +%s) - $(stat -c %Y expected/periods.jsonl) - 60))
+        LD_PRELOAD='/usr/$LIB/faketime/libfaketimeMT.so.1' FAKETIME=-$age NO_FAKE_STAT=1 FAKETIME_DONT_FAKE_MONOTONIC=1 /proc/self/fd/9 tenant list
+        mv away tenants/birch",
+    );
     for text in ["holds the newest delivery", "/srv/tenants/birch is gone"] {
         assert!(listed.stdout.contains(text), "{}", listed.stdout);
     }
