@@ -22,8 +22,9 @@ use crate::{
     completion::Completion,
     disk::{Disk, free_space},
     error::{StoreError, io_error},
+    index_batch::Batch,
     index_files::{copy_files, remove_dir, remove_files, remove_unfinished},
-    limits::{PENDING_BLOCKS_MAX, VALUE_SIZE_MAX},
+    limits::VALUE_SIZE_MAX,
 };
 
 /// Maximum size of a part of a value in bytes. sled splits a large node at 17 entries, so that it stays below the
@@ -35,8 +36,6 @@ pub(crate) const PAGE_SIZE: usize = 256 << 10;
 pub(crate) const ENTRY_OVERHEAD: usize = 6;
 /// Cache size of sled in bytes on disk. In memory, small entries take several times as much.
 const CACHE_SIZE: u64 = 4 << 20;
-/// Number of garbage collections after a batch. Each frees up to 512 objects, and a write leaves fewer than 32.
-const COLLECTIONS_PER_BATCH: usize = PENDING_BLOCKS_MAX / 8;
 /// Version of the format of the index and the packs.
 pub(crate) const SCHEMA: u32 = 3;
 /// Oldest supported version, whose blocks have no checksums. Since version 3, blocks have a time, and packs can be
@@ -322,7 +321,7 @@ impl Index {
         remove_dir(dir, disk)?;
         disk.create_dir(dir)?;
         let new = Self::open(dir, disk)?;
-        let mut batch = sled::Batch::default();
+        let mut batch = Batch::default();
         let mut size = 0;
         for entry in self.db.iter() {
             let (key, value) = entry.map_err(to_io_error)?;
@@ -330,7 +329,9 @@ impl Index {
             batch.insert(key, value);
             if size >= PAGE_SIZE {
                 size = 0;
-                new.write(std::mem::take(&mut batch))?;
+                std::mem::take(&mut batch)
+                    .write(&new.db)
+                    .map_err(to_io_error)?;
             }
         }
         new.apply(batch, disk)?;
@@ -359,7 +360,7 @@ impl Index {
 
     /// Records the schema in a new index.
     pub(crate) fn record_schema(&self, schema: u32, disk: &Disk) -> io::Result<()> {
-        let mut batch = sled::Batch::default();
+        let mut batch = Batch::default();
         batch.insert(META_SCHEMA, &schema.to_be_bytes());
         self.apply(batch, disk)
     }
@@ -482,7 +483,7 @@ impl Index {
     /// Applies all changes atomically and durably. Returns the new number of commits.
     pub(crate) fn commit(&self, changes: &Changes<'_>, disk: &Disk) -> io::Result<u64> {
         let commits = self.commits()? + 1;
-        let mut batch = sled::Batch::default();
+        let mut batch = Batch::default();
         for (multihash, location) in &changes.blocks {
             batch.insert(block_key(multihash), location.to_bytes());
         }
@@ -516,9 +517,9 @@ impl Index {
         Ok(commits)
     }
 
-    fn apply(&self, batch: sled::Batch, disk: &Disk) -> io::Result<()> {
+    fn apply(&self, batch: Batch, disk: &Disk) -> io::Result<()> {
         disk.execute(|completion| {
-            self.write(batch)?;
+            batch.write(&self.db).map_err(to_io_error)?;
             if completion == Completion::Whole {
                 self.db.flush().map_err(to_io_error)?;
                 // On Linux, sled flushes with `sync_file_range`, which syncs neither the length of the file nor the
@@ -527,16 +528,6 @@ impl Index {
             }
             Ok(())
         })
-    }
-
-    /// Applies a batch, and frees the pages that it has replaced. Each write replaces a page, and sled alone frees them more
-    /// slowly than batches replace them.
-    fn write(&self, batch: sled::Batch) -> io::Result<()> {
-        self.db.apply_batch(batch).map_err(to_io_error)?;
-        for _ in 0..COLLECTIONS_PER_BATCH {
-            sled::pin().flush();
-        }
-        Ok(())
     }
 
     fn get(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
@@ -585,7 +576,7 @@ fn parts(record: &[u8]) -> io::Result<(u32, usize)> {
 }
 
 /// Adds a value to a batch, and returns the number of its parts.
-fn insert_value(batch: &mut sled::Batch, table: Table, key: &[u8], value: Option<&[u8]>) -> u32 {
+fn insert_value(batch: &mut Batch, table: Table, key: &[u8], value: Option<&[u8]>) -> u32 {
     let Some(value) = value else {
         batch.remove(value_key(table, key));
         return 0;

@@ -37,6 +37,7 @@ mod error;
 mod fault;
 pub mod file_lock;
 mod index;
+mod index_batch;
 mod index_copy;
 mod index_files;
 mod limits;
