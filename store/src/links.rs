@@ -31,8 +31,12 @@ pub fn refuse_links(home: &Path) -> Result<(), StoreError> {
             entries => entries.map_err(|e| io_error("read", &dir, e))?,
         };
         for entry in entries {
-            let path = entry.map_err(|e| io_error("read", &dir, e))?.path();
-            refuse_link(&path)?;
+            let entry = entry.map_err(|e| io_error("read", &dir, e))?;
+            let path = entry.path();
+            // The listing has the type, which saves a system call for each pack.
+            if !entry.file_type().is_ok_and(|kind| !kind.is_symlink()) {
+                refuse_link(&path)?;
+            }
             if name == "log" {
                 for name in LOG_DIRECTORIES {
                     refuse_link(&path.join(name))?;

@@ -130,11 +130,14 @@ pub fn accept_sizes(store: &Store, sizes: &[ExportedSize]) -> Result<(), Catalog
         let mut history = History::read(store, &size.source)?;
         let mut series = history.series.iter_mut();
         if let Some(series) = series.find(|series| series.number == size.series) {
+            let before = series.clone();
             series.last_bytes = Some(size.bytes);
             let has_data = |mount: &&Mount| mount.state != MountState::Unmounted && mount.bytes > 0;
             series.last_file_bytes = size.files.bytes;
             series.mounts = size.files.mounts.iter().filter(has_data).cloned().collect();
-            history.write(store, &size.source)?;
+            if *series != before {
+                history.write(store, &size.source)?;
+            }
         }
     }
     Ok(store.commit()?)
