@@ -289,6 +289,7 @@ impl<'a> Search<'a> {
             row.clone_from(&bound);
         }
         binding.rows.insert(loss.plan, bound);
+        binding.restored_ms = None;
         binding
             .former_ids
             .retain(|former| *former != id && *former != former_id);

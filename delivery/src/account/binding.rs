@@ -19,6 +19,8 @@ use crate::{
 };
 
 const FILE: &str = "row.json";
+/// Time after a restore in which names count. The first runs can read a snapshot or a database that is as old as the backup.
+const DOUBT_MS: u64 = 30 * 24 * 60 * 60 * 1000;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -31,6 +33,9 @@ pub struct Binding {
     pub former_ids: Vec<String>,
     /// Set until the operator decides.
     pub loss: Option<RowLoss>,
+    /// Time of the last restore, if only names can show a new customer, and the operator has not decided about the row since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restored_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -139,6 +144,39 @@ impl Binding {
             }
         }
         Ok(())
+    }
+
+    /// Binds the tenant to the row that a plan has read.
+    pub fn bind(&mut self, plan: String, mut row: BoundRow) {
+        if self
+            .restored_ms
+            .is_some_and(|time_ms| now_ms().saturating_sub(time_ms) < DOUBT_MS)
+        {
+            row.mark.insist_on_names();
+        }
+        self.rows.insert(plan, row);
+    }
+
+    /// Lets another name stop the tenant, until its row is bound again.
+    pub fn insist_on_names(&mut self) {
+        for row in self.rows.values_mut() {
+            row.mark.insist_on_names();
+        }
+    }
+
+    /// Guards against a loss that a restore has undone, and of which no node has heard.
+    pub(crate) fn doubt_rows(roster: &Roster, tenant: &Tenant) -> Result<(), DeliveryError> {
+        // A round delivers nothing with a binding that it cannot read.
+        let Ok(known) = Self::of(tenant) else {
+            return Ok(());
+        };
+        let mut strict = known.clone();
+        strict.insist_on_names();
+        if known.loss.is_some() || (strict == known && known.restored_ms.is_none()) {
+            return Ok(());
+        }
+        strict.restored_ms = Some(now_ms());
+        Self::store(roster, &[(tenant, strict)])
     }
 
     /// Stops a tenant again for a loss that a restore has undone. The roster takes the stop from the home.

@@ -212,6 +212,9 @@ impl Restore {
         if let Some((roster, name)) = roster_of(home) {
             roster.accept_home(&name)?;
             tenant = roster.tenant(&name)?.unwrap_or(tenant);
+            if recap.lost_row.is_none() {
+                Binding::doubt_rows(&roster, &tenant)?;
+            }
         }
         if let Some((change, plan)) = &recap.lost_row {
             Binding::recall_loss(&tenant, *change, plan)?;

@@ -86,9 +86,7 @@ pub fn bind_tenants(session: &Session, only: Option<&str>) -> Result<(), Error> 
                 let binding = found
                     .entry(one.tenant.name.as_str())
                     .or_insert_with(|| one.binding.clone());
-                binding
-                    .rows
-                    .insert(plan.name.clone(), BoundRow { database, mark });
+                binding.bind(plan.name.clone(), BoundRow { database, mark });
             }
         }
     }

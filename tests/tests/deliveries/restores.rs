@@ -525,6 +525,54 @@ fn node_returns_the_stop_for_a_row_whose_reuse_cannot_be_seen() {
 }
 
 #[test]
+fn new_name_stops_a_tenant_only_after_a_restore() {
+    for runs_before_the_confirmation in [false, true] {
+        let mut service = Service::without_files();
+        let sql = |service: &Service, sql: &str| service.operator.sqlite("app.db", sql);
+        sql(
+            &service,
+            "ALTER TABLE tenants ADD firma TEXT DEFAULT 'Acme'; ALTER TABLE tenants ADD plan_name TEXT DEFAULT 'free'",
+        );
+        let acme = service.acme();
+        let birch = Sandbox::empty();
+        service.subscribe(&birch, "birch --id 2");
+        service.deliver();
+        service.back_up(&[&acme, &birch]);
+        sql(
+            &service,
+            "DELETE FROM notes WHERE tenant_id = 1; DELETE FROM tenants WHERE id = 1",
+        );
+        run(&service.operator, "run nightly").exited(1, "has vanished");
+        sql(&service, "INSERT INTO tenants VALUES (1, 'Next', 'free')");
+        service.add_note("of the successor");
+
+        service.go_back(&ALL);
+        service.restart_for(&[&acme, &birch]);
+        for node in [&acme, &birch] {
+            run(node, "sync");
+        }
+        service.confirm("birch --yes").succeeded();
+        if runs_before_the_confirmation {
+            assert_ne!(run(&service.operator, "run nightly").code, Some(0));
+        }
+        service.confirm("--yes").succeeded();
+        run(&service.operator, "run nightly").exited(1, "or address than before the restore");
+        sync(&acme);
+        assert_eq!(notes(&acme, "latest"), "anvil axe");
+        run(&service.operator, "tenant resume acme --accept-row").succeeded();
+        service.deliver();
+        sql(
+            &service,
+            "UPDATE tenants SET firma = 'Renamed' WHERE id = 1",
+        );
+        service.assert_delivers(&[&acme]);
+        // The runs so far can have read a database from the same backup.
+        sql(&service, "UPDATE tenants SET firma = 'Later' WHERE id = 2");
+        run(&service.operator, "run nightly --only birch").exited(1, "before the restore");
+    }
+}
+
+#[test]
 fn hint_ends_the_subscription_to_a_tenant_that_the_backup_lacks() {
     let mut service = Service::without_files();
     service.back_up(&[]);

@@ -133,7 +133,19 @@ impl Bindings {
                 let plan = self.plan.clone();
                 let database = database.to_owned();
                 if let Some(row) = predecessors.row(bound, &plan, &database, census) {
-                    binding.rows.insert(plan.clone(), row.clone());
+                    let mut row = row.clone();
+                    // Without a plan, only the database leads to the mark.
+                    if plan.is_empty() {
+                        row.database.clone_from(&database);
+                    }
+                    binding.rows.insert(plan.clone(), row);
+                }
+                // The new name must not replace the old one before the restore is confirmed.
+                let rows = census.find(&bound.id).zip(binding.mark(&plan, &database));
+                if rows.is_some_and(|(row, mark)| row.mark.is_renamed(mark))
+                    && self.went_back(&bound.tenant)
+                {
+                    binding.insist_on_names();
                 }
                 if let Some(change) = bound.change(&plan, binding.mark(&plan, &database), census) {
                     binding.loss = Some(RowLoss {
@@ -142,7 +154,7 @@ impl Bindings {
                         change,
                     });
                 } else if let Some(row) = census.find(&bound.id) {
-                    binding.rows.insert(
+                    binding.bind(
                         plan,
                         BoundRow {
                             database,
@@ -220,6 +232,14 @@ impl Bindings {
         ))
     }
 
+    /// Returns true if the home of a tenant is restored or copied, or cannot say so.
+    fn went_back(&self, tenant: &Tenant) -> bool {
+        if self.roster.is_some() {
+            rollback::ask_once(&tenant.path, self.session);
+        }
+        rollback::is_stopped(&tenant.path).unwrap_or(true)
+    }
+
     fn log_loss(&self, tenant: &Tenant, loss: &RowLoss) -> Result<(), DeliveryError> {
         if tenant.has_left || tenant.defect.is_some() {
             return Ok(());
@@ -235,13 +255,18 @@ impl Bindings {
     fn stop(&self, bound: &Bound, binding: &Binding, loss: &RowLoss, census: &Census) -> Stop {
         let Bound { id, tenant, .. } = bound;
         let mark = binding.mark(&loss.plan, &loss.database);
+        let rows = census.find(id).zip(mark);
+        let lacks_names = rows.is_some_and(|(row, mark)| row.mark.lacks_names_of(mark));
         let reason = match loss.change {
             RowChange::Vanished => format!("the id {id:?} has vanished from the database"),
             RowChange::Replaced if mark.is_none() => format!(
                 "the id {id:?} seems to belong to another row, which was created after the tenant got this id"
             ),
+            RowChange::Replaced if lacks_names => format!(
+                "the row with the id {id:?} has another name or address than before the restore, so it can be that of a new customer"
+            ),
             RowChange::Replaced => format!(
-                "the id {id:?} now belongs to another row, with another primary key or time of creation"
+                "the id {id:?} now belongs to another row, with another primary key, UUID or time of creation"
             ),
             RowChange::Renamed => {
                 let row = mark.and_then(|mark| census.follow(mark));

@@ -1,15 +1,22 @@
-//! Facts of a row that an application does not change: its primary key, and its time of creation.
+//! Facts of a row that an application does not change: its primary key, its UUID, and its time of creation.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::creation::{self, Creation};
+use super::{
+    creation::{self, Creation},
+    names::Names,
+};
 use crate::{
     PrivacyError,
     input::Row,
     schema::{ColumnType, Cursor, Schema, Table, is_uuid},
+    subset::columns::is_unique,
 };
+
+/// Unique columns that are a second key. Others, such as `api_key`, can get a new UUID.
+const UUID_COLUMNS: [&str; 3] = ["uuid", "guid", "public_id"];
 
 /// Identifies the row of a tenant. Only the columns that two marks share are compared, so that a migration changes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,9 +24,15 @@ use crate::{
 pub struct RowMark {
     /// Column with the id, such as `tenants.slug`. `None` if the tenant has no row.
     pub column: Option<String>,
-    /// Columns of the primary key, without that of the id.
+    /// Columns of the primary key and the UUID, without that of the id.
     key: BTreeMap<String, KeyPart>,
     created: BTreeMap<String, Option<Creation>>,
+    /// Empty if the keys show each reuse of the id.
+    #[serde(skip_serializing_if = "Names::is_empty")]
+    names: Names,
+    /// True if another name means another row.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    needs_names: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,14 +47,36 @@ struct KeyPart {
 pub(super) struct MarkColumns {
     id: usize,
     key: Vec<usize>,
+    uuids: Vec<usize>,
     created: Vec<usize>,
+    names: Vec<usize>,
 }
 
 impl RowMark {
     /// Returns true if the mark can tell two rows with the same id apart.
     #[must_use]
     pub fn has_facts(&self) -> bool {
-        !self.key.is_empty() || !self.created.is_empty()
+        !self.key.is_empty() || !self.created.is_empty() || self.needs_names
+    }
+
+    /// Returns true if a name has changed, in a row that has no better sign of a new customer.
+    #[must_use]
+    pub fn is_renamed(&self, earlier: &Self) -> bool {
+        let has_uuid = |mark: &Self| UUID_COLUMNS.iter().any(|name| mark.key.contains_key(*name));
+        let is_proven =
+            (self.has_time() && earlier.has_time()) || (has_uuid(self) && has_uuid(earlier));
+        !is_proven && self.names.differ_from(&earlier.names)
+    }
+
+    /// Lets a row with another name count as another row. A server that went back in time can have forgotten that the row was gone.
+    pub fn insist_on_names(&mut self) {
+        self.needs_names = !self.names.is_empty() && !self.has_time();
+    }
+
+    /// Returns true if the row lacks a name on which `earlier` [insists](Self::insist_on_names).
+    #[must_use]
+    pub fn lacks_names_of(&self, earlier: &Self) -> bool {
+        earlier.needs_names && self.is_renamed(earlier)
     }
 
     /// Returns true if the row was created after a time in milliseconds since 1970, in any time zone.
@@ -118,6 +153,7 @@ impl RowMark {
             .retain(|name, part| other.key.get(name) == Some(&*part));
         self.created
             .retain(|name, time| other.created.get(name) == Some(&*time));
+        self.names.keep_common(&other.names);
     }
 }
 
@@ -132,17 +168,30 @@ impl MarkColumns {
                     .iter()
                     .all(|key| key.last() != Some(column))
         };
-        Self {
+        let is_uuid = |column: &usize| {
+            *column != id
+                && UUID_COLUMNS.contains(&&*table.columns[*column].name.to_lowercase())
+                && is_unique(table, &[*column])
+        };
+        let mut columns = Self {
             id,
             key: table.primary.iter().copied().filter(is_key).collect(),
+            uuids: (0..table.columns.len()).filter(is_uuid).collect(),
             created: creation_columns(schema, table),
+            names: Vec::new(),
+        };
+        if columns.flaw_of_keys(schema, table).is_some() {
+            columns.names = Names::columns(table, id);
         }
+        columns
     }
 
     pub(super) fn positions(&self) -> impl Iterator<Item = usize> {
         self.key
             .iter()
+            .chain(&self.uuids)
             .chain(&self.created)
+            .chain(&self.names)
             .copied()
             .chain([self.id])
     }
@@ -151,7 +200,20 @@ impl MarkColumns {
         if !self.created.is_empty() {
             return None;
         }
-        let reason = match self.key[..] {
+        let flaw = self.flaw_of_keys(schema, table)?;
+        Some(format!(
+            "the table {} has no time of creation, such as created_at, and {flaw}",
+            table.name()
+        ))
+    }
+
+    /// Returns the reason why a new row can have the keys of a deleted one.
+    fn flaw_of_keys(&self, schema: &Schema, table: &Table) -> Option<String> {
+        let is_required = |column: &usize| table.columns[*column].domain.is_required;
+        if self.uuids.iter().any(is_required) {
+            return None;
+        }
+        Some(match self.key[..] {
             [] => format!("no primary key other than {}", table.columns[self.id].name),
             // SQLite assigns the greatest key plus one, so it can reuse the key of a deleted row.
             [key]
@@ -165,11 +227,7 @@ impl MarkColumns {
                 "a primary key that can be used again".to_owned()
             }
             _ => return None,
-        };
-        Some(format!(
-            "the table {} has no time of creation, such as created_at, and {reason}",
-            table.name()
-        ))
+        })
     }
 
     pub(super) fn read(&self, row: Row<'_>) -> Result<RowMark, PrivacyError> {
@@ -177,12 +235,16 @@ impl MarkColumns {
             column: Some(row.table.label(self.id)),
             ..RowMark::default()
         };
-        for &position in &self.key {
+        for &position in self.key.iter().chain(&self.uuids) {
             let column = &row.table.columns[position];
             let text = row
                 .value(position)?
                 .map(|value| value.text)
                 .unwrap_or_default();
+            // A migration can add the column first, and fill it later.
+            if text.is_empty() && !self.key.contains(&position) {
+                continue;
+            }
             let part = KeyPart::new(&text, &column.domain.sql);
             mark.key.insert(column.name.to_lowercase(), part);
         }
@@ -193,6 +255,7 @@ impl MarkColumns {
                 .map(|value| Creation::new(&value.text, &column.domain.sql));
             mark.created.insert(column.name.to_lowercase(), time);
         }
+        mark.names = Names::read(row, &self.names)?;
         Ok(mark)
     }
 }

@@ -2,6 +2,7 @@
 
 mod creation;
 mod mark;
+mod names;
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -90,6 +91,15 @@ impl Census {
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         let schema = Schema::read(database.description())?;
+        // No virtual table is that of the tenants, so a census need not refuse one.
+        let mut map = request.map.clone();
+        let shadows = schema.user_tables().filter(|table| table.is_shadow);
+        map.exclude
+            .extend(shadows.map(|table| table.own_name().to_owned()));
+        let request = CensusRequest {
+            map: &map,
+            ..request
+        };
         let model = Model::new(&schema, request.map)?;
         let mut input = Input::new(Box::new(database), &progress.uncounted());
         let mut census = Self::default();
@@ -145,6 +155,7 @@ impl Census {
             }
             // A migration would have dated all rows. If others are still undated, this row is new.
             if row.mark.contradicts(earlier)
+                || row.mark.lacks_names_of(earlier)
                 || (self.has_undated_rows && row.mark.has_gained_time(earlier))
             {
                 return RowState::Replaced;

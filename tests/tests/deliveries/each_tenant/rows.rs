@@ -489,3 +489,18 @@ fn id_of_a_departed_tenant_is_free_as_soon_as_it_has_a_new_row() {
     service.change_shop("DELETE FROM orders; UPDATE tenants SET id = 3 WHERE id = 2");
     service.typed(&add).succeeded();
 }
+
+#[test]
+fn export_of_a_replica_inherits_the_bindings() {
+    let service = Service::bound("sqlite:shop.db", "tenants.slug", ["a", "b"]);
+    service.change_shop(
+        "DELETE FROM orders WHERE id = 2; DELETE FROM tenants WHERE id = 2;
+         INSERT INTO tenants VALUES (3, 'b'); INSERT INTO orders VALUES (3, 3, 'cora-item')",
+    );
+    let path = |name| service.sandbox.path(name);
+    fs::copy(path("shop.db"), path("replica.db")).expect("copies");
+    service
+        .typed("export sqlite:replica.db --each-tenant tenants.slug --tenants tenants")
+        .exited(1, "belongs to another row");
+    assert!(service.orders("bolt").contains("bolt-item"));
+}

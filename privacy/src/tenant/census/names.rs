@@ -1,0 +1,113 @@
+//! Names of a tenant, such as its slug. They are weak evidence for the identity of its row, because a tenant can change them.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    PrivacyError,
+    detect::column_name::words,
+    input::Row,
+    schema::{ColumnType, Table},
+};
+
+/// Ends of the last word of a column that names a tenant.
+const ENDINGS: [&str; 7] = [
+    "name", "slug", "domain", "handle", "title", "mail", "company",
+];
+/// Words before such a word which show that the name is the tenant's own.
+const OWNERS: [&str; 9] = [
+    "account",
+    "company",
+    "customer",
+    "display",
+    "full",
+    "legal",
+    "org",
+    "organization",
+    "tenant",
+];
+
+/// Hash of each name by its column, because a name can be personal data.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Names(BTreeMap<String, String>);
+
+impl Names {
+    /// Returns the positions of the names. Each text counts if no column is certainly one, as with `nom` and `plan_name`.
+    pub(super) fn columns(table: &Table, id: usize) -> Vec<usize> {
+        let texts = (0..table.columns.len()).filter(|&at| {
+            let column = &table.columns[at];
+            at != id
+                && !column.is_rowid
+                && matches!(column.domain.kind, ColumnType::Text | ColumnType::Any)
+        });
+        let words = |at: &usize| words(&table.columns[*at].name);
+        let is_name = |word: &String| ENDINGS.iter().any(|ending| word.ends_with(ending));
+        let is_certain = |at: &usize| match &words(at)[..] {
+            [only] => is_name(only),
+            [first, last] => OWNERS.contains(&first.as_str()) && is_name(last),
+            _ => false,
+        };
+        let mut texts = Vec::from_iter(texts);
+        if texts.iter().any(is_certain) {
+            texts.retain(|at| words(at).last().is_some_and(is_name));
+        }
+        texts
+    }
+
+    pub(super) fn read(row: Row<'_>, columns: &[usize]) -> Result<Self, PrivacyError> {
+        let mut names = BTreeMap::new();
+        for &position in columns {
+            let text = row.value(position)?.map(|value| value.text);
+            let text = text.unwrap_or_default().trim().to_lowercase();
+            if !text.is_empty() {
+                let hash = blake3::hash(text.as_bytes()).to_hex()[..16].to_owned();
+                names.insert(row.table.columns[position].name.to_lowercase(), hash);
+            }
+        }
+        Ok(Self(names))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns true if an earlier name is gone. A migration can have moved it to another column, or dropped its column.
+    pub(super) fn differ_from(&self, earlier: &Self) -> bool {
+        let is_kept = |name: &String| self.0.values().any(|now| now == name);
+        let is_changed = |(column, name)| self.0.contains_key(column) && !is_kept(name);
+        let are_comparable = !self.is_empty() && !earlier.is_empty();
+        are_comparable && (earlier.0.iter().any(is_changed) || !earlier.0.values().any(is_kept))
+    }
+
+    pub(super) fn keep_common(&mut self, other: &Self) {
+        self.0
+            .retain(|column, name| other.0.get(column) == Some(&*name));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names(text: &str) -> Names {
+        let pairs = text.split(' ').filter_map(|pair| pair.split_once('='));
+        Names(pairs.map(|(a, b)| (a.to_owned(), b.to_owned())).collect())
+    }
+
+    #[test]
+    fn tells_new_names_from_migrations() {
+        for (earlier, now, differ) in [
+            ("name=a", "name=b", true),
+            ("name=a plan_name=free", "name=b plan_name=free", true),
+            ("name=a", "title=b", true),
+            ("name=a", "title=a", false),
+            ("name=a", "name=a slug=b", false),
+            ("name=a slug=b", "name=a", false),
+            ("", "name=a", false),
+        ] {
+            let found = names(now).differ_from(&names(earlier));
+            assert_eq!(found, differ, "{earlier} -> {now}");
+        }
+    }
+}
