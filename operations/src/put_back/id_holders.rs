@@ -16,7 +16,7 @@ use crate::Error;
 
 pub(super) struct IdHolder {
     pub(super) home: PathBuf,
-    /// Its last id, even if it has released it.
+    /// Last id of the tenant, even if it has released it.
     pub(super) id: String,
     pub(super) binding: Binding,
     /// True if it has left or was removed, so that no run watches its row.

@@ -68,6 +68,7 @@ struct Run<'a> {
     settings: &'a Settings,
     url: &'a str,
     location: Location,
+    doubt: Option<successor::Doubt>,
 }
 
 type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
@@ -83,12 +84,13 @@ pub fn run(
     tenant.check(settings)?;
     let url = restore::tenant_options::target(&options.into)?;
     session.warn_of_password(url)?;
-    let run = Run {
+    let mut run = Run {
         session,
         options: tenant,
         settings,
         url,
         location: Location::parse(url)?,
+        doubt: None,
     };
     if let Some(path) = tenant.key_table.as_ref().filter(|path| path.exists()) {
         return Err(Error::usage(format!("{} exists", path.display()))
@@ -114,7 +116,7 @@ pub fn run(
             (request, &erasures),
             |wanted, stored, provenance| {
                 if tenant.put_back && !tenant.accept_row {
-                    run.refuse_successor(wanted, stored, provenance)?;
+                    run.doubt = run.refuse_successor(wanted, stored, provenance)?;
                 }
                 run.write((wanted, provenance.time_ms), stored, &erasures, on_event)
             },
@@ -194,6 +196,9 @@ impl Run<'_> {
             &session.progress,
         )?;
         drop(step);
+        if let Some(doubt) = self.doubt.as_ref().filter(|_| attempt == 1) {
+            doubt.settle(session, &plan)?;
+        }
         if self.options.put_back
             && !self.options.delete_older_rows
             && let Some(text) = plan.check_arrivals(wanted, time_ms)?

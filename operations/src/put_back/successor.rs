@@ -1,17 +1,20 @@
 //! Keeps a put-back from overwriting the customer who has got the id of its tenant.
 //!
 //! The row of the tenant in the snapshot is compared with the live one. If that proves nothing, the records of the hosted
-//! tenants decide.
+//! tenants decide, and at last its name and its other rows.
 
 use std::collections::BTreeMap;
 
-use connectors::database::Database;
+use connectors::database::{self, Database, Intent};
 use delivery::homes::is_same_id;
 use privacy::{
     PrivacyError,
     map::Map,
     subject::TenantName,
-    tenant::{Census, CensusRequest, EachTenant, RowMark, RowState, put_back::Wanted},
+    tenant::{
+        Census, CensusRequest, EachTenant, RowMark, RowState,
+        put_back::{Plan, Wanted},
+    },
 };
 
 use super::{
@@ -19,7 +22,7 @@ use super::{
     id_holders::{self, IdHolder},
     snapshot::Provenance,
 };
-use crate::{Error, export::binding};
+use crate::{Error, Session, export::binding};
 
 /// Hosted tenant that has or had an id of the tenant in the snapshot.
 struct Claim<'a> {
@@ -29,6 +32,29 @@ struct Claim<'a> {
     mark: &'a RowMark,
 }
 
+/// Question that only the comparison of all rows can settle.
+pub(super) enum Doubt {
+    /// The row of the tenant has another name, and no better sign of its identity.
+    Renamed,
+    /// The live table of tenants cannot be read. If it has changed, the comparison fails with a better message.
+    Unread(Error),
+}
+
+impl Doubt {
+    pub(super) fn settle(&self, session: &Session, plan: &Plan<'_>) -> Result<(), Error> {
+        match self {
+            Self::Unread(error) => Err(refusal(&format!("cannot be checked: {error}"))),
+            Self::Renamed if plan.has_little_in_common() => Err(refusal(
+                "seems to belong to another row, which has another name or address, and little of its data",
+            )),
+            Self::Renamed => session.caution(
+                "put-back",
+                "the tenant has another name or address than in the snapshot, and gets its former one back",
+            ),
+        }
+    }
+}
+
 impl Run<'_> {
     /// Fails if the id of the tenant leads to the row of another customer, or can.
     pub(super) fn refuse_successor(
@@ -36,12 +62,13 @@ impl Run<'_> {
         wanted: &Wanted,
         stored: &mut dyn Database,
         provenance: &Provenance,
-    ) -> Result<(), Error> {
+    ) -> Result<Option<Doubt>, Error> {
         let request = self.request()?;
         let Some(name) = binding::tenant_of(&request) else {
-            return Ok(());
+            return Ok(None);
         };
-        let (id, time_ms) = (name.value(), provenance.time_ms);
+        let id = name.value();
+        let time_ms = provenance.time_ms;
         let column = match &name {
             TenantName::Key { column, .. } => column.as_str(),
             TenantName::Schema(_) => "schema",
@@ -57,33 +84,28 @@ impl Run<'_> {
             .find(id)
             .map(|row| (row.mark, row.label))
             .unwrap_or_default();
-        let has_evidence = mark.has_facts() || !claims.is_empty();
-        if !has_evidence && mark.column.is_none() {
-            return Ok(());
+        if claims.is_empty() && mark.column.is_none() {
+            return Ok(None);
         }
-        let mut target = match connectors::open_database(self.url.as_ref()) {
-            // This needs the rights of an export, which the put-back itself does not.
-            Err(_) if !has_evidence => return Ok(()),
-            opened => opened?,
-        };
+        // Unlike an export, this needs no right that the put-back does not.
+        let mut target = database::open_to_rewrite(self.url, Intent::DryRun)?;
         let now = self.census(
             &mut *target,
             &request.map,
             (column, id),
             mark.column.as_deref(),
         );
-        // The put-back itself reports a table of tenants that has changed.
-        if now.is_err() && !has_evidence {
-            return Ok(());
-        }
-        let now = now?;
+        let now = match now {
+            Ok(now) => now,
+            Err(error) => return Ok(Some(Doubt::Unread(error.into()))),
+        };
         // A later migration can have added the time of creation.
         let is_younger = then.blind_spot().is_some()
             && now
                 .find(id)
                 .is_some_and(|row| now.is_late(&row.mark, time_ms));
         match now.compare(id, &mark) {
-            RowState::Vanished => return Ok(()),
+            RowState::Vanished => return Ok(None),
             RowState::Same if !is_younger && !now.seems_new(id, &mark, time_ms) => {}
             _ => return Err(refusal("now belongs to another row")),
         }
@@ -91,7 +113,7 @@ impl Run<'_> {
             && !mark.is_undated()
             && then.blind_spot().or(now.blind_spot()).is_none()
         {
-            return Ok(());
+            return Ok(None);
         }
         let has_label = label.is_some() && now.find(id).is_some_and(|row| row.label == label);
         let database = binding::database_name(&target.description().identity);
@@ -129,7 +151,8 @@ impl Run<'_> {
                 ));
             }
         }
-        Ok(())
+        let is_renamed = now.find(id).is_some_and(|row| row.mark.is_renamed(&mark));
+        Ok(is_renamed.then_some(Doubt::Renamed))
     }
 
     fn census(

@@ -51,7 +51,8 @@ impl Plan<'_> {
             return Ok(None);
         }
         let layout = self.layout();
-        let (mut older, mut unknown) = (Vec::new(), Vec::new());
+        let mut older = Vec::new();
+        let mut unknown = Vec::new();
         for (at, group) in layout.groups.iter().enumerate() {
             if group.path == Path::Schema || self.diffs[at].deleted.is_empty() {
                 continue;
@@ -108,7 +109,8 @@ impl Plan<'_> {
     /// Returns the rows of a group that would be deleted, and that the snapshot lacks.
     fn ages(&self, at: usize, time_ms: i128) -> Vec<(&Row, Age)> {
         let group = &self.layout().groups[at];
-        let (clocks, counter) = (self.clocks(at), self.highest_key(at));
+        let clocks = self.clocks(at);
+        let counter = self.highest_key(at);
         let columns = Vec::from_iter(clocks.iter().map(|clock| clock.column));
         let known = identities(group, &self.expected[at]);
         // A changed row is deleted and inserted if it has no key, or a new one.
@@ -157,7 +159,8 @@ impl Plan<'_> {
     }
 
     fn clocks(&self, at: usize) -> Vec<Clock> {
-        let (schema, group) = (&self.layout().schema, &self.layout().groups[at]);
+        let schema = &self.layout().schema;
+        let group = &self.layout().groups[at];
         let table = &schema.tables[group.tables[0]];
         let clock = |own: usize| {
             let column = group.position(&table.columns[own].name)?;
@@ -181,7 +184,8 @@ impl Plan<'_> {
     /// Returns the column that numbers the rows of a group, and a number below which no later row gets its key.
     fn highest_key(&self, at: usize) -> Option<(usize, i64)> {
         let layout = self.layout();
-        let (schema, group) = (&layout.schema, &layout.groups[at]);
+        let schema = &layout.schema;
+        let group = &layout.groups[at];
         let column = match group.key[..] {
             [only] => only,
             _ => group.position("id").filter(|id| group.key.contains(id))?,

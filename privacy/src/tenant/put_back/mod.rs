@@ -153,6 +153,19 @@ impl<'a> Plan<'a> {
         (counts.filter(|table| table.inserted + table.changed + table.deleted > 0)).collect()
     }
 
+    /// Returns true if the live tenant and that of the snapshot share at most half of the larger one's rows.
+    /// The table of tenants does not count.
+    #[must_use]
+    pub fn has_little_in_common(&self) -> bool {
+        let groups = || (0..self.diffs.len()).filter(|at| self.layout().tenants != Some(*at));
+        let count = |rows: &Rows| groups().map(|at| rows[at].len()).sum::<usize>();
+        let present = count(&self.present.own);
+        let expected = count(&self.expected);
+        let lost = groups().map(|at| self.diffs[at].deleted.len() + self.diffs[at].updated.len());
+        let equal = present.saturating_sub(lost.sum());
+        present + expected > 0 && 2 * equal <= present.max(expected)
+    }
+
     /// Returns the tenant as the live database names it.
     #[must_use]
     pub fn tenant(&self) -> Option<&Tenant> {

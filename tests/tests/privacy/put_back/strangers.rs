@@ -62,3 +62,40 @@ fn successor_is_recognised_by_a_column_that_the_snapshot_lacks() {
     shop.sql(later);
     shop.put_back(&whole, "").succeeded();
 }
+
+#[test]
+fn successor_is_recognised_by_its_uuid() {
+    let shop = Shop::sqlite();
+    shop.sql("ALTER TABLE tenants ADD uuid text; CREATE UNIQUE INDEX u ON tenants (uuid)");
+    let unfilled = shop.export("");
+    let fill = "UPDATE tenants SET uuid = hex(randomblob(16))";
+    shop.sql(fill);
+    let snapshots = [shop.export(""), shop.export(TENANT)];
+    shop.sql(fill);
+    for snapshot in &snapshots {
+        shop.assert_refuses(snapshot, "", "belongs to another row");
+    }
+    shop.put_back(&unfilled, "").succeeded();
+}
+
+#[test]
+fn new_name_with_other_rows_is_a_successor() {
+    for shop in Shop::both() {
+        let default = "INSERT INTO notes (id, tenant_id, body) VALUES (5, 1, 'Welcome')";
+        shop.sql(default);
+        let whole = shop.export("");
+        shop.sql(
+            "UPDATE tenants SET name = 'Renamed' WHERE id = 1; DELETE FROM notes WHERE id = 3",
+        );
+        let import = shop.put_back(&whole, "").succeeded();
+        import.assert_stderr_has("gets its former one back");
+        shop.undo(&import);
+
+        shop.sql("DELETE FROM tenants WHERE id = 1; INSERT INTO tenants VALUES (1, 'Next', 'FR')");
+        shop.assert_refuses(&whole, "", "and little of its data");
+        shop.sql("INSERT INTO users (id, tenant_id, email) VALUES (3, 1, 'di@next.test')");
+        shop.sql(default);
+        shop.assert_refuses(&whole, "--dry-run", "--accept-row");
+        shop.put_back(&whole, "--accept-row").succeeded();
+    }
+}
