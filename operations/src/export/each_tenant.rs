@@ -21,7 +21,9 @@ use super::{
     databases::Databases,
     gaps::{self, Folders, MissingFiles},
     report,
+    spared::Newest,
     tenant::OpenSources,
+    uploads::Present,
 };
 use crate::{
     Error, Session,
@@ -271,11 +273,13 @@ impl Divided<'_> {
         }
         let recipients = options.encryption.recipients(session, Some(home))?;
         let mut source = self.select(position, session, home)?;
-        let files = source.select_files(self.trees, &self.claims, self.source_options)?;
+        let mut files = source.select_files(self.trees, &self.claims, self.source_options)?;
         session.progress.reset();
         let has_files = !files.sources.is_empty() || files.withheld > 0;
-        let folders = Folders::compare(home, plan, &files.folders);
-        let (mut lost, withheld) = (folders.lost(), files.withheld);
+        let found = std::mem::take(&mut files.folders);
+        let folders = Folders::compare(home, plan, &found);
+        let mut lost = folders.lost();
+        let withheld = files.withheld;
         folders.record(&mut source);
         if withheld > 0 {
             source.record_gap(connectors::gaps::withheld_files());
@@ -327,9 +331,21 @@ impl Divided<'_> {
             report::add_to_log(session, &report, &root);
             entry.record_success()?;
             options.one_time.record_accepted(&store, &root)?;
+            let newest = Newest {
+                plan,
+                root,
+                files: Present::new(found.values()),
+                former_samples: &folders.former_samples,
+                accepts_losses: self.accepts_losses,
+            };
+            let spared = newest.spare(session, home, &store)?;
             folders.keep()?;
             missing_files =
                 folders.warn_of_unaccepted(session, &store, plan, withheld, self.accepts_losses)?;
+            // After the loss of a whole folder, all deliveries stay.
+            for text in spared.iter().filter(|_| !missing_files.has_any) {
+                session.caution("smaller", text)?;
+            }
             if lost.is_empty() && options.tenant.has_files() {
                 lost = gaps::lost_sources(&store, &root)?;
             }

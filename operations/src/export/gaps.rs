@@ -70,6 +70,8 @@ pub(super) struct Folders {
     known: BTreeMap<String, Folder>,
     /// Folders that were still there at the last call of [`Self::keep`].
     lost: Vec<String>,
+    /// Sample of each folder at that call.
+    pub(super) former_samples: BTreeMap<String, FileDigests>,
 }
 
 /// Files that a delivery lacks, and whose absence the operator has not accepted.
@@ -95,6 +97,10 @@ impl Folders {
             path,
             known: BTreeMap::new(),
             lost: Vec::new(),
+            former_samples: earlier
+                .iter()
+                .map(|(name, one)| (name.clone(), one.sample.clone()))
+                .collect(),
         };
         let now = clock::now_text();
         let mut found = Vec::from_iter(
@@ -184,7 +190,7 @@ impl Folders {
             }
         }
         unaccepted.are_accepted = !unaccepted.has_any && !accepted.is_empty();
-        Self::write(&path, &accepted)?;
+        write_record(&path, &accepted)?;
         Ok(unaccepted)
     }
 
@@ -192,21 +198,22 @@ impl Folders {
         if self.known.is_empty() && !self.path.exists() {
             return Ok(());
         }
-        Self::write(&self.path, &self.known)
+        write_record(&self.path, &self.known)
     }
+}
 
-    fn write(path: &Path, value: &impl Serialize) -> Result<(), Error> {
-        let json = serde_json::to_vec(value).expect("plain structures serialize");
-        if fs::read(path).is_ok_and(|kept| kept == json) {
-            return Ok(());
-        }
-        let created = path.parent().map_or(Ok(()), fs::create_dir_all);
-        created
-            .and_then(|()| durable_file::replace(path, &json))
-            .map_err(|cause| {
-                Error::failed(format!("cannot write {}", path.display())).with_cause(&cause)
-            })
+/// Replaces a file durably, unless it has this value already.
+pub(super) fn write_record(path: &Path, value: &impl Serialize) -> Result<(), Error> {
+    let json = serde_json::to_vec(value).expect("plain structures serialize");
+    if fs::read(path).is_ok_and(|kept| kept == json) {
+        return Ok(());
     }
+    let created = path.parent().map_or(Ok(()), fs::create_dir_all);
+    created
+        .and_then(|()| durable_file::replace(path, &json))
+        .map_err(|cause| {
+            Error::failed(format!("cannot write {}", path.display())).with_cause(&cause)
+        })
 }
 
 /// Takes the record of the folder that had the path `inner` in another tree, as before a move to a new disk.

@@ -18,6 +18,7 @@ mod report;
 mod reread;
 mod rows;
 mod selection;
+pub(crate) mod spared;
 mod tenant;
 mod tenant_files;
 mod uploads;

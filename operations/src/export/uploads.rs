@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use privacy::tenant::FileDigests;
 use serde::{Deserialize, Serialize};
 
-const SAMPLE_LEN: usize = 32;
+/// With this many paths, the loss of a third looks like less than a quarter in about one case of 500.
+const SAMPLE_LEN: usize = 256;
 /// So many files change together in daily use, such as a logo and its thumbnails.
 const FEW: usize = 4;
 /// Bounds the record of a folder whose files are all replaced each day.
@@ -16,7 +17,7 @@ const LOSSES_MAX: usize = 8;
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Folder {
     /// The lowest digests of the paths in the last delivery.
-    sample: FileDigests,
+    pub(super) sample: FileDigests,
     /// Oldest first. A loss stays here when the operator accepts it, because the tenant decides for its own copy.
     pub(super) losses: Vec<Loss>,
 }
@@ -29,18 +30,50 @@ pub(super) struct Loss {
     sample: FileDigests,
 }
 
+/// Files of today's delivery, in one or more folders.
+pub(super) struct Present<'a> {
+    folders: Vec<&'a FileDigests>,
+    names: BTreeSet<u64>,
+}
+
+impl<'a> Present<'a> {
+    pub(super) fn new(folders: impl IntoIterator<Item = &'a FileDigests>) -> Self {
+        let folders = Vec::from_iter(folders);
+        let names = folders
+            .iter()
+            .flat_map(|paths| paths.values())
+            .copied()
+            .collect();
+        Self { folders, names }
+    }
+
+    /// Returns the missing files of a sample, if they are a quarter of it, and more than a few.
+    pub(super) fn large_gap_in(&self, sample: &FileDigests) -> Option<FileDigests> {
+        let mut gone = sample.clone();
+        gone.retain(|path, name| !self.has(*path, *name));
+        (gone.len() > FEW && 4 * gone.len() >= sample.len()).then_some(gone)
+    }
+
+    /// Counts the files of a sample that are there.
+    pub(super) fn count(&self, sample: &FileDigests) -> usize {
+        sample
+            .iter()
+            .filter(|(path, name)| self.has(**path, **name))
+            .count()
+    }
+
+    /// Returns true if a file has kept its path, or has moved.
+    fn has(&self, path: u64, name: u64) -> bool {
+        self.names.contains(&name) || self.folders.iter().any(|paths| paths.contains_key(&path))
+    }
+}
+
 impl Folder {
     /// Takes the digests of today's paths. Returns true if all or nearly all files of the last delivery are lost.
     pub(super) fn update(&mut self, paths: &FileDigests, now: &str) -> bool {
-        let names = BTreeSet::from_iter(paths.values());
-        let present = |sample: &FileDigests| {
-            sample
-                .iter()
-                .filter(|(path, name)| paths.contains_key(path) || names.contains(name))
-                .count()
-        };
+        let present = Present::new([paths]);
         self.losses
-            .retain(|loss| 2 * present(&loss.sample) <= loss.sample.len());
+            .retain(|loss| 2 * present.count(&loss.sample) <= loss.sample.len());
         let lowest = paths
             .iter()
             .map(|(path, name)| (*path, *name))
@@ -49,7 +82,7 @@ impl Folder {
         let sample = std::mem::replace(&mut self.sample, lowest);
         let is_replaced = sample.len() <= FEW.min(paths.len());
         // A deployment brings back files such as `.htaccess`.
-        let left = present(&sample);
+        let left = present.count(&sample);
         let is_lost = left == 0 || (4 * left <= sample.len() && sample.len() - left > FEW);
         if is_replaced || !is_lost {
             return false;

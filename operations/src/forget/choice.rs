@@ -14,6 +14,7 @@ use store::Store;
 use super::{Decision, Options, doubts, held, series};
 use crate::{
     Error, Session,
+    export::spared,
     input::SnapshotRef,
     text::{Printable, SourceLabels},
 };
@@ -58,7 +59,14 @@ impl Options {
                 }
             }
         }
-        for (root, what) in &self.spared {
+        let mut spared = self.spared.clone();
+        let with_reason = |root| (root, "files that later deliveries lack".to_owned());
+        spared.extend(
+            spared::roots(&session.home()?)?
+                .into_iter()
+                .map(with_reason),
+        );
+        for (root, what) in &spared {
             if let Some(place) = snapshots.iter().position(|one| one.root == *root) {
                 reasons[place].push(Reason::Newest(what.clone()));
             }

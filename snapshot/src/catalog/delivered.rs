@@ -95,6 +95,12 @@ pub fn has_shrunk(later: &ListedSnapshot, earlier: &ListedSnapshot) -> bool {
     })
 }
 
+/// Iterates over the names of the sources of a snapshot, with their sizes in bytes.
+pub fn sizes(snapshot: &ListedSnapshot) -> impl Iterator<Item = (String, u64)> {
+    let names = snapshot.record.sources.iter().cloned();
+    names.zip(snapshot.circumstances.sizes.iter().copied())
+}
+
 fn source_ids(series: &str, names: &[String]) -> Vec<SourceId> {
     let id = |name: &str| SourceId::new(format!("delivery\0{series}\0{name}").as_bytes());
     if names.is_empty() {

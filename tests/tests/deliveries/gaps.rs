@@ -179,3 +179,69 @@ fn renamed_directory_is_no_loss() {
     sync(&acme);
     assert_eq!(acme.snapshot_cids().len(), 1);
 }
+
+#[test]
+fn server_keeps_the_delivery_before_each_partial_loss() {
+    let service = Service::start();
+    let operator = &service.operator;
+    let upload = |number: usize| operator.write(&format!("uploads/1/{number}"), "small");
+    (0..16).for_each(upload);
+    operator.write("uploads/1/film", [7; 1_000_000]);
+    let _acme = subscribed(&service, "sqlite:app.db --files uploads/{id}/**");
+    let hosted = || {
+        let listed = run(operator, "--home tenants/acme list").succeeded().stdout;
+        Vec::from_iter(listed.lines().map(str::to_owned))
+    };
+    let assert_spares = |first: &str, reason: &str| {
+        let before = hosted();
+        run(operator, first).exited(0, reason);
+        run(operator, "run nightly").exited(0, "--only acme --accept-smaller");
+        run(operator, "--home tenants/acme forget --keep-last 1 --yes").succeeded();
+        run(operator, "status").succeeded();
+        assert_eq!(hosted().split_last().expect("a delivery").1, before);
+    };
+    for number in 0..6 {
+        fs::remove_file(operator.path(&format!("uploads/1/{number}"))).expect("removes");
+    }
+    // Nobody has seen this loss, so the option does not accept it.
+    assert_spares("run nightly --accept-smaller", "are gone or empty");
+    operator.write("uploads/1/film", vec![7; 600_000]);
+    assert_spares("run nightly", "have shrunk");
+
+    for (back, kept) in [(0..5, 3), (5..6, 2)] {
+        back.for_each(upload);
+        service.deliver();
+        assert_eq!(hosted().len(), kept);
+    }
+    operator.write("tenants/acme/plans/nightly.spared", "[{");
+    run(operator, "run nightly").exited(1, "nightly.spared");
+    assert_eq!(hosted().len(), 3);
+    run(operator, "run nightly --only acme --accept-smaller").succeeded();
+    service.deliver();
+    assert_eq!(hosted().len(), 1);
+}
+
+#[test]
+fn only_ten_smaller_tenants_get_their_own_warnings() {
+    let service = Service::start();
+    let operator = &service.operator;
+    let recipients = operator.read("home/recipients.txt");
+    let key = recipients
+        .lines()
+        .find(|line| line.starts_with("age1"))
+        .expect("a key");
+    for id in 11..=22 {
+        let rows = format!(
+            "INSERT INTO tenants VALUES ({id}); INSERT INTO notes VALUES ({id}, {id}, hex(randomblob(9000)))"
+        );
+        operator.sqlite("app.db", &rows);
+        operator.write(&format!("uploads/{id}/a"), "small");
+        run(operator, &format!("tenant add t{id} --id {id} --to {key}")).succeeded();
+    }
+    service.deliver();
+    operator.sqlite("app.db", "DELETE FROM notes");
+    let said = run(operator, "run nightly").succeeded().stderr;
+    assert_eq!(said.matches("Warning").count(), 11, "{said}");
+    let (_, rest) = said.split_once("has shrunk too: ").expect("a summary");
+    assert_eq!(rest.lines().next().expect("names").split(", ").count(), 2);
+}

@@ -231,7 +231,8 @@ impl<'a> Round<'a> {
                 Knowledge::LacksData
             };
         }
-        self.serve_turns(&pass, on_event)
+        self.serve_turns(&pass, on_event)?;
+        self.tally.warn_of_further_smaller()
     }
 
     /// Serves the waiting tenants. Those that depend on the exports of the others wait again.

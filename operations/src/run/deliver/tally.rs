@@ -12,13 +12,13 @@ use super::{
     turn::{Step, Turn},
 };
 use crate::{
-    Error, Session,
+    Error, Session, Warning,
     plan::Plan,
     run::{Event, OnEvent},
     text::Printable,
 };
 
-/// Maximum number of tenants that an error names.
+/// Maximum number of tenants that an error names, and that get their own warnings about smaller data.
 const NAMES_MAX: usize = 10;
 
 pub(super) struct Tally<'a> {
@@ -29,6 +29,8 @@ pub(super) struct Tally<'a> {
     /// Codes of the warnings that concern all tenants, and that the plan does not accept.
     pub(super) common_warnings: Vec<&'static str>,
     failures: Vec<(String, Error)>,
+    /// Tenants whose data has shrunk.
+    smaller: Vec<String>,
     /// First error in writing to the roster. Deliveries continue after it.
     unrecorded: Option<Error>,
     has_failed_attempts: bool,
@@ -46,6 +48,7 @@ impl<'a> Tally<'a> {
             },
             common_warnings: Vec::new(),
             failures: Vec::new(),
+            smaller: Vec::new(),
             unrecorded: None,
             has_failed_attempts: false,
         }
@@ -55,7 +58,13 @@ impl<'a> Tally<'a> {
     pub(super) fn add(&mut self, turn: Turn, on_event: OnEvent<'_>) -> Result<(), Error> {
         self.record(std::slice::from_ref(&turn));
         let mut report = turn.report;
-        for warning in turn.warnings {
+        let mut warnings = turn.warnings;
+        let is_smaller = |warning: &Warning| warning.code == "smaller" && !warning.is_serious;
+        if warnings.iter().any(is_smaller) {
+            self.smaller.push(report.tenant.clone());
+            warnings.retain(|one| self.smaller.len() <= NAMES_MAX || !is_smaller(one));
+        }
+        for warning in warnings {
             // The round has said this once for all tenants.
             if connectors::gaps::is_hidden(&warning.text)
                 && self.common_warnings.contains(&warning.code)
@@ -82,6 +91,20 @@ impl<'a> Tally<'a> {
         }
         self.summary.count(report.outcome);
         on_event(Event::Tenant(&report))
+    }
+
+    /// Names the tenants with smaller data that have got no warning of their own. One migration or disk can affect them all.
+    pub(super) fn warn_of_further_smaller(&mut self) -> Result<(), Error> {
+        let further = self.smaller.get_mut(NAMES_MAX..).unwrap_or_default();
+        if further.is_empty() {
+            return Ok(());
+        }
+        further.sort();
+        let text = format!(
+            "the data of these tenants has shrunk too: {}",
+            further.join(", ")
+        );
+        self.session.caution("smaller", Printable(&text))
     }
 
     /// Records that these tenants get no delivery, because the round as a whole has failed.
