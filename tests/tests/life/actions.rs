@@ -1,7 +1,5 @@
 //! Makes each event happen, in the model and in the world.
 
-use std::time::Duration;
-
 use souverain_tests::packs;
 
 use super::{
@@ -15,8 +13,8 @@ const PLAN: &str = "plan add nightly sqlite:app.sqlite --each-tenant tenants.slu
 const CUSTOMERS_MIN: usize = 2;
 /// Number of files whose loss must raise an alarm.
 const LARGE_LOSS: usize = 5;
-/// A run or a sync of the debug build takes about this long.
-const KILL_DELAY_MS_MAX: u64 = 600;
+/// Number of deliveries that [`PLAN`] keeps.
+const KEPT: usize = 3;
 
 impl Life {
     pub(super) fn begin(&mut self) {
@@ -46,6 +44,7 @@ impl Life {
             Event::Departure => self.depart(chosen),
             Event::Deletion => self.delete(chosen),
             Event::ReusedId => self.reuse_id(chosen),
+            Event::ForgottenDeletion => self.forget_deletion(),
             Event::EmptiedCart => self.empty_cart(chosen),
             Event::KeyChange => self.change_key(chosen),
             Event::Revocation => self.revoke(chosen),
@@ -57,6 +56,7 @@ impl Life {
             Event::VanishedDisk => self.unmount("disk/tenants"),
             Event::VanishedUploads => self.unmount("uploads"),
             Event::ReplacedUploads => self.replace_uploads(chosen),
+            Event::ThinnedUploads => self.thin_uploads(chosen),
             Event::VanishedDatabase => self.unmount("app.sqlite"),
             Event::OlderDisk => self.restore("disk/tenants", chosen),
             Event::OlderServer => self.restore("disk/tenants server", chosen),
@@ -95,6 +95,10 @@ impl Life {
 impl Life {
     fn arrive(&mut self) {
         let customer = self.model.new_customer();
+        self.welcome(customer);
+    }
+
+    fn welcome(&mut self, customer: Customer) {
         self.model.customers.push(customer);
         self.pass(24);
         self.subscribe(self.model.customers.len() - 1);
@@ -127,7 +131,8 @@ impl Life {
         self.failing_night("");
     }
 
-    fn reuse_id(&mut self, customer: usize) {
+    /// Gives the id and the primary key of a customer to a new one, which becomes the last.
+    fn replace(&mut self, customer: usize) {
         let deleted = self.remove(customer);
         self.world.shell(&format!("rm -r uploads/{}", deleted.id));
         let successor = Customer {
@@ -136,10 +141,39 @@ impl Life {
             ..self.model.new_customer()
         };
         self.model.customers.push(successor);
+    }
+
+    fn reuse_id(&mut self, customer: usize) {
+        self.replace(customer);
         self.pass(24);
         self.failing_night("");
         self.subscribe(self.model.customers.len() - 1);
         self.healthy_day();
+    }
+
+    /// The restored server has only the name to tell the two apart.
+    fn forget_deletion(&mut self) {
+        let last = self.model.customers.len();
+        let undated = Customer {
+            created_s: None,
+            ..self.model.new_customer()
+        };
+        self.wake_nodes();
+        self.welcome(undated);
+        self.back_up("disk/tenants server");
+        self.replace(last);
+        self.model.customers[last].created_s = None;
+        self.go_back("disk/tenants server");
+        self.pass(1);
+        self.expect_no_harm();
+        self.expect_alarm();
+        self.follow_hints();
+        self.world.run(SERVER, "run nightly");
+        self.expect_no_harm();
+        self.follow_hints();
+        self.model.customers.pop();
+        self.healthy_day();
+        self.expect_calm(2);
     }
 
     fn empty_cart(&mut self, customer: usize) {
@@ -286,12 +320,44 @@ impl Life {
         self.model.give(customer, "file");
         self.world.shell(&format!("cp -a {folder} lost"));
         self.pass(24);
+        let damage = ["rm", "truncate -s0"][index(&mut self.random, 2)];
         self.world.shell(&format!(
-            "for file in $(ls lost); do rm {folder}/$file; done"
+            "for file in $(ls lost); do {damage} {folder}/$file; done"
         ));
         // The run delivers what is there, so only the status has to fail.
         self.world.run(SERVER, "run nightly");
         self.mend(&format!("mv lost/* {folder}; rmdir lost"));
+    }
+
+    fn thin_uploads(&mut self, position: usize) {
+        self.wake_nodes();
+        while self.model.customers[position].files().len() * 2 / 5 < LARGE_LOSS {
+            self.model.give(position, "file");
+        }
+        self.healthy_day();
+        let customer = &mut self.model.customers[position];
+        let mut gone = customer.files();
+        gone.truncate(gone.len() * 2 / 5);
+        customer.data.retain(|name| !gone.contains(name));
+        let Customer {
+            name, id, nodes, ..
+        } = customer.clone();
+        let complete = &nodes[0].held.as_ref().expect("it had a healthy night").cid;
+        self.world
+            .shell(&format!("cd uploads/{id}; rm {}", gone.join(" ")));
+        let run = format!("run nightly --only {name}");
+        let is_kept = || {
+            self.world
+                .ok(&format!("disk/tenants/{name}"), "list")
+                .contains(complete)
+        };
+        for _ in 0..KEPT {
+            self.world.ok(SERVER, &run);
+        }
+        assert!(is_kept(), "held stays held: on the server");
+        self.world.ok(SERVER, &format!("{run} --accept-smaller"));
+        assert!(!is_kept(), "red means act: the rules stopped");
+        self.expect_health();
     }
 
     /// The backup lacks a night, and often a change of keys that must not be undone.
@@ -372,8 +438,8 @@ impl Life {
 
     fn kill_run(&mut self) {
         self.pass(24);
-        let delay = Duration::from_millis(self.random.below(KILL_DELAY_MS_MAX));
-        self.world.kill_after(delay, SERVER, "run nightly");
+        let percent = self.random.below(100);
+        self.world.kill_at(percent, SERVER, "run nightly");
         self.expect_no_harm();
         self.doubtful_night();
     }
@@ -382,9 +448,9 @@ impl Life {
         self.wake_nodes();
         self.pass(24);
         self.world.ok(SERVER, "run nightly");
-        let delay = Duration::from_millis(self.random.below(KILL_DELAY_MS_MAX));
+        let percent = self.random.below(100);
         let node = &self.model.customers[customer].nodes[0];
-        self.world.kill_after(delay, &node.home, "sync");
+        self.world.kill_at(percent, &node.home, "sync");
         self.expect_health();
     }
 

@@ -8,7 +8,7 @@ use souverain_tests::program::{noise, tree};
 use super::model::{Customer, Data};
 
 const SCHEMA: &str = "PRAGMA synchronous = OFF; BEGIN;
-    CREATE TABLE IF NOT EXISTS tenants (id INTEGER PRIMARY KEY, slug TEXT NOT NULL UNIQUE, created_at TEXT NOT NULL);
+    CREATE TABLE IF NOT EXISTS tenants (id INTEGER PRIMARY KEY, slug TEXT NOT NULL UNIQUE, name TEXT, created_at TEXT);
     CREATE TABLE IF NOT EXISTS orders (name TEXT PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants);
     CREATE TABLE IF NOT EXISTS carts (name TEXT PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants);
     DELETE FROM orders; DELETE FROM carts; DELETE FROM tenants;";
@@ -22,8 +22,8 @@ pub(super) fn write(folder: &Path, customers: &[Customer]) {
     let mut folders = BTreeSet::new();
     for customer in customers {
         let key = customer.primary_key;
-        let insert = "INSERT INTO tenants VALUES (?, ?, datetime(?, 'unixepoch'))";
-        let row = (key, &customer.id, customer.created_s);
+        let insert = "INSERT INTO tenants VALUES (?, ?, ?, datetime(?, 'unixepoch'))";
+        let row = (key, &customer.id, &customer.name, customer.created_s);
         database.execute(insert, row).expect("inserts");
         let uploads = folder.join("uploads").join(&customer.id);
         fs::create_dir_all(&uploads).expect("creates");
@@ -47,6 +47,7 @@ pub(super) fn write(folder: &Path, customers: &[Customer]) {
     }
 }
 
+/// Counts an emptied file as missing.
 pub(super) fn read(folder: &Path) -> Data {
     let database = Connection::open(folder.join("app.sqlite")).expect("opens");
     let tenants = database.query_row("SELECT count(*) FROM tenants", (), |row| row.get(0));
@@ -59,6 +60,9 @@ pub(super) fn read(folder: &Path) -> Data {
         let name = path.file_name().expect("a name").display().to_string();
         if name.starts_with("file-") {
             let found = fs::read(folder.join(path)).expect("reads");
+            if found.is_empty() {
+                continue;
+            }
             assert!(found == content(&name), "all of its own: {name} differs");
             data.insert(name);
         }

@@ -24,6 +24,8 @@ events! {
     Deletion,
     /// Between two runs, a new customer gets the id and the primary key of a deleted one.
     ReusedId,
+    /// A restore undoes the deletion of a customer without a time of creation, whose id has a new one.
+    ForgottenDeletion,
     EmptiedCart,
     KeyChange,
     Revocation,
@@ -34,8 +36,10 @@ events! {
     FullDisk,
     VanishedDisk,
     VanishedUploads,
-    /// The folder of one customer is lost, and the application goes on writing to an empty one.
+    /// The folder of one customer loses its files or their contents, and the application goes on writing to it.
     ReplacedUploads,
+    /// Two fifths of a customer's files go, perhaps on purpose.
+    ThinnedUploads,
     VanishedDatabase,
     /// The homes of the tenants come back from a backup.
     OlderDisk,

@@ -24,13 +24,13 @@ pub(super) struct Customer {
     pub(super) name: String,
     pub(super) id: String,
     pub(super) primary_key: u32,
-    pub(super) created_s: u32,
+    pub(super) created_s: Option<u32>,
     pub(super) data: Data,
-    /// Its data in the last healthy night.
+    /// Data in the last healthy night.
     pub(super) delivered: Data,
     /// Everything that it has ever owned.
     pub(super) owned: Data,
-    /// Its node, and a copy of that if there is one.
+    /// The customer's node, and a copy of that if there is one.
     pub(super) nodes: Vec<Node>,
     /// File with an identity that must open no new delivery.
     pub(super) retired_key: Option<String>,
@@ -41,7 +41,7 @@ pub(super) struct Node {
     pub(super) home: String,
     /// Number of coming nights in which it is switched off.
     pub(super) silent_nights: u32,
-    /// Its last complete delivery.
+    /// Last complete delivery.
     pub(super) held: Option<Delivery>,
 }
 
@@ -66,7 +66,7 @@ impl Model {
             name: self.new_name("tenant"),
             id: self.new_name("id"),
             primary_key: self.serial,
-            created_s: 1_700_000_000 + self.serial * 1000,
+            created_s: Some(1_700_000_000 + self.serial * 1000),
             delivered: Data::new(),
             owned: data.clone(),
             data,
@@ -101,6 +101,11 @@ impl Model {
 }
 
 impl Customer {
+    pub(super) fn files(&self) -> Vec<String> {
+        let files = self.data.iter().filter(|name| name.starts_with("file-"));
+        files.cloned().collect()
+    }
+
     pub(super) fn take(&mut self, data: Data) {
         self.owned.extend(data.clone());
         self.data.extend(data);

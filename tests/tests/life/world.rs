@@ -2,13 +2,13 @@
 
 use std::{
     cell::RefCell,
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     env, fs,
     path::PathBuf,
     process::{Command, Stdio},
     sync::atomic::{AtomicU32, Ordering},
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use serde_json::Value;
@@ -43,6 +43,8 @@ pub(super) struct World {
     /// Ids of incidents that have ended. After a kill or a restore, their alerts can arrive again.
     pub(super) past_incidents: BTreeSet<String>,
     journal: RefCell<Vec<String>>,
+    /// Time that each command line took when it last ran.
+    durations: RefCell<BTreeMap<String, Duration>>,
 }
 
 impl World {
@@ -63,6 +65,7 @@ impl World {
             ports: [(); 3].map(|()| ports::reserve()),
             past_incidents: BTreeSet::new(),
             journal: RefCell::default(),
+            durations: RefCell::default(),
         };
         world.set_clock(0);
         world.shell("mkdir disk/tenants; touch alerts");
@@ -133,7 +136,11 @@ impl World {
         run: fn(&mut Command) -> CommandOutput,
     ) -> CommandOutput {
         let limited = ["timeout", "-sKILL", COMMAND_SECONDS_MAX, "env"];
+        let began = Instant::now();
         let ran = run(&mut self.command(&limited, home, line));
+        self.durations
+            .borrow_mut()
+            .insert(line.to_owned(), began.elapsed());
         let printed = if ran.code == Some(0)
             && ["import", "list"].iter().any(|name| line.starts_with(name))
         {
@@ -154,7 +161,9 @@ impl World {
         self.run(home, line).succeeded().stdout
     }
 
-    pub(super) fn kill_after(&self, delay: Duration, home: &str, line: &str) {
+    /// Kills a command after a share of its last duration, so that the kill hits a build of any speed.
+    pub(super) fn kill_at(&self, percent: u64, home: &str, line: &str) {
+        let delay = self.durations.borrow()[line] * u32::try_from(percent).expect("is small") / 100;
         self.remember(format!("{home}$ {line}, killed after {delay:?}"));
         let mut command = self.command(&["env"], home, line);
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
