@@ -140,16 +140,16 @@ mod tests {
             r#"{{"a":[1,-2.5,true,false,null,"é\n\""],"b":{{}},"c":"{}"}}"#,
             "x".repeat(300)
         );
-        let sqlite = rusqlite::Connection::open_in_memory().unwrap();
+        let sqlite = rusqlite::Connection::open_in_memory().expect("opens");
         let bytes: Vec<u8> = sqlite
             .query_row("SELECT jsonb(?)", [&text], |row| row.get(0))
-            .unwrap();
-        assert_eq!(decode(&bytes).unwrap().to_text(), text);
+            .expect("runs");
+        assert_eq!(decode(&bytes).expect("is valid").to_text(), text);
         assert!((0..bytes.len()).all(|len| decode(&bytes[..len]).is_none()));
-        let own = encode(&Json::parse(&text).unwrap());
+        let own = encode(&Json::parse(&text).expect("is valid"));
         let read: String = sqlite
             .query_row("SELECT json(?)", [&own], |row| row.get(0))
-            .unwrap();
+            .expect("runs");
         assert_eq!(read, text);
     }
 }
