@@ -11,12 +11,15 @@ use crate::{
     history::Delivery,
 };
 
-/// Last delivery before a routine loss of rows. Retention keeps it, because row counts cannot prove that the rows were unimportant.
+/// Last delivery before a loss of rows. Retention keeps it, because row counts cannot prove that the rows were unimportant, or are back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spared {
     pub plan: String,
     pub table: Table,
     pub root: String,
+    /// True if the loss was not routine, so that new rows do not make up for it.
+    #[serde(default)]
+    pub needs_consent: bool,
 }
 
 impl Subscription {
@@ -45,6 +48,21 @@ impl Subscription {
         Ok(both.map(|(new, old)| new.compare(&old)).unwrap_or_default())
     }
 
+    /// Spares the last good delivery for losses that are not routine.
+    pub fn spare_for(&mut self, good: &Delivery, losses: &[Loss]) {
+        for Loss { table, .. } in losses {
+            let spared = Spared {
+                plan: good.plan.clone(),
+                table: table.clone(),
+                root: good.root.to_string(),
+                needs_consent: true,
+            };
+            if !self.spared.contains(&spared) {
+                self.spared.push(spared);
+            }
+        }
+    }
+
     /// Sets the baseline for later deliveries. For each table with a routine loss, spares one earlier
     /// delivery until the table has filled again.
     pub fn set_good(
@@ -55,14 +73,22 @@ impl Subscription {
         routine: &[Loss],
     ) {
         let plan = &delivery.plan;
+        let good = self.good_before(history, delivery);
         self.spared.retain(|one| {
             let now = contents
                 .tables
                 .iter()
                 .find(|now| now.name == one.table.name);
-            one.plan != *plan || now.is_none_or(|now| now.rows <= one.table.rows / 2)
+            let rows = now.map_or(0, |now| now.rows);
+            let is_back = if one.needs_consent {
+                // A repair brings all rows back at once. A table that fills by and by has other rows.
+                rows >= one.table.rows && good.is_some_and(|good| good.root.to_string() == one.root)
+            } else {
+                rows > one.table.rows / 2
+            };
+            one.plan != *plan || !is_back
         });
-        if let Some(good) = self.good_before(history, delivery) {
+        if let Some(good) = good {
             for Loss { table, .. } in routine {
                 let is_it = |one: &Spared| one.plan == *plan && one.table.name == table.name;
                 if !self.spared.iter().any(is_it) {
@@ -70,6 +96,7 @@ impl Subscription {
                         plan: plan.clone(),
                         table: table.clone(),
                         root: good.root.to_string(),
+                        needs_consent: false,
                     });
                 }
             }

@@ -189,6 +189,9 @@ impl Receiver<'_, '_> {
         }
         store.commit()?;
         drop(store);
+        if let Some(good) = good {
+            self.subscription.spare_for(good, &losses);
+        }
         for loss in &losses {
             let text = format!("in the delivery {root}, {loss}");
             session.warn("delivery-smaller", Printable(&text))?;

@@ -151,6 +151,26 @@ fn tenant_is_warned_of_a_table_that_shrinks_and_keeps_the_delivery_before() {
 }
 
 #[test]
+fn only_a_repair_at_once_ends_a_loss_of_rows() {
+    let service = Service::start();
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    for (rows, kept) in [(30, 1), (0, 2), (30, 1), (0, 2), (20, 2), (40, 2)] {
+        let sql = format!(
+            "DELETE FROM notes; INSERT INTO notes SELECT value, 1, 'n' FROM generate_series(1, {rows})"
+        );
+        service.operator.sqlite("app.db", &sql);
+        service.deliver();
+        run(&acme, "sync").succeeded();
+        assert_eq!(acme.snapshot_cids().len(), kept, "{rows} rows");
+    }
+    run(&acme, "sync --accept-smaller").succeeded();
+    service.deliver();
+    sync(&acme);
+    assert_eq!(acme.snapshot_cids().len(), 1);
+}
+
+#[test]
 fn lost_files_replace_no_delivery_even_beside_a_larger_database() {
     let service = Service::start();
     let acme = service.acme();
