@@ -560,6 +560,7 @@ fn new_name_stops_a_tenant_only_after_a_restore() {
         sync(&acme);
         assert_eq!(notes(&acme, "latest"), "anvil axe");
         run(&service.operator, "tenant resume acme --accept-row").succeeded();
+        sql(&service, "UPDATE tenants SET plan_name = 'pro'");
         service.deliver();
         sql(
             &service,

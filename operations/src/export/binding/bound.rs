@@ -147,6 +147,7 @@ impl<'a> Predecessors<'a> {
         let mut ended = BTreeSet::new();
         let mut promised = BTreeSet::new();
         let mut votes = BTreeMap::<&str, i64>::new();
+        let mut voters = BTreeMap::<&str, Vec<bool>>::new();
         for bound in tenants {
             for record in &bound.tenant.plans {
                 if record.promise.is_some() {
@@ -164,10 +165,18 @@ impl<'a> Predecessors<'a> {
                 if row.database != database && own.is_none_or(|own| own.column == row.mark.column) {
                     *votes.entry(name.as_str()).or_default() +=
                         bound.vote(row, plan, database, census);
+                    let is_same_table = census
+                        .find(&bound.id)
+                        .is_some_and(|now| now.mark.column == row.mark.column);
+                    voters
+                        .entry(name)
+                        .or_default()
+                        .push(own.is_none() && is_same_table);
                 }
             }
         }
-        votes.retain(|_, lead| *lead >= 0);
+        // A single other row in the same table can as well be a new customer, so the operator decides.
+        votes.retain(|name, lead| *lead >= 0 || voters[name] == [true]);
         Self {
             ended: &ended - &promised,
             alike: votes.into_keys().collect(),

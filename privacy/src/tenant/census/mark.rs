@@ -213,7 +213,11 @@ impl MarkColumns {
         if self.uuids.iter().any(is_required) {
             return None;
         }
-        Some(match self.key[..] {
+        let or_nullable = |flaw: String| match self.uuids.first() {
+            Some(&uuid) => format!("{flaw}, and its {} can be NULL", table.columns[uuid].name),
+            None => flaw,
+        };
+        Some(or_nullable(match self.key[..] {
             [] => format!("no primary key other than {}", table.columns[self.id].name),
             // SQLite assigns the greatest key plus one, so it can reuse the key of a deleted row.
             [key]
@@ -227,7 +231,7 @@ impl MarkColumns {
                 "a primary key that can be used again".to_owned()
             }
             _ => return None,
-        })
+        }))
     }
 
     pub(super) fn read(&self, row: Row<'_>) -> Result<RowMark, PrivacyError> {

@@ -27,13 +27,17 @@ const OWNERS: [&str; 9] = [
     "organization",
     "tenant",
 ];
+/// Words in the names of columns that change in daily use.
+const CHANGING: [&str; 8] = [
+    "at", "date", "modified", "plan", "state", "status", "time", "updated",
+];
 
 /// Hash of each name by its column, because a name can be personal data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Names(BTreeMap<String, String>);
 
 impl Names {
-    /// Returns the positions of the names. Each text counts if no column is certainly one, as with `nom` and `plan_name`.
+    /// Returns the positions of the names. If no column is certainly one, as with `nom`, each text counts that seldom changes.
     pub(super) fn columns(table: &Table, id: usize) -> Vec<usize> {
         let texts = (0..table.columns.len()).filter(|&at| {
             let column = &table.columns[at];
@@ -50,8 +54,13 @@ impl Names {
         };
         let mut texts = Vec::from_iter(texts);
         if texts.iter().any(is_certain) {
-            texts.retain(|at| words(at).last().is_some_and(is_name));
+            texts.retain(is_certain);
         }
+        texts.retain(|at| {
+            !words(at)
+                .iter()
+                .any(|word| CHANGING.contains(&word.as_str()))
+        });
         texts
     }
 

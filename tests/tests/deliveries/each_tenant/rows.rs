@@ -504,3 +504,24 @@ fn export_of_a_replica_inherits_the_bindings() {
         .exited(1, "belongs to another row");
     assert!(service.orders("bolt").contains("bolt-item"));
 }
+
+#[test]
+fn one_other_row_does_not_make_a_database_unrelated() {
+    let service = Service::without_tenants();
+    service.change_shop(SHOP);
+    service.add("bolt", "b");
+    let add = |plan: &str| {
+        let line = format!("plan add {plan} --each-tenant tenants.slug --tenants tenants");
+        service.typed(&line).succeeded();
+    };
+    add("nightly sqlite:shop.db");
+    service.run(&[]).ended(0, &["delivered"]);
+    service.sandbox.sqlite("moved.db", &SHOP.replace('2', "3"));
+    add("moved sqlite:moved.db");
+    service
+        .typed("run moved")
+        .exited(1, "belongs to another row");
+    service.typed("tenant resume bolt --accept-row").succeeded();
+    service.typed("run moved").succeeded();
+    service.run(&[]).ended(0, &["delivered"]);
+}
