@@ -49,7 +49,7 @@ impl Doubt {
             )),
             Self::Renamed => session.caution(
                 "put-back",
-                "the tenant has another name or address than in the snapshot, and gets its former one back",
+                "the tenant has another name or address than in the snapshot, and gets its former one back; if it is another customer, undo the import",
             ),
         }
     }

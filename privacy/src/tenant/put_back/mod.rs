@@ -153,17 +153,24 @@ impl<'a> Plan<'a> {
         (counts.filter(|table| table.inserted + table.changed + table.deleted > 0)).collect()
     }
 
-    /// Returns true if the live tenant and that of the snapshot share at most half of the larger one's rows.
-    /// The table of tenants does not count.
+    /// Returns true if the live tenant and that of the snapshot share at most half of the larger one's rows, or none in a
+    /// table in which both have some. The table of tenants does not count.
     #[must_use]
     pub fn has_little_in_common(&self) -> bool {
         let groups = || (0..self.diffs.len()).filter(|at| self.layout().tenants != Some(*at));
         let count = |rows: &Rows| groups().map(|at| rows[at].len()).sum::<usize>();
         let present = count(&self.present.own);
         let expected = count(&self.expected);
-        let lost = groups().map(|at| self.diffs[at].deleted.len() + self.diffs[at].updated.len());
-        let equal = present.saturating_sub(lost.sum());
-        present + expected > 0 && 2 * equal <= present.max(expected)
+        let equal = |at: usize| {
+            let lost = self.diffs[at].deleted.len() + self.diffs[at].updated.len();
+            self.present.own[at].len().saturating_sub(lost)
+        };
+        // Two customers have the same default settings, but not the same invoices.
+        let is_disjoint = |at: usize| {
+            !self.present.own[at].is_empty() && !self.expected[at].is_empty() && equal(at) == 0
+        };
+        let most = present.max(expected);
+        most > 0 && (2 * groups().map(equal).sum::<usize>() <= most || groups().any(is_disjoint))
     }
 
     /// Returns the tenant as the live database names it.

@@ -81,7 +81,8 @@ fn successor_is_recognised_by_its_uuid() {
 #[test]
 fn new_name_with_other_rows_is_a_successor() {
     for shop in Shop::both() {
-        let default = "INSERT INTO notes (id, tenant_id, body) VALUES (5, 1, 'Welcome')";
+        let default = "INSERT INTO notes (id, tenant_id, body) WITH RECURSIVE n(id) AS (SELECT 5 UNION SELECT id + 1 FROM n WHERE id < 50)
+            SELECT id, 1, 'Welcome' FROM n";
         shop.sql(default);
         let whole = shop.export("");
         shop.sql(
