@@ -175,9 +175,10 @@ impl Folders {
             .iter()
             .filter(|(_, one)| one.tags.iter().any(|tag| tag == plan));
         let is_first = own.count() <= 1;
+        let command = accepting_command(&session.home()?, plan);
         for (what, is_large) in missing {
             let text = format!(
-                "its old deliveries stay, because new ones lack {what}; if that is intended, repeat the run with `--accept-smaller`"
+                "its old deliveries stay, because new ones lack {what}; if that is intended, run `{command}`"
             );
             if accepts || is_first || session.reporter.would_accept("smaller", &text) {
                 accepted.insert(what);
@@ -200,6 +201,15 @@ impl Folders {
         }
         write_record(&self.path, &self.known)
     }
+}
+
+/// Returns the command that accepts the losses of the tenant with this home, and of no other.
+pub(super) fn accepting_command(home: &Path, plan: &str) -> String {
+    if plan.is_empty() {
+        return "souverain export … --accept-smaller".to_owned();
+    }
+    let name = home.file_name().unwrap_or_default().display();
+    format!("souverain run {plan} --only {name} --accept-smaller")
 }
 
 /// Replaces a file durably, unless it has this value already.

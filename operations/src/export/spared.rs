@@ -18,7 +18,10 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{gaps::write_record, uploads::Present};
+use super::{
+    gaps::{accepting_command, write_record},
+    uploads::{FEW, Present},
+};
 use crate::{Error, Session, text::Printable};
 
 const EXTENSION: &str = "spared";
@@ -117,14 +120,16 @@ impl Newest<'_> {
 
     /// Finds the folders that have lost a quarter of their files since `last`, and the sources that have lost as much of their size.
     fn compare(&self, last: &ListedSnapshot, sizes: &BTreeMap<String, u64>) -> Spared {
-        let files = self
-            .former_samples
-            .iter()
-            .filter_map(|(name, sample)| Some((name.clone(), self.files.large_gap_in(sample)?)));
         let mut shrunk = sizes_of_files(last);
         shrunk.retain(|name, before| {
             let lost = sizes.get(name).map(|now| before.saturating_sub(*now));
             lost >= Some(LOST_BYTES_MIN.max(*before / 4))
+        });
+        let files = self.former_samples.iter().filter_map(|(name, sample)| {
+            let gap = self.files.gap_in(sample);
+            let is_large = gap.len() > FEW && 4 * gap.len() >= sample.len();
+            // New uploads bring the size back, but not these files.
+            (is_large || !shrunk.is_empty()).then(|| (name.clone(), gap))
         });
         Spared {
             root: last.root.to_string(),
@@ -135,10 +140,9 @@ impl Newest<'_> {
 
     fn warning(&self, home: &Home, spared: &Spared, loss: &str) -> String {
         let text = format!(
-            "its delivery {} stays, because {loss}; if that is intended, run `souverain run {} --only {} --accept-smaller`",
+            "its delivery {} stays, because {loss}; if that is intended, run `{}`",
             spared.root,
-            self.plan,
-            home.path().file_name().unwrap_or_default().display(),
+            accepting_command(home.path(), self.plan),
         );
         Printable(&text).to_string()
     }
@@ -148,8 +152,8 @@ impl Spared {
     /// Describes what is not back yet.
     fn loss(&self, files: &Present<'_>, sizes: &BTreeMap<String, u64>) -> Option<String> {
         let mut folders = self.files.iter();
-        if let Some((name, _)) = folders.find(|(_, gone)| files.count(gone) < gone.len()) {
-            return Some(format!("files in {name} are gone or empty"));
+        if let Some((name, _)) = folders.find(|(_, gone)| !files.gap_in(gone).is_empty()) {
+            return Some(format!("files in {name} are gone or cut short"));
         }
         let mut sources = self.sizes.iter();
         let (name, _) = sources.find(|(name, before)| sizes.get(*name) < Some(before))?;

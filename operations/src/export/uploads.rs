@@ -4,13 +4,13 @@
 
 use std::collections::BTreeSet;
 
-use privacy::tenant::FileDigests;
+use privacy::tenant::{FileDigest, FileDigests};
 use serde::{Deserialize, Serialize};
 
 /// With this many paths, the loss of a third looks like less than a quarter in about one case of 500.
 const SAMPLE_LEN: usize = 256;
 /// So many files change together in daily use, such as a logo and its thumbnails.
-const FEW: usize = 4;
+pub(super) const FEW: usize = 4;
 /// Bounds the record of a folder whose files are all replaced each day.
 const LOSSES_MAX: usize = 8;
 
@@ -42,29 +42,31 @@ impl<'a> Present<'a> {
         let names = folders
             .iter()
             .flat_map(|paths| paths.values())
-            .copied()
+            .map(|file| file.name())
             .collect();
         Self { folders, names }
     }
 
-    /// Returns the missing files of a sample, if they are a quarter of it, and more than a few.
-    pub(super) fn large_gap_in(&self, sample: &FileDigests) -> Option<FileDigests> {
-        let mut gone = sample.clone();
-        gone.retain(|path, name| !self.has(*path, *name));
-        (gone.len() > FEW && 4 * gone.len() >= sample.len()).then_some(gone)
+    /// Returns the files of a sample that are gone or cut short.
+    pub(super) fn gap_in(&self, sample: &FileDigests) -> FileDigests {
+        let mut gap = sample.clone();
+        gap.retain(|path, then| self.find(*path, *then).is_none_or(|now| now.is_cut(*then)));
+        gap
     }
 
     /// Counts the files of a sample that are there.
-    pub(super) fn count(&self, sample: &FileDigests) -> usize {
+    fn count(&self, sample: &FileDigests) -> usize {
         sample
             .iter()
-            .filter(|(path, name)| self.has(**path, **name))
+            .filter_map(|(path, then)| self.find(*path, *then))
             .count()
     }
 
-    /// Returns true if a file has kept its path, or has moved.
-    fn has(&self, path: u64, name: u64) -> bool {
-        self.names.contains(&name) || self.folders.iter().any(|paths| paths.contains_key(&path))
+    /// Returns the present state of a file that has kept its path, or has moved.
+    fn find(&self, path: u64, then: FileDigest) -> Option<FileDigest> {
+        let now = self.folders.iter().find_map(|paths| paths.get(&path));
+        now.copied()
+            .or(self.names.contains(&then.name()).then_some(then))
     }
 }
 
@@ -129,11 +131,20 @@ mod tests {
         let mut folder = Folder::default();
         for (night, paths) in nights.into_iter().enumerate() {
             folder.update(
-                &paths.map(|path| (path, path)).collect(),
+                &paths.map(|path| (path, FileDigest::Bare(path))).collect(),
                 &night.to_string(),
             );
         }
         folder.losses.into_iter().map(|loss| loss.since).collect()
+    }
+
+    #[test]
+    fn reads_a_sample_with_and_without_sizes() {
+        let read = |json| serde_json::from_str::<FileDigests>(json).expect("is valid");
+        let sample = read(r#"{"1": 11, "2": [12, 900], "3": [13, 900], "4": 14}"#);
+        let now = read(r#"{"1": [21, 5], "2": [22, 5], "3": [23, 800]}"#);
+        let gap = Present::new([&now]).gap_in(&sample);
+        assert_eq!(Vec::from_iter(gap.into_keys()), [2, 4]);
     }
 
     #[test]

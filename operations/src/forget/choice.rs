@@ -60,7 +60,7 @@ impl Options {
             }
         }
         let mut spared = self.spared.clone();
-        let with_reason = |root| (root, "files that later deliveries lack".to_owned());
+        let with_reason = |root| (root, "the deliveries with the lost files".to_owned());
         spared.extend(
             spared::roots(&session.home()?)?
                 .into_iter()

@@ -29,7 +29,7 @@ use snapshot::{
 pub use census::{Census, CensusRequest, RowMark, RowState, TenantRow};
 pub use division::{Division, EachTenant, ExportableTable, describe};
 pub use draft::{MapDraft, draft};
-pub use files::{FileClaims, FileDigests, FilePattern, SelectedFiles, Tree};
+pub use files::{FileClaims, FileDigest, FileDigests, FilePattern, SelectedFiles, Tree};
 
 use self::{
     conceal::{Concealment, Sequences},

@@ -204,9 +204,10 @@ fn server_keeps_the_delivery_before_each_partial_loss() {
         fs::remove_file(operator.path(&format!("uploads/1/{number}"))).expect("removes");
     }
     // Nobody has seen this loss, so the option does not accept it.
-    assert_spares("run nightly --accept-smaller", "are gone or empty");
+    assert_spares("run nightly --accept-smaller", "are gone or cut short");
     operator.write("uploads/1/film", vec![7; 600_000]);
-    assert_spares("run nightly", "have shrunk");
+    assert_spares("run nightly", "are gone or cut short");
+    operator.write("uploads/1/unrelated", vec![8; 600_000]);
 
     for (back, kept) in [(0..5, 3), (5..6, 2)] {
         back.for_each(upload);

@@ -1,6 +1,7 @@
 //! Selects the files of a tenant by patterns such as `uploads/{tenant_id}/**` and `uploads/{attachments.path}`.
 
 mod claims;
+mod digests;
 mod expanded;
 mod neighbours;
 mod template;
@@ -31,6 +32,7 @@ use snapshot::{
     writing::SnapshotWriter,
 };
 
+pub use self::digests::{FileDigest, FileDigests};
 pub use self::{claims::FileClaims, tree::Tree};
 use self::{expanded::Expanded, tree::Glob};
 use super::TenantSource;
@@ -98,9 +100,6 @@ pub struct SelectedFiles<'a> {
     /// Digests of the paths in each whole folder of the tenant, by its tree and its pattern in that tree.
     pub folders: BTreeMap<(String, String), FileDigests>,
 }
-
-/// Maps the digest of each path to that of the file's name and size, which a move keeps. In a bucket, both are that of the path.
-pub type FileDigests = BTreeMap<u64, u64>;
 
 impl<'a> TenantSource<'a> {
     /// A pattern applies to the trees whose path it begins with. If there is none, it is relative to each tree.

@@ -13,7 +13,7 @@ use globset::{GlobBuilder, GlobMatcher};
 use protocol::paths::PathKind;
 use snapshot::source::SourceError;
 
-use super::{FileDigests, FilePattern, SPECIAL, Wanted, covers, is_inside, normal};
+use super::{FileDigest, FileDigests, FilePattern, SPECIAL, Wanted, covers, is_inside, normal};
 
 /// Directory with the files of all tenants.
 #[derive(Debug)]
@@ -119,7 +119,10 @@ impl Tree<'_> {
             }
         } else {
             self.visit(paths, true, |path, kind| {
-                digests.extend((kind != PathKind::Directory).then(|| (digest(path), digest(path))));
+                digests.extend(
+                    (kind != PathKind::Directory)
+                        .then(|| (digest(path), FileDigest::Bare(digest(path)))),
+                );
             })?;
         }
         Ok(digests)
@@ -297,7 +300,12 @@ fn walk(root: &Path, glob: &Glob, found: &mut BTreeSet<PathBuf>) -> Result<(), S
 fn add_digests(root: &Path, path: &Path, found: &fs::Metadata, digests: &mut FileDigests) {
     if !found.is_dir() {
         let name = digest(Path::new(path.file_name().unwrap_or_default()));
-        digests.extend((found.len() > 0).then(|| (digest(path), name ^ found.len())));
+        digests.extend((found.len() > 0).then(|| {
+            (
+                digest(path),
+                FileDigest::Sized(name ^ found.len(), found.len()),
+            )
+        }));
         return;
     }
     for entry in fs::read_dir(root.join(path))
