@@ -3,7 +3,7 @@
 use std::{env, os::unix::process::CommandExt, process::Command};
 
 use rustix::process::{Resource, getrlimit};
-use serve::FEW_ARENAS;
+use serve::{FEW_ARENAS, FRESH_PAGES};
 
 const KEY_LOG_VARIABLE: &str = "SSLKEYLOGFILE";
 const ARENAS: &str = "MALLOC_ARENA_MAX";
@@ -12,9 +12,9 @@ const SPACE_PER_ARENA: u64 = 4 << 30;
 
 /// Replaces this process by the same command, if its environment must change. Call it before any thread starts.
 pub(crate) fn with_fitting_environment() {
-    let arenas = arenas();
+    let tuning = tuning();
     // With this variable, a node would use neither TLS nor QUIC.
-    if arenas.is_none() && env::var_os(KEY_LOG_VARIABLE).is_none() {
+    if tuning.is_none() && env::var_os(KEY_LOG_VARIABLE).is_none() {
         return;
     }
     let mut arguments = env::args_os();
@@ -23,14 +23,14 @@ pub(crate) fn with_fitting_environment() {
         let _ = Command::new(program)
             .arg0(name)
             .args(arguments)
-            .envs(arenas)
+            .envs(tuning)
             .env_remove(KEY_LOG_VARIABLE)
             .exec();
     }
 }
 
-/// Returns the variable that limits the arenas of glibc, unless it is set already.
-fn arenas() -> Option<(&'static str, String)> {
+/// Returns the variable that tunes the allocator of glibc, unless it is set already.
+fn tuning() -> Option<(&'static str, String)> {
     if !cfg!(target_env = "gnu") || env::var_os(ARENAS).is_some() {
         return None;
     }
@@ -42,8 +42,19 @@ fn arenas() -> Option<(&'static str, String)> {
     if let Some(space) = getrlimit(Resource::As).current {
         return Some((ARENAS, (1 + space / SPACE_PER_ARENA).to_string()));
     }
-    let (variable, value) = FEW_ARENAS;
-    (may_be_server() && env::var_os(variable).is_none()).then(|| (variable, value.to_owned()))
+    let (variable, value) = if may_be_server() {
+        FEW_ARENAS
+    } else {
+        may_run_plan().then_some(FRESH_PAGES)?
+    };
+    env::var_os(variable)
+        .is_none()
+        .then(|| (variable, value.to_owned()))
+}
+
+fn may_run_plan() -> bool {
+    let mut words = env::args_os().take_while(|word| word != "agent");
+    words.any(|word| word == "run")
 }
 
 /// Returns true for `serve` without a subcommand.

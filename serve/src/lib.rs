@@ -49,7 +49,7 @@ pub use error::{Failure, Refusal, ServeError};
 pub use jobs::{preview::preview_result, work::Work};
 pub use metrics::{ALERT_RULES, DASHBOARD, describe_metrics};
 pub use server::Server;
-pub use service::{FEW_ARENAS, Service};
+pub use service::{FEW_ARENAS, FRESH_PAGES, Service};
 pub use time::Time;
 
 /// Decodes the body of a request for a job, and returns the standard input of the job. For fuzzing, so it also decodes the

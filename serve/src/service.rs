@@ -26,6 +26,12 @@ use crate::{
 const DETAIL_SIZE_MAX: usize = 16 << 10;
 /// Variable and value with which a server should start. Each arena of glibc would keep the memory of a view of all tenants.
 pub const FEW_ARENAS: (&str, &str) = ("GLIBC_TUNABLES", "glibc.malloc.arena_max=2");
+/// Variable and value with which a round should start. The index of each tenant has tables of 2 MiB that it hardly uses. Fresh pages
+/// for them cost nothing, whereas glibc would have to clear reused ones.
+pub const FRESH_PAGES: (&str, &str) = (
+    "GLIBC_TUNABLES",
+    "glibc.malloc.mmap_threshold=2097152:glibc.malloc.trim_threshold=16777216",
+);
 /// Variables that the jobs of hosted tenants inherit. Others can contain the operator's passwords.
 const ENVIRONMENT: [&str; 6] = [
     "PATH",
@@ -170,7 +176,7 @@ impl Service {
         // The threads of an export would wait for each other.
         let (variable, value) = FEW_ARENAS;
         if std::env::var_os(variable).is_some_and(|found| found == value) {
-            command.env_remove(variable);
+            command.envs([FRESH_PAGES]);
         }
         if tenant.name != OWN_TENANT {
             delivery::rollback::ask_once(&tenant.home, self.session());
