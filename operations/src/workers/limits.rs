@@ -5,7 +5,7 @@ use std::{fs, num::NonZero, thread};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// A small tenant spends most of its time waiting for the disk.
-const BUSY_PER_CORE: usize = 2;
+const BUSY_PER_CORE: usize = 3;
 /// Maximum number of busy workers. Each has an open store, and the threads and buffers of an export.
 const BUSY_MAX: usize = 16;
 /// Further workers that can wait for holders.
@@ -57,7 +57,7 @@ mod tests {
             (8, 0, 1, 1),
             (8, 120, 2, 2),
             (64, 1000, 16, 17),
-            (1, 1 << 20, 2, 34),
+            (1, 1 << 20, 3, 35),
         ] {
             assert_eq!(Limits::new(cores, free), Limits { busy, total });
         }
