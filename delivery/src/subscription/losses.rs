@@ -63,6 +63,22 @@ impl Subscription {
         }
     }
 
+    /// Spares the last good delivery for a source that has only partly grown back, if a delivery since then has lacked data.
+    pub fn spare_for_source(&mut self, good: &Delivery, name: String) {
+        if self
+            .received
+            .get(&good.plan)
+            .is_some_and(|newest| newest.seq > good.seq)
+        {
+            // No number of rows makes up for it.
+            let table = Table {
+                name,
+                rows: u64::MAX,
+            };
+            self.spare_for(good, &[Loss { table, rows: None }]);
+        }
+    }
+
     /// Sets the baseline for later deliveries. For each table with a routine loss, spares one earlier
     /// delivery until the table has filled again.
     pub fn set_good(

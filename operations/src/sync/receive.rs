@@ -187,6 +187,12 @@ impl Receiver<'_, '_> {
             catalog::circumstances::set_lacks_data(&store, root, false)?;
             smaller.clear();
         }
+        if let Some(good) = good.filter(|_| !lacks_data && smaller.is_empty())
+            && let Some(name) =
+                super::sizes::still_smaller(&catalog::listed(&store)?, &good.root, root)
+        {
+            self.subscription.spare_for_source(good, name);
+        }
         store.commit()?;
         drop(store);
         if let Some(good) = good {
@@ -338,7 +344,7 @@ impl Receiver<'_, '_> {
         let series = history.deliveries.iter().map(|one| self.series(one));
         options.series = Some(Vec::from_iter(BTreeSet::from_iter(series)));
         for spared in &self.subscription.spared {
-            let what = format!("the former rows of {}", Printable(&spared.table.name));
+            let what = format!("the former data of {}", Printable(&spared.table.name));
             options
                 .spared
                 .extend(spared.root.parse::<Cid>().ok().map(|root| (root, what)));

@@ -188,6 +188,13 @@ fn lost_files_replace_no_delivery_even_beside_a_larger_database() {
         assert!(acme.snapshot_cids().iter().any(|cid| full == *cid));
         fs::remove_dir_all(service.operator.path("uploads/1")).ok();
     }
+    service.operator.write("uploads/1/scan.bin", [8; 20_000]);
+    for _night in 0..2 {
+        service.deliver();
+        run(&acme, "sync").succeeded();
+        assert_eq!(acme.snapshot_cids().len(), 2);
+        assert_eq!(full, acme.snapshot_cids()[0]);
+    }
 }
 
 #[test]
