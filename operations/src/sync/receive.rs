@@ -187,13 +187,13 @@ impl Receiver<'_, '_> {
             catalog::circumstances::set_lacks_data(&store, root, false)?;
             smaller.clear();
         }
+        store.commit()?;
         if let Some(good) = good.filter(|_| !lacks_data && smaller.is_empty())
             && let Some(name) =
                 super::sizes::still_smaller(&catalog::listed(&store)?, &good.root, root)
         {
             self.subscription.spare_for_source(good, name);
         }
-        store.commit()?;
         drop(store);
         if let Some(good) = good {
             self.subscription.spare_for(good, &losses);
