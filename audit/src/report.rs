@@ -165,7 +165,7 @@ impl Report {
 
     /// Returns true if the right to read the audited home does not suffice for this report.
     ///
-    /// One plan of the home that delivers is enough, because the runs of that plan name all tenants too.
+    /// Returns false if a plan of the home delivers, because the runs of that plan name all tenants too.
     #[must_use]
     pub fn is_withheld(&self) -> bool {
         let delivers = self
