@@ -2,8 +2,6 @@
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
-use souverain_tests::child;
-
 use crate::souverain::{CommandOutput, Sandbox, noise, sandbox_with_tree, write_tree};
 
 fn write_plan(sandbox: &Sandbox, text: &str) {
@@ -346,13 +344,7 @@ fn status_shows_the_last_good_export_and_fails_if_it_is_too_old() {
 #[test]
 fn status_fails_two_hours_after_a_scheduled_run_was_due() {
     let sandbox = sandbox_with_tree();
-    let status_after = |time: &str| {
-        let output = child::command("faketime")
-            .args(["-f", time, env!("CARGO_BIN_EXE_souverain"), "status"])
-            .env("SOUVERAIN_HOME", sandbox.home())
-            .output();
-        CommandOutput::of(output.expect("faketime is installed"))
-    };
+    let status_after = |time| CommandOutput::run(&mut sandbox.command_at(time, &["status"]));
     write_plan(&sandbox, "schedule = '15 3 * * *'\n");
     sandbox.ok(&["run", "nightly"]);
     status_after("+25h").succeeded();

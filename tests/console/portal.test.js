@@ -176,8 +176,9 @@ async function namesAndRemovesBucket(user, id) {
 
 test('late and missing deliveries show, and the page matches its picture', async () => {
   await server.shell(`age-keygen -o 6.key; export SOUVERAIN_HOME=$PWD/past SOUVERAIN_TENANTS=$PWD/past-tenants; mkdir -m 700 past-tenants
-    faketime -f -131h sh -ec 'souverain init; souverain tenant add lumen-dental --id 6 --to $(age-keygen -y 6.key); ${ADD_PLAN}'
-    for hours in 130 106 76 28; do faketime -f -\${hours}h souverain run nightly; done; mv past-tenants/lumen-dental tenants`);
+    ago() { env LD_PRELOAD='/usr/$LIB/faketime/libfaketimeMT.so.1' MALLOC_ARENA_MAX=1 FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME=-"$@"; }
+    ago 131h souverain init; ago 131h souverain tenant add lumen-dental --id 6 --to $(age-keygen -y 6.key); ago 131h ${ADD_PLAN}
+    for hours in 130 106 76 28; do ago \${hours}h souverain run nightly; done; mv past-tenants/lumen-dental tenants`);
   const user = await visit(6);
   await user.verdict('A delivery is overdue.');
   assert.deepEqual(await user.page.locator('tbody .st').allInnerTexts(), ['Missing', 'Delivered', 'Missing', 'Late', 'Delivered', 'Delivered']);

@@ -25,6 +25,20 @@ pub fn command(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
+/// Returns the variables that move the clock of a program. `time` is in the notation of libfaketime, such as `-2h`.
+///
+/// The command `faketime` is no alternative: it fails if an earlier process with the same id has left its semaphore behind.
+#[must_use]
+pub fn false_clock(time: &str) -> [(&str, &str); 4] {
+    [
+        ("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1"),
+        ("FAKETIME", time),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+        // Otherwise the program can start itself again, and libfaketime then leaves its shared memory behind.
+        ("MALLOC_ARENA_MAX", "1"),
+    ]
+}
+
 /// Runs a command on a pseudo-terminal, with only its own variables, and types an answer. All that it prints is in `stdout`.
 #[must_use]
 pub fn answer(asking: &Command, typed: &str) -> Output {

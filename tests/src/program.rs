@@ -128,12 +128,7 @@ impl Sandbox {
     #[must_use]
     pub fn command_at(&self, time: &str, args: &[&str]) -> Command {
         let mut command = self.command(args);
-        command
-            .env("LD_PRELOAD", "/usr/$LIB/faketime/libfaketimeMT.so.1")
-            .env("FAKETIME", time)
-            // Otherwise the program can start itself again, and libfaketime then leaves its shared memory behind.
-            .env("MALLOC_ARENA_MAX", "1")
-            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+        command.envs(crate::child::false_clock(time));
         command
     }
 

@@ -16,7 +16,7 @@ let key;
 /** Runs the program in a home, some hours from now. */
 function run(hours, home, ...args) {
   const tenants = home === 'home' && { SOUVERAIN_TENANTS: 'tenants' };
-  const clock = hours > 0 && { LD_PRELOAD: '/usr/$LIB/faketime/libfaketimeMT.so.1', FAKETIME: `+${hours}h`, FAKETIME_DONT_FAKE_MONOTONIC: '1' };
+  const clock = hours > 0 && { LD_PRELOAD: '/usr/$LIB/faketime/libfaketimeMT.so.1', FAKETIME: `+${hours}h`, FAKETIME_DONT_FAKE_MONOTONIC: '1', MALLOC_ARENA_MAX: '1' };
   return scratch.run(process.env.SOUVERAIN, ['--home', home, '--quiet', ...args], { env: { ...env, ...tenants, ...clock } }).trim();
 }
 

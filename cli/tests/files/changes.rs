@@ -2,8 +2,10 @@
 
 use std::os::unix::fs::symlink;
 
+use souverain_tests::child::false_clock;
+
 use super::{run_with, sandbox_with};
-use crate::souverain::{Sandbox, noise};
+use crate::souverain::{CommandOutput, Sandbox, noise};
 
 const SIZE: usize = 200_000;
 
@@ -21,16 +23,9 @@ fn exports_a_write_through_a_mapping_that_was_open_during_the_last_export() {
     for size in [SIZE, 2 << 20] {
         let sandbox = sandbox_with(&[("src/db", &".".repeat(size))]);
         // Files of the last two seconds are read again anyway.
-        let wrapper = [
-            "python3",
-            "-c",
-            MAPPED_WRITES,
-            "faketime",
-            "-m",
-            "--exclude-monotonic",
-            "-f",
-            "+1m",
-        ];
+        let clock = false_clock("+1m").map(|(name, value)| format!("{name}={value}"));
+        let mut wrapper = vec!["python3", "-c", MAPPED_WRITES, "env"];
+        wrapper.extend(clock.iter().map(String::as_str));
         run_with(&sandbox, &wrapper, &["export", "src"]).succeeded();
         sandbox.ok(&["export", "src"]);
         let dumped = sandbox.ok(&["dump", "latest", "db"]);
@@ -42,12 +37,7 @@ fn exports_a_write_through_a_mapping_that_was_open_during_the_last_export() {
 /// Runs a command with the clock ahead, and returns true if it reads the file of the source.
 fn reads_the_file(sandbox: &Sandbox, ahead: &str, args: &[&str]) -> bool {
     let args = [args, &["--json"]].concat();
-    let ran = run_with(
-        sandbox,
-        &["faketime", "-m", "--exclude-monotonic", "-f", ahead],
-        &args,
-    )
-    .succeeded();
+    let ran = CommandOutput::run(&mut sandbox.command_at(ahead, &args)).succeeded();
     let objects = ran.objects();
     let bytes = objects.iter().find_map(|one| one["bytes_read"].as_u64());
     bytes.expect("a result of an export") > SIZE as u64

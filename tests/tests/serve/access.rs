@@ -352,9 +352,8 @@ fn tokens_create_only_narrower_ones_which_end_with_them() {
     );
 
     let expired = succeed(
-        child::command("faketime")
-            .args(["-f", "-2h"])
-            .arg(program())
+        child::command(program())
+            .envs(child::false_clock("-2h"))
             .args([
                 "--home",
                 &host.path("home"),

@@ -126,14 +126,8 @@ fn downtime_causes_one_alert_and_one_run() {
     let inbox = Inbox::start();
     let mut host = stopped_host(&inbox.channel("hook", "error"));
     host.in_home("a", "plan add p a --schedule @yearly --max-age 9y");
-    // `faketime` itself would stay between the test and the server.
-    let library =
-        succeed(child::command("faketime").args(["-m", "-f", "+0", "printenv", "LD_PRELOAD"]));
-    drop(RunningAgent::run(host.sandbox.command(&["serve"]).envs([
-        ("LD_PRELOAD", library.trim()),
-        ("FAKETIME", "@2020-06-01 00:00:00"),
-        ("DONT_FAKE_MONOTONIC", "1"),
-    ])));
+    let mut past = host.sandbox.command_at("@2020-06-01 00:00:00", &["serve"]);
+    drop(RunningAgent::run(&mut past));
     host.restart();
     assert_eq!(
         [(); 2].map(|()| text(&inbox.next()["title"])),
@@ -155,9 +149,8 @@ fn reports_damage_rollback_disk_space_and_expiry_by_severity() {
         urgent.channel("urgent", "critical")
     ));
     succeed(
-        child::command("faketime")
-            .args(["-f", "-85d"])
-            .arg(program())
+        child::command(program())
+            .envs(child::false_clock("-85d"))
             .args([
                 "--home",
                 &host.path("home"),
