@@ -86,7 +86,15 @@ pub fn bind_tenants(session: &Session, only: Option<&str>) -> Result<(), Error> 
                 let binding = found
                     .entry(one.tenant.name.as_str())
                     .or_insert_with(|| one.binding.clone());
-                binding.bind(plan.name.clone(), BoundRow { database, mark });
+                let row = BoundRow { database, mark };
+                let mut others = binding.clone();
+                others.rows.retain(|name, _| {
+                    *name != plan.name && plans.iter().any(|one| one.name == *name)
+                });
+                // The first run of the plan then stops the tenant.
+                if !one.meets_stranger(&others, &plan.name, &row, &census) {
+                    binding.bind(plan.name.clone(), row);
+                }
             }
         }
     }

@@ -3,7 +3,7 @@
 use souverain_tests::packs;
 
 use super::{
-    Life,
+    Life, application,
     event::{Event, index},
     model::{Customer, Node},
     world::SERVER,
@@ -69,6 +69,30 @@ impl Life {
             Event::KilledServer => self.kill_server(),
         }
         self.expect_calm(0);
+    }
+
+    /// The operator adds a plan for a database in which other customers have the same ids, and takes it back.
+    pub(super) fn add_a_foreign_shard(&mut self) {
+        self.wake_nodes();
+        let mut strangers = Vec::new();
+        for Customer { id, .. } in self.model.customers.clone() {
+            strangers.push(Customer {
+                id,
+                ..self.model.new_customer()
+            });
+        }
+        self.world.shell("mkdir shard");
+        application::write(&self.world.sandbox.path("shard"), &strangers);
+        self.world.ok(
+            SERVER,
+            "plan add shard sqlite:shard/app.sqlite --each-tenant tenants.slug",
+        );
+        let has_run = self.world.succeeds(SERVER, "run shard");
+        assert!(!has_run, "only its own: the shard is delivered");
+        self.expect_no_harm();
+        self.world.ok(SERVER, "plan remove shard --yes");
+        self.world.ok(SERVER, "tenant resume --all --accept-row");
+        self.healthy_day();
     }
 
     /// The operator overrides the guard, and signs a second history. Each node must refuse it.

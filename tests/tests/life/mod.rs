@@ -106,6 +106,7 @@ fn live(seed: u64, events: &[Event]) -> Result<(), String> {
             past.push(format!("{event:?}"));
             life.undergo(*event);
         }
+        life.add_a_foreign_shard();
         life.end_with_a_second_history();
         note(format_args!("seed {seed} passed {} events", events.len()));
     }));

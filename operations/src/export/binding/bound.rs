@@ -71,6 +71,34 @@ impl Bound {
         }
     }
 
+    /// Returns true if a database is new to `binding`, and has another customer under the tenant's id, as a second shard would.
+    pub(crate) fn meets_stranger(
+        &self,
+        binding: &Binding,
+        plan: &str,
+        found: &BoundRow,
+        census: &Census,
+    ) -> bool {
+        // An empty mark is the operator's consent to the next export without a plan.
+        let is_known = binding.rows.iter().any(|(name, row)| {
+            row.database == found.database
+                && (row.mark.column.is_some() || (name.is_empty() && plan.is_empty()))
+        });
+        // An earlier version has delivered without a binding.
+        if is_known || (!binding.rows.contains_key(plan) && self.delivered_ms(plan).is_some()) {
+            return false;
+        }
+        // A plan that was removed before its first delivery can have read a database for trials.
+        let is_trial = |name: &str| {
+            let record = self.tenant.plan(name);
+            record.is_some_and(|one| one.promise.is_none() && one.deliveries == 0)
+        };
+        let mut rows = Vec::from_iter(&binding.rows);
+        rows.retain(|(name, row)| row.mark.column == found.mark.column && !is_trial(name));
+        let is_stranger = |(_, row): &(_, &BoundRow)| census.is_stranger(&found.mark, &row.mark);
+        !rows.is_empty() && rows.iter().all(is_stranger)
+    }
+
     /// Returns true if the tenant has only just got its id, so that the present row is its own whatever time it has.
     pub(crate) fn is_new(&self) -> bool {
         self.newest_ms().is_none()

@@ -129,6 +129,14 @@ impl Bindings {
             .filter(|one| only.is_none_or(|id| id == one.id))
         {
             let mut binding = bound.binding.clone();
+            let found = census.find(&bound.id).map(|row| BoundRow {
+                database: database.to_owned(),
+                mark: row.mark,
+            });
+            let is_stranger = binding.loss.is_none()
+                && found
+                    .as_ref()
+                    .is_some_and(|row| bound.meets_stranger(&binding, &self.plan, row, census));
             if binding.loss.is_none() {
                 let plan = self.plan.clone();
                 let database = database.to_owned();
@@ -141,26 +149,21 @@ impl Bindings {
                     binding.rows.insert(plan.clone(), row);
                 }
                 // The new name must not replace the old one before the restore is confirmed.
-                let rows = census.find(&bound.id).zip(binding.mark(&plan, &database));
+                let rows = found.as_ref().zip(binding.mark(&plan, &database));
                 if rows.is_some_and(|(row, mark)| row.mark.is_renamed(mark))
                     && self.went_back(&bound.tenant)
                 {
                     binding.insist_on_names();
                 }
-                if let Some(change) = bound.change(&plan, binding.mark(&plan, &database), census) {
+                let change = bound.change(&plan, binding.mark(&plan, &database), census);
+                if let Some(change) = change.or(is_stranger.then_some(RowChange::Replaced)) {
                     binding.loss = Some(RowLoss {
                         plan,
                         database,
                         change,
                     });
-                } else if let Some(row) = census.find(&bound.id) {
-                    binding.bind(
-                        plan,
-                        BoundRow {
-                            database,
-                            mark: row.mark,
-                        },
-                    );
+                } else if let Some(row) = found {
+                    binding.bind(plan, row);
                 } else {
                     let mut absent = self.absent.lock().unwrap_or_else(PoisonError::into_inner);
                     absent.insert(bound.id.clone(), bound.tenant.local_name().to_owned());
@@ -172,7 +175,7 @@ impl Bindings {
                 let known = bound.tenant.stop(StopKind::Row).cloned();
                 let stop = known
                     .clone()
-                    .unwrap_or_else(|| self.stop(bound, &binding, loss, census));
+                    .unwrap_or_else(|| self.stop(bound, &binding, loss, census, is_stranger));
                 let error = Error::failed(&stop.text).with_hint(&stop.hint);
                 self.refusals().insert(bound.id.clone(), error);
                 stops.extend(
@@ -252,13 +255,23 @@ impl Bindings {
         self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn stop(&self, bound: &Bound, binding: &Binding, loss: &RowLoss, census: &Census) -> Stop {
+    fn stop(
+        &self,
+        bound: &Bound,
+        binding: &Binding,
+        loss: &RowLoss,
+        census: &Census,
+        is_stranger: bool,
+    ) -> Stop {
         let Bound { id, tenant, .. } = bound;
         let mark = binding.mark(&loss.plan, &loss.database);
         let rows = census.find(id).zip(mark);
         let lacks_names = rows.is_some_and(|(row, mark)| row.mark.lacks_names_of(mark));
         let reason = match loss.change {
             RowChange::Vanished => format!("the id {id:?} has vanished from the database"),
+            RowChange::Replaced if is_stranger => format!(
+                "in a database at a new address, the id {id:?} belongs to another row, with another name"
+            ),
             RowChange::Replaced if mark.is_none() => format!(
                 "the id {id:?} seems to belong to another row, which was created after the tenant got this id"
             ),
@@ -285,6 +298,13 @@ impl Bindings {
             has_deliveries: tenant.plans.iter().any(|plan| plan.deliveries > 0),
             change: loss.change,
         };
-        lost.stop(&reason)
+        let mut stop = lost.stop(&reason);
+        if is_stranger && loss.change == RowChange::Replaced && !loss.plan.is_empty() {
+            stop.hint = format!(
+                "if the plan {} reads the database of other customers, correct or remove it, and then resume the tenant as follows; {}",
+                loss.plan, stop.hint
+            );
+        }
+        stop
     }
 }

@@ -27,7 +27,9 @@ pub struct RowMark {
     /// Columns of the primary key and the UUID, without that of the id.
     key: BTreeMap<String, KeyPart>,
     created: BTreeMap<String, Option<Creation>>,
-    /// Empty if the keys show each reuse of the id.
+    /// True if the keys show each reuse of the id within one database.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    has_sure_key: bool,
     #[serde(skip_serializing_if = "Names::is_empty")]
     names: Names,
     /// True if another name means another row.
@@ -50,6 +52,7 @@ pub(super) struct MarkColumns {
     uuids: Vec<usize>,
     created: Vec<usize>,
     names: Vec<usize>,
+    has_sure_key: bool,
 }
 
 impl RowMark {
@@ -62,15 +65,30 @@ impl RowMark {
     /// Returns true if a name has changed, in a row that has no better sign of a new customer.
     #[must_use]
     pub fn is_renamed(&self, earlier: &Self) -> bool {
-        let has_uuid = |mark: &Self| UUID_COLUMNS.iter().any(|name| mark.key.contains_key(*name));
-        let is_proven =
-            (self.has_time() && earlier.has_time()) || (has_uuid(self) && has_uuid(earlier));
+        let is_proven = self.has_sure_key
+            || earlier.has_sure_key
+            || (self.has_time() && earlier.has_time())
+            || (self.has_uuid() && earlier.has_uuid());
         !is_proven && self.names.differ_from(&earlier.names)
+    }
+
+    /// Returns true if the row has several names, such as a name and an address, and has kept none.
+    #[must_use]
+    pub fn has_only_new_names(&self, earlier: &Self) -> bool {
+        self.names.count_replaced(&earlier.names) > 1
+    }
+
+    pub(super) fn has_no_name_of(&self, other: &Self) -> bool {
+        self.names.count_replaced(&other.names) > 0
+    }
+
+    pub(super) fn has_uuid(&self) -> bool {
+        UUID_COLUMNS.iter().any(|name| self.key.contains_key(*name))
     }
 
     /// Lets a row with another name count as another row. A server that went back in time can have forgotten that the row was gone.
     pub fn insist_on_names(&mut self) {
-        self.needs_names = !self.names.is_empty() && !self.has_time();
+        self.needs_names = !self.names.is_empty() && !self.has_sure_key && !self.has_time();
     }
 
     /// Returns true if the row lacks a name on which `earlier` [insists](Self::insist_on_names).
@@ -178,11 +196,10 @@ impl MarkColumns {
             key: table.primary.iter().copied().filter(is_key).collect(),
             uuids: (0..table.columns.len()).filter(is_uuid).collect(),
             created: creation_columns(schema, table),
-            names: Vec::new(),
+            names: Names::columns(table, id),
+            has_sure_key: false,
         };
-        if columns.flaw_of_keys(schema, table).is_some() {
-            columns.names = Names::columns(table, id);
-        }
+        columns.has_sure_key = columns.flaw_of_keys(schema, table).is_none();
         columns
     }
 
@@ -237,6 +254,7 @@ impl MarkColumns {
     pub(super) fn read(&self, row: Row<'_>) -> Result<RowMark, PrivacyError> {
         let mut mark = RowMark {
             column: Some(row.table.label(self.id)),
+            has_sure_key: self.has_sure_key,
             ..RowMark::default()
         };
         for &position in self.key.iter().chain(&self.uuids) {

@@ -168,16 +168,25 @@ impl Census {
     /// Returns true if the row of an id seems newer than `since_ms`, although [`Self::compare`] has no two times to compare.
     #[must_use]
     pub fn seems_new(&self, id: &str, earlier: &RowMark, since_ms: u64) -> bool {
-        // A migration gives many rows the same time.
-        let is_alone = |mark: &RowMark| {
-            self.rows
-                .iter()
-                .filter(|row| row.mark.has_time_of(mark))
-                .nth(1)
-                .is_none()
-        };
         self.rows_of(id)
-            .any(|row| row.mark.has_new_time(earlier, since_ms) && is_alone(&row.mark))
+            .any(|row| row.mark.has_new_time(earlier, since_ms) && self.has_unique_time(&row.mark))
+    }
+
+    /// Returns true if a row of this census and one of another database are two customers. Equal keys prove nothing,
+    /// because each database counts from 1.
+    #[must_use]
+    pub fn is_stranger(&self, mark: &RowMark, other: &RowMark) -> bool {
+        let has_proof = || {
+            (mark.has_uuid() && other.has_uuid())
+                || (mark.has_time() && other.has_time() && self.has_unique_time(mark))
+        };
+        mark.has_no_name_of(other) && (mark.contradicts(other) || !has_proof())
+    }
+
+    /// Returns false if other rows were created at the same time, as a migration makes it seem.
+    fn has_unique_time(&self, mark: &RowMark) -> bool {
+        let mut equal = self.rows.iter().filter(|row| row.mark.has_time_of(mark));
+        equal.nth(1).is_none()
     }
 
     /// Returns true if a row of this census was created after `limit_ms`, and not merely dated by a migration.

@@ -89,6 +89,16 @@ impl Names {
         are_comparable && (earlier.0.iter().any(is_changed) || !earlier.0.values().any(is_kept))
     }
 
+    /// Counts the columns in which both have a name, if they have no name in common.
+    pub(super) fn count_replaced(&self, earlier: &Self) -> usize {
+        let is_kept = |name: &String| self.0.values().any(|now| now == name);
+        if earlier.0.values().any(is_kept) {
+            return 0;
+        }
+        let columns = earlier.0.keys();
+        columns.filter(|one| self.0.contains_key(*one)).count()
+    }
+
     pub(super) fn keep_common(&mut self, other: &Self) {
         self.0
             .retain(|column, name| other.0.get(column) == Some(&*name));

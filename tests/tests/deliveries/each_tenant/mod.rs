@@ -8,6 +8,7 @@ mod resumption;
 mod roster;
 mod rows;
 mod schemas;
+mod shards;
 
 use std::{collections::BTreeMap, fs};
 

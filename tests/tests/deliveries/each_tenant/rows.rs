@@ -33,7 +33,7 @@ impl Service {
         self.sandbox.sqlite("shop.db", sql);
     }
 
-    fn typed(&self, line: &str) -> CommandOutput {
+    pub(super) fn typed(&self, line: &str) -> CommandOutput {
         let args = Vec::from_iter(line.split(' '));
         self.sandbox
             .run_with(&[("SOUVERAIN_TENANTS", "tenants")], &args)
