@@ -36,6 +36,8 @@ struct Claim<'a> {
 pub(super) enum Doubt {
     /// The row of the tenant has another name, and no better sign of its identity.
     Renamed,
+    /// The same, but it has kept none of several names. Without foreign keys, a new customer inherits the rows of a deleted one.
+    Unrecognizable,
     /// The live table of tenants cannot be read. If it has changed, the comparison fails with a better message.
     Unread(Error),
 }
@@ -44,10 +46,13 @@ impl Doubt {
     pub(super) fn settle(&self, session: &Session, plan: &Plan<'_>) -> Result<(), Error> {
         match self {
             Self::Unread(error) => Err(refusal(&format!("cannot be checked: {error}"))),
-            Self::Renamed if plan.has_little_in_common() => Err(refusal(
+            Self::Unrecognizable if plan.discards_data() => Err(refusal(
+                "seems to belong to another row, which has none of its names and addresses, and has data that would be lost",
+            )),
+            Self::Renamed | Self::Unrecognizable if plan.has_little_in_common() => Err(refusal(
                 "seems to belong to another row, which has another name or address, and little of its data",
             )),
-            Self::Renamed => session.caution(
+            Self::Renamed | Self::Unrecognizable => session.caution(
                 "put-back",
                 "the tenant has another name or address than in the snapshot, and gets its former one back; if it is another customer, undo the import",
             ),
@@ -151,8 +156,14 @@ impl Run<'_> {
                 ));
             }
         }
-        let is_renamed = now.find(id).is_some_and(|row| row.mark.is_renamed(&mark));
-        Ok(is_renamed.then_some(Doubt::Renamed))
+        let renamed = now.find(id).filter(|row| row.mark.is_renamed(&mark));
+        Ok(renamed.map(|row| {
+            if row.mark.has_only_new_names(&mark) {
+                Doubt::Unrecognizable
+            } else {
+                Doubt::Renamed
+            }
+        }))
     }
 
     fn census(

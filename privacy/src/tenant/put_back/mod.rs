@@ -173,6 +173,14 @@ impl<'a> Plan<'a> {
         most > 0 && (2 * groups().map(equal).sum::<usize>() <= most || groups().any(is_disjoint))
     }
 
+    /// Returns true if a row is deleted or overwritten. The table of tenants does not count.
+    #[must_use]
+    pub fn discards_data(&self) -> bool {
+        self.diffs.iter().enumerate().any(|(at, diff)| {
+            self.layout().tenants != Some(at) && diff.deleted.len() + diff.updated.len() > 0
+        })
+    }
+
     /// Returns the tenant as the live database names it.
     #[must_use]
     pub fn tenant(&self) -> Option<&Tenant> {

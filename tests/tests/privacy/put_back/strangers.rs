@@ -100,3 +100,18 @@ fn new_name_with_other_rows_is_a_successor() {
         shop.put_back(&whole, "--accept-row").succeeded();
     }
 }
+
+#[test]
+fn successor_with_inherited_rows_keeps_its_own() {
+    let shop = Shop::sqlite();
+    shop.sql("ALTER TABLE tenants ADD email text DEFAULT 'old@example.org'");
+    let whole = shop.export("");
+    shop.sql(
+        "UPDATE tenants SET name = 'Next', email = 'next@example.org' WHERE id = 1;
+         INSERT INTO notes (id, tenant_id, body) VALUES (50, 1, 'Ours')",
+    );
+    shop.assert_refuses(&whole, "", "none of its names");
+    shop.sql("UPDATE tenants SET email = 'old@example.org'");
+    shop.put_back(&whole, "")
+        .exited(0, "gets its former one back");
+}
