@@ -20,6 +20,7 @@ use super::{
     binding::Bindings,
     databases::Databases,
     gaps::{self, Folders, MissingFiles},
+    one_time::AcceptedLosses,
     report,
     spared::Newest,
     tenant::OpenSources,
@@ -36,8 +37,7 @@ use crate::{
 pub(crate) struct Divided<'a> {
     /// Options of the export of one tenant.
     options: Options,
-    /// True if the operator has passed `--accept-smaller`.
-    accepts_losses: bool,
+    accepted_losses: AcceptedLosses,
     ids: &'a [String],
     bindings: &'a Bindings,
     shares: Shares<'a>,
@@ -189,7 +189,7 @@ impl Options {
             let foreign = session.log_entry.subjects();
             f(&Divided {
                 options,
-                accepts_losses: self.one_time.accept_smaller,
+                accepted_losses: self.one_time.accepted_losses(),
                 ids,
                 bindings,
                 shares,
@@ -336,12 +336,17 @@ impl Divided<'_> {
                 root,
                 files: Present::new(found.values()),
                 former_samples: &folders.former_samples,
-                accepts_losses: self.accepts_losses,
+                accepts_losses: self.accepted_losses != AcceptedLosses::None,
             };
             let spared = newest.spare(session, home, &store)?;
             folders.keep()?;
-            missing_files =
-                folders.warn_of_unaccepted(session, &store, plan, withheld, self.accepts_losses)?;
+            missing_files = folders.warn_of_unaccepted(
+                session,
+                &store,
+                plan,
+                withheld,
+                self.accepted_losses,
+            )?;
             // After the loss of a whole folder, all deliveries stay.
             for text in spared.iter().filter(|_| !missing_files.has_any) {
                 session.caution("smaller", text)?;

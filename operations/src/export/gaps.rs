@@ -19,7 +19,7 @@ use snapshot::{
 };
 use store::Store;
 
-use super::uploads::Folder;
+use super::{one_time::AcceptedLosses, uploads::Folder};
 use crate::{Error, Session, text::Printable};
 
 /// Extension of the file with the losses that the operator has accepted.
@@ -144,16 +144,16 @@ impl Folders {
         store: &Store,
         plan: &str,
         withheld: usize,
-        accepts: bool,
+        consent: AcceptedLosses,
     ) -> Result<MissingFiles, Error> {
         let mut missing = BTreeMap::new();
+        let mut unreported = BTreeSet::new();
         for (name, folder) in &self.known {
             for loss in &folder.losses {
-                let name = loss.former_name.as_ref().unwrap_or(name);
-                missing.insert(
-                    format!("the files in {name} since {}", loss.since),
-                    loss.is_large(),
-                );
+                missing.insert(loss.describe(name), loss.is_large());
+            }
+            if self.lost.contains(name) {
+                unreported.extend(folder.losses.last().map(|loss| loss.describe(name)));
             }
         }
         if withheld > 0 {
@@ -180,6 +180,12 @@ impl Folders {
             let text = format!(
                 "its old deliveries stay, because new ones lack {what}; if that is intended, run `{command}`"
             );
+            let accepts = match consent {
+                AcceptedLosses::None => false,
+                // Each export without a plan can have other folders.
+                AcceptedLosses::Reported => plan.is_empty() || !unreported.contains(&what),
+                AcceptedLosses::All => true,
+            };
             if accepts || is_first || session.reporter.would_accept("smaller", &text) {
                 accepted.insert(what);
             } else {

@@ -33,6 +33,19 @@ pub struct OneTimeOptions {
     #[arg(skip)]
     #[serde(skip)]
     pub(super) is_internal: bool,
+    /// The plan has `accept-smaller`.
+    #[arg(skip)]
+    #[serde(skip)]
+    always_accepts_smaller: bool,
+}
+
+/// Losses of a tenant's files that the operator accepts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum AcceptedLosses {
+    None,
+    /// Those of which earlier runs have warned.
+    Reported,
+    All,
 }
 
 impl OneTimeOptions {
@@ -45,6 +58,17 @@ impl OneTimeOptions {
             new_keys: self.new_keys || plan.new_keys,
             reread: self.reread || plan.reread,
             is_internal: self.is_internal,
+            always_accepts_smaller: plan.accept_smaller,
+        }
+    }
+
+    pub(super) fn accepted_losses(self) -> AcceptedLosses {
+        if self.always_accepts_smaller {
+            AcceptedLosses::All
+        } else if self.accept_smaller {
+            AcceptedLosses::Reported
+        } else {
+            AcceptedLosses::None
         }
     }
 

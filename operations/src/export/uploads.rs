@@ -114,6 +114,12 @@ impl Folder {
 }
 
 impl Loss {
+    /// Returns the text under which the operator accepts the loss, which outlasts a move of the folder.
+    pub(super) fn describe(&self, folder: &str) -> String {
+        let name = self.former_name.as_deref().unwrap_or(folder);
+        format!("the files in {name} since {}", self.since)
+    }
+
     /// Returns true if it is more than a tenant that has deleted its last few files.
     pub(super) fn is_large(&self) -> bool {
         self.sample.len() > FEW

@@ -246,3 +246,31 @@ fn only_ten_smaller_tenants_get_their_own_warnings() {
     let (_, rest) = said.split_once("has shrunk too: ").expect("a summary");
     assert_eq!(rest.lines().next().expect("names").split(", ").count(), 2);
 }
+
+#[test]
+fn only_the_plan_accepts_a_folder_that_vanishes_in_the_same_run() {
+    let service = Service::start();
+    let operator = &service.operator;
+    let replace = |name: &str| {
+        fs::remove_dir_all(operator.path("uploads/1")).expect("removes");
+        for number in 0..6 {
+            operator.write(&format!("uploads/1/{name}{number}"), "small");
+        }
+    };
+    operator.write("uploads/1/scan.bin", "small");
+    replace("first");
+    let _acme = subscribed(&service, "sqlite:app.db --files uploads/{id}/**");
+    replace("second");
+    run(operator, "run nightly --accept-smaller").exited(0, "its old deliveries stay");
+    run(operator, "status").failed(1, "bring the files back");
+
+    let plans = operator.read("home/plans.toml");
+    let lenient = plans.replace(
+        "[nightly.export]",
+        "[nightly.export]\naccept-smaller = true",
+    );
+    operator.write("home/plans.toml", lenient);
+    replace("third");
+    service.deliver();
+    run(operator, "status").succeeded();
+}
