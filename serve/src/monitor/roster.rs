@@ -131,7 +131,7 @@ fn update(
             }
         }
         // Add a failed run before the promises that it has broken, so that it becomes their lead.
-        if let Some(failed) = unexplained_failure(tables, overview, plan, &mut task)? {
+        if let Some(failed) = unexplained_failure(tables, overview, &open, plan, &mut task)? {
             findings.insert(0, failed.caused_by(cause));
         }
     }
@@ -150,6 +150,7 @@ fn update(
 fn unexplained_failure(
     tables: Tables<'_>,
     overview: &Overview,
+    open: &[Tracked],
     plan: &PlanStatus,
     task: &mut Task,
 ) -> Result<Option<Finding>> {
@@ -174,7 +175,11 @@ fn unexplained_failure(
         run.reason,
         Some(Reason::Killed | Reason::Refused | Reason::Bug)
     );
-    if has_ended && (has_lost_directory || overview.tenants.iter().any(has_failed)) {
+    // The operator can have ended the cause between the run and this check.
+    let was_reported = plan.failed_for_tenants >= Some(run.finished + -run.seconds.unwrap_or(0))
+        && open.iter().any(Tracked::is_of_roster);
+    if has_ended && (was_reported || has_lost_directory || overview.tenants.iter().any(has_failed))
+    {
         task.explained = Some(run.finished);
         return tables.put(task).map(|()| None);
     }

@@ -91,6 +91,9 @@ pub(crate) struct PlanStatus {
     pub(crate) next_run: Option<Time>,
     /// Id of a waiting or running job.
     pub(crate) job: Option<String>,
+    /// End of the last run that its home has recorded, if the roster got each cause of its failure.
+    #[serde(skip)]
+    pub(crate) failed_for_tenants: Option<Time>,
 }
 
 impl PlanStatus {
@@ -294,6 +297,10 @@ pub(crate) fn plan_statuses(
             .filter(|_| delivers);
         let newest = delivered.or(last_good.as_ref().map(|snapshot| snapshot.created));
         let age = now - newest.unwrap_or(task.since);
+        let failed_for_tenants = recorded
+            .as_ref()
+            .filter(|run| run.is_of_tenants)
+            .map(|run| run.time);
         let elsewhere = recorded
             .and_then(|run| run.on_command_line(name))
             .filter(|run| {
@@ -320,6 +327,7 @@ pub(crate) fn plan_statuses(
             interval_seconds: task.interval,
             next_run: task.due,
             job: job.map(|job| job.id),
+            failed_for_tenants,
         })
     };
     tenant
@@ -337,6 +345,8 @@ struct Recorded {
     error: Option<String>,
     #[serde(default)]
     is_job: bool,
+    #[serde(default)]
+    is_of_tenants: bool,
     delivered: Option<Time>,
 }
 

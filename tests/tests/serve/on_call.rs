@@ -364,3 +364,18 @@ fn failure_of_the_database_resolves_no_quota() {
     host.assert_resolved(&["run_failed"; 2]);
     assert!(host.alerts("acme", 2)[1]["ended"].is_string());
 }
+
+#[test]
+fn run_that_fails_just_before_the_repair_is_no_second_alert() {
+    let mut host = Host::on_call();
+    fs::rename(host.path("tenants/acme"), host.path("away")).expect("moves");
+    host.restart();
+    let kind = text(&host.alerts("all", 1)[0]["kind"]);
+    host.until("channels", "/items/1/pending", 0);
+    host.server.take().expect("it runs").stop();
+    host.run("run nightly").failed(1, "acme");
+    fs::rename(host.path("away"), host.path("tenants/acme")).expect("moves");
+    host.cli("run nightly --only acme");
+    host.restart();
+    host.assert_resolved(&[&kind]);
+}
