@@ -422,7 +422,10 @@ impl Life {
         let name = &self.model.customers[customer].name;
         let home = self.world.disk.outside().join("tenants").join(name);
         let old = packs::blocks(&home);
-        self.world.ok(SERVER, "run nightly");
+        let printed = self.world.ok(SERVER, "run nightly");
+        let (_, rest) = printed
+            .split_once(&format!("{name}  delivered "))
+            .expect("a delivery");
         let mut new = packs::blocks(&home);
         new.retain(|block| old.iter().all(|known| known.cid != block.cid));
         let largest = new.iter().max_by_key(|block| block.len);
@@ -430,6 +433,9 @@ impl Life {
         self.expect_no_harm();
         self.pass(1);
         self.doubtful_night();
+        self.model
+            .rotten
+            .extend(rest.split(' ').next().map(str::to_owned));
     }
 
     fn purge(&mut self, customer: usize) {

@@ -98,15 +98,26 @@ impl Life {
             if found != shown {
                 self.world.remember(serde_json::json!(found).to_string());
                 shown = found;
+                shown
+                    .values()
+                    .filter(|alert| is_open(alert) && self.is_of_rot(alert))
+                    .for_each(|alert| forget_as_hinted(&self.world, alert));
             }
             (!shown.values().any(is_open)).then_some(())
         });
+        // The server may meet an old damaged block only days later. That is one more cause.
+        let causes = causes + usize::from(shown.values().any(|alert| self.is_of_rot(alert)));
         let count = shown.len();
         assert!(
             count <= causes,
             "red means act: {count} alerts for {causes} causes"
         );
         self.world.past_incidents.extend(shown.into_keys());
+    }
+
+    fn is_of_rot(&self, alert: &Value) -> bool {
+        let error = alert["data"]["failure"]["error"].to_string();
+        alert["data"]["kind"] == "damage" && self.model.rotten.iter().any(|cid| error.contains(cid))
     }
 
     fn expect_nothing_for_the_outcast(&self) {
@@ -130,6 +141,19 @@ impl Life {
             assert_eq!(data, held.data, "green means arrived: in the bucket");
         }
     }
+}
+
+/// Deletes a damaged delivery of which no holder has a copy.
+fn forget_as_hinted(world: &World, alert: &Value) {
+    let hint = alert["data"]["failure"]["hint"].as_str().expect("a hint");
+    let mut commands = hint
+        .split('`')
+        .filter_map(|part| part.strip_prefix("souverain "));
+    let command = commands.find(|one| one.contains("forget "));
+    world.run_and_agree(
+        SERVER,
+        command.expect("red means act: a command in the hint"),
+    );
 }
 
 /// Returns the CID of the delivery.

@@ -13,6 +13,8 @@ pub(super) struct Model {
     pub(super) customers: Vec<Customer>,
     /// The node that has last lost its right to deliveries. It goes on asking for them.
     pub(super) outcast: Option<Node>,
+    /// CIDs of the deliveries of which a block has decayed on the server.
+    pub(super) rotten: Vec<String>,
     /// Hours by which all clocks are ahead.
     pub(super) hour: i64,
     serial: u32,
