@@ -274,3 +274,20 @@ fn only_the_plan_accepts_a_folder_that_vanishes_in_the_same_run() {
     service.deliver();
     run(operator, "status").succeeded();
 }
+
+#[test]
+fn lost_directory_does_not_hide_behind_files_of_the_same_names_and_sizes() {
+    let service = Service::start();
+    let operator = &service.operator;
+    let upload = |directory: &str| {
+        for number in 0..6 {
+            operator.write(&format!("uploads/1/{directory}/{number}"), directory);
+        }
+    };
+    upload("a");
+    let _acme = subscribed(&service, "sqlite:app.db --files uploads/{id}/**");
+    upload("b");
+    service.deliver();
+    fs::remove_dir_all(operator.path("uploads/1/a")).expect("removes");
+    run(operator, "run nightly").exited(0, "are gone or cut short");
+}

@@ -10,7 +10,7 @@ pub type FileDigests = BTreeMap<u64, FileDigest>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]
 pub enum FileDigest {
-    /// Digest of the name and the size, which a move keeps, and the size in bytes.
+    /// Digest of the name, the size, the time of modification and the inode, which a move keeps, and the size in bytes.
     Sized(u64, u64),
     /// Digest alone. For a file that is not on a disk, it is that of the path.
     Bare(u64),

@@ -5,6 +5,7 @@ use std::{
     ffi::OsStr,
     fs, io,
     os::unix::ffi::OsStrExt,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
@@ -300,10 +301,15 @@ fn walk(root: &Path, glob: &Glob, found: &mut BTreeSet<PathBuf>) -> Result<(), S
 fn add_digests(root: &Path, path: &Path, found: &fs::Metadata, digests: &mut FileDigests) {
     if !found.is_dir() {
         let name = digest(Path::new(path.file_name().unwrap_or_default()));
+        // Tiles and chunks have the same names and sizes in each directory, and an archive gives them one time.
+        let time = ((found.mtime() << 30) ^ found.mtime_nsec()).cast_unsigned();
         digests.extend((found.len() > 0).then(|| {
             (
                 digest(path),
-                FileDigest::Sized(name ^ found.len(), found.len()),
+                FileDigest::Sized(
+                    name ^ found.len() ^ time ^ found.ino().reverse_bits(),
+                    found.len(),
+                ),
             )
         }));
         return;
