@@ -15,7 +15,7 @@ use snapshot::home::Home;
 use crate::{
     Error, Session,
     plan::{self, Plan},
-    text::Printable,
+    text::{Printable, tenants},
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,6 +74,7 @@ pub fn decide(
         search.named(names)?
     };
     let departed = search.make_room(&mut changes)?;
+    warn_of_strangers(session, &changes)?;
     if !dry_run && !changes.is_empty() {
         session.logged(|| {
             session.log_entry.begin(&home, Action::CONFIG)?;
@@ -94,6 +95,19 @@ struct Change<'a> {
     tenant: &'a Tenant,
     binding: Binding,
     decided: Decided,
+    /// True if the row has other names than the tenant has in another database.
+    is_stranger: bool,
+}
+
+fn warn_of_strangers(session: &Session, changes: &[Change<'_>]) -> Result<(), Error> {
+    let strangers = Vec::from_iter(changes.iter().filter(|change| change.is_stranger));
+    let Some(first) = strangers.first() else {
+        return Ok(());
+    };
+    session.caution("tenant", format!(
+        "the plan that caused the stop still reads a database with other names for {}, such as {}; if these are other customers, remove the plan before its next run",
+        tenants(strangers.len()), first.tenant.name
+    ))
 }
 
 /// Finds the rows that a decision gives to the tenants.
@@ -269,12 +283,18 @@ impl<'a> Search<'a> {
             mark: RowMark::default(),
         };
         let mut label = None;
+        let mut is_stranger = false;
         if let Some((database, census)) = found {
             let row = census.find(&id).ok_or_else(|| {
                 refuse(&format!("the database has no tenant with the id {id:?}")).with_hint(
                     format!("`souverain tenant leave {name}` lets it leave with its last delivery"),
                 )
             })?;
+            is_stranger = binding.rows.values().any(|other| {
+                other.database != *database
+                    && other.mark.column == row.mark.column
+                    && census.is_stranger(&row.mark, &other.mark)
+            });
             bound = BoundRow {
                 database: database.clone(),
                 mark: row.mark,
@@ -306,6 +326,7 @@ impl<'a> Search<'a> {
             tenant,
             binding,
             decided,
+            is_stranger,
         })
     }
 

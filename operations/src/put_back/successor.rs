@@ -36,7 +36,7 @@ struct Claim<'a> {
 pub(super) enum Doubt {
     /// The row of the tenant has another name, and no better sign of its identity.
     Renamed,
-    /// The same, but it has kept none of several names. Without foreign keys, a new customer inherits the rows of a deleted one.
+    /// The same, but several of its names are new. Without foreign keys, a new customer inherits the rows of a deleted one.
     Unrecognizable,
     /// The live table of tenants cannot be read. If it has changed, the comparison fails with a better message.
     Unread(Error),
@@ -47,7 +47,7 @@ impl Doubt {
         match self {
             Self::Unread(error) => Err(refusal(&format!("cannot be checked: {error}"))),
             Self::Unrecognizable if plan.discards_data() => Err(refusal(
-                "seems to belong to another row, which has none of its names and addresses, and has data that would be lost",
+                "seems to belong to another row, which has other names and addresses, and data that would be lost",
             )),
             Self::Renamed | Self::Unrecognizable if plan.has_little_in_common() => Err(refusal(
                 "seems to belong to another row, which has another name or address, and little of its data",
@@ -158,7 +158,7 @@ impl Run<'_> {
         }
         let renamed = now.find(id).filter(|row| row.mark.is_renamed(&mark));
         Ok(renamed.map(|row| {
-            if row.mark.has_only_new_names(&mark) {
+            if row.mark.has_several_new_names(&mark) {
                 Doubt::Unrecognizable
             } else {
                 Doubt::Renamed

@@ -79,20 +79,21 @@ impl Bound {
         found: &BoundRow,
         census: &Census,
     ) -> bool {
+        // A plan that was removed before its first delivery can have read a database for trials.
+        let is_trial = |name: &str| {
+            let record = self.tenant.plan(name);
+            record.is_some_and(|one| one.promise.is_none() && one.deliveries == 0)
+        };
         // An empty mark is the operator's consent to the next export without a plan.
         let is_known = binding.rows.iter().any(|(name, row)| {
             row.database == found.database
+                && (name == plan || !is_trial(name))
                 && (row.mark.column.is_some() || (name.is_empty() && plan.is_empty()))
         });
         // An earlier version has delivered without a binding.
         if is_known || (!binding.rows.contains_key(plan) && self.delivered_ms(plan).is_some()) {
             return false;
         }
-        // A plan that was removed before its first delivery can have read a database for trials.
-        let is_trial = |name: &str| {
-            let record = self.tenant.plan(name);
-            record.is_some_and(|one| one.promise.is_none() && one.deliveries == 0)
-        };
         let mut rows = Vec::from_iter(&binding.rows);
         rows.retain(|(name, row)| row.mark.column == found.mark.column && !is_trial(name));
         let is_stranger = |(_, row): &(_, &BoundRow)| census.is_stranger(&found.mark, &row.mark);

@@ -137,6 +137,17 @@ impl Bindings {
                 && found
                     .as_ref()
                     .is_some_and(|row| bound.meets_stranger(&binding, &self.plan, row, census));
+            // A mistaken export must not stop the plans, because the end of that stop would count as consent.
+            if is_stranger
+                && self.plan.is_empty()
+                && binding.rows.keys().any(|name| !name.is_empty())
+            {
+                let error = Error::failed(stranger_reason(&bound.id)).with_hint(
+                    "check the address of the database; if it has the same customers, deliver it with a plan, whose first run lets you decide",
+                );
+                self.refusals().insert(bound.id.clone(), error);
+                continue;
+            }
             if binding.loss.is_none() {
                 let plan = self.plan.clone();
                 let database = database.to_owned();
@@ -269,9 +280,7 @@ impl Bindings {
         let lacks_names = rows.is_some_and(|(row, mark)| row.mark.lacks_names_of(mark));
         let reason = match loss.change {
             RowChange::Vanished => format!("the id {id:?} has vanished from the database"),
-            RowChange::Replaced if is_stranger => format!(
-                "in a database at a new address, the id {id:?} belongs to another row, with another name"
-            ),
+            RowChange::Replaced if is_stranger => stranger_reason(id),
             RowChange::Replaced if mark.is_none() => format!(
                 "the id {id:?} seems to belong to another row, which was created after the tenant got this id"
             ),
@@ -301,10 +310,16 @@ impl Bindings {
         let mut stop = lost.stop(&reason);
         if is_stranger && loss.change == RowChange::Replaced && !loss.plan.is_empty() {
             stop.hint = format!(
-                "if the plan {} reads the database of other customers, correct or remove it, and then resume the tenant as follows; {}",
-                loss.plan, stop.hint
+                "if the plan {} reads the database of other customers, correct or remove it FIRST; `souverain tenant resume {} --accept-row{}` then delivers from whatever database the plan names, and `--all` in place of the name does so for all; if the database is right, and the customer is gone, let the tenant leave",
+                loss.plan, tenant.name, self.location
             );
         }
         stop
     }
+}
+
+fn stranger_reason(id: &str) -> String {
+    format!(
+        "in a database at a new address, the id {id:?} belongs to another row, with another name"
+    )
 }

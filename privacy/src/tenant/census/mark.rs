@@ -72,13 +72,13 @@ impl RowMark {
         !is_proven && self.names.differ_from(&earlier.names)
     }
 
-    /// Returns true if the row has several names, such as a name and an address, and has kept none.
+    /// Returns true if the row has several names, such as a name and an address, and most of them are new.
     #[must_use]
-    pub fn has_only_new_names(&self, earlier: &Self) -> bool {
+    pub fn has_several_new_names(&self, earlier: &Self) -> bool {
         self.names.count_replaced(&earlier.names) > 1
     }
 
-    pub(super) fn has_no_name_of(&self, other: &Self) -> bool {
+    pub(super) fn has_other_names(&self, other: &Self) -> bool {
         self.names.count_replaced(&other.names) > 0
     }
 

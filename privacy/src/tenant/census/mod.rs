@@ -180,7 +180,7 @@ impl Census {
             (mark.has_uuid() && other.has_uuid())
                 || (mark.has_time() && other.has_time() && self.has_unique_time(mark))
         };
-        mark.has_no_name_of(other) && (mark.contradicts(other) || !has_proof())
+        mark.has_other_names(other) && (mark.contradicts(other) || !has_proof())
     }
 
     /// Returns false if other rows were created at the same time, as a migration makes it seem.

@@ -16,12 +16,16 @@ const ENDINGS: [&str; 7] = [
     "name", "slug", "domain", "handle", "title", "mail", "company",
 ];
 /// Words before such a word which show that the name is the tenant's own.
-const OWNERS: [&str; 9] = [
+const OWNERS: [&str; 13] = [
     "account",
     "company",
     "customer",
     "display",
+    "family",
+    "first",
     "full",
+    "given",
+    "last",
     "legal",
     "org",
     "organization",
@@ -31,6 +35,8 @@ const OWNERS: [&str; 9] = [
 const CHANGING: [&str; 8] = [
     "at", "date", "modified", "plan", "state", "status", "time", "updated",
 ];
+/// Values that stand for a missing name.
+const PLACEHOLDERS: [&str; 8] = ["", "-", "?", "n/a", "none", "null", "private", "unknown"];
 
 /// Hash of each name by its column, because a name can be personal data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,6 +55,7 @@ impl Names {
         let is_name = |word: &String| ENDINGS.iter().any(|ending| word.ends_with(ending));
         let is_certain = |at: &usize| match &words(at)[..] {
             [only] => is_name(only),
+            [first, last] if last == "address" => first.ends_with("mail"),
             [first, last] => OWNERS.contains(&first.as_str()) && is_name(last),
             _ => false,
         };
@@ -69,7 +76,7 @@ impl Names {
         for &position in columns {
             let text = row.value(position)?.map(|value| value.text);
             let text = text.unwrap_or_default().trim().to_lowercase();
-            if !text.is_empty() {
+            if !PLACEHOLDERS.contains(&text.as_str()) {
                 let hash = blake3::hash(text.as_bytes()).to_hex()[..16].to_owned();
                 names.insert(row.table.columns[position].name.to_lowercase(), hash);
             }
@@ -89,14 +96,18 @@ impl Names {
         are_comparable && (earlier.0.iter().any(is_changed) || !earlier.0.values().any(is_kept))
     }
 
-    /// Counts the columns in which both have a name, if they have no name in common.
+    /// Counts the names that others have replaced, unless as many are kept. Two customers can share a first name or a placeholder.
     pub(super) fn count_replaced(&self, earlier: &Self) -> usize {
         let is_kept = |name: &String| self.0.values().any(|now| now == name);
-        if earlier.0.values().any(is_kept) {
-            return 0;
-        }
-        let columns = earlier.0.keys();
-        columns.filter(|one| self.0.contains_key(*one)).count()
+        let plain = |column: &String| column.replace('_', "");
+        let has_column = |column| self.0.keys().any(|now| plain(now) == plain(column));
+        let kept = earlier.0.values().filter(|name| is_kept(name)).count();
+        let replaced = earlier
+            .0
+            .iter()
+            .filter(|(column, name)| has_column(*column) && !is_kept(name))
+            .count();
+        if replaced > kept { replaced } else { 0 }
     }
 
     pub(super) fn keep_common(&mut self, other: &Self) {
@@ -112,6 +123,20 @@ mod tests {
     fn names(text: &str) -> Names {
         let pairs = text.split(' ').filter_map(|pair| pair.split_once('='));
         Names(pairs.map(|(a, b)| (a.to_owned(), b.to_owned())).collect())
+    }
+
+    #[test]
+    fn most_names_decide() {
+        for (earlier, now, count) in [
+            ("name=a", "name=b", 1),
+            ("lastname=a", "last_name=b", 1),
+            ("name=a", "title=b", 0),
+            ("name=a mail=b", "name=a mail=c", 0),
+            ("name=a mail=b company=-", "name=c mail=d company=-", 2),
+        ] {
+            let found = names(now).count_replaced(&names(earlier));
+            assert_eq!(found, count, "{earlier} -> {now}");
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@ use super::Service;
 const PLAN: &str = "--each-tenant tenants.id --tenants tenants";
 /// Columns of a table of tenants, and their values in the database `{db}`.
 const FACTS: [(&str, &str); 4] = [
-    ("seats INT", "5"),
+    ("email TEXT", "'n/a'"),
     (
         "created_at TEXT",
         "date('2020-01-01', unicode('{db}') || ' days')",
@@ -71,7 +71,7 @@ fn operator_accepts_other_names_once() {
     assert_stops(&service, "run us");
     service
         .typed("tenant resume --all --accept-row")
-        .succeeded();
+        .exited(0, "other names for 2 tenants");
     for plan in ["us", "eu", "us"] {
         service.typed(&format!("run {plan}")).succeeded();
     }
@@ -94,11 +94,10 @@ fn changed_plan_and_export_meet_the_same_check() {
     service.typed("run eu").succeeded();
 
     let export = format!("export sqlite:us.db {PLAN}");
-    assert_stops(&service, &export);
-    service
-        .typed("tenant resume --all --accept-row")
-        .succeeded();
-    service.typed(&export).succeeded();
+    for _ in 0..2 {
+        assert_stops(&service, &export);
+        service.typed("run eu").succeeded();
+    }
 }
 
 #[test]
@@ -107,4 +106,16 @@ fn plan_that_never_delivered_binds_nobody() {
     service.typed("plan remove eu --yes").succeeded();
     add_plan(&service, "us");
     service.typed("run us").succeeded();
+}
+
+#[test]
+fn consent_ends_with_a_plan_that_never_delivered() {
+    let service = server(FACTS[0]);
+    service.typed("run eu").succeeded();
+    add_plan(&service, "us");
+    assert_stops(&service, "run us");
+    for line in ["tenant resume --all --accept-row", "plan remove us --yes"] {
+        service.typed(line).succeeded();
+    }
+    assert_stops(&service, &format!("export sqlite:us.db {PLAN}"));
 }

@@ -104,14 +104,14 @@ fn new_name_with_other_rows_is_a_successor() {
 #[test]
 fn successor_with_inherited_rows_keeps_its_own() {
     let shop = Shop::sqlite();
-    shop.sql("ALTER TABLE tenants ADD email text DEFAULT 'old@example.org'");
+    shop.sql("ALTER TABLE tenants ADD LastName text DEFAULT 'Old'");
     let whole = shop.export("");
     shop.sql(
-        "UPDATE tenants SET name = 'Next', email = 'next@example.org' WHERE id = 1;
+        "UPDATE tenants SET name = 'Next', LastName = 'New' WHERE id = 1;
          INSERT INTO notes (id, tenant_id, body) VALUES (50, 1, 'Ours')",
     );
-    shop.assert_refuses(&whole, "", "none of its names");
-    shop.sql("UPDATE tenants SET email = 'old@example.org'");
+    shop.assert_refuses(&whole, "", "other names and addresses");
+    shop.sql("UPDATE tenants SET LastName = 'Old'");
     shop.put_back(&whole, "")
         .exited(0, "gets its former one back");
 }
