@@ -309,9 +309,10 @@ impl Bindings {
         };
         let mut stop = lost.stop(&reason);
         if is_stranger && loss.change == RowChange::Replaced && !loss.plan.is_empty() {
+            let plan = &loss.plan;
             stop.hint = format!(
-                "if the plan {} reads the database of other customers, correct or remove it FIRST; `souverain tenant resume {} --accept-row{}` then delivers from whatever database the plan names, and `--all` in place of the name does so for all; if the database is right, and the customer is gone, let the tenant leave",
-                loss.plan, tenant.name, self.location
+                "if the plan {plan} reads the database of other customers, correct it or run `souverain plan remove {plan}`, and only then resume the tenant with `--accept-row`, or all with `--all`; otherwise, {}",
+                stop.hint
             );
         }
         stop
