@@ -43,7 +43,7 @@ pub struct OneTimeOptions {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum AcceptedLosses {
     None,
-    /// Those of which earlier runs have warned.
+    /// Losses that an earlier run has reported.
     Reported,
     All,
 }

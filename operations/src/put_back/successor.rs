@@ -36,7 +36,7 @@ struct Claim<'a> {
 pub(super) enum Doubt {
     /// The row of the tenant has another name, and no better sign of its identity.
     Renamed,
-    /// The same, but several of its names are new. Without foreign keys, a new customer inherits the rows of a deleted one.
+    /// The row of the tenant has several new names. Without foreign keys, a new customer inherits the rows of a deleted one.
     Unrecognizable,
     /// The live table of tenants cannot be read. If it has changed, the comparison fails with a better message.
     Unread(Error),
