@@ -11,7 +11,7 @@ use snapshot::home::Home;
 
 use super::{
     Options, TenantOptions,
-    binding::{Bindings, database_name},
+    binding::{Bindings, Doubts, database_name},
     databases,
     tenant_files::NO_FILES,
 };
@@ -27,6 +27,7 @@ pub(crate) struct Trial {
     lacks_files: bool,
     /// See [`Census::blind_spot`].
     pub(crate) blind_spot: Option<String>,
+    customers: Doubts,
 }
 
 impl Trial {
@@ -57,6 +58,10 @@ impl Trial {
 
     /// Iterates over the findings that fail no check.
     pub(crate) fn doubts(&self) -> impl Iterator<Item = Error> {
+        self.unmatched_patterns().chain(self.customers.findings())
+    }
+
+    fn unmatched_patterns(&self) -> impl Iterator<Item = Error> {
         self.unmatched.iter().map(|pattern| {
             Error::failed(format!(
                 "the pattern '{}' matches no file of any tenant",
@@ -67,7 +72,8 @@ impl Trial {
     }
 
     fn warn_of_doubts(&self, session: &Session) -> Result<(), Error> {
-        self.doubts().try_for_each(|doubt| {
+        self.customers.warn(session)?;
+        self.unmatched_patterns().try_for_each(|doubt| {
             let hint = doubt.hint().unwrap_or_default();
             session.caution("unworkable-plan", format!("{doubt}; {hint}"))
         })
@@ -137,6 +143,17 @@ impl Options {
             .find_map(|source| DatabasePattern::parse(source))
     }
 
+    /// Returns no doubts if the bindings cannot be read, because a run then delivers nothing.
+    fn doubts(&self, session: &Session, home: &Home, database: &str, census: &Census) -> Doubts {
+        let dry = Self {
+            dry_run: true,
+            ..self.clone()
+        };
+        Bindings::read(session, home, &dry)
+            .map(|bindings| bindings.doubts(database, census))
+            .unwrap_or_default()
+    }
+
     fn try_sources(
         &self,
         session: &Session,
@@ -178,7 +195,10 @@ impl Options {
                     FileClaims::new(&tenant.files, &of_any).with_shared(&tenant.shared_files);
                 let problems = claims.problems(Some(database.description()), &of_any, trees);
                 trial.problems.extend(problems.into_iter().map(of_files));
-                let (_, census) = tenant.census(session, &mut *database, &request, ids, None)?;
+                let (name, census) = tenant.census(session, &mut *database, &request, ids, None)?;
+                if !ids.is_empty() && example.pattern.is_none() {
+                    trial.customers = self.doubts(session, home, &name, &census);
+                }
                 let all = census.tenants().map(|row| &row.id).chain(ids);
                 let all = Vec::from_iter(all.map(String::as_str));
                 trial.unmatched = claims.unmatched(&all, trees);

@@ -74,9 +74,14 @@ pub fn short_cid(root: &Cid) -> String {
 
 /// Names a few snapshots by the start of their CIDs, and counts the others.
 pub fn short_cids(roots: &BTreeSet<Cid>) -> String {
-    let names = roots.iter().take(NAMED_MAX).map(short_cid);
-    let names = names.collect::<Vec<_>>().join(", ");
-    match roots.len().saturating_sub(NAMED_MAX) {
+    first_few(roots.iter().map(short_cid))
+}
+
+/// Joins a few names, and counts the others.
+pub(crate) fn first_few(all: impl ExactSizeIterator<Item = String>) -> String {
+    let count = all.len();
+    let names = Vec::from_iter(all.take(NAMED_MAX)).join(", ");
+    match count.saturating_sub(NAMED_MAX) {
         0 => names,
         more => format!("{names} and {more} more"),
     }

@@ -120,12 +120,14 @@ pub(super) fn apply(
     hosted::admit(&home, &planned.text)?;
     if !dry_run {
         planned.apply()?;
-        if planned.plan().delivers() {
-            // The warnings below name a database that cannot be read, and the first run binds the rest.
-            let _ = plan::bind_tenants(context, None);
-        }
     }
-    planned.warn_of_doubts(context)?;
+    // Warn first, because a new binding replaces the rows with which the database is compared.
+    let warned = planned.warn_of_doubts(context);
+    if !dry_run && planned.plan().delivers() {
+        // The warnings name a database that cannot be read, and the first run binds the rest.
+        let _ = plan::bind_tenants(context, None);
+    }
+    warned?;
     hosted::warn(context, &home, [name])?;
     let object =
         json!({ "plan": name, "file": planned.path.display().to_string(), "text": planned.text });

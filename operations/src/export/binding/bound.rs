@@ -106,6 +106,14 @@ impl Bound {
             && matches!(tenure::assigned_ms(&self.tenant.path), Ok(Some(time_ms)) if now_ms().abs_diff(time_ms) < COMMAND_MS)
     }
 
+    /// Returns true if a plan has delivered to the tenant, and has last read its row in this database.
+    pub(super) fn has_delivery_from(&self, plan: &str, database: &str) -> bool {
+        let row = self.binding.rows.get(plan);
+        let record = self.tenant.plan(plan);
+        row.is_some_and(|row| row.database == database)
+            && record.is_some_and(|one| one.delivered_ms.is_some())
+    }
+
     pub(crate) fn newest_ms(&self) -> Option<u64> {
         let records = self.tenant.plans.iter();
         records.filter_map(|one| one.delivered_ms).max()

@@ -3,6 +3,7 @@
 //! A round stops the tenants whose rows have vanished or are other ones. The operator ends such a stop.
 
 mod bound;
+mod doubts;
 mod round;
 
 use std::{collections::BTreeMap, path::Path};
@@ -18,6 +19,7 @@ use privacy::{
 
 pub(crate) use self::{
     bound::{Bound, Predecessors},
+    doubts::Doubts,
     round::Bindings,
 };
 use crate::{Error, Session};

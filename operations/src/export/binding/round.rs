@@ -15,7 +15,7 @@ use delivery::{
 use privacy::tenant::Census;
 use snapshot::home::Home;
 
-use super::bound::{Bound, Predecessors};
+use super::{Bound, Doubts, Predecessors};
 use crate::{Error, Session, export::Options, text::shell_quoted};
 
 /// The bindings of all tenants in the directory of a plan, also of those that get no delivery in this round.
@@ -215,6 +215,19 @@ impl Bindings {
             }
         }
         Ok(())
+    }
+
+    /// Returns the doubts about all tenants. Changes nothing.
+    pub(crate) fn doubts(&self, database: &str, census: &Census) -> Doubts {
+        Doubts::find(self.tenants.iter(), &self.plan, database, census)
+    }
+
+    /// Returns the doubts about the tenants that [`Self::compare`] has admitted to their first delivery from a database.
+    pub(crate) fn first_doubts(&self, database: &str, census: &Census) -> Doubts {
+        let admitted = self.tenants.iter().filter(|one| {
+            !one.has_delivery_from(&self.plan, database) && !self.is_stopped(&one.id)
+        });
+        Doubts::find(admitted, &self.plan, database, census)
     }
 
     pub(crate) fn is_stopped(&self, id: &str) -> bool {

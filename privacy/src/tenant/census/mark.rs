@@ -78,12 +78,36 @@ impl RowMark {
         self.names.count_replaced(&earlier.names) > 1
     }
 
-    pub(super) fn has_other_names(&self, other: &Self) -> bool {
-        self.names.count_replaced(&other.names) > 0
+    pub(super) fn names(&self) -> &Names {
+        &self.names
     }
 
-    pub(super) fn has_uuid(&self) -> bool {
-        UUID_COLUMNS.iter().any(|name| self.key.contains_key(*name))
+    fn has_uuid(&self) -> bool {
+        self.uuid_hashes().next().is_some()
+    }
+
+    fn uuid_hashes(&self) -> impl Iterator<Item = &String> {
+        UUID_COLUMNS
+            .iter()
+            .filter_map(|name| Some(&self.key.get(*name)?.hash))
+    }
+
+    /// Returns true if both rows have the same UUID, in any of their columns.
+    pub(super) fn shares_uuid(&self, other: &Self) -> bool {
+        self.uuid_hashes()
+            .any(|own| other.uuid_hashes().any(|hash| hash == own))
+    }
+
+    /// Returns true if both rows have the same time of creation, in any of their columns.
+    pub(super) fn shares_time(&self, earlier: &Self) -> bool {
+        let mut times = self.created.values().flatten();
+        times.any(|now| {
+            earlier
+                .created
+                .values()
+                .flatten()
+                .any(|then| now.can_be(then))
+        })
     }
 
     /// Lets a row with another name count as another row. A server that went back in time can have forgotten that the row was gone.
@@ -144,16 +168,10 @@ impl RowMark {
 
     /// Returns true if the row has a recent time in place of a missing one, or of one in a column that is gone.
     pub(super) fn has_new_time(&self, earlier: &Self, since_ms: u64) -> bool {
-        let times = || self.created.values().flatten();
+        let mut times = self.created.values().flatten();
         !earlier.created.is_empty()
-            && times().any(|now| now.can_be_after(since_ms))
-            && !times().any(|now| {
-                earlier
-                    .created
-                    .values()
-                    .flatten()
-                    .any(|then| now.can_be(then))
-            })
+            && times.any(|now| now.can_be_after(since_ms))
+            && !self.shares_time(earlier)
     }
 
     pub(super) fn has_time_of(&self, other: &Self) -> bool {

@@ -1,20 +1,24 @@
 //! Lists the tenants of a database, each with the facts that tell its row from a later one with the same id.
 
 mod creation;
+mod likeness;
 mod mark;
 mod names;
 
-use std::collections::{BTreeSet, HashMap};
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::OnceLock,
+};
 
 use connectors::database::Database;
 use snapshot::{clock::now_ms, progress::Progress};
 
-use self::mark::MarkColumns;
 pub use self::mark::RowMark;
 pub(super) use self::{
     creation::Creation,
     mark::{creation_columns, declares},
 };
+use self::{likeness::Commonplaces, mark::MarkColumns};
 use super::EachTenant;
 use crate::{
     PrivacyError,
@@ -54,6 +58,8 @@ pub struct Census {
     has_undated_rows: bool,
     /// The two earliest times of creation in ascending order, in microseconds since 1970.
     earliest_us: Vec<i128>,
+    /// Computed on first use, because only a second database needs them.
+    commonplaces: OnceLock<Commonplaces>,
 }
 
 #[derive(Clone, Debug)]
@@ -170,17 +176,6 @@ impl Census {
     pub fn seems_new(&self, id: &str, earlier: &RowMark, since_ms: u64) -> bool {
         self.rows_of(id)
             .any(|row| row.mark.has_new_time(earlier, since_ms) && self.has_unique_time(&row.mark))
-    }
-
-    /// Returns true if a row of this census and one of another database are two customers. Equal keys prove nothing,
-    /// because each database counts from 1.
-    #[must_use]
-    pub fn is_stranger(&self, mark: &RowMark, other: &RowMark) -> bool {
-        let has_proof = || {
-            (mark.has_uuid() && other.has_uuid())
-                || (mark.has_time() && other.has_time() && self.has_unique_time(mark))
-        };
-        mark.has_other_names(other) && (mark.contradicts(other) || !has_proof())
     }
 
     /// Returns false if other rows were created at the same time, as a migration makes it seem.

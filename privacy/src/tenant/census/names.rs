@@ -1,6 +1,6 @@
 //! Names of a tenant, such as its slug. They are weak evidence for the identity of its row, because a tenant can change them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -41,6 +41,12 @@ const PLACEHOLDERS: [&str; 8] = ["", "-", "?", "n/a", "none", "null", "private",
 /// Hash of each name by its column, because a name can be personal data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Names(BTreeMap<String, String>);
+
+/// Numbers of earlier names that a row still has, and that others have replaced in their columns.
+pub(super) struct NameCounts {
+    pub(super) kept: usize,
+    pub(super) replaced: usize,
+}
 
 impl Names {
     /// Returns the positions of the names. If no column is certainly one, as with `nom`, each text counts that seldom changes.
@@ -98,16 +104,30 @@ impl Names {
 
     /// Counts the names that others have replaced, unless as many are kept. Two customers can share a first name or a placeholder.
     pub(super) fn count_replaced(&self, earlier: &Self) -> usize {
+        let NameCounts { kept, replaced } = self.compare(earlier, &HashSet::new());
+        if replaced > kept { replaced } else { 0 }
+    }
+
+    /// Counts the earlier names. A name whose hash is in `common` does not count as kept.
+    pub(super) fn compare(&self, earlier: &Self, common: &HashSet<String>) -> NameCounts {
         let is_kept = |name: &String| self.0.values().any(|now| now == name);
         let plain = |column: &String| column.replace('_', "");
         let has_column = |column| self.0.keys().any(|now| plain(now) == plain(column));
-        let kept = earlier.0.values().filter(|name| is_kept(name)).count();
+        let kept = earlier
+            .0
+            .values()
+            .filter(|name| is_kept(name) && !common.contains(*name))
+            .count();
         let replaced = earlier
             .0
             .iter()
             .filter(|(column, name)| has_column(*column) && !is_kept(name))
             .count();
-        if replaced > kept { replaced } else { 0 }
+        NameCounts { kept, replaced }
+    }
+
+    pub(super) fn hashes(&self) -> HashSet<String> {
+        self.0.values().cloned().collect()
     }
 
     pub(super) fn keep_common(&mut self, other: &Self) {

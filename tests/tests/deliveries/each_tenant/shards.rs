@@ -3,8 +3,10 @@
 use super::Service;
 
 const PLAN: &str = "--each-tenant tenants.id --tenants tenants";
+const UNCONFIRMED: &str = "reads the right customers under the ids of 2 tenants (acme, bolt)";
+const STRANGERS: &str = "read other customers under the ids of 2 tenants (acme, bolt)";
 /// Columns of a table of tenants, and their values in the database `{db}`.
-const FACTS: [(&str, &str); 4] = [
+const FACTS: [(&str, &str); 5] = [
     ("email TEXT", "'n/a'"),
     (
         "created_at TEXT",
@@ -12,6 +14,7 @@ const FACTS: [(&str, &str); 4] = [
     ),
     ("created_at TEXT", "'2020-01-01'"),
     ("uuid TEXT NOT NULL UNIQUE", "hex(randomblob(16))"),
+    ("email TEXT", "'support@example.com'"),
 ];
 
 /// Returns a server with two tenants of `eu.db`. They are also in `crm.db`, and other customers are in `us.db`.
@@ -118,4 +121,95 @@ fn consent_ends_with_a_plan_that_never_delivered() {
         service.typed(line).succeeded();
     }
     assert_stops(&service, &format!("export sqlite:us.db {PLAN}"));
+}
+
+/// Creates `new.db` with two tenants in a table, and returns the command that adds its plan. `{n}` stands for the id.
+fn second_database(service: &Service, table: &str, columns: &str, values: &str) -> String {
+    let [first, second] = ["1", "2"].map(|id| values.replace("{n}", id));
+    let sql = format!(
+        "CREATE TABLE {table} (id INTEGER PRIMARY KEY, {columns});
+        CREATE TABLE orders (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES {table});
+        INSERT INTO {table} VALUES (1, {first}), (2, {second})"
+    );
+    service.sandbox.sqlite("new.db", &sql);
+    format!("plan add new sqlite:new.db --each-tenant {table}.id --tenants tenants")
+}
+
+fn assert_no_doubt(service: &Service, line: &str) {
+    let stderr = service.typed(line).succeeded().stderr;
+    assert!(!stderr.contains("under the ids of"), "{line}: {stderr}");
+}
+
+#[test]
+fn check_names_the_rows_that_show_neither() {
+    for (table, columns, values) in [
+        ("accounts", "name TEXT", "'us {n}'"),
+        ("tenants", "title TEXT", "'us {n}'"),
+        ("tenants", "seats INT", "{n}"),
+        (
+            "tenants",
+            "name TEXT, email TEXT",
+            "'eu {n}', '{n}@example.org'",
+        ),
+    ] {
+        let service = server(FACTS[4]);
+        service.typed("run eu").succeeded();
+        let add = second_database(&service, table, columns, values);
+        for line in [
+            &add,
+            "plan check new",
+            "run new --dry-run",
+            "run new",
+            "plan check new",
+        ] {
+            service.typed(line).exited(0, UNCONFIRMED);
+        }
+        assert_no_doubt(&service, "run new");
+        service.typed("plan remove eu --yes").succeeded();
+        assert_no_doubt(&service, "plan check new");
+    }
+}
+
+#[test]
+fn same_names_in_another_table_leave_no_doubt() {
+    let service = server(FACTS[4]);
+    service.typed("run eu").succeeded();
+    let add = second_database(&service, "accounts", "title TEXT", "'EU {n}'");
+    for line in [&add, "run new", "plan check"] {
+        assert_no_doubt(&service, line);
+    }
+}
+
+#[test]
+fn other_time_or_uuid_in_another_column_is_no_proof() {
+    for (facts, column, value) in [
+        (FACTS[1], "inserted_at TEXT", "'2019-0{n}-01'"),
+        (FACTS[3], "guid TEXT NOT NULL UNIQUE", FACTS[3].1),
+    ] {
+        let service = server(facts);
+        service.typed("run eu").succeeded();
+        let columns = format!("name TEXT, {column}");
+        let add = second_database(
+            &service,
+            "tenants",
+            &columns,
+            &format!("'us {{n}}', {value}"),
+        );
+        for line in [&add, "plan check new"] {
+            service.typed(line).exited(0, STRANGERS);
+        }
+        assert_stops(&service, "run new");
+    }
+}
+
+#[test]
+fn change_before_the_first_delivery_names_the_other_customers() {
+    let service = server(FACTS[0]);
+    service
+        .typed("plan set eu sources=sqlite:us.db")
+        .exited(0, STRANGERS);
+    service.typed("plan remove eu --yes").succeeded();
+    service
+        .typed(&format!("plan add crm sqlite:crm.db {PLAN}"))
+        .exited(0, "under the ids of 2 tenants");
 }
