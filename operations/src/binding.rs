@@ -7,7 +7,7 @@ use delivery::{
     homes::is_same_id,
     roster::{Roster, StopKind, Tenant},
 };
-use privacy::tenant::{Census, RowMark, RowState};
+use privacy::tenant::{Census, Likeness, RowMark, RowState};
 use protocol::log::entry::Action;
 use serde::Serialize;
 use snapshot::home::Home;
@@ -290,11 +290,12 @@ impl<'a> Search<'a> {
                     format!("`souverain tenant leave {name}` lets it leave with its last delivery"),
                 )
             })?;
-            is_stranger = binding.rows.values().any(|other| {
-                other.database != *database
-                    && other.mark.column == row.mark.column
-                    && census.is_stranger(&row.mark, &other.mark)
-            });
+            let others = binding
+                .rows
+                .values()
+                .filter(|other| other.database != *database);
+            is_stranger =
+                census.likeness(&id, others.map(|other| &other.mark)) == Some(Likeness::Stranger);
             bound = BoundRow {
                 database: database.clone(),
                 mark: row.mark,

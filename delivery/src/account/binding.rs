@@ -36,6 +36,9 @@ pub struct Binding {
     /// Time of the last restore, if only names can show a new customer, and the operator has not decided about the row since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restored_ms: Option<u64>,
+    /// First row that a changed plan has replaced before any delivery. The change can be a correction or a mistake.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub displaced: Option<BoundRow>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

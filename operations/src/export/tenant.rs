@@ -317,6 +317,7 @@ impl TenantOptions {
     ) -> Result<OpenSources<'a>, Error> {
         if self.from.is_none() {
             binding::admit(session, &mut *database, &request)?;
+            binding::admit_database(session, &mut *database, &request)?;
         }
         let mut claims = self.file_claims(session, &request)?;
         let bar = session.step("selecting rows");

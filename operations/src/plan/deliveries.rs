@@ -114,7 +114,7 @@ impl Plan {
         self.warn_of_missing_holders(session)?;
         trial.blind_spot.iter().try_for_each(|reason| {
             session.caution("reuse-unseen", format!(
-                "the plan {} cannot see the reuse of an id between two runs: {}; let a tenant leave before a new customer gets its id",
+                "the plan {} cannot see the reuse of an id between two runs: {}; let a tenant leave before a new customer gets its id, and never put a database of other customers in the place of this one",
                 self.name, Printable(reason)))
         })
     }

@@ -36,7 +36,12 @@ pub use self::{
     state::{LastRun, is_running},
 };
 use crate::{
-    Error, Session, copy, drill, export, forget,
+    Error, Session, copy, drill,
+    export::{
+        self,
+        binding::{OTHER_CUSTOMERS, warn_if_unbound},
+    },
+    forget,
     input::{Age, TimeLimit, nearest},
     pin,
     text::Printable,
@@ -144,7 +149,20 @@ impl Plan {
         if self.delivers() {
             return self.check_database(session);
         }
-        self.export.check_sources(session, &session.open_home()?)
+        if self.export.tenant.rows.has_tenant() {
+            warn_if_unbound(session, &self.name)?;
+        }
+        session.reporter.counting_anew(|| {
+            // This consent decides whether a run can read the database. A check still shows all other warnings.
+            if self
+                .accepted_warnings
+                .iter()
+                .any(|one| one == OTHER_CUSTOMERS || one.is_empty())
+            {
+                session.reporter.expect_warnings([OTHER_CUSTOMERS]);
+            }
+            self.export.check_sources(session, &session.open_home()?)
+        })
     }
 
     /// Returns the greatest age of the last export if the schedule works: its interval, and two hours for the run.

@@ -11,7 +11,7 @@ use delivery::{
 use super::Plan;
 use crate::{
     Error, Session,
-    export::binding::{Bindings, Bound, Predecessors},
+    export::binding::{Bindings, Bound, Predecessors, strangers},
 };
 
 /// Binds the tenants that have no row yet, or `only` one of them. Stops nobody.
@@ -67,6 +67,17 @@ pub fn bind_tenants(session: &Session, only: Option<&str>) -> Result<(), Error> 
             Some(one.vote(row, &plan.name, &database, &census))
         });
         let has_moved = votes.sum::<i64>() > 0;
+        // The first run of the plan stops these tenants.
+        let foreign = strangers(served.iter().copied(), &census, |one| {
+            let mut others = found
+                .get(one.tenant.name.as_str())
+                .unwrap_or(&one.binding)
+                .clone();
+            others
+                .rows
+                .retain(|name, _| *name != plan.name && plans.iter().any(|one| one.name == *name));
+            one.likeness(&others, &plan.name, &database, &census)
+        });
         for one in served {
             let Some(mark) = census.find(&one.id).map(|row| row.mark) else {
                 continue;
@@ -79,6 +90,7 @@ pub fn bind_tenants(session: &Session, only: Option<&str>) -> Result<(), Error> 
             let is_known =
                 |row: &BoundRow| row.database == database && row.mark.column == mark.column;
             if !one.binding.rows.values().any(is_known)
+                && !foreign.contains(one.id.as_str())
                 && (one.change(&plan.name, earlier, &census).is_none()
                     || (only.is_some() && one.is_new()))
             {
@@ -86,15 +98,8 @@ pub fn bind_tenants(session: &Session, only: Option<&str>) -> Result<(), Error> 
                 let binding = found
                     .entry(one.tenant.name.as_str())
                     .or_insert_with(|| one.binding.clone());
-                let row = BoundRow { database, mark };
-                let mut others = binding.clone();
-                others.rows.retain(|name, _| {
-                    *name != plan.name && plans.iter().any(|one| one.name == *name)
-                });
-                // The first run of the plan then stops the tenant.
-                if !one.meets_stranger(&others, &plan.name, &row, &census) {
-                    binding.bind(plan.name.clone(), row);
-                }
+                binding.displaced = binding.displaced.take().or(binding.rows.remove(&plan.name));
+                binding.bind(plan.name.clone(), BoundRow { database, mark });
             }
         }
     }

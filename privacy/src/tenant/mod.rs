@@ -26,7 +26,7 @@ use snapshot::{
     writing::{SnapshotWriter, StreamWriter},
 };
 
-pub use census::{Census, CensusRequest, RowMark, RowState, TenantRow};
+pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
 pub use division::{Division, EachTenant, ExportableTable, describe};
 pub use draft::{MapDraft, draft};
 pub use files::{FileClaims, FileDigest, FileDigests, FilePattern, SelectedFiles, Tree};

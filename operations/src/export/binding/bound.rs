@@ -6,7 +6,7 @@ use delivery::{
     account::{Binding, BoundRow, RowChange, tenure},
     roster::Tenant,
 };
-use privacy::tenant::{Census, RowMark, RowState};
+use privacy::tenant::{Census, Likeness, RowMark, RowState};
 use snapshot::clock::now_ms;
 
 /// Time by which an operator may add a tenant before its row exists. No time zone has this offset.
@@ -71,14 +71,14 @@ impl Bound {
         }
     }
 
-    /// Returns true if a database is new to `binding`, and has another customer under the tenant's id, as a second shard would.
-    pub(crate) fn meets_stranger(
+    /// Compares the tenant's row with those in `binding`, if the database is new to it.
+    pub(crate) fn likeness(
         &self,
         binding: &Binding,
         plan: &str,
-        found: &BoundRow,
+        database: &str,
         census: &Census,
-    ) -> bool {
+    ) -> Option<Likeness> {
         // A plan that was removed before its first delivery can have read a database for trials.
         let is_trial = |name: &str| {
             let record = self.tenant.plan(name);
@@ -86,18 +86,16 @@ impl Bound {
         };
         // An empty mark is the operator's consent to the next export without a plan.
         let is_known = binding.rows.iter().any(|(name, row)| {
-            row.database == found.database
+            row.database == database
                 && (name == plan || !is_trial(name))
                 && (row.mark.column.is_some() || (name.is_empty() && plan.is_empty()))
         });
         // An earlier version has delivered without a binding.
         if is_known || (!binding.rows.contains_key(plan) && self.delivered_ms(plan).is_some()) {
-            return false;
+            return None;
         }
-        let mut rows = Vec::from_iter(&binding.rows);
-        rows.retain(|(name, row)| row.mark.column == found.mark.column && !is_trial(name));
-        let is_stranger = |(_, row): &(_, &BoundRow)| census.is_stranger(&found.mark, &row.mark);
-        !rows.is_empty() && rows.iter().all(is_stranger)
+        let rows = binding.rows.iter().filter(|(name, _)| !is_trial(name));
+        census.likeness(&self.id, rows.map(|(_, row)| &row.mark))
     }
 
     /// Returns true if the tenant has only just got its id, so that the present row is its own whatever time it has.

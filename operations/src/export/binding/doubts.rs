@@ -1,10 +1,14 @@
 //! Names the tenants whose ids can belong to other customers in a second database.
 
-use delivery::account::BoundRow;
-use privacy::tenant::Census;
+use std::collections::BTreeSet;
+
+use privacy::tenant::{Census, Likeness};
 
 use super::Bound;
 use crate::{Error, Session, text};
+
+/// Code of the warning.
+pub(crate) const OTHER_CUSTOMERS: &str = "other-customers";
 
 /// Tenants that are bound in another database, by their names.
 #[derive(Default)]
@@ -20,6 +24,7 @@ pub(crate) struct Doubts {
 impl Doubts {
     pub(super) fn find<'a>(
         tenants: impl Iterator<Item = &'a Bound>,
+        strangers: &BTreeSet<&str>,
         plan: &str,
         database: &str,
         census: &Census,
@@ -28,18 +33,12 @@ impl Doubts {
             plan: plan.to_owned(),
             ..Self::default()
         };
-        for bound in tenants.filter(|one| one.binding.loss.is_none()) {
-            let Some(row) = census.find(&bound.id) else {
-                continue;
-            };
-            let found = BoundRow {
-                database: database.to_owned(),
-                mark: row.mark,
-            };
+        for bound in tenants.filter(|one| !one.tenant.has_left) {
             let name = bound.tenant.local_name().to_owned();
-            if bound.meets_stranger(&bound.binding, plan, &found, census) {
+            if strangers.contains(bound.id.as_str()) {
                 doubts.strangers.push(name);
-            } else if is_unconfirmed(bound, plan, &found, census) {
+            } else if bound.binding.loss.is_none() && is_unconfirmed(bound, plan, database, census)
+            {
                 doubts.unconfirmed.push(name);
             }
         }
@@ -51,12 +50,12 @@ impl Doubts {
             (
                 &self.strangers,
                 "seems to read other customers",
-                "their rows have other names than in the database that they are bound to",
+                "the names there differ from those in the earlier database",
             ),
             (
                 &self.unconfirmed,
                 "cannot tell whether it reads the right customers",
-                "their names, UUIDs and times of creation do not prove that these are their rows from another database",
+                "the rows there have too little in common with those in the other database, which does not stop a delivery",
             ),
         ];
         let found = kinds.into_iter().filter(|(names, ..)| !names.is_empty());
@@ -68,7 +67,7 @@ impl Doubts {
             let count = text::tenants(names.len());
             let examples = text::first_few(names.iter().cloned());
             Error::failed(format!(
-                "{reader} {finding} under the ids of {count} ({examples}): {reason}"
+                "{reader} {finding} for {count} ({examples}): {reason}"
             ))
             .with_hint("check the address of the database; a second shard needs its own directory with `--tenants`")
         })
@@ -82,21 +81,49 @@ impl Doubts {
     }
 }
 
-fn is_unconfirmed(bound: &Bound, plan: &str, found: &BoundRow, census: &Census) -> bool {
-    let has_delivery = bound.has_delivery_from(plan, &found.database);
-    let mut others = Vec::from_iter(&bound.binding.rows);
+/// Returns the ids that belong to other customers in a database. If most do, the others need proof, because rows can be alike by chance.
+///
+/// `likeness` returns `None` for a tenant to which the database is not new.
+pub(crate) fn strangers<'a>(
+    tenants: impl IntoIterator<Item = &'a Bound>,
+    census: &Census,
+    likeness: impl Fn(&Bound) -> Option<Likeness>,
+) -> BTreeSet<&'a str> {
+    let mut certain = BTreeSet::new();
+    let mut unproven = Vec::new();
+    let mut count = 0;
+    for bound in tenants.into_iter().filter(|one| census.has(&one.id)) {
+        count += 1;
+        match likeness(bound) {
+            Some(Likeness::Stranger) => certain.extend([bound.id.as_str()]),
+            Some(Likeness::Proven) | None => {}
+            Some(_) => unproven.push(bound.id.as_str()),
+        }
+    }
+    if certain.len() * 2 > count {
+        certain.extend(unproven);
+    }
+    certain
+}
+
+fn is_unconfirmed(bound: &Bound, plan: &str, database: &str, census: &Census) -> bool {
+    let has_delivery = bound.has_delivery_from(plan, database);
     // The row of an ended plan is never read again, so each later rename would raise a doubt.
-    others.retain(|(name, row)| {
+    let others = bound.binding.rows.iter().filter(|(name, row)| {
         let record = bound.tenant.plan(name);
-        row.database != found.database
+        row.database != database
             && (!has_delivery || record.is_some_and(|one| one.promise.is_some()))
     });
-    let is_settled = |(_, row): &(_, &BoundRow)| {
-        // Such a row is delivered only after the operator has accepted it.
-        let is_accepted = has_delivery
-            && row.mark.column == found.mark.column
-            && census.is_stranger(&found.mark, &row.mark);
-        is_accepted || census.is_same_customer(&bound.id, &found.mark, &row.mark)
-    };
-    !others.is_empty() && !others.iter().any(is_settled)
+    let displaced = bound
+        .binding
+        .displaced
+        .iter()
+        .filter(|row| row.database != database && bound.newest_ms().is_none());
+    let rows = others.map(|(_, row)| row).chain(displaced);
+    match census.likeness(&bound.id, rows.map(|row| &row.mark)) {
+        Some(Likeness::Unknown | Likeness::Unclear) => true,
+        // After a delivery, the operator has accepted this row.
+        Some(Likeness::Stranger) => !has_delivery,
+        Some(Likeness::Alike | Likeness::Proven) | None => false,
+    }
 }

@@ -4,6 +4,7 @@
 
 mod bound;
 mod doubts;
+mod own_export;
 mod round;
 
 use std::{collections::BTreeMap, path::Path};
@@ -19,7 +20,8 @@ use privacy::{
 
 pub(crate) use self::{
     bound::{Bound, Predecessors},
-    doubts::Doubts,
+    doubts::{Doubts, OTHER_CUSTOMERS, strangers},
+    own_export::{admit_database, warn_if_unbound},
     round::Bindings,
 };
 use crate::{Error, Session};

@@ -1,8 +1,8 @@
 //! Compares the hosted tenants with their rows in a round, and stops those that have lost them.
 
 use std::{
-    collections::BTreeMap,
-    path,
+    collections::{BTreeMap, BTreeSet},
+    iter, path,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
@@ -121,6 +121,10 @@ impl Bindings {
         census: &Census,
         only: Option<&str>,
     ) -> Result<(), Error> {
+        let strangers = match only {
+            Some(_) => BTreeSet::new(),
+            None => self.strangers(database, census),
+        };
         let mut changed = Vec::new();
         let mut stops = Vec::new();
         for bound in self
@@ -133,10 +137,7 @@ impl Bindings {
                 database: database.to_owned(),
                 mark: row.mark,
             });
-            let is_stranger = binding.loss.is_none()
-                && found
-                    .as_ref()
-                    .is_some_and(|row| bound.meets_stranger(&binding, &self.plan, row, census));
+            let is_stranger = binding.loss.is_none() && strangers.contains(bound.id.as_str());
             // A mistaken export must not stop the plans, because the end of that stop would count as consent.
             if is_stranger
                 && self.plan.is_empty()
@@ -219,15 +220,55 @@ impl Bindings {
 
     /// Returns the doubts about all tenants. Changes nothing.
     pub(crate) fn doubts(&self, database: &str, census: &Census) -> Doubts {
-        Doubts::find(self.tenants.iter(), &self.plan, database, census)
+        let mut strangers = self.strangers(database, census);
+        strangers.extend(self.renamed_together(database, census));
+        Doubts::find(
+            self.tenants.iter(),
+            &strangers,
+            &self.plan,
+            database,
+            census,
+        )
     }
 
-    /// Returns the doubts about the tenants that [`Self::compare`] has admitted to their first delivery from a database.
+    /// Returns the doubts that are new in this round, about the tenants that [`Self::compare`] has admitted.
     pub(crate) fn first_doubts(&self, database: &str, census: &Census) -> Doubts {
+        let renamed = self.renamed_together(database, census);
         let admitted = self.tenants.iter().filter(|one| {
-            !one.has_delivery_from(&self.plan, database) && !self.is_stopped(&one.id)
+            let is_new =
+                !one.has_delivery_from(&self.plan, database) || renamed.contains(one.id.as_str());
+            is_new && !self.is_stopped(&one.id)
         });
-        Doubts::find(admitted, &self.plan, database, census)
+        Doubts::find(admitted, &renamed, &self.plan, database, census)
+    }
+
+    /// Returns the ids with new names at the same address, if most have them. That is a migration, or another database.
+    fn renamed_together(&self, database: &str, census: &Census) -> BTreeSet<&str> {
+        let open = self.tenants.iter().filter(|one| one.binding.loss.is_none());
+        let renamed = super::strangers(open.clone(), census, |one| {
+            let own = one
+                .binding
+                .rows
+                .get(&self.plan)
+                .filter(|row| row.database == database)?;
+            census.likeness(&one.id, iter::once(&own.mark))
+        });
+        if renamed.len() > (open.count() / 2).max(1) {
+            renamed
+        } else {
+            BTreeSet::new()
+        }
+    }
+
+    fn strangers(&self, database: &str, census: &Census) -> BTreeSet<&str> {
+        // A tenant that has lost its row elsewhere says nothing about this database.
+        let voters = self.tenants.iter().filter(|one| {
+            let loss = one.binding.loss.as_ref();
+            loss.is_none_or(|loss| loss.database == database)
+        });
+        super::strangers(voters, census, |one| {
+            one.likeness(&one.binding, &self.plan, database, census)
+        })
     }
 
     pub(crate) fn is_stopped(&self, id: &str) -> bool {
@@ -324,7 +365,7 @@ impl Bindings {
         if is_stranger && loss.change == RowChange::Replaced && !loss.plan.is_empty() {
             let plan = &loss.plan;
             stop.hint = format!(
-                "if the plan {plan} reads the database of other customers, correct it or run `souverain plan remove {plan}`, and only then resume the tenant with `--accept-row`, or all with `--all`; otherwise, {}",
+                "if the plan {plan} reads the database of other customers, correct it or run `souverain plan remove {plan}`, and only then `souverain tenant resume --all --accept-row`; otherwise, {}",
                 stop.hint
             );
         }
@@ -334,6 +375,6 @@ impl Bindings {
 
 fn stranger_reason(id: &str) -> String {
     format!(
-        "in a database at a new address, the id {id:?} belongs to another row, with another name"
+        "in a database at a new address, the id {id:?} seems to belong to another row, with another name or among other customers"
     )
 }

@@ -6,6 +6,23 @@ use std::{collections::HashSet, hash::Hash};
 use super::{Census, RowMark};
 use crate::schema::is_uuid;
 
+const DAY_US: i128 = 24 * 60 * 60 * 1_000_000;
+
+/// Result of comparing two rows. Among several results, the greatest one counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Likeness {
+    /// The rows are in different tables, and give too little evidence.
+    Unknown,
+    /// Most names differ.
+    Stranger,
+    /// The rows are in the same table, and give mixed evidence or none.
+    Unclear,
+    /// The names or the day of creation agree, which can be chance.
+    Alike,
+    /// The rows share a UUID, or an exact time of creation that no other row has.
+    Proven,
+}
+
 /// Names and times of creation that several tenants of a database have, so that they identify none of them.
 #[derive(Debug)]
 pub(super) struct Commonplaces {
@@ -14,28 +31,51 @@ pub(super) struct Commonplaces {
 }
 
 impl Census {
-    /// Returns true if a row of this census and one of another database seem to be two customers.
-    #[must_use]
-    pub fn is_stranger(&self, mark: &RowMark, other: &RowMark) -> bool {
-        let common = &self.commonplaces().names;
-        let names = mark.names().compare(other.names(), common);
-        names.replaced > names.kept && !self.has_proof(mark, other)
+    /// Compares the row of an id with its rows in other databases. Returns `None` if either side has no row.
+    pub fn likeness<'a>(
+        &self,
+        id: &str,
+        others: impl Iterator<Item = &'a RowMark>,
+    ) -> Option<Likeness> {
+        let mut marks = others.peekable();
+        marks.peek()?;
+        let row = self.find(id)?;
+        if is_uuid(id) {
+            return Some(Likeness::Proven);
+        }
+        marks.map(|other| self.likeness_of(&row.mark, other)).max()
     }
 
-    /// Returns true if something shows that the row of an id and one of another database are one customer.
-    #[must_use]
-    pub fn is_same_customer(&self, id: &str, mark: &RowMark, other: &RowMark) -> bool {
-        let common = &self.commonplaces().names;
-        let names = mark.names().compare(other.names(), common);
-        is_uuid(id) || (names.kept > 0 && names.replaced == 0) || self.has_proof(mark, other)
-    }
-
-    fn has_proof(&self, mark: &RowMark, other: &RowMark) -> bool {
-        let has_own_time = mark
+    fn likeness_of(&self, mark: &RowMark, other: &RowMark) -> Likeness {
+        let common = self.commonplaces();
+        let agrees = !mark.contradicts(other);
+        let shared_us = mark
             .earliest_time()
-            .is_some_and(|(time_us, _)| !self.commonplaces().times_us.contains(&time_us));
-        !mark.contradicts(other)
-            && (mark.shares_uuid(other) || (has_own_time && mark.shares_time(other)))
+            .map(|(time_us, _)| time_us)
+            .filter(|time_us| {
+                agrees && mark.shares_time(other) && !common.times_us.contains(time_us)
+            });
+        if mark.shares_uuid(other) || shared_us.is_some_and(|time_us| time_us % DAY_US != 0) {
+            return Likeness::Proven;
+        }
+        let names = mark.names().compare(other.names(), &common.names);
+        // A single name can be a default, such as `tenant-2`, so it does not outweigh another key or time.
+        let has_evidence = shared_us.is_some() || names.kept > usize::from(!agrees);
+        if has_evidence && mark.names().agree_with(other.names()) {
+            return Likeness::Alike;
+        }
+        let [column, other_column] =
+            [mark, other].map(|one| one.column.as_deref().map(str::to_lowercase));
+        let is_same_table = column == other_column;
+        // Another application can well know a customer by another name.
+        let is_comparable = is_same_table || names.replaced > 1;
+        if is_comparable && names.replaced > names.kept + usize::from(shared_us.is_some()) {
+            Likeness::Stranger
+        } else if is_same_table {
+            Likeness::Unclear
+        } else {
+            Likeness::Unknown
+        }
     }
 
     fn commonplaces(&self) -> &Commonplaces {

@@ -13,12 +13,12 @@ use std::{
 use connectors::database::Database;
 use snapshot::{clock::now_ms, progress::Progress};
 
-pub use self::mark::RowMark;
 pub(super) use self::{
     creation::Creation,
     mark::{creation_columns, declares},
 };
 use self::{likeness::Commonplaces, mark::MarkColumns};
+pub use self::{likeness::Likeness, mark::RowMark};
 use super::EachTenant;
 use crate::{
     PrivacyError,
@@ -58,7 +58,7 @@ pub struct Census {
     has_undated_rows: bool,
     /// The two earliest times of creation in ascending order, in microseconds since 1970.
     earliest_us: Vec<i128>,
-    /// Computed on first use, because only a second database needs them.
+    /// Computed on first use, after all rows are read.
     commonplaces: OnceLock<Commonplaces>,
 }
 
@@ -343,7 +343,8 @@ impl Census {
         Ok(())
     }
 
-    fn has(&self, id: &str) -> bool {
+    #[must_use]
+    pub fn has(&self, id: &str) -> bool {
         self.rows_of(id).next().is_some()
     }
 

@@ -126,6 +126,13 @@ impl Names {
         NameCounts { kept, replaced }
     }
 
+    /// Returns true if one row has all names of the other, in any columns.
+    pub(super) fn agree_with(&self, other: &Self) -> bool {
+        let own = self.hashes();
+        let others = other.hashes();
+        own.is_subset(&others) || others.is_subset(&own)
+    }
+
     pub(super) fn hashes(&self) -> HashSet<String> {
         self.0.values().cloned().collect()
     }

@@ -3,8 +3,8 @@
 use super::Service;
 
 const PLAN: &str = "--each-tenant tenants.id --tenants tenants";
-const UNCONFIRMED: &str = "reads the right customers under the ids of 2 tenants (acme, bolt)";
-const STRANGERS: &str = "read other customers under the ids of 2 tenants (acme, bolt)";
+const UNCONFIRMED: &str = "reads the right customers for 2 tenants (acme, bolt)";
+const STRANGERS: &str = "read other customers for 2 tenants (acme, bolt)";
 /// Columns of a table of tenants, and their values in the database `{db}`.
 const FACTS: [(&str, &str); 5] = [
     ("email TEXT", "'n/a'"),
@@ -137,7 +137,7 @@ fn second_database(service: &Service, table: &str, columns: &str, values: &str) 
 
 fn assert_no_doubt(service: &Service, line: &str) {
     let stderr = service.typed(line).succeeded().stderr;
-    assert!(!stderr.contains("under the ids of"), "{line}: {stderr}");
+    assert!(!stderr.contains("customers for"), "{line}: {stderr}");
 }
 
 #[test]
@@ -145,6 +145,11 @@ fn check_names_the_rows_that_show_neither() {
     for (table, columns, values) in [
         ("accounts", "name TEXT", "'us {n}'"),
         ("tenants", "title TEXT", "'us {n}'"),
+        (
+            "tenants",
+            "name TEXT, mail TEXT",
+            "'eu {n}', 'us{n}@example.org'",
+        ),
         ("tenants", "seats INT", "{n}"),
         (
             "tenants",
@@ -208,8 +213,112 @@ fn change_before_the_first_delivery_names_the_other_customers() {
     service
         .typed("plan set eu sources=sqlite:us.db")
         .exited(0, STRANGERS);
+    service.typed("plan check").exited(0, UNCONFIRMED);
     service.typed("plan remove eu --yes").succeeded();
     service
         .typed(&format!("plan add crm sqlite:crm.db {PLAN}"))
-        .exited(0, "under the ids of 2 tenants");
+        .exited(0, STRANGERS);
+}
+
+#[test]
+fn clear_evidence_in_another_table_stops_the_tenants() {
+    for (table, columns, values) in [
+        ("Tenants", "name TEXT", "'us {n}'"),
+        (
+            "accounts",
+            "name TEXT, email TEXT",
+            "'us {n}', 'us{n}@example.org'",
+        ),
+    ] {
+        let service = server(FACTS[4]);
+        service.typed("run eu").succeeded();
+        service
+            .typed(&second_database(&service, table, columns, values))
+            .exited(0, STRANGERS);
+        assert_stops(&service, "run new");
+        service.typed("plan check new").exited(0, STRANGERS);
+    }
+}
+
+#[test]
+fn equal_name_among_other_customers_is_chance() {
+    for first in ["run eu", "plan check"] {
+        let service = server(FACTS[0]);
+        for database in ["eu.db", "us.db"] {
+            service
+                .sandbox
+                .sqlite(database, "INSERT INTO tenants VALUES (3, 'Demo', NULL)");
+        }
+        service.add("demo", "3");
+        service.typed(first).succeeded();
+        let before = service.snapshots("demo");
+        add_plan(&service, "us");
+        assert_stops(&service, "run us");
+        assert_eq!(service.snapshots("demo"), before);
+    }
+}
+
+#[test]
+fn own_plan_of_a_tenant_needs_consent_for_another_customer() {
+    let service = server(FACTS[0]);
+    service.typed("run eu").succeeded();
+    let own = |line: &str| format!("--home tenants/acme {line}");
+    service
+        .typed(&own("export sqlite:crm.db --tenant tenants.id=1"))
+        .succeeded();
+    service
+        .typed(&own("plan add own sqlite:us.db --tenant tenants.id=1"))
+        .succeeded();
+    for line in [
+        "export sqlite:us.db --tenant tenants.id=1",
+        "plan check",
+        "run own",
+    ] {
+        assert_stops(&service, &own(line));
+    }
+    for line in [
+        "plan set own accept-warnings=other-customers",
+        "plan check",
+        "run own",
+    ] {
+        service.typed(&own(line)).succeeded();
+    }
+}
+
+#[test]
+fn check_names_an_own_plan_without_a_binding_or_with_another_id() {
+    let bound = server(FACTS[1]);
+    let unbound = Service::without_tenants();
+    unbound.add("acme", "2");
+    let database = bound.sandbox.path("eu.db");
+    let add = format!(
+        "--home tenants/acme plan add own sqlite:{} --tenant tenants.id=2",
+        database.display()
+    );
+    for (service, text) in [
+        (&bound, "not the id of this tenant"),
+        (&unbound, "cannot see the reuse"),
+    ] {
+        service.typed(&add).succeeded();
+        service
+            .typed("--home tenants/acme plan check")
+            .exited(0, text);
+    }
+}
+
+#[test]
+fn new_names_for_most_tenants_give_one_warning() {
+    let service = server(FACTS[2]);
+    service.typed("run eu").succeeded();
+    service
+        .sandbox
+        .sqlite("eu.db", "UPDATE tenants SET name = 'new' WHERE id = 1");
+    assert_no_doubt(&service, "run eu");
+    service
+        .sandbox
+        .sqlite("eu.db", "UPDATE tenants SET name = 'us ' || id");
+    for line in ["plan check", "run eu"] {
+        service.typed(line).exited(0, STRANGERS);
+    }
+    assert_no_doubt(&service, "run eu");
 }
