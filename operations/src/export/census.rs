@@ -72,7 +72,7 @@ impl Trial {
     }
 
     fn warn_of_doubts(&self, session: &Session) -> Result<(), Error> {
-        self.customers.warn(session)?;
+        self.customers.report(session)?;
         self.unmatched_patterns().try_for_each(|doubt| {
             let hint = doubt.hint().unwrap_or_default();
             session.caution("unworkable-plan", format!("{doubt}; {hint}"))

@@ -166,7 +166,7 @@ impl Options {
                 let (name, census) =
                     tenant.census(session, &mut *database, &request, &bindings.ids(), known)?;
                 bindings.compare(&name, &census, None)?;
-                bindings.first_doubts(&name, &census).warn(session)?;
+                bindings.first_doubts(&name, &census).report(session)?;
                 claims.read(&mut *database, &of_any, trees, &session.progress)?;
             }
             let shares = match example.pattern {

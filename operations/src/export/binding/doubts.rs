@@ -73,7 +73,7 @@ impl Doubts {
         })
     }
 
-    pub(crate) fn warn(&self, session: &Session) -> Result<(), Error> {
+    pub(crate) fn report(&self, session: &Session) -> Result<(), Error> {
         self.findings().try_for_each(|finding| {
             let line = format!("{finding}; {}", finding.hint().unwrap_or_default());
             session.caution("other-customers", text::Printable(&line))
