@@ -206,6 +206,13 @@ impl Tenant {
             None => format!("restore {home} from a backup; {remove}"),
         };
         let (text, hint) = match cause {
+            // An index that is being opened creates its directories again. `mv` would put the home inside them.
+            Cause::HomeGone if self.path.is_dir() => (
+                format!("its home {home} is gone"),
+                format!(
+                    "mount its disk, or move the directory that is in its place aside, and then the home back; {remove}"
+                ),
+            ),
             Cause::HomeGone => (
                 format!("its home {home} is gone"),
                 format!("mount its disk, or move the home back; {remove}"),

@@ -170,7 +170,12 @@ fn roster_lists_the_worst_first_and_a_tenant_sees_only_itself() {
     host.call("POST roster/rows {'tenants':[],'decision':'accept'}")
         .refused(422, "does not fit");
     host.call(decision).ok();
-    host.shell("mv cedar tenants/cedar");
+    // The server leaves this directory if the home vanishes while it opens the index.
+    host.shell("mkdir -p tenants/cedar/index");
+    host.run("run nightly")
+        .failed(1, "is gone")
+        .assert_stderr_has("in its place aside");
+    host.shell("mv tenants/cedar leftover && mv -T cedar tenants/cedar");
     host.cli("run nightly");
     assert_eq!(host.call("GET roster/summary").ok()["healthy"], true);
 }

@@ -381,7 +381,7 @@ fn request_by_id_fails_while_the_home_or_account_of_its_tenant_is_lost() {
     request(1).refused(409, "the tenant north");
     request(2).refused(409, "the tenant south");
     host.cli("tenant set north --id 1");
-    host.shell("mv away tenants/south");
+    host.shell("rm -rf tenants/south && mv -T away tenants/south");
     assert_eq!(request(1).ok()["tenant"], "north");
     assert_eq!(request(2).ok()["tenant"], "south");
 }
