@@ -279,6 +279,17 @@ impl<'a> TenantSource<'a> {
     }
 }
 
+/// Returns the identity of the [`TenantSource`] that a request selects.
+#[must_use]
+pub fn source_identity(database: &Description, request: &Request) -> Vec<u8> {
+    let scope = scope(request.tenant.as_ref(), request.tenant_schema.as_deref());
+    identity(database, &scope)
+}
+
+fn identity(database: &Description, scope: &str) -> Vec<u8> {
+    [&database.identity[..], b"\0", scope.as_bytes()].concat()
+}
+
 /// Names a tenant in the selection of a snapshot.
 fn scope(tenant: Option<&Tenant>, schema: Option<&str>) -> String {
     let tenant = tenant.map(|Tenant { column, value }| format!("{column}={value}"));
@@ -356,12 +367,7 @@ impl Source for TenantSource<'_> {
 
     /// Each tenant is a source of its own, with its own keys, reuse and retention.
     fn identity(&self) -> Vec<u8> {
-        [
-            &self.input.database.description().identity[..],
-            b"\0",
-            self.scope().as_bytes(),
-        ]
-        .concat()
+        identity(self.input.database.description(), &self.scope())
     }
 
     fn part_identity(&self) -> Vec<u8> {

@@ -4,13 +4,14 @@ use connectors::database::Database;
 use delivery::account::{Binding, State};
 use privacy::{
     subset::Request,
-    tenant::{Census, CensusRequest, EachTenant, Likeness},
+    tenant::{Census, CensusRequest, EachTenant, Likeness, source_identity},
 };
+use snapshot::catalog::{self, SourceId};
 
 use super::{OTHER_CUSTOMERS, column_of, database_name, tenant_of};
 use crate::{Error, Session};
 
-/// Fails if the id of the tenant belongs to another customer in this database, and warns if that stays open.
+/// Fails if the id of the tenant belongs to another customer in a new database, and warns if that stays open.
 pub(crate) fn admit_database(
     session: &Session,
     database: &mut dyn Database,
@@ -51,6 +52,11 @@ pub(crate) fn admit_database(
         "check the address of the database; if it is right, use a plan that has {OTHER_CUSTOMERS} in `accept-warnings`"
     );
     match census.likeness(id, rows.values().map(|row| &row.mark)) {
+        // As in a round, new names at an old address can be those of the same customer.
+        Some(Likeness::Stranger) if has_exported(session, database, request)? => session.caution(
+            "other-customers",
+            format!("in this database, the id {id:?} belongs to a row with another name than the server knows, which can be another customer; {hint}"),
+        ),
         Some(Likeness::Stranger) => Err(Error::failed(format!(
             "cannot select the rows of this tenant: in this database, the id {id:?} belongs to a row with another name"
         ))
@@ -73,4 +79,15 @@ pub(crate) fn warn_if_unbound(session: &Session, plan: &str) -> Result<(), Error
         "the plan {plan} cannot see the reuse of an id, or a database of other customers: no plan of the server with `--each-tenant` has bound this tenant to its row"
     );
     session.caution("reuse-unseen", text)
+}
+
+/// Returns true if this home has exported the same tenant from the same address before.
+fn has_exported(
+    session: &Session,
+    database: &dyn Database,
+    request: &Request,
+) -> Result<bool, Error> {
+    let source = SourceId::new(&source_identity(database.description(), request));
+    let store = session.open_store_to_read("look up a source")?;
+    Ok(catalog::source_identity(&store, &source)?.is_some())
 }

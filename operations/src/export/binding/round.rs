@@ -253,7 +253,7 @@ impl Bindings {
                 .filter(|row| row.database == database)?;
             census.likeness(&one.id, iter::once(&own.mark))
         });
-        if renamed.len() > (open.count() / 2).max(1) {
+        if renamed.len() > open.count() / 2 {
             renamed
         } else {
             BTreeSet::new()

@@ -322,3 +322,43 @@ fn new_names_for_most_tenants_give_one_warning() {
     }
     assert_no_doubt(&service, "run eu");
 }
+
+#[test]
+fn new_name_of_the_only_tenant_gives_one_warning() {
+    let shards = server(FACTS[2]);
+    let service = Service::without_tenants();
+    let put =
+        |name| std::fs::copy(shards.sandbox.path(name), service.sandbox.path("eu.db")).unwrap();
+    put("eu.db");
+    service.add("acme", "1");
+    add_plan(&service, "eu");
+    service.typed("run eu").succeeded();
+    put("us.db");
+    for line in ["plan check", "run eu"] {
+        service.typed(line).exited(0, "read other customers for");
+    }
+    assert_no_doubt(&service, "run eu");
+}
+
+#[test]
+fn own_plan_on_a_replica_warns_of_a_new_name_and_goes_on() {
+    let service = server(FACTS[0]);
+    let run = "--home tenants/acme run own";
+    for line in [
+        "run eu",
+        "--home tenants/acme plan add own sqlite:crm.db --tenant tenants.id=1",
+        run,
+    ] {
+        service.typed(line).succeeded();
+    }
+    for database in ["eu.db", "crm.db"] {
+        service
+            .sandbox
+            .sqlite(database, "UPDATE tenants SET name = 'new' WHERE id = 1");
+    }
+    let before = service.snapshots("acme");
+    service
+        .typed(run)
+        .exited(0, "another name than the server knows");
+    assert_ne!(service.snapshots("acme"), before);
+}
