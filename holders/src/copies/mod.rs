@@ -16,7 +16,9 @@ pub use self::{
     copier::{Checked, Copier},
     due::Due,
     ipfs::{KuboHolder, PinHolder, ServiceHolder},
-    storage::{Assignments, Objects, Profiles, endpoint_in, is_damage, profile_in, region_in},
+    storage::{
+        Assignments, Objects, Profiles, RequestFault, endpoint_in, is_damage, profile_in, region_in,
+    },
 };
 pub use crate::holder::{
     Address, AddressError, Bucket, Caller, Cloud, Copied, CopyError, CopyRecord, CopyState, Depth,

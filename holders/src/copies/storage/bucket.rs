@@ -17,7 +17,7 @@ use super::{
     credentials, endpoint_in, region_in,
     route::Route,
     s3::S3,
-    status::{Status, has_code},
+    status::{NoAnswer, Status, has_code},
     transport::Transport,
 };
 use crate::{
@@ -242,7 +242,7 @@ impl BucketClient {
             return Err(StorageError::Request {
                 verb,
                 url,
-                cause: (web::printable(&last) + &proxy.unwrap_or_default()).into(),
+                cause: NoAnswer(web::printable(&last) + &proxy.unwrap_or_default()).into(),
             });
         };
         if status.is_archived() {

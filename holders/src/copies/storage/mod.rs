@@ -27,6 +27,7 @@ pub use self::{
     credentials::{Assignments, Profiles, endpoint_in, profile_in, region_in},
     error::is_damage,
     objects::Objects,
+    status::RequestFault,
 };
 pub(super) use super::StorageError;
 use super::{Address, Environment, Options};

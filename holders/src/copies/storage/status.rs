@@ -17,6 +17,36 @@ const PASSING: [&str; 8] = [
     "TooManyRequests",
 ];
 
+/// Reason for which a request to a bucket failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestFault {
+    Unanswered,
+    /// The server, or a proxy before it, cannot answer now.
+    Outage,
+    /// The bucket or the object does not exist.
+    NotFound,
+}
+
+impl RequestFault {
+    /// Classifies the cause of a failed request. Returns `None` for other refusals, and for other errors.
+    #[must_use]
+    pub fn of(cause: &(dyn Error + 'static)) -> Option<Self> {
+        if cause.is::<NoAnswer>() {
+            return Some(Self::Unanswered);
+        }
+        let status = cause.downcast_ref::<Status>()?;
+        if !status.is_permanent() {
+            return Some(Self::Outage);
+        }
+        (status.code == StatusCode::NOT_FOUND).then_some(Self::NotFound)
+    }
+}
+
+/// Failure of a request that got no usable answer.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct NoAnswer(pub(super) String);
+
 /// Answer of a server that refused a request.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("the server answered {code}{detail}")]

@@ -263,6 +263,10 @@ fn classify(error: StorageError) -> ObjectError {
             };
             (kind, Some(cause))
         }
+        // The kind does not tell these from an outage, so callers need the type.
+        StorageError::WrongKey { .. } | StorageError::Clock { .. } => {
+            (Failure::Unavailable, Some(error.into()))
+        }
         _ => (Failure::Unavailable, None),
     };
     ObjectError {
