@@ -1,6 +1,9 @@
 //! Hints for the errors of the daemon.
 
-use operations::error::advice::{Advice, Explain, NO_HINT, failed};
+use operations::{
+    ErrorCode,
+    error::advice::{Advice, Explain, NO_HINT, failed},
+};
 
 use crate::{daemon::DaemonError, http::HttpError};
 
@@ -15,6 +18,19 @@ impl Explain for DaemonError {
             Self::Federation(cause) => cause.advice(),
             Self::Holder(cause) => cause.advice(),
             Self::Ended => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Start(cause) => cause.code(),
+            Self::Log(cause) => cause.code(),
+            Self::Http(cause) => cause.code(),
+            Self::Sharing(cause) => cause.code(),
+            Self::Federation(cause) => cause.code(),
+            Self::Holder(cause) => cause.code(),
+            Self::Clock(_) => Some(ErrorCode::WrongClock),
+            _ => None,
         }
     }
 }

@@ -102,6 +102,6 @@ pub mod verify;
 mod workers;
 
 pub use cid::Cid;
-pub use error::Error;
+pub use error::{Error, ErrorCode};
 pub use observer::{Observer, Reporter, Silent, Step, Warning};
 pub use session::Session;

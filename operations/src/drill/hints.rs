@@ -6,7 +6,10 @@ use network::lock::StartError;
 use snapshot::{import::ImportError, open::OpenSnapshotError, target::TargetError};
 
 use super::DrillError;
-use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage},
+};
 
 const SCRATCH: &str = "a drill needs about four times the size of the data; `--scratch DIR` chooses another directory";
 const TOOLS: &str = "a drill needs age, zstd and tar, and for databases sqlite3, psql, mysql or mariadb; post-quantum keys need age 1.3";
@@ -73,6 +76,30 @@ impl Explain for DrillError {
                 "check the list of erasures and its key; `--ignore-erasures` drills without it",
             ),
             Self::Timeout { .. } | Self::Interrupted => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Holder { cause, .. } => cause.code(),
+            Self::Node(cause) => cause.code(),
+            Self::Pull(cause) => cause.code(),
+            Self::Store(cause) => cause.code(),
+            Self::Blocks(cause) => cause.code(),
+            Self::Transfer(cause) => cause.code(),
+            Self::Open(cause) => cause.code(),
+            Self::Import(cause) => cause.code(),
+            Self::Contents(cause) => cause.code(),
+            Self::ReadBack(cause) => cause.code(),
+            Self::Source(cause) => cause.code(),
+            Self::UnknownProvider { .. } | Self::UnknownHolder { .. } => {
+                Some(ErrorCode::NoSuchHolder)
+            }
+            Self::NoHolder => Some(ErrorCode::NoSuchSnapshot),
+            Self::UnknownSource { .. } => Some(ErrorCode::NotFound),
+            Self::Server(ScratchError::Missing { .. }) => Some(ErrorCode::MissingProgram),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{error::Error, io};
 
-use super::shortage::Shortage;
+use super::{ErrorCode, shortage::Shortage};
 
 pub const LATER_VERSION: &str = "use a later version of souverain";
 pub const MAKE_ROOM: &str = "free some disk space and run the same command again";
@@ -36,6 +36,12 @@ pub trait Explain: Error {
     /// Returns the kind and hint of this error, or of the cause that explains it.
     fn advice(&self) -> Advice {
         NO_HINT
+    }
+
+    /// Returns the code of this error, or of the cause that explains it. With `None`, the kind decides, and for a failure an
+    /// `io::Error` among the sources.
+    fn code(&self) -> Option<ErrorCode> {
+        None
     }
 }
 
@@ -73,6 +79,10 @@ impl<E: Explain> Explain for Box<E> {
     fn advice(&self) -> Advice {
         (**self).advice()
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        (**self).code()
+    }
 }
 
 impl Explain for io::Error {
@@ -100,5 +110,9 @@ impl Explain for io::Error {
             }
             _ => NO_HINT,
         }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        ErrorCode::of_io(self)
     }
 }

@@ -1,11 +1,16 @@
-//! Errors for people and scripts, with their exit codes and hints.
+//! Errors for people and scripts, with their codes, exit codes and hints.
 
+#[doc(hidden)]
 pub mod advice;
+mod causes;
+mod code;
 mod hints;
 mod redaction;
 mod shortage;
 mod value;
 
+pub use code::ErrorCode;
+#[doc(hidden)]
 pub use redaction::redact;
 pub(crate) use shortage::Shortage;
 pub use value::{EXIT_BUG, Error};

@@ -1,4 +1,4 @@
-//! Error of a use case: a message, its causes and a hint.
+//! Error of a use case: a code, a message, its causes and a hint.
 //!
 //! Every error that implements [`Explain`] converts to a [`Error`], with its exit code and hint.
 
@@ -11,6 +11,8 @@ use std::{
 
 use super::{
     advice::{Advice, ErrorKind, Explain},
+    causes::Causes,
+    code::ErrorCode,
     redaction::redact,
     shortage::Shortage,
 };
@@ -25,21 +27,35 @@ pub const EXIT_BUG: u8 = 255;
 const CAUSES_MAX: usize = 16;
 
 /// Error of a use case, with secrets removed from all texts.
+///
+/// [`code`](Self::code) tells errors apart. `source()` leads through copies of the causes, in which an [`io::Error`] keeps its type
+/// and kind. `Display` prints the causes too, so begin with [`message`](Self::message) if you print the sources yourself.
 #[derive(Clone, Debug)]
 pub struct Error {
     kind: ErrorKind,
+    code: ErrorCode,
     message: String,
-    causes: Vec<String>,
+    causes: Causes,
     hint: Option<String>,
     shortage: Option<Shortage>,
 }
 
 impl Error {
     fn new(kind: ErrorKind, message: impl fmt::Display) -> Self {
+        let code = match kind {
+            ErrorKind::Failed => ErrorCode::Failed,
+            ErrorKind::OverQuota => ErrorCode::OverQuota,
+            ErrorKind::Usage => ErrorCode::Usage,
+            ErrorKind::Unverified => ErrorCode::Unverified,
+            ErrorKind::BrokenPipe => ErrorCode::OutputClosed,
+            ErrorKind::Interrupted => ErrorCode::Interrupted,
+            ErrorKind::Bug => ErrorCode::Bug,
+        };
         Self {
             kind,
+            code,
             message: redact(message.to_string()),
-            causes: Vec::new(),
+            causes: Causes::default(),
             hint: None,
             shortage: None,
         }
@@ -64,7 +80,9 @@ impl Error {
     pub fn bug(location: &str, panic_message: Option<&str>) -> Self {
         let message = format!("this is a bug in souverain, at {location}");
         let mut error = Self::new(ErrorKind::Bug, message);
-        error.causes.extend(panic_message.map(str::to_owned));
+        if let Some(text) = panic_message {
+            error.causes.push_back(redact(text.to_owned()), None);
+        }
         error.with_hint(
             "please report it with this message, the output of `souverain --version` and the command; data that was \
              already stored is kept",
@@ -76,15 +94,25 @@ impl Error {
         Self::failed(format!("cannot read {}", path.display())).with_cause(cause)
     }
 
-    /// Adds an error and all its sources as causes.
+    /// Adds an error and all its sources as causes. If the code is [`ErrorCode::Failed`], a cause can make it more specific.
     pub fn with_cause(mut self, cause: &(dyn StdError + 'static)) -> Self {
         let chain = std::iter::successors(Some(cause), |&error| error.source());
         for error in chain.take(CAUSES_MAX) {
             self.shortage = self.shortage.or(Shortage::of(error));
+            let of_system = error.downcast_ref::<io::Error>();
+            let of_use_case = error.downcast_ref::<Self>();
+            if self.code == ErrorCode::Failed {
+                let code = of_system.and_then(ErrorCode::of_io);
+                self.code = code.or(of_use_case.map(Self::code)).unwrap_or(self.code);
+            }
             let text = redact(error.to_string());
             // A transparent error has the same text as its source.
-            if self.causes.last() != Some(&text) && self.message != text {
-                self.causes.push(text);
+            if self.causes().last() != Some(&text) && self.message != text {
+                self.causes.push_back(text, of_system);
+            }
+            // The text of such an error already includes its sources.
+            if of_use_case.is_some() {
+                break;
             }
         }
         self
@@ -93,7 +121,13 @@ impl Error {
     /// Puts a message in front of the error, which becomes its first cause.
     pub fn within(mut self, message: impl fmt::Display) -> Self {
         let cause = std::mem::replace(&mut self.message, redact(message.to_string()));
-        self.causes.insert(0, cause);
+        self.causes.push_front(cause);
+        self
+    }
+
+    /// Sets the code. The exit code stays the same.
+    pub fn with_code(mut self, code: ErrorCode) -> Self {
+        self.code = code;
         self
     }
 
@@ -125,12 +159,21 @@ impl Error {
         })
     }
 
+    pub fn code(&self) -> ErrorCode {
+        self.code
+    }
+
+    /// Returns true if the same call can succeed later without a repair.
+    pub fn is_retryable(&self) -> bool {
+        self.code.is_retryable()
+    }
+
     pub fn message(&self) -> &str {
         &self.message
     }
 
     pub fn causes(&self) -> &[String] {
-        &self.causes
+        self.causes.texts()
     }
 
     pub fn hint(&self) -> Option<&str> {
@@ -185,21 +228,26 @@ impl Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
-        self.causes
+        self.causes()
             .iter()
             .try_for_each(|cause| write!(f, ": {cause}"))
     }
 }
 
-impl StdError for Error {}
+impl StdError for Error {
+    fn source(&self) -> Option<&(dyn StdError + 'static)> {
+        self.causes.first()
+    }
+}
 
 impl<E: Explain> From<E> for Error {
     fn from(error: E) -> Self {
         let Advice { kind, hint } = error.advice();
-        let converted = match error.source() {
+        let mut converted = match error.source() {
             Some(cause) => Self::new(kind, &error).with_cause(cause),
             None => Self::new(kind, &error),
         };
+        converted.code = error.code().unwrap_or(converted.code);
         match hint {
             Some(hint) => converted.with_hint(hint),
             None => converted,
@@ -210,6 +258,54 @@ impl<E: Explain> From<E> for Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn sources(error: &Error) -> Vec<&(dyn StdError + 'static)> {
+        std::iter::successors(error.source(), |&cause| cause.source()).collect()
+    }
+
+    #[test]
+    fn sources_are_the_causes_and_keep_the_number_of_a_system_error() {
+        let full = io::Error::from(rustix::io::Errno::NOSPC);
+        let error = Error::failed("inner").with_cause(&full).within("outer");
+        assert_eq!(error.code(), ErrorCode::DiskFull);
+        let [inner, system] = sources(&error)[..] else {
+            panic!("{error:?}")
+        };
+        assert_eq!(error.causes(), [inner.to_string(), system.to_string()]);
+        let number = system.downcast_ref().and_then(io::Error::raw_os_error);
+        assert_eq!(number, full.raw_os_error());
+    }
+
+    #[test]
+    fn error_as_a_cause_passes_on_its_code_and_repeats_no_text() {
+        let denied = io::Error::new(io::ErrorKind::PermissionDenied, "c");
+        let error = Error::failed("a").with_cause(&Error::failed("b").with_cause(&denied));
+        assert_eq!(error.to_string(), "a: b: c");
+        assert_eq!(error.code(), ErrorCode::PermissionDenied);
+        assert_eq!(
+            Error::usage("a").with_cause(&denied).code(),
+            ErrorCode::Usage
+        );
+    }
+
+    #[test]
+    fn sources_keep_no_field_of_the_original() {
+        #[derive(Debug, thiserror::Error)]
+        #[error("refused")]
+        struct Refused {
+            _password: &'static str,
+        }
+
+        let cause = io::Error::other(Refused {
+            _password: "hunter2",
+        });
+        let error = Error::failed("cannot log in").with_cause(&cause);
+        let shown = format!("{error:?} {:?}", sources(&error));
+        assert!(
+            shown.contains("refused") && !shown.contains("hunter2"),
+            "{shown}"
+        );
+    }
 
     #[test]
     fn interruption_says_that_data_is_kept_only_if_the_command_is_resumable() {

@@ -15,6 +15,7 @@ use snapshot::{
 use store::Store;
 
 use crate::{
+    ErrorCode,
     erasures::Erased,
     error::advice::{Advice, Explain},
     restore::{Checked, Sequence},
@@ -41,6 +42,15 @@ impl Explain for MigrateError {
             Self::Import(cause) => cause.advice(),
             Self::ReadBack(cause) => cause.advice(),
             Self::Blocks(cause) => cause.advice(),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Pull(cause) => cause.code(),
+            Self::Import(cause) => cause.code(),
+            Self::ReadBack(cause) => cause.code(),
+            Self::Blocks(cause) => cause.code(),
         }
     }
 }

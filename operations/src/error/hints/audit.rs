@@ -3,7 +3,10 @@
 use audit::AuditError;
 use snapshot::places::PlacesError;
 
-use crate::error::advice::{Advice, Explain, failed, unverified};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, failed, unverified},
+};
 
 const EDIT: &str = "correct the file; docs/audit.md describes it";
 
@@ -27,6 +30,23 @@ impl Explain for AuditError {
             Self::Attachment { .. } => unverified("`souverain audit` makes a new audit"),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Home(error) => error.code(),
+            Self::Store(error) => error.code(),
+            Self::Catalog(error) => error.code(),
+            Self::Keyring(error) => error.code(),
+            Self::Sharing(error) => error.code(),
+            Self::Log(error) => error.code(),
+            Self::Copies(error) => error.code(),
+            Self::Places(error) => error.code(),
+            Self::Unverified(error) => error.code(),
+            Self::Read { cause, .. } => cause.code(),
+            Self::Settings { .. } => Some(ErrorCode::InvalidSettings),
+            Self::Attachment { .. } => Some(ErrorCode::Damaged),
+        }
+    }
 }
 
 impl Explain for PlacesError {
@@ -34,6 +54,13 @@ impl Explain for PlacesError {
         match self {
             Self::Io { cause, .. } => cause.advice(),
             Self::Invalid { .. } => failed(EDIT),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Io { cause, .. } => cause.code(),
+            Self::Invalid { .. } => Some(ErrorCode::InvalidSettings),
         }
     }
 }

@@ -2,7 +2,10 @@
 
 use holders::copies::{AddressError, Cloud, CopyError, StorageError};
 
-use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage},
+};
 
 impl Explain for CopyError {
     fn advice(&self) -> Advice {
@@ -39,6 +42,26 @@ impl Explain for CopyError {
             Self::Address(cause) => cause.advice(),
             Self::Storage(cause) => cause.advice(),
             Self::Interrupted => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Peer(cause) => cause.code(),
+            Self::Store(cause) => cause.code(),
+            Self::Catalog(cause) => cause.code(),
+            Self::Transfer(cause) => cause.code(),
+            Self::Ipfs(cause) => cause.code(),
+            Self::Log(cause) => cause.code(),
+            Self::Io { cause, .. } => cause.code(),
+            Self::Address(cause) => cause.code(),
+            Self::Storage(cause) => cause.code(),
+            Self::Unknown(_) => Some(ErrorCode::NoSuchHolder),
+            Self::Exists(_) => Some(ErrorCode::NameTaken),
+            Self::NotListed(_) => Some(ErrorCode::NoSuchSnapshot),
+            Self::Missing(_) | Self::Damaged(_) | Self::DamagedBlock(_) => Some(ErrorCode::Damaged),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }
@@ -98,6 +121,23 @@ impl Explain for StorageError {
             ),
             Self::TooManyFiles => failed("pass an address with a longer prefix"),
             Self::Locked(_) | Self::Interrupted => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Credentials { .. }
+            | Self::NoCredentials(_)
+            | Self::Incomplete(_)
+            | Self::WrongKey { .. } => Some(ErrorCode::LoginRefused),
+            Self::Denied { .. } => Some(ErrorCode::PermissionDenied),
+            Self::Request { cause, .. } => super::database::code_of_request(&**cause),
+            Self::Unmounted(_) => Some(ErrorCode::NoSuchFile),
+            Self::Clock { .. } => Some(ErrorCode::WrongClock),
+            Self::Changed(_) => Some(ErrorCode::Damaged),
+            Self::Io { cause, .. } => cause.code(),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }

@@ -5,7 +5,10 @@ use ::delivery::{
     format::{ticket::TicketError, wire::Refusal},
 };
 
-use crate::error::advice::{Advice, Explain, LATER_VERSION, NO_HINT, failed, unverified, usage};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, LATER_VERSION, NO_HINT, failed, unverified, usage},
+};
 
 const NEW_TICKET: &str = "ask the operator for a new ticket";
 
@@ -44,6 +47,37 @@ impl Explain for DeliveryError {
                 "tell the operator, who may have restored an old backup; `souverain log bundle --origin NAME FILE` writes the missing entries",
             ),
             Self::Statement(_) | Self::Seal(_) | Self::Random | Self::Interrupted => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Home(error) => error.code(),
+            Self::Store(error) => error.code(),
+            Self::Catalog(error) => error.code(),
+            Self::Transfer(error) => error.code(),
+            Self::Log(error) => error.code(),
+            Self::Bundle(error) => error.code(),
+            Self::Recipients(error) => error.code(),
+            Self::Erasures(error) => error.code(),
+            Self::Copy(error) => error.code(),
+            Self::Start(error) => error.code(),
+            Self::Io { cause, .. } => cause.code(),
+            Self::Ticket(TicketError::LaterVersion) => Some(ErrorCode::LaterVersion),
+            Self::Damaged(_) | Self::Refused(Refusal::Damaged) => Some(ErrorCode::Damaged),
+            Self::NotAllowed { .. } => Some(ErrorCode::Conflict),
+            Self::UnknownFingerprint(_) => Some(ErrorCode::NotFound),
+            Self::Unreachable(_) => Some(ErrorCode::Unreachable),
+            Self::Refused(
+                Refusal::Unknown | Refusal::Expired | Refusal::Revoked | Refusal::Used,
+            ) => Some(ErrorCode::TicketRefused),
+            Self::Refused(Refusal::Busy) => Some(ErrorCode::Busy),
+            Self::Refused(Refusal::Gone) => Some(ErrorCode::NoSuchSnapshot),
+            Self::Refused(Refusal::Recipients) => Some(ErrorCode::InvalidKey),
+            Self::Forked => Some(ErrorCode::LogForked),
+            Self::RolledBack { .. } => Some(ErrorCode::LogBehind),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }

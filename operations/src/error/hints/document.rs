@@ -2,7 +2,10 @@
 
 use connectors::document::DocumentError;
 
-use crate::error::advice::{Advice, Explain, LATER_VERSION, failed, unverified};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, LATER_VERSION, failed, unverified},
+};
 
 impl Explain for DocumentError {
     fn advice(&self) -> Advice {
@@ -22,6 +25,17 @@ impl Explain for DocumentError {
             Self::Folder { .. } => failed(
                 "nothing was changed; import the snapshot itself, or restore it to a folder again",
             ),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Io { cause, .. } => cause.code(),
+            Self::Malformed { .. } | Self::Truncated { .. } | Self::Folder { .. } => {
+                Some(ErrorCode::MalformedInput)
+            }
+            Self::LaterVersion { .. } => Some(ErrorCode::LaterVersion),
+            _ => None,
         }
     }
 }

@@ -3,7 +3,10 @@
 use holders::holding::PeerError;
 use network::control::hold::Refusal;
 
-use crate::error::advice::{Advice, Explain, failed, unverified, usage};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, failed, unverified, usage},
+};
 
 impl Explain for PeerError {
     fn advice(&self) -> Advice {
@@ -41,6 +44,25 @@ impl Explain for PeerError {
             Self::Random => failed("run the command again"),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Refused(refusal) => refusal.code(),
+            Self::Prune(cause) => cause.code(),
+            Self::Start(cause) => cause.code(),
+            Self::Agent(cause) => cause.code(),
+            Self::Pull(cause) => cause.code(),
+            Self::Federation(cause) => cause.code(),
+            Self::Home(cause) => cause.code(),
+            Self::NotMember(_) => Some(ErrorCode::NoSuchPeer),
+            Self::Unreachable(_) | Self::Stalled => Some(ErrorCode::Unreachable),
+            Self::NoIdentity => Some(ErrorCode::WrongKey),
+            Self::DamagedRecords | Self::Store { .. } | Self::Account(_) => {
+                Some(ErrorCode::Damaged)
+            }
+            _ => None,
+        }
+    }
 }
 
 impl Explain for Refusal {
@@ -68,5 +90,16 @@ impl Explain for Refusal {
                 "tell its operator; the output of the peer's agent names the cause"
             }
         })
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Stranger | Self::NoQuota | Self::Frozen => Some(ErrorCode::PermissionDenied),
+            Self::OverQuota { .. } | Self::TooMany => Some(ErrorCode::OverQuota),
+            Self::NotHeld => Some(ErrorCode::NoSuchSnapshot),
+            Self::Busy => Some(ErrorCode::Busy),
+            Self::DiskFull => Some(ErrorCode::DiskFull),
+            _ => None,
+        }
     }
 }

@@ -15,8 +15,11 @@ use snapshot::{
     rewrite::RewriteError,
 };
 
-use crate::error::advice::{
-    Advice, Explain, LATER_VERSION, NO_HINT, OTHER_COPY, failed, unverified, usage,
+use crate::{
+    ErrorCode,
+    error::advice::{
+        Advice, Explain, LATER_VERSION, NO_HINT, OTHER_COPY, failed, unverified, usage,
+    },
 };
 
 impl Explain for HomeError {
@@ -26,6 +29,28 @@ impl Explain for HomeError {
             Self::Store(cause) => cause.advice(),
             Self::Io { cause, .. } => cause.advice(),
             _ => self.hint().map_or(NO_HINT, failed),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Recipients(cause) => cause.code(),
+            Self::Store(cause) => cause.code(),
+            Self::Io { cause, .. } => cause.code(),
+            Self::Initialised { .. } => Some(ErrorCode::HomeExists),
+            Self::NotInitialised { .. }
+            | Self::Moved { .. }
+            | Self::BrokenLink { .. }
+            | Self::IncompleteCopy { .. } => Some(ErrorCode::NoHome),
+            Self::Occupied { .. } => Some(ErrorCode::TargetExists),
+            Self::Destination { .. } => Some(ErrorCode::UnsuitableTarget),
+            Self::UnknownVersion { .. } => Some(ErrorCode::LaterVersion),
+            Self::Permissions { .. } | Self::NoPermissions { .. } => {
+                Some(ErrorCode::UnsafePermissions)
+            }
+            Self::Owner { .. } => Some(ErrorCode::PermissionDenied),
+            Self::Damaged { .. } => Some(ErrorCode::Damaged),
+            _ => None,
         }
     }
 }
@@ -41,6 +66,20 @@ impl Explain for IdentityError {
             _ => self.hint().map_or(NO_HINT, failed),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Unreadable { cause, .. }
+            | Self::Encrypted {
+                cause: DecryptError::Io(cause),
+                ..
+            } => cause.code(),
+            Self::Missing { .. } | Self::NoPassphrase { .. } => Some(ErrorCode::MissingKey),
+            Self::WrongPassphrase { .. } => Some(ErrorCode::WrongKey),
+            Self::PluginMissing { .. } => Some(ErrorCode::MissingProgram),
+            _ => Some(ErrorCode::InvalidKey),
+        }
+    }
 }
 
 impl Explain for RecipientError {
@@ -53,6 +92,16 @@ impl Explain for RecipientError {
             _ => self.hint().map_or(NO_HINT, failed),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Unreadable { cause, .. } => cause.code(),
+            Self::None => Some(ErrorCode::MissingKey),
+            Self::PluginMissing { .. } => Some(ErrorCode::MissingProgram),
+            Self::Line { cause, .. } => cause.code(),
+            _ => Some(ErrorCode::InvalidKey),
+        }
+    }
 }
 
 impl Explain for KeyringError {
@@ -63,6 +112,17 @@ impl Explain for KeyringError {
             Self::Seal(cause) => cause.advice(),
             Self::Capsule(cause) => cause.advice(),
             _ => self.hint().map_or(NO_HINT, failed),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            Self::Recipients(cause) => cause.code(),
+            Self::Seal(cause) => cause.code(),
+            Self::Capsule(cause) => cause.code(),
+            Self::Damaged { .. } => Some(ErrorCode::Damaged),
+            _ => None,
         }
     }
 }
@@ -78,6 +138,22 @@ impl Explain for RecipientsError {
             Self::Seal(cause) => cause.advice(),
             Self::Damaged(_) | Self::PathIndex(_) | Self::Contents(_) => unverified(OTHER_COPY),
             _ => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Open(cause) => cause.code(),
+            Self::Keyring(cause) => cause.code(),
+            Self::Store(cause) => cause.code(),
+            Self::Catalog(cause) => cause.code(),
+            Self::Blocks(cause) => cause.code(),
+            Self::Seal(cause) => cause.code(),
+            Self::Unlisted { .. } => Some(ErrorCode::NoSuchSnapshot),
+            Self::Damaged(_) | Self::PathIndex(_) => Some(ErrorCode::Damaged),
+            Self::Contents(cause) => cause.code(),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }
@@ -104,6 +180,18 @@ impl Explain for RewriteError {
             Self::Store(cause) => cause.advice(),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Copy { cause, .. } => cause.code(),
+            Self::Forget(cause) => cause.code(),
+            Self::Catalog(cause) => cause.code(),
+            Self::Store(cause) => cause.code(),
+            Self::BadCopy { .. } => Some(ErrorCode::Damaged),
+            Self::Changed => Some(ErrorCode::ChangedMeanwhile),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for RecipientSealError {
@@ -114,11 +202,27 @@ impl Explain for RecipientSealError {
             Self::TooLarge { .. } => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Recipients(cause) => cause.code(),
+            Self::Seal(cause) => cause.code(),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for SecretFileError {
     fn advice(&self) -> Advice {
         failed(self.hint())
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Io { cause, .. } => cause.code(),
+            Self::Permissions { .. } => Some(ErrorCode::UnsafePermissions),
+            Self::Malformed { .. } => Some(ErrorCode::InvalidKey),
+        }
     }
 }
 
@@ -128,6 +232,13 @@ impl Explain for SealError {
             Self::Compress(cause) | Self::Write(cause) => cause.advice(),
             // A broken pipe to a plugin must not be taken for a closed standard output, which is not reported.
             Self::Encrypt(_) => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Compress(cause) | Self::Write(cause) => cause.code(),
+            _ => None,
         }
     }
 }
@@ -147,6 +258,19 @@ impl Explain for OpenError {
             _ => unverified(OTHER_COPY),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::NoMatchingIdentity
+            | Self::Decrypt(
+                DecryptError::NoMatchingKeys
+                | DecryptError::DecryptionFailed
+                | DecryptError::KeyDecryptionFailed,
+            ) => Some(ErrorCode::WrongKey),
+            Self::Decrypt(DecryptError::PluginResolve(_)) => Some(ErrorCode::MissingProgram),
+            _ => Some(ErrorCode::Damaged),
+        }
+    }
 }
 
 impl Explain for CapsuleError {
@@ -155,6 +279,14 @@ impl Explain for CapsuleError {
             Self::Open(cause) => cause.advice(),
             Self::FutureVersion => failed(LATER_VERSION),
             Self::Malformed { .. } => unverified(OTHER_COPY),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Open(cause) => cause.code(),
+            Self::FutureVersion => Some(ErrorCode::LaterVersion),
+            Self::Malformed { .. } => Some(ErrorCode::Damaged),
         }
     }
 }

@@ -13,7 +13,10 @@ use tlog::{
     PublishLogError, SourceError, VerifyError, details::DetailsError,
 };
 
-use crate::error::advice::{Advice, Explain, LATER_VERSION, NO_HINT, failed, unverified, usage};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, LATER_VERSION, NO_HINT, failed, unverified, usage},
+};
 
 const DAMAGED_EVIDENCE: &str = "the file is damaged or was changed: ask for another copy";
 const DAMAGED_COPY: &str = "this copy is damaged or was changed: check another copy, and keep this one until you know the cause";
@@ -67,6 +70,31 @@ impl Explain for LogError {
             _ => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            Self::Key(cause) => cause.code(),
+            Self::Details(cause) => cause.code(),
+            Self::Federation(cause) => cause.code(),
+            Self::Policy(PolicyFileError::Policy { error, .. }) => error.code(),
+            Self::Policy(PolicyFileError::Read { cause, .. }) | Self::NotWritable { cause } => {
+                cause.code()
+            }
+            Self::Chain(_)
+            | Self::Keys { .. }
+            | Self::Entry { .. }
+            | Self::Checkpoint(_)
+            | Self::Missing => Some(ErrorCode::Damaged),
+            Self::Behind { .. } | Self::Copied | Self::Paused | Self::ClaimedNewer { .. } => {
+                Some(ErrorCode::LogBehind)
+            }
+            Self::Forked { .. } => Some(ErrorCode::LogForked),
+            Self::OtherKey { .. } | Self::OtherRecovery => Some(ErrorCode::WrongKey),
+            Self::NoKey { .. } | Self::NoRecovery { .. } => Some(ErrorCode::MissingKey),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for DetailsError {
@@ -86,6 +114,20 @@ impl Explain for DetailsError {
             Self::Detail(_) | Self::Missing { .. } => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            Self::Recipients(cause) => cause.code(),
+            Self::Seal(cause) => cause.code(),
+            Self::Home(cause) => cause.code(),
+            Self::Write { cause, .. } | Self::Io { cause, .. } => cause.code(),
+            Self::Damaged { .. } => Some(ErrorCode::Damaged),
+            Self::Open { .. } => Some(ErrorCode::WrongKey),
+            Self::Missing { .. } => Some(ErrorCode::NotFound),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for ForgetError {
@@ -98,6 +140,14 @@ impl Explain for ForgetError {
             Self::Log(cause) => cause.advice(),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Log(cause) => cause.code(),
+            Self::Unknown(_) => Some(ErrorCode::NotFound),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for ArchiveLogError {
@@ -106,6 +156,14 @@ impl Explain for ArchiveLogError {
             Self::Log(cause) => cause.advice(),
             Self::Details(cause) => cause.advice(),
             _ => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Log(cause) => cause.code(),
+            Self::Details(cause) => cause.code(),
+            _ => None,
         }
     }
 }
@@ -119,6 +177,15 @@ impl Explain for PublishLogError {
             Self::Tile(_) | Self::Build(_) => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Log(cause) => cause.code(),
+            Self::Store(cause) => cause.code(),
+            Self::Sharing(cause) => cause.code(),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for ProveError {
@@ -128,6 +195,16 @@ impl Explain for ProveError {
             Self::Proof(cause) => cause.advice(),
             Self::NoAction { .. } => failed("`souverain log show --about CID` lists the entries"),
             Self::NotFound { .. } | Self::Beyond { .. } => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Log(cause) => cause.code(),
+            Self::Proof(cause) => cause.code(),
+            Self::NoAction { .. } | Self::NotFound { .. } | Self::Beyond { .. } => {
+                Some(ErrorCode::NotFound)
+            }
         }
     }
 }
@@ -142,6 +219,15 @@ impl Explain for SourceError {
             _ => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            Self::Blocks(cause) => cause.code(),
+            Self::Io { cause, .. } | Self::Threads(cause) => cause.code(),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for VerifyError {
@@ -154,6 +240,17 @@ impl Explain for VerifyError {
             Self::OtherKey { .. } | Self::OtherCheckpointKey { .. } => unverified(OTHER_KEY),
             Self::Interrupted => NO_HINT,
             _ => unverified(DAMAGED_COPY),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Source(cause) => cause.code(),
+            Self::OtherLog { .. } | Self::OtherKey { .. } | Self::OtherCheckpointKey { .. } => {
+                Some(ErrorCode::WrongKey)
+            }
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }
@@ -173,6 +270,13 @@ impl Explain for ProofError {
             _ => unverified(DAMAGED_EVIDENCE),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Policy(cause) => cause.code(),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for BundleFileError {
@@ -188,6 +292,19 @@ impl Explain for BundleFileError {
             }
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Log(cause) => cause.code(),
+            Self::Bundle(cause) => cause.code(),
+            Self::Details(cause) => cause.code(),
+            Self::Write(cause) | Self::Read { cause, .. } => cause.code(),
+            Self::Car(_) | Self::Block { .. } | Self::Entry { .. } | Self::CutOff { .. } => {
+                Some(ErrorCode::Damaged)
+            }
+            _ => None,
+        }
+    }
 }
 
 impl Explain for BundleError {
@@ -198,6 +315,15 @@ impl Explain for BundleError {
             Self::OtherKey { .. } => unverified(OTHER_KEY),
             Self::Policy(cause) => cause.advice(),
             _ => unverified(DAMAGED_EVIDENCE),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Policy(cause) => cause.code(),
+            Self::LaterVersion { .. } => Some(ErrorCode::LaterVersion),
+            Self::OtherLog { .. } | Self::OtherKey { .. } => Some(ErrorCode::WrongKey),
+            _ => None,
         }
     }
 }
@@ -219,6 +345,15 @@ impl Explain for PolicyError {
             ),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::TooLong | Self::Line { .. } | Self::Key { .. } | Self::NoQuorum => {
+                Some(ErrorCode::InvalidSettings)
+            }
+            _ => None,
+        }
+    }
 }
 
 impl Explain for PolicyFileError {
@@ -233,6 +368,15 @@ impl Explain for PolicyFileError {
             Self::Url { .. } => usage(
                 "write a witness as `witness NAME VKEY URL`; the URL is the part before /add-checkpoint",
             ),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Write { cause, .. } => cause.code(),
+            Self::Policy { error, .. } => error.code(),
+            Self::NotText { .. } | Self::Url { .. } => Some(ErrorCode::InvalidSettings),
+            _ => None,
         }
     }
 }

@@ -10,7 +10,10 @@ use network::{
 };
 use snapshot::federation::{FederationError, InviteError};
 
-use crate::error::advice::{Advice, Explain, NO_HINT, failed, over_quota, unverified, usage};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, NO_HINT, failed, over_quota, unverified, usage},
+};
 
 const NOT_SHARED: &str = "on the node that has the snapshot, run `souverain share CID --with PEER`; `souverain agent status` \
      prints the PEER of this node. A gateway serves only snapshots that are shared with `public`";
@@ -28,6 +31,15 @@ impl Explain for StartError {
             Self::Node(cause) => cause.advice(),
             Self::Store(cause) => cause.advice(),
             Self::Io { cause, .. } | Self::Threads(cause) => cause.advice(),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Node(cause) => cause.code(),
+            Self::Store(cause) => cause.code(),
+            Self::Io { cause, .. } | Self::Threads(cause) => cause.code(),
+            Self::Running { .. } => Some(ErrorCode::HomeLocked),
         }
     }
 }
@@ -58,6 +70,14 @@ impl Explain for NodeError {
             Self::Noise(_) | Self::Tls(_) | Self::Random => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Resolver(cause) | Self::Mdns(cause) => cause.code(),
+            Self::Clock { .. } => Some(ErrorCode::WrongClock),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for SharingError {
@@ -65,6 +85,13 @@ impl Explain for SharingError {
         match self {
             Self::Store(cause) => cause.advice(),
             _ => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            _ => None,
         }
     }
 }
@@ -88,6 +115,15 @@ impl Explain for FederationError {
             Self::Full => failed("remove a member first, with `souverain peer remove`"),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Io { cause, .. } => cause.code(),
+            Self::Malformed { .. } => Some(ErrorCode::InvalidSettings),
+            Self::NameTaken(_) => Some(ErrorCode::NameTaken),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for PullerError {
@@ -96,6 +132,14 @@ impl Explain for PullerError {
             Self::Start(cause) => cause.advice(),
             Self::Pull(cause) => cause.advice(),
             Self::Agent(cause) => cause.advice(),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Start(cause) => cause.code(),
+            Self::Pull(cause) => cause.code(),
+            Self::Agent(cause) => cause.code(),
         }
     }
 }
@@ -126,6 +170,21 @@ impl Explain for PullError {
             _ => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            Self::Handover(cause) => cause.code(),
+            Self::Gateways(cause) => cause.code(),
+            Self::Unreachable { .. } | Self::Stalled { .. } => Some(ErrorCode::Unreachable),
+            Self::Missing { .. } | Self::NoProvider { .. } | Self::NotSnapshot { .. } => {
+                Some(ErrorCode::NoSuchSnapshot)
+            }
+            Self::Car(_) => Some(ErrorCode::Damaged),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for GatewaysError {
@@ -151,6 +210,22 @@ impl Explain for ControlError {
                 failed("check the agent with `souverain agent status`, and restart it if it hangs")
             }
             Self::Interrupted => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Io(_)
+            | Self::Failed {
+                kind: FailureKind::Unreachable,
+                ..
+            } => Some(ErrorCode::Unreachable),
+            Self::Failed {
+                kind: FailureKind::Missing,
+                ..
+            } => Some(ErrorCode::NoSuchSnapshot),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }

@@ -7,7 +7,10 @@ use holders::{
     pinning::{PinningError, ServiceError},
 };
 
-use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage},
+};
 
 const KUBO_ADDRESS: &str = "pass the address of its RPC API, which `ipfs config Addresses.API` prints: `--backend kubo=http://127.0.0.1:5001`";
 const SERVICE_URL: &str =
@@ -47,6 +50,24 @@ impl Explain for KuboError {
                 "`souverain pin list` shows the pins of this home; souverain does not remove others",
             ),
             Self::Client(_) | Self::Interrupted => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Transfer(cause) => cause.code(),
+            Self::Pull(cause) => cause.code(),
+            Self::Blocks(cause) => cause.code(),
+            Self::Thread(cause) => cause.code(),
+            Self::Unreachable { .. }
+            | Self::Broken { .. }
+            | Self::CutOff { .. }
+            | Self::Stalled { .. } => Some(ErrorCode::Unreachable),
+            Self::Refused { .. } => Some(ErrorCode::LoginRefused),
+            Self::Damaged { .. } | Self::Incomplete { .. } => Some(ErrorCode::Damaged),
+            Self::NotPinned { .. } => Some(ErrorCode::NoSuchSnapshot),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }
@@ -89,6 +110,19 @@ impl Explain for PinningError {
             Self::Client(_) | Self::Interrupted => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Service(cause) => cause.code(),
+            Self::Token { cause, .. } => cause.code(),
+            Self::Unreachable { .. } => Some(ErrorCode::Unreachable),
+            Self::Refused { .. } => Some(ErrorCode::LoginRefused),
+            Self::NotYet { .. } => Some(ErrorCode::Busy),
+            Self::NotPinned { .. } => Some(ErrorCode::NoSuchSnapshot),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for ServiceError {
@@ -112,6 +146,17 @@ impl Explain for ServiceError {
             Self::TooMany => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Token(cause) => cause.code(),
+            Self::Io { cause, .. } => cause.code(),
+            Self::Known { .. } => Some(ErrorCode::NameTaken),
+            Self::Unknown { .. } => Some(ErrorCode::NoSuchHolder),
+            Self::Damaged { .. } => Some(ErrorCode::Damaged),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for IpfsError {
@@ -133,6 +178,18 @@ impl Explain for IpfsError {
             ),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Kubo(cause) => cause.code(),
+            Self::Service(cause) => cause.code(),
+            Self::Cluster(cause) => cause.code(),
+            Self::Sharing(cause) => cause.code(),
+            Self::SecretFile(cause) => cause.code(),
+            Self::Fetch(_) | Self::NoNode => Some(ErrorCode::Unreachable),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for ClusterError {
@@ -149,6 +206,15 @@ impl Explain for ClusterError {
             ),
             Self::Client(_) => failed("run the same command again"),
             Self::Interrupted => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Unreachable(_) => Some(ErrorCode::Unreachable),
+            Self::Refused { .. } => Some(ErrorCode::LoginRefused),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }

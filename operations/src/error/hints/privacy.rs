@@ -2,7 +2,10 @@
 
 use privacy::PrivacyError;
 
-use crate::error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, NO_HINT, failed, unverified, usage},
+};
 
 /// Maximum number of different hints for a list of problems.
 const HINTS_MAX: usize = 6;
@@ -44,6 +47,19 @@ impl Explain for PrivacyError {
                 "set TMPDIR to a directory with free space; it gets only keyed hashes and numbers",
             ),
             Self::Random => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Source(error) => error.code(),
+            Self::File { cause, .. } => cause.code(),
+            Self::Home(error) => error.code(),
+            Self::Encrypt(error) => error.code(),
+            Self::Rules(_) | Self::NoPath(_) => Some(ErrorCode::InvalidRules),
+            Self::ForeignRows { .. } => Some(ErrorCode::ForeignRows),
+            Self::Leak { .. } => Some(ErrorCode::Leak),
+            _ => None,
         }
     }
 }

@@ -2,7 +2,10 @@
 
 use holders::recovery::RecoveryError;
 
-use crate::error::advice::{Advice, Explain, failed, unverified, usage};
+use crate::{
+    ErrorCode,
+    error::advice::{Advice, Explain, failed, unverified, usage},
+};
 
 const NEW_LOG: &str = "without `--recovery-key`, the new home begins a new log";
 
@@ -33,6 +36,18 @@ impl Explain for RecoveryError {
             Self::Forked => unverified(format!(
                 "somebody has misused the key of the log; {NEW_LOG}"
             )),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Copy(cause) => cause.code(),
+            Self::Open(cause) => cause.code(),
+            Self::Home(cause) => cause.code(),
+            Self::Log(cause) => cause.code(),
+            Self::Occupied(_) => Some(ErrorCode::TargetExists),
+            Self::Forked => Some(ErrorCode::LogForked),
+            _ => None,
         }
     }
 }

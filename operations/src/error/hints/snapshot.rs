@@ -20,6 +20,7 @@ use store::{COPY_SPACE_MIN, StoreError};
 use tlog::statement::migration::StatementError;
 
 use crate::{
+    ErrorCode,
     error::advice::{
         Advice, Explain, LATER_VERSION, MAKE_ROOM, NO_HINT, OTHER_COPY, failed, over_quota,
         unverified, usage,
@@ -58,6 +59,21 @@ impl Explain for StoreError {
             _ => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Io { cause, .. } => cause.code(),
+            Self::InUse { .. } => Some(ErrorCode::HomeLocked),
+            Self::Missing { .. } => Some(ErrorCode::NoHome),
+            Self::Clock => Some(ErrorCode::WrongClock),
+            Self::Full { .. } | Self::LogFull { .. } => Some(ErrorCode::DiskFull),
+            Self::Schema { .. } => Some(ErrorCode::LaterVersion),
+            Self::OverQuota { .. } => Some(ErrorCode::OverQuota),
+            Self::ArchiveMissing { .. } => Some(ErrorCode::NoSuchFile),
+            Self::Damaged { .. } | Self::DamagedBlock { .. } => Some(ErrorCode::Damaged),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for CatalogError {
@@ -65,6 +81,13 @@ impl Explain for CatalogError {
         match self {
             Self::Store(cause) => cause.advice(),
             Self::Malformed { .. } => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            Self::Malformed { .. } => Some(ErrorCode::Damaged),
         }
     }
 }
@@ -75,6 +98,14 @@ impl Explain for ForgetError {
             Self::Store(cause) => cause.advice(),
             Self::Catalog(cause) => cause.advice(),
             Self::Keyring(cause) => cause.advice(),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            Self::Catalog(cause) => cause.code(),
+            Self::Keyring(cause) => cause.code(),
         }
     }
 }
@@ -97,6 +128,18 @@ impl Explain for PruneError {
             Self::Roots(_) | Self::Interrupted => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            Self::Catalog(cause) => cause.code(),
+            Self::Keyring(cause) => cause.code(),
+            Self::Temporary(cause) => cause.code(),
+            Self::Incomplete { .. } => Some(ErrorCode::Damaged),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for BlocksError {
@@ -110,6 +153,17 @@ impl Explain for BlocksError {
             Self::Holder { .. } => failed("run the command again, or read `--from` another holder"),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Store(cause) => cause.code(),
+            Self::Folder(cause) => cause.code(),
+            Self::Car { cause, .. } => cause.code(),
+            Self::Io { cause, .. } => cause.code(),
+            Self::NoRoot { .. } => Some(ErrorCode::Damaged),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for SnapshotFolderError {
@@ -117,6 +171,13 @@ impl Explain for SnapshotFolderError {
         match self {
             Self::Io { cause, .. } => cause.advice(),
             Self::TooLarge { .. } | Self::Build(_) => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Io { cause, .. } => cause.code(),
+            _ => None,
         }
     }
 }
@@ -152,6 +213,31 @@ impl Explain for SourceError {
             _ => self.hint().map_or(NO_HINT, failed),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Snapshot(error) => error.code(),
+            Self::Io { cause, .. } => cause.code(),
+            Self::Rows(error) => match error.downcast_ref::<privacy::PrivacyError>() {
+                Some(error) => error.code(),
+                None => error
+                    .downcast_ref()
+                    .and_then(connectors::document::DocumentError::code),
+            },
+            Self::Malformed { .. } | Self::Dialect { .. } | Self::EmptyInput => {
+                Some(ErrorCode::MalformedInput)
+            }
+            Self::NoTable { .. } => Some(ErrorCode::NoSuchTable),
+            Self::NoListedPath { .. } => Some(ErrorCode::NoSuchFile),
+            Self::Database { .. }
+                if connectors::servers().any(|server| server.lacks_database(self)) =>
+            {
+                Some(ErrorCode::NoSuchDatabase)
+            }
+            Self::Database { cause, .. } => Some(super::database::code(&**cause)),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for ExportError {
@@ -165,6 +251,20 @@ impl Explain for ExportError {
             Self::KeysDestroyed => failed("run the same command again; it uses new keys"),
             Self::Car(cause) => cause.advice(),
             _ => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Source(cause) => cause.code(),
+            Self::Seal(cause) => cause.code(),
+            Self::Store(cause) => cause.code(),
+            Self::Catalog(cause) => cause.code(),
+            Self::Keyring(cause) => cause.code(),
+            Self::Car(cause) => cause.code(),
+            Self::KeysDestroyed => Some(ErrorCode::ChangedMeanwhile),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }
@@ -184,6 +284,18 @@ impl Explain for ContentsError {
                 None => failed("`souverain ls` lists the files of a snapshot"),
             },
             Self::Interrupted => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Blocks(cause) => cause.code(),
+            Self::Damaged(_) | Self::Malformed { .. } | Self::Links { .. } => {
+                Some(ErrorCode::Damaged)
+            }
+            Self::NoMatch { .. } => Some(ErrorCode::NoSuchFile),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }
@@ -228,6 +340,23 @@ impl Explain for ImportError {
                 "after solving the problem, restore the missing sources with `--source NAME`",
             ),
             Self::Interrupted => NO_HINT,
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Blocks(cause) => cause.code(),
+            Self::Contents(cause) => cause.code(),
+            Self::Target(cause) => cause.code(),
+            Self::Damaged(_) | Self::SchemaDamaged(_) => Some(ErrorCode::Damaged),
+            Self::UnknownName { what: "stream", .. } => Some(ErrorCode::NoSuchTable),
+            Self::UnknownName { .. } => Some(ErrorCode::NotFound),
+            Self::SeveralSources { .. }
+            | Self::UnfitForDirectory { .. }
+            | Self::SharedDirectory { .. } => Some(ErrorCode::UnsuitableTarget),
+            Self::PartlyDone { .. } => Some(ErrorCode::PartlyRestored),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+            _ => None,
         }
     }
 }
@@ -289,6 +418,34 @@ impl Explain for TargetError {
             Self::UnknownEngine(_) => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Io { cause, .. } => cause.code(),
+            Self::NotEmpty(_)
+            | Self::DatabaseNotEmpty(_)
+            | Self::TableNotEmpty(_)
+            | Self::NotDirectory(_)
+            | Self::IsDirectory(_)
+            | Self::SideFile(_)
+            | Self::InTheWay { .. } => Some(ErrorCode::TargetExists),
+            Self::Unsuitable(_)
+            | Self::OtherSchema(_)
+            | Self::OtherTables { .. }
+            | Self::Overlap(_)
+            | Self::Protected { .. }
+            | Self::Referenced { .. }
+            | Self::PowerfulRole { .. }
+            | Self::GrantsOfExisting => Some(ErrorCode::UnsuitableTarget),
+            Self::NoSpace { .. } => Some(ErrorCode::DiskFull),
+            Self::UnknownEngine(_) => Some(ErrorCode::LaterVersion),
+            Self::Content { cause, .. } if cause.kind() != io::ErrorKind::OutOfMemory => {
+                Some(ErrorCode::Damaged)
+            }
+            Self::Database { cause, .. } => Some(super::database::code(&**cause)),
+            _ => None,
+        }
+    }
 }
 
 impl Explain for OpenSnapshotError {
@@ -307,6 +464,18 @@ impl Explain for OpenSnapshotError {
             Self::Malformed { cause, .. } => cause.advice(),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Blocks(cause) => cause.code(),
+            Self::Layout { cause, .. } => cause.code(),
+            Self::Capsule { cause, .. } => cause.code(),
+            Self::Manifest { cause, .. } => cause.code(),
+            Self::Malformed { cause, .. } => cause.code(),
+            Self::NoCapsule { .. } | Self::NoPassphrase { .. } => Some(ErrorCode::MissingKey),
+            Self::WrongPassphrase { .. } => Some(ErrorCode::WrongKey),
+        }
+    }
 }
 
 impl Explain for TransferError {
@@ -323,6 +492,20 @@ impl Explain for TransferError {
             Self::Interrupted => NO_HINT,
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Blocks(cause) => cause.code(),
+            Self::Write { cause, .. } => cause.code(),
+            Self::Car(cause) => cause.code(),
+            Self::Store(cause) => cause.code(),
+            Self::Catalog(cause) => cause.code(),
+            Self::Target(cause) => cause.code(),
+            Self::Damaged { .. } => Some(ErrorCode::Damaged),
+            Self::NotEmpty { .. } => Some(ErrorCode::TargetExists),
+            Self::Interrupted => Some(ErrorCode::Interrupted),
+        }
+    }
 }
 
 impl Explain for StatementError {}
@@ -330,6 +513,10 @@ impl Explain for StatementError {}
 impl Explain for Damage {
     fn advice(&self) -> Advice {
         unverified(OTHER_COPY)
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        Some(ErrorCode::Damaged)
     }
 }
 
@@ -340,6 +527,13 @@ impl Explain for ManifestError {
             _ => unverified(
                 "ask the creator of the snapshot for another one; souverain does not write such manifests",
             ),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::FutureVersion => Some(ErrorCode::LaterVersion),
+            _ => None,
         }
     }
 }
@@ -355,6 +549,17 @@ impl Explain for CarError {
                 unverified(UNDAMAGED_FILE)
             }
             Self::Io(cause) => cause.advice(),
+        }
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Io(cause) => cause.code(),
+            Self::Header { .. } => Some(ErrorCode::MalformedInput),
+            Self::Version { .. } => Some(ErrorCode::LaterVersion),
+            Self::CutOff { .. } | Self::Section { .. } | Self::Block { .. } => {
+                Some(ErrorCode::Damaged)
+            }
         }
     }
 }
