@@ -13,7 +13,7 @@ use serde::Serialize;
 use snapshot::home::Home;
 
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     plan::{self, Plan},
     text::{Printable, tenants},
 };
@@ -131,6 +131,7 @@ impl<'a> Search<'a> {
         {
             return Err(
                 Error::usage(format!("there is no tenant {} with an id", Printable(name)))
+                    .with_code(ErrorCode::NoSuchTenant)
                     .with_hint("`souverain tenant list` prints the tenants"),
             );
         }

@@ -6,7 +6,7 @@ use connectors::files::bucket::{BucketError, Buckets};
 use holders::copies::{Address, Objects, Options, Settings};
 use snapshot::{home::Home, objects::ObjectStore};
 
-use crate::{Error, Session, copy::StorageOptions};
+use crate::{Error, ErrorCode, Session, copy::StorageOptions};
 
 /// Returns the access to the buckets of one use case. The credentials are read only if a bucket is opened.
 pub(crate) fn access(session: &Session, storage: &StorageOptions) -> Result<Buckets, Error> {
@@ -55,7 +55,8 @@ pub(crate) fn explain(session: &Session, buckets: &Buckets, error: Error) -> Err
         "" => again.to_owned(),
         hint => format!("{hint}; {again}"),
     };
-    error.with_hint(hint)
+    // The same call would now find a target that is not empty, so the error must not be retryable.
+    error.with_code(ErrorCode::PartlyRestored).with_hint(hint)
 }
 
 /// Returns the addresses of the folders in which buckets hold the copies of a home.

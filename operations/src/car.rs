@@ -18,7 +18,7 @@ use snapshot::{
 use store::Store;
 
 use crate::{
-    Error, Session, car_part, history,
+    Error, ErrorCode, Session, car_part, history,
     input::{KeyOptions, SnapshotRef},
     output_file::OutputFile,
     session::{refuse_log, resolve_and_hold},
@@ -138,6 +138,7 @@ pub(crate) fn replace_copy(
                 path.display()
             );
             return Err(Error::failed(message)
+                .with_code(ErrorCode::TargetExists)
                 .with_hint("choose another path for the copies, or move the file away"));
         }
     }
@@ -256,7 +257,7 @@ fn import_files(
 /// Returns an error for a root that is not listed, or for files without any root.
 fn refusal(unlisted: Option<(Cid, Unlisted)>) -> Error {
     let Some((root, reason)) = unlisted else {
-        return Error::unverified("the files complete no snapshot").with_hint(format!(
+        return Error::unverified("the files complete no snapshot").with_code(ErrorCode::Damaged).with_hint(format!(
             "their blocks were imported: now import the other files of the snapshot; {DELETED_LATER}"
         ));
     };
@@ -265,7 +266,9 @@ fn refusal(unlisted: Option<(Cid, Unlisted)>) -> Error {
         Unlisted::Malformed(_) => format!("snapshot {root} is malformed: {reason}"),
         _ => format!("{root} is not a snapshot: {reason}"),
     };
-    Error::unverified(error).with_hint(advice(&root, &reason))
+    Error::unverified(error)
+        .with_code(ErrorCode::Damaged)
+        .with_hint(advice(&root, &reason))
 }
 
 /// Warns of received data that no prune keeps.

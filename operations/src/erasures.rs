@@ -17,7 +17,7 @@ use snapshot::{
 };
 
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     input::{KeyOptions, Located, SnapshotInput},
     settings::{InvalidOption, conflict, text},
     text::Printable,
@@ -177,6 +177,7 @@ impl Erasures {
             true => Ok(()),
             false => Err(
                 Error::failed("a person was erased while the snapshot was read")
+                    .with_code(ErrorCode::ChangedMeanwhile)
                     .with_hint("the database is unchanged; run the command again"),
             ),
         }
@@ -370,6 +371,6 @@ fn read_only_file(
 }
 
 fn not_a_list() -> Error {
-    Error::unverified("the list of erasures is damaged, or is no such list")
+    Error::unverified("the list of erasures is damaged, or is no such list").with_code(ErrorCode::Damaged)
         .with_hint("`souverain subject erasures FILE` writes the list; a snapshot of it must contain nothing else")
 }

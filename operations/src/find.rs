@@ -10,7 +10,7 @@ use snapshot::{
 };
 
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     input::{KeyOptions, path_pattern},
     place::{Place, PlaceOptions},
     text::{Printable, short_cid},
@@ -181,5 +181,9 @@ fn fail_without_match(
             );
         }
     }
-    Err(Error::failed(format!("no file in the snapshots matches {pattern}")).with_hint(hint))
+    Err(
+        Error::failed(format!("no file in the snapshots matches {pattern}"))
+            .with_code(ErrorCode::NoSuchFile)
+            .with_hint(hint),
+    )
 }

@@ -8,7 +8,7 @@ use snapshot::{access, catalog, transfer};
 use store::Store;
 
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     input::SnapshotRef,
     output_file::OutputFile,
     session::{refuse_log, resolve_and_hold},
@@ -74,11 +74,13 @@ fn capsule_file(store: &Store, root: &Cid, path: &std::path::Path) -> Result<Out
     let kept = access::kept_capsule(store, root)?.filter(|_| erasable);
     let Some(capsule) = kept else {
         return Err(
-            Error::failed(format!("this home has no capsule for {root}")).with_hint(
-                "leave out `--capsule` for a portable snapshot, whose folder contains its \
+            Error::failed(format!("this home has no capsule for {root}"))
+                .with_code(ErrorCode::MissingKey)
+                .with_hint(
+                    "leave out `--capsule` for a portable snapshot, whose folder contains its \
                  capsule; the capsule of an erasable snapshot is only in the home that \
                  exported it",
-            ),
+                ),
         );
     };
     let mut file = OutputFile::create(path)?;

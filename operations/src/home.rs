@@ -10,7 +10,7 @@ use network::control::Client;
 use protocol::log::entry::Action;
 use snapshot::home::{Home, relocation::Relocation};
 
-use crate::{Error, Session};
+use crate::{Error, ErrorCode, Session};
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]
@@ -66,6 +66,7 @@ impl Options {
         if Client::connect(&home).is_some() {
             return Err(
                 Error::failed("cannot move the home while its agent is running")
+                    .with_code(ErrorCode::HomeLocked)
                     .with_hint("stop `souverain agent run`, and start it again after the move"),
             );
         }

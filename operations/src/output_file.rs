@@ -9,7 +9,7 @@ use std::{
 use snapshot::disk::{deletion::refuse_home, durable_file, staging::StagingDirectory};
 use tempfile::NamedTempFile;
 
-use crate::Error;
+use crate::{Error, ErrorCode};
 
 /// New file that is written in a staging directory beside its final path.
 #[derive(Debug)]
@@ -51,7 +51,9 @@ impl OutputFile {
         if is_missing(directory) {
             let (path, directory) = (path.display(), directory.display());
             let message = format!("cannot write {path}: there is no directory {directory}");
-            return Err(Error::failed(message).with_hint("create the directory first"));
+            return Err(Error::failed(message)
+                .with_code(ErrorCode::NoSuchFile)
+                .with_hint("create the directory first"));
         }
         let staging = StagingDirectory::create(directory, "file")
             .map_err(|cause| cannot_write(path, &cause))?;
@@ -123,6 +125,7 @@ fn is_missing(directory: &Path) -> bool {
 
 fn exists(path: &Path) -> Error {
     Error::failed(format!("{} already exists", path.display()))
+        .with_code(ErrorCode::TargetExists)
         .with_hint("pass another path, or delete the file first")
 }
 

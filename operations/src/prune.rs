@@ -14,7 +14,7 @@ use snapshot::{
 use store::{COPY_SPACE_MIN, Store};
 
 use crate::{
-    Error, Session, copy, erased_keys,
+    Error, ErrorCode, Session, copy, erased_keys,
     input::Percentage,
     repair::{Repaired, repair_snapshots},
     text::Size,
@@ -141,6 +141,7 @@ pub(crate) fn free(
         "the disk is too full to free {} more",
         Size(pruned.lacks_space)
     ))
+    .with_code(ErrorCode::DiskFull)
     .with_hint(format!(
         "run `souverain prune` again when {} are free on the disk of the home",
         Size(COPY_SPACE_MIN)

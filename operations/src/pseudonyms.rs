@@ -4,7 +4,7 @@ use privacy::domain;
 use protocol::log::entry::Action;
 use snapshot::name::Name;
 
-use crate::{Error, Session};
+use crate::{Error, ErrorCode, Session};
 
 /// Destruction of the key of a domain that exists.
 pub struct Planned<'a> {
@@ -25,6 +25,7 @@ pub fn prepare_destruction<'a>(session: &'a Session, name: &'a Name) -> Result<P
         true => Ok(Planned { session, name }),
         false => Err(
             Error::failed(format!("this home has no pseudonym domain {name}"))
+                .with_code(ErrorCode::NotFound)
                 .with_hint("`souverain pseudonyms list` lists the domains"),
         ),
     }

@@ -9,7 +9,7 @@ use holders::{
 use serde::Serialize;
 use snapshot::home::Home;
 
-use crate::{Error, Session};
+use crate::{Error, ErrorCode, Session};
 
 /// Result of the repair of one snapshot.
 #[derive(Clone, Debug, Serialize)]
@@ -93,6 +93,7 @@ pub(crate) fn repair_held(
                     result = Err(Error::unverified(
                         "a copy that this node holds for a peer is damaged",
                     )
+                    .with_code(ErrorCode::Damaged)
                     .with_hint("run the same command again when its owner is online"));
                 }
             }

@@ -13,7 +13,7 @@ use serde::Serialize;
 use snapshot::name::Name;
 use store::Store;
 
-use crate::{Error, Session, input::SnapshotRef, settings::text, text::as_text};
+use crate::{Error, ErrorCode, Session, input::SnapshotRef, settings::text, text::as_text};
 
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -187,6 +187,7 @@ impl Options {
                 return Err(Error::usage(format!(
                     "there is no group {group}, and no peer has this name"
                 ))
+                .with_code(ErrorCode::NoSuchPeer)
                 .with_hint(format!(
                     "`souverain group {group} --add PEER` creates the group"
                 )));

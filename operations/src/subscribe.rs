@@ -22,7 +22,7 @@ use snapshot::home::{Home, write_private};
 use zeroize::Zeroizing;
 
 use crate::{
-    Error, Session, forget::RuleOptions, init, input::KeyOptions, settings::Settings,
+    Error, ErrorCode, Session, forget::RuleOptions, init, input::KeyOptions, settings::Settings,
     subscribed_keys, text::Printable,
 };
 
@@ -212,13 +212,16 @@ pub(crate) fn matching(home: &Home, name: Option<&str>) -> Result<Vec<Subscripti
     all.retain(|one| name.is_none_or(|name| one.has_name(name)));
     match (all.is_empty(), name) {
         (false, _) => Ok(all),
-        (true, None) => Err(Error::failed("this home has no subscription").with_hint(
-            "`souverain subscribe - < ticket` subscribes with a ticket of the operator",
-        )),
+        (true, None) => Err(Error::failed("this home has no subscription")
+            .with_code(ErrorCode::NotFound)
+            .with_hint(
+                "`souverain subscribe - < ticket` subscribes with a ticket of the operator",
+            )),
         (true, Some(name)) => Err(Error::failed(format!(
             "this home has no subscription {}",
             Printable(name)
         ))
+        .with_code(ErrorCode::NotFound)
         .with_hint("`souverain status` lists the subscriptions")),
     }
 }

@@ -11,7 +11,7 @@ use snapshot::{
 use zeroize::Zeroizing;
 
 use super::open_home;
-use crate::{Error, Session, input::KeyOptions};
+use crate::{Error, ErrorCode, Session, input::KeyOptions};
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]
@@ -58,13 +58,14 @@ impl Options {
         }
         let file = self.file.display();
         if opened.is_empty() {
-            return Err(Error::unverified(format!("{file} does not decrypt the exports of this home"))
+            return Err(Error::unverified(format!("{file} does not decrypt the exports of this home")).with_code(ErrorCode::WrongKey)
                 .with_hint("the copy must belong to a recipient in recipients.txt in the home; keep the original until a copy passes"));
         }
         if !self.has_all_keys(home, &copy)? {
             return Err(Error::unverified(format!(
                 "{file} lacks a key that the identity in the home has"
             ))
+            .with_code(ErrorCode::WrongKey)
             .with_hint(
                 "copy the whole file identity.txt to a new path: it can contain several keys",
             ));

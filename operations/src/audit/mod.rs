@@ -18,7 +18,7 @@ use snapshot::{clock, home::Home};
 
 use self::files::ReportFiles;
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     hosted::{Hosted, Needs},
     plan::{self, LastRun},
 };
@@ -126,7 +126,7 @@ pub fn show(
     let home = &open_home(session)?;
     let audit = RecordedAudit::find(home, digest)?;
     let audit = audit.ok_or_else(|| {
-        Error::failed("the log has no such audit").with_hint(
+        Error::failed("the log has no such audit").with_code(ErrorCode::NotFound).with_hint(
             "`souverain log show --action audit` lists the audits, and `souverain audit` makes one",
         )
     })?;

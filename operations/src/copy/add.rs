@@ -7,7 +7,7 @@ use protocol::{bitswap::Schedule, log::entry::Action};
 use snapshot::{disk::deletion, home::Home, name::Name};
 
 use super::{Event, Holder, OnEvent, StorageOptions, storage::is_s3};
-use crate::{Error, Session, input::Age};
+use crate::{Error, ErrorCode, Session, input::Age};
 
 /// Holder to add. Options that are `None` keep their values if the holder exists.
 #[derive(Clone, Debug, clap::Args)]
@@ -105,6 +105,7 @@ impl Options {
         if let Some(peer) = text.strip_prefix("peer:") {
             let invite = session.find_peer(peer)?.ok_or_else(|| {
                 Error::usage(format!("{text} is not a member of the federation"))
+                    .with_code(ErrorCode::NoSuchPeer)
                     .with_hint("`souverain peer add INVITE --name NAME` adds a member")
             })?;
             return Ok(Address::Peer(invite.peer));

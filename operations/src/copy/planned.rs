@@ -7,7 +7,7 @@ use std::path::Path;
 use snapshot::name::Name;
 use toml_edit::{Document, Item, Value};
 
-use crate::{Error, plans_file};
+use crate::{Error, ErrorCode, plans_file};
 
 /// Returns pairs of a plan and a holder.
 pub(super) fn holders(home: &Path) -> Result<Vec<(String, Name)>, Error> {
@@ -18,6 +18,7 @@ pub(super) fn holders(home: &Path) -> Result<Vec<(String, Name)>, Error> {
             "cannot tell whether copies are missing: {} is not valid TOML",
             path.display()
         ))
+        .with_code(ErrorCode::InvalidSettings)
         .with_hint("`souverain plan check` names the mistake")
     })?;
     let mut pairs = Vec::new();

@@ -5,7 +5,7 @@ use serde::Serialize;
 use snapshot::{home::Home, name::Name};
 
 use super::{Event, OnEvent, for_each_holder, open, send_wanted, test_tenants};
-use crate::{Error, Session, hosted::Hosted};
+use crate::{Error, ErrorCode, Session, hosted::Hosted};
 
 /// Holders to check.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -71,7 +71,9 @@ impl Options {
 }
 
 pub(super) fn no_holders() -> Error {
-    Error::failed("this home has no holders").with_hint("`souverain copy add` adds one")
+    Error::failed("this home has no holders")
+        .with_code(ErrorCode::NoSuchHolder)
+        .with_hint("`souverain copy add` adds one")
 }
 
 pub(super) fn test_holder(
@@ -102,6 +104,7 @@ pub(super) fn verdict(name: &Name, is_intact: bool) -> Result<(), Error> {
     Err(Error::unverified(format!(
         "{name} had lost or damaged copies; they are complete again"
     ))
+    .with_code(ErrorCode::Damaged)
     .with_hint(format!(
         "find out why; `souverain copy test {name} --all` checks every block"
     )))

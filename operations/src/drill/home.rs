@@ -22,7 +22,7 @@ use store::Store;
 use tlog::{CopyKind, statement::stored};
 
 use super::{Added, Drill, Holder, HolderNames};
-use crate::{Error, input::Age};
+use crate::{Error, ErrorCode, input::Age};
 
 /// Knowledge of a home, which is empty if there is none.
 #[derive(Default)]
@@ -96,6 +96,7 @@ impl<'a> Known<'a> {
         }
         let Some(home) = self.home else {
             return Err(Error::usage("there is no home, and no holder was named")
+                .with_code(ErrorCode::NoHome)
                 .with_hint("pass `--from` with a CAR file, a directory, a gateway or a peer"));
         };
         let copies = tlog::copies(home, &BTreeSet::from([*root]))?.into_iter();

@@ -13,7 +13,7 @@ use super::{
     phases::{self, Findings, Request},
 };
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     erasures::ErasureOptions,
     input::{Age, KeyOptions, SnapshotRef, TimeLimit, read_signed},
     pull::read_swarm_key,
@@ -203,7 +203,7 @@ impl Options {
         let own_identity = usable.filter(|_| !self.keys.is_any_given());
         let own_identity_file = own_identity.and_then(Home::identity_path);
         if !self.keys.is_any_given() && own_identity_file.is_none() {
-            return Err(Error::usage("the drill has no key").with_hint("pass `--identity FILE`; in a plan, set `identity` in its table `drill` in plans.toml, or remove that table"));
+            return Err(Error::usage("the drill has no key").with_code(ErrorCode::MissingKey).with_hint("pass `--identity FILE`; in a plan, set `identity` in its table `drill` in plans.toml, or remove that table"));
         }
         let mut identity_files = self.keys.files();
         identity_files.extend(

@@ -15,7 +15,7 @@ use snapshot::{
 };
 
 use super::{FileReport, OnEvent, Options, report};
-use crate::{Error, Session, own_sql, temporary_snapshot::encrypt, text::Printable};
+use crate::{Error, ErrorCode, Session, own_sql, temporary_snapshot::encrypt, text::Printable};
 
 impl Options {
     /// Writes a file for each table, and completes the entry of the log.
@@ -37,7 +37,9 @@ impl Options {
             || path.is_file()
         {
             let message = format!("{} already exists", path.display());
-            return Err(Error::failed(message).with_hint("name a new or empty directory"));
+            return Err(Error::failed(message)
+                .with_code(ErrorCode::TargetExists)
+                .with_hint("name a new or empty directory"));
         }
         let (started, origin) = (Instant::now(), self.origin(session, home));
         let (blocks, snapshot) = self.with_only_source(session, home, on_event, |source, _| {

@@ -13,7 +13,7 @@ use store::Store;
 
 use super::{Decision, Options, doubts, held, series};
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     export::spared,
     input::SnapshotRef,
     text::{Printable, SourceLabels},
@@ -98,6 +98,7 @@ impl Options {
             if !forget::is_forgettable(store, root)? {
                 return Err(
                     Error::failed(format!("{root} is not the CID of a snapshot"))
+                        .with_code(ErrorCode::NoSuchSnapshot)
                         .with_hint("`souverain list` lists the snapshots; nothing was forgotten"),
                 );
             }

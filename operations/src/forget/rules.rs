@@ -8,7 +8,7 @@ use snapshot::{
 };
 
 use crate::{
-    Error,
+    Error, ErrorCode,
     input::Age,
     settings::{InvalidOption, text},
     text::Printable,
@@ -100,7 +100,9 @@ impl RuleOptions {
             }
         };
         let message = format!("no snapshot has the tag {}", Printable(unknown));
-        Err(Error::failed(message).with_hint(Printable(&hint)))
+        Err(Error::failed(message)
+            .with_code(ErrorCode::NoSuchSnapshot)
+            .with_hint(Printable(&hint)))
     }
 
     /// Returns the rules for all snapshots, or for those with a tag.

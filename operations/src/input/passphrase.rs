@@ -7,7 +7,7 @@ use snapshot::keys::Passphrase;
 use zeroize::Zeroizing;
 
 use super::secrets;
-use crate::{Error, Reporter};
+use crate::{Error, ErrorCode, Reporter};
 
 /// Maximum length of a passphrase, in bytes.
 const PASSPHRASE_LEN_MAX: usize = 4096;
@@ -34,7 +34,9 @@ pub fn choose(file: Option<&Path>, reporter: &Reporter) -> Result<Passphrase, Er
         None => {
             let first = ask(reporter, "New passphrase: ")?;
             if *first != *ask(reporter, "Repeat the passphrase: ")? {
-                return Err(Error::failed("the two passphrases differ"));
+                return Err(
+                    Error::failed("the two passphrases differ").with_code(ErrorCode::InvalidKey)
+                );
             }
             first.as_str().into()
         }
@@ -91,7 +93,7 @@ pub fn read_without_prompt(file: Option<&Path>) -> Result<Option<Passphrase>, Er
         Ok(text) => require_nonempty(Zeroizing::new(text).as_str().into()).map(Some),
         Err(std::env::VarError::NotPresent) => Ok(None),
         Err(std::env::VarError::NotUnicode(_)) => {
-            Err(Error::failed(format!("{VARIABLE} is not UTF-8")))
+            Err(Error::failed(format!("{VARIABLE} is not UTF-8")).with_code(ErrorCode::InvalidKey))
         }
     }
 }
@@ -130,6 +132,7 @@ fn first_line(path: &Path, bytes: &[u8]) -> Result<Passphrase, Error> {
 pub(super) fn ask(reporter: &Reporter, question: &str) -> Result<Zeroizing<String>, Error> {
     reporter.observer().passphrase(question).map_err(|cause| {
         Error::failed("cannot ask for the passphrase without a terminal")
+            .with_code(ErrorCode::MissingKey)
             .with_cause(&cause)
             .with_hint(format!("set {VARIABLE} or pass `--passphrase-file FILE`"))
     })
@@ -143,7 +146,7 @@ fn require_nonempty(passphrase: Passphrase) -> Result<Passphrase, Error> {
 }
 
 fn empty() -> Error {
-    Error::failed("the passphrase is empty")
+    Error::failed("the passphrase is empty").with_code(ErrorCode::InvalidKey)
 }
 
 #[cfg(test)]

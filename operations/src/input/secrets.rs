@@ -2,7 +2,7 @@
 
 use std::{ffi::OsStr, io, path::Path};
 
-use crate::Error;
+use crate::{Error, ErrorCode};
 
 /// Texts that only secret keys contain: PEM keys, log keys, keys of private networks, and tickets.
 const KEY_MARKS: [&str; 4] = [
@@ -25,6 +25,7 @@ pub fn require_file<'a>(option: &str, path: &'a Path) -> Result<&'a Path, Error>
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Err(Error::failed(format!(
             "the file given with `{option}` does not exist"
         ))
+        .with_code(ErrorCode::MissingKey)
         .with_hint("check the path")),
         Err(cause) => Err(Error::failed(format!("cannot open the file of `{option}`"))
             .with_cause(&cause)

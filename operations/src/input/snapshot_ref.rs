@@ -13,7 +13,7 @@ use snapshot::catalog::{self, ListedSnapshot};
 use store::Store;
 
 use super::source_ref::SourceRef;
-use crate::Error;
+use crate::{Error, ErrorCode};
 
 /// Start of the CIDs of all snapshots, which an abbreviated CID can leave out.
 pub const CID_START: &str = "bafybei";
@@ -65,7 +65,9 @@ impl SnapshotRef {
         if tagged > 1 {
             let message = format!("{tagged} snapshots have the tag {name}");
             let hint = format!("pass their CIDs, which `souverain list --tag {name}` prints");
-            return Err(Error::failed(message).with_hint(hint));
+            return Err(Error::failed(message)
+                .with_code(ErrorCode::AmbiguousName)
+                .with_hint(hint));
         }
         self.resolve(store)
     }
@@ -81,7 +83,7 @@ impl SnapshotRef {
 
     fn unknown(&self) -> Error {
         let list = "`souverain list` lists the snapshots in this home";
-        match self {
+        let error = match self {
             Self::Cid(root) => Error::failed(format!("{root} is not in this home")).with_hint(
                 "`souverain list` lists its snapshots; `souverain pull` and `souverain car import` add more",
             ),
@@ -99,7 +101,8 @@ impl SnapshotRef {
             // The name may be a passphrase, so the error must not repeat it.
             Self::Name(_) => Error::usage("no snapshot in this home has this CID or tag")
                 .with_hint(list),
-        }
+        };
+        error.with_code(ErrorCode::NoSuchSnapshot)
     }
 
     /// Returns the CID of a snapshot that need not be in this home. Other names work only for snapshots in `store`.
@@ -164,7 +167,9 @@ fn named(name: &str, snapshots: &[ListedSnapshot]) -> Result<Option<Cid>, Error>
         0 | 1 => Ok(found.first().copied()),
         several => {
             let message = format!("{several} snapshots in this home begin with {name}");
-            Err(Error::failed(message).with_hint("pass more characters of the CID"))
+            Err(Error::failed(message)
+                .with_code(ErrorCode::AmbiguousName)
+                .with_hint("pass more characters of the CID"))
         }
     }
 }

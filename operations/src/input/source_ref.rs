@@ -6,7 +6,7 @@ use connectors::database::Location;
 use snapshot::catalog::{self, ListedSnapshot, SnapshotRecord, SourceId};
 use store::Store;
 
-use crate::Error;
+use crate::{Error, ErrorCode};
 
 /// A source, given by its name or location.
 pub struct SourceRef<'a> {
@@ -45,7 +45,9 @@ impl<'a> SourceRef<'a> {
         if ids.len() > 1 {
             let message = format!("{} sources have the name {name}", ids.len());
             let hint = format!("pass the location of one: {}", locations.join(", "));
-            return Err(Error::failed(message).with_hint(hint));
+            return Err(Error::failed(message)
+                .with_code(ErrorCode::AmbiguousName)
+                .with_hint(hint));
         }
         Ok(Self { name, ids })
     }

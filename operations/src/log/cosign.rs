@@ -11,7 +11,7 @@ use serde::Serialize;
 use tlog::{CosignError, OwnPolicy};
 
 use super::log_option::LogOption;
-use crate::{Error, Session, text::Printable};
+use crate::{Error, ErrorCode, Session, text::Printable};
 
 const NO_QUORUM: &str = "check that the witnesses are running, and that they have the key that `souverain log vkey` prints; then run the same command \
                          again";
@@ -63,6 +63,7 @@ pub fn run(
     let kept = tlog::add_cosignatures(home.path(), &checkpoint, &lines)?;
     let kept = kept.ok_or_else(|| {
         Error::failed("the log grew while the witnesses were cosigning it")
+            .with_code(ErrorCode::ChangedMeanwhile)
             .with_hint("run the same command again")
     })?;
     let witnesses = policy.policy().witnesses();

@@ -12,7 +12,7 @@ use snapshot::keys::Identities;
 use store::StoreError;
 use tlog::details::{self, DetailsError, SealedDetails};
 
-use crate::{Error, Session, input::KeyOptions};
+use crate::{Error, ErrorCode, Session, input::KeyOptions};
 
 /// Details of an entry, by name.
 pub type DetailTexts = BTreeMap<String, String>;
@@ -112,10 +112,12 @@ impl<'a> DetailsReader<'a> {
             return Ok(());
         }
         Err(
-            Error::unverified("the details of some entries are damaged or unreadable").with_hint(
-                "restore the folder `log/details` from a backup of the home, or ask an \
+            Error::unverified("the details of some entries are damaged or unreadable")
+                .with_code(ErrorCode::Damaged)
+                .with_hint(
+                    "restore the folder `log/details` from a backup of the home, or ask an \
                      auditor who has the details",
-            ),
+                ),
         )
     }
 }

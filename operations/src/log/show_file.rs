@@ -15,7 +15,7 @@ use super::{
     verify::warn_of_revoked_entries,
 };
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     input::{KeyOptions, read_signed},
 };
 
@@ -67,6 +67,7 @@ fn show_bundle(
         return Err(Error::unverified(format!(
             "the log {origin} is forked: it signed two different histories"
         ))
+        .with_code(ErrorCode::LogForked)
         .with_hint("trust none of its entries; the fork proof is in the bundle"));
     }
     session.note(format!(

@@ -11,7 +11,7 @@ use snapshot::{clock, home::Home};
 use tlog::Event;
 
 use super::hold::find_account;
-use crate::{Error, Session};
+use crate::{Error, ErrorCode, Session};
 
 /// Held copies to delete.
 #[derive(Clone, Debug, clap::Args)]
@@ -104,6 +104,7 @@ pub fn prepare_drop<'a>(
     {
         return Err(
             Error::failed(format!("this node does not hold {root} for {owner}"))
+                .with_code(ErrorCode::NoSuchSnapshot)
                 .with_hint(format!("`souverain peer copies {owner}` lists the copies")),
         );
     }

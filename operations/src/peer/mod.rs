@@ -16,7 +16,7 @@ use snapshot::{
 };
 use tlog::{OwnLog, add_auditors, now_ms, remove_auditors};
 
-use crate::{Error, Session, input::listen_address, text::Printable};
+use crate::{Error, ErrorCode, Session, input::listen_address, text::Printable};
 
 pub use self::{
     hold::{Hold, HoldOptions},
@@ -103,6 +103,7 @@ fn agent_addresses(home: &Home) -> Result<Vec<Multiaddr>, Error> {
         return Err(Error::failed(
             "cannot find the addresses of this node: no agent is running on this home",
         )
+        .with_code(ErrorCode::NoAgent)
         .with_hint("start one with `souverain agent run`, or pass `--address MULTIADDR`"));
     };
     let status = agent.status()?;
@@ -226,6 +227,7 @@ fn remove_members(session: &Session, member: &str) -> Result<(), Error> {
             "{} is not a member of the federation",
             Printable(member)
         ))
+        .with_code(ErrorCode::NoSuchPeer)
         .with_hint("`souverain peer list` lists the members"));
     }
     for member in &members {

@@ -10,7 +10,7 @@ use holders::{
 
 use super::{Found, Place};
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     input::{CID_START, SnapshotRef},
     text::Printable,
 };
@@ -115,6 +115,7 @@ impl Found {
                 .rfind(|one| Some(one.offer.root) == root);
             found.ok_or_else(|| {
                 Error::failed("the holder has no snapshot with this name, or several")
+                    .with_code(ErrorCode::NoSuchSnapshot)
                     .with_hint(NAME_A_CID)
             })
         };

@@ -13,7 +13,7 @@ use store::Store;
 
 use super::{OTHER_HOLDER, Place, unless_all_fail};
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     text::{Printable, snapshots},
 };
 
@@ -244,6 +244,7 @@ fn nothing_found(
         return Error::unverified(format!(
             "the holder has no undamaged snapshot for this identity{cause}"
         ))
+        .with_code(ErrorCode::Damaged)
         .with_hint(OTHER_HOLDER);
     }
     let is_gap = |one: &&Skipped| one.file.is_empty() || !unlisted_owners.is_empty();
@@ -257,10 +258,10 @@ fn nothing_found(
         );
     }
     match survey.foreign + survey.erasable.len() {
-            0 => Error::failed("found no snapshot at the holder").with_hint(
+            0 => Error::failed("found no snapshot at the holder").with_code(ErrorCode::NoSuchSnapshot).with_hint(
                 "pass the whole address of `souverain copy add`, with its prefix; without a CID and `--node`, `souverain list --from PLACE` lists all snapshots; if only the records are lost, `souverain car import FOLDER/packs/*.car` reads the packs",
             ),
-            _ => Error::failed("this identity decrypts no snapshot at the holder")
+            _ => Error::failed("this identity decrypts no snapshot at the holder").with_code(ErrorCode::WrongKey)
                 .with_hint("pass the identity of a recipient of the snapshots, with `-i FILE`"),
         }
 }

@@ -14,7 +14,7 @@ use super::{
     setting::{quoted_key, spelling, split_key, table_of},
     split_source,
 };
-use crate::{Error, Session, text::Printable};
+use crate::{Error, ErrorCode, Session, text::Printable};
 
 /// Change of `plans.toml` that is checked, but not written. Other changes wait until it is dropped.
 pub struct Planned {
@@ -46,7 +46,9 @@ pub fn prepare_add(session: &Session, name: &str, settings: &[Setting]) -> Resul
     {
         let message = format!("there is already a plan {name}");
         let hint = format!("choose another name, or change it with `souverain plan set {name}`");
-        return Err(Error::failed(message).with_hint(hint));
+        return Err(Error::failed(message)
+            .with_code(ErrorCode::NameTaken)
+            .with_hint(hint));
     }
     let (mut text, mut current) = (format!("[{}]\n", quoted_key(name)), None);
     for setting in &settings {

@@ -16,7 +16,7 @@ use super::{
     stage::{Stage, is_path},
 };
 use crate::{
-    Error,
+    Error, ErrorCode,
     input::nearest,
     settings::{Key, Kind, Settings},
     text::Printable,
@@ -41,6 +41,7 @@ impl Origin<'_> {
     ) -> Error {
         let (path, line) = (self.path.display(), self.number(span));
         Error::usage(format!("{path}, line {line}: {message}"))
+            .with_code(ErrorCode::InvalidSettings)
     }
 
     pub(super) fn entry<'a>(

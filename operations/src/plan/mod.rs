@@ -36,7 +36,7 @@ pub use self::{
     state::{LastRun, is_running},
 };
 use crate::{
-    Error, Session, copy, drill,
+    Error, ErrorCode, Session, copy, drill,
     export::{
         self,
         binding::{OTHER_CUSTOMERS, warn_if_unbound},
@@ -203,7 +203,8 @@ fn select(mut plans: Vec<Plan>, name: &str) -> Result<Plan, Error> {
 
 fn unknown<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> Error {
     let known: Vec<&str> = known.collect();
-    let error = Error::failed(format!("there is no plan {}", Printable(name)));
+    let error = Error::failed(format!("there is no plan {}", Printable(name)))
+        .with_code(ErrorCode::NoSuchPlan);
     match (nearest(name, known.iter().copied()), known.as_slice()) {
         (Some(meant), _) => error.with_hint(format!("did you mean `{meant}`?")),
         (None, []) => error.with_hint("`souverain plan add NAME SOURCE…` adds a plan"),

@@ -12,7 +12,7 @@ use super::{
     file, lines, state,
     timer::{self, Units},
 };
-use crate::{Error, Session};
+use crate::{Error, ErrorCode, Session};
 
 /// Removal of a plan that is not carried out yet.
 #[derive(Debug)]
@@ -65,6 +65,7 @@ impl Removal {
         if text != self.text {
             return Err(
                 Error::failed("the plan was changed meanwhile; nothing was removed")
+                    .with_code(ErrorCode::ChangedMeanwhile)
                     .with_hint("run the same command again"),
             );
         }

@@ -8,7 +8,7 @@ mod restore;
 use std::{ffi::OsString, path::PathBuf};
 
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     input::SnapshotRef,
     place::{Found, HolderOptions, Place, PlaceOptions},
     restore::{Planned, Settings},
@@ -66,6 +66,7 @@ pub fn run(
 ) -> Result<(), Error> {
     if !options.restore.keys.is_any_given() {
         return Err(Error::usage("no identity was passed")
+            .with_code(ErrorCode::MissingKey)
             .with_hint("pass your copy of the lost home's identity: `-i identity.txt`"));
     }
     if !options.into.is_empty() {

@@ -10,7 +10,7 @@ use std::{
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use crate::{Error, Session, input::TimeLimit};
+use crate::{Error, ErrorCode, Session, input::TimeLimit};
 
 /// Interval for checking whether the command has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -46,6 +46,7 @@ impl Hook<'_> {
             .spawn()
             .map_err(|cause| {
                 Error::failed(format!("cannot run the command `{key}` of the plan"))
+                    .with_code(ErrorCode::HookFailed)
                     .with_cause(&cause)
             })?;
         let deadline = Instant::now() + self.timeout.0;
@@ -63,9 +64,9 @@ impl Hook<'_> {
                 let message = format!(
                     "the command `{key}` of the plan took longer than {limit}, and was stopped"
                 );
-                return Err(
-                    Error::failed(message).with_hint("`hook-timeout` in plans.toml sets the limit")
-                );
+                return Err(Error::failed(message)
+                    .with_code(ErrorCode::HookFailed)
+                    .with_hint("`hook-timeout` in plans.toml sets the limit"));
             }
             thread::sleep(POLL_INTERVAL);
         }
@@ -76,7 +77,7 @@ impl Hook<'_> {
             return Ok(());
         }
         let message = format!("the command `{}` of the plan failed: {status}", self.key);
-        Err(Error::failed(message))
+        Err(Error::failed(message).with_code(ErrorCode::HookFailed))
     }
 }
 

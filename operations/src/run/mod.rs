@@ -22,7 +22,7 @@ use self::{
     stages::{Stages, assess},
 };
 use crate::{
-    Error, Session, car, drill,
+    Error, ErrorCode, Session, car, drill,
     export::{self, ExportReport, OneTimeOptions, SizeUpdate},
     forget,
     input::{SnapshotRef, TimeLimit},
@@ -326,6 +326,7 @@ impl Run<'_> {
             (false, false) => "",
         };
         Error::failed(format!("the plan {name} does not accept {count}"))
+            .with_code(ErrorCode::WarningNotAccepted)
             .with_hint(format!("{solution}{kept}"))
     }
 

@@ -11,7 +11,7 @@ use store::{InUse, Store};
 
 use super::Session;
 use crate::{
-    Error,
+    Error, ErrorCode,
     input::{KeyOptions, Located, SnapshotInput, SnapshotRef},
 };
 
@@ -61,7 +61,8 @@ impl Session {
                 };
                 let error = Error::failed(format!(
                     "{given} is neither a snapshot nor an existing file"
-                ));
+                ))
+                .with_code(ErrorCode::NoSuchSnapshot);
                 Err(error.with_hint("`souverain list` lists the snapshots in this home"))
             }
             Located::File(path) => {
@@ -148,7 +149,8 @@ pub(crate) fn resolve_and_hold(
     let held = store.hold(&root);
     // A prune may have begun to delete it before it was held.
     if was_listed && catalog::snapshot(store, &root)?.is_none() {
-        return Err(Error::failed(format!("{root} was just forgotten")));
+        return Err(Error::failed(format!("{root} was just forgotten"))
+            .with_code(ErrorCode::NoSuchSnapshot));
     }
     Ok((root, held))
 }

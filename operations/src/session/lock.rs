@@ -15,7 +15,7 @@ use rustix::{
 use store::file_lock::try_lock;
 
 use super::Session;
-use crate::Error;
+use crate::{Error, ErrorCode};
 
 /// Interval between attempts to take a lock.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -65,6 +65,7 @@ impl Session {
             self.stop_if_interrupted()?;
             if limit.is_some_and(|limit| began.elapsed() >= limit) {
                 return Err(Error::failed(format!("{other} has not ended"))
+                    .with_code(ErrorCode::HomeLocked)
                     .with_hint("nothing was changed; wait until it ends"));
             }
             if !is_waiting {

@@ -38,7 +38,7 @@ use tlog::LogFolder;
 use uuid::Uuid;
 
 use crate::{
-    Error, Observer, Reporter, Step,
+    Error, ErrorCode, Observer, Reporter, Step,
     input::{KeyOptions, Located, SnapshotInput, SnapshotRef},
     text::Printable,
 };
@@ -335,7 +335,7 @@ impl Session {
     /// Fails if the user asked to stop.
     pub fn stop_if_interrupted(&self) -> Result<(), Error> {
         if self.interrupted.load(Ordering::Relaxed) {
-            return Err(Error::failed("interrupted"));
+            return Err(Error::failed("interrupted").with_code(ErrorCode::Interrupted));
         }
         Ok(())
     }

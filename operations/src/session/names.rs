@@ -11,7 +11,7 @@ use snapshot::{
 
 use super::Session;
 use crate::{
-    Error,
+    Error, ErrorCode,
     input::{OrName, nearest},
     text::Printable,
 };
@@ -26,7 +26,8 @@ impl Session {
         let names = federation
             .members()
             .filter_map(|member| member.name.as_ref());
-        let error = Error::usage(format!("no peer has the name {name}"));
+        let error =
+            Error::usage(format!("no peer has the name {name}")).with_code(ErrorCode::NoSuchPeer);
         Err(match nearest(name.as_str(), names.map(Name::as_str)) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
             None => error.with_hint("pass the whole id, address or key, or name the peer with `souverain peer add INVITE --name NAME`"),

@@ -13,7 +13,7 @@ use snapshot::{blocks::Blocks, home::Home, open::OpenSnapshot};
 
 use super::Session;
 use crate::{
-    Error,
+    Error, ErrorCode,
     input::{KeyOptions, SnapshotInput},
     text::Printable,
 };
@@ -102,9 +102,9 @@ impl Session {
                 Printable(&known.join(", "))
             );
             if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
-                return Err(
-                    Error::usage(format!("the snapshot has no source {name:?}")).with_hint(hint)
-                );
+                return Err(Error::usage(format!("the snapshot has no source {name:?}"))
+                    .with_code(ErrorCode::NotFound)
+                    .with_hint(hint));
             }
             let is_chosen = |index: usize| names.is_empty() || names.contains(&sources[index].name);
             let databases: Vec<usize> = (0..sources.len())

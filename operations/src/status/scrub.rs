@@ -4,7 +4,7 @@ use holders::{copies::Settings, repair::unrepaired};
 use snapshot::{catalog, home::Home};
 
 use super::{Event, OnEvent};
-use crate::{Error, Session};
+use crate::{Error, ErrorCode, Session};
 
 /// Reports each damaged snapshot, and returns the error for the first.
 pub(super) fn report(
@@ -28,7 +28,7 @@ pub(super) fn report(
         on_event(Event::Damaged { root, held })?;
     }
     Ok(damaged.first().map(|(root, _)| {
-        Error::failed(format!("{root} is damaged"))
+        Error::failed(format!("{root} is damaged")).with_code(ErrorCode::Damaged)
             .with_hint("`souverain verify --all --repair` fetches the damaged blocks from holders, and shows errors")
     }))
 }

@@ -9,7 +9,7 @@ use tlog::LogFolder;
 
 use super::Verifier;
 use crate::{
-    Error,
+    Error, ErrorCode,
     log::{self, verify::Requirements},
     place::{OTHER_HOLDER, Place},
     text::snapshots,
@@ -32,7 +32,9 @@ impl Verifier<'_> {
         }
         if damaged > 0 {
             let message = format!("{damaged} of {} snapshots are damaged", roots.len());
-            return Err(Error::unverified(message).with_hint(OTHER_HOLDER));
+            return Err(Error::unverified(message)
+                .with_code(ErrorCode::Damaged)
+                .with_hint(OTHER_HOLDER));
         }
         session.note(format!("verified {}", snapshots(roots.len())));
         Ok(())

@@ -10,7 +10,7 @@ use snapshot::{
 };
 
 use super::{Event, REPAIR, Verifier};
-use crate::Error;
+use crate::{Error, ErrorCode};
 
 /// Result for one snapshot.
 #[derive(Clone, Debug, Serialize)]
@@ -207,7 +207,9 @@ impl Verifier<'_> {
             1 => format!("{root} is damaged: 1 problem found"),
             _ => format!("{root} is damaged: {damaged} problems found"),
         };
-        Err(Error::unverified(message).with_hint(REPAIR))
+        Err(Error::unverified(message)
+            .with_code(ErrorCode::Damaged)
+            .with_hint(REPAIR))
     }
 }
 

@@ -17,7 +17,7 @@ use tlog::{LogFolder, statement::drill::Drill};
 
 use self::{file_kind::FileKind, tenants::Chosen};
 use crate::{
-    Error, Session, history,
+    Error, ErrorCode, Session, history,
     input::{KeyOptions, Located, Percentage, SnapshotInput},
     log::{
         self,
@@ -247,6 +247,7 @@ impl Verifier<'_> {
             }
             count => Err(
                 Error::unverified(format!("{count} of {total} snapshots are damaged"))
+                    .with_code(ErrorCode::Damaged)
                     .with_hint(REPAIR),
             ),
         }

@@ -28,7 +28,9 @@ pub use self::{
     tenants::Total,
 };
 use super::{LogOption, known_logs::is_known, verify::Requirements};
-use crate::{Error, Session, input::OrName, output_file::OutputFile, types::VerifierKey};
+use crate::{
+    Error, ErrorCode, Session, input::OrName, output_file::OutputFile, types::VerifierKey,
+};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -305,6 +307,7 @@ fn witnessed_ms(cosigned: &[(usize, u64)]) -> Option<u64> {
 
 fn forked() -> Error {
     Error::unverified("the log is forked: it signed two different histories")
+        .with_code(ErrorCode::LogForked)
         .with_hint("trust none of its entries; `souverain log fork` prints the proof")
 }
 

@@ -22,7 +22,7 @@ use super::{
     Archive, Bundled, Checkpoint, Disclosed, Proof, Requirements, Verdict, whole_log::verify_log,
 };
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     input::{OrName, read_signed},
     log::known_logs::{is_known, known_log},
     text::Printable,
@@ -174,6 +174,7 @@ fn verify_bundle(
             "the log {} is forked: it signed two different histories",
             shown.origin
         ))
+        .with_code(ErrorCode::LogForked)
         .with_hint("trust none of its entries; the fork proof is in the bundle"));
     }
     Ok(Verdict::Bundle(shown))
@@ -230,6 +231,7 @@ fn choose_key(
             "cannot verify the file: the key of its log {} is unknown",
             Printable(origin)
         ))
+        .with_code(ErrorCode::MissingKey)
         .with_hint(
             "run `souverain log verify FILE --vkey KEY`, with the key that the log had when \
              the file was made; on the node that writes the log, `souverain log vkey` prints \

@@ -14,7 +14,7 @@ use super::{
     known_logs::own_key,
     log_option::{LogOption, resolve_origin},
 };
-use crate::{Error, Session, input::SnapshotRef};
+use crate::{Error, ErrorCode, Session, input::SnapshotRef};
 
 pub(crate) use self::file::{verify_folder, verify_path};
 pub(super) use self::verdict::warn_of_revoked_entries;
@@ -52,10 +52,12 @@ pub fn run(session: &Session, options: &Options) -> Result<Verdict, Error> {
         return Ok(verdict);
     }
     resolve_origin(session, what).map_err(|_| {
-        Error::failed(format!("cannot find a log named {what}")).with_hint(
-            "pass an origin (souverain/CID) that this home follows, the CID of a \
+        Error::failed(format!("cannot find a log named {what}"))
+            .with_code(ErrorCode::NotFound)
+            .with_hint(
+                "pass an origin (souverain/CID) that this home follows, the CID of a \
              published log in this home, a file, a folder or a URL",
-        )
+            )
     })?;
     let log = LogOption {
         origin: Some(what.clone()),

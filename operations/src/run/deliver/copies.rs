@@ -13,7 +13,7 @@ use holders::copies::{Records, Settings};
 use snapshot::{home::Home, name::Name};
 
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     copy::{self, shared},
 };
 
@@ -64,7 +64,8 @@ impl Copies<'_> {
                     records.want(&self.root);
                 })?;
             }
-            let error = Error::failed(format!("the holder {name} does not answer"));
+            let error = Error::failed(format!("the holder {name} does not answer"))
+                .with_code(ErrorCode::Unreachable);
             return Err(error.with_hint("check the holder, and the network"));
         }
         let began = Instant::now();

@@ -9,7 +9,7 @@ use delivery::{
 use snapshot::home::Home;
 
 use super::{failure::Failure, turn::Turn};
-use crate::{Error, export::TenantOptions, text::Printable};
+use crate::{Error, ErrorCode, export::TenantOptions, text::Printable};
 
 pub(super) fn directory(home: &Home, options: &TenantOptions) -> Result<PathBuf, Error> {
     homes::directory(home.path(), options.tenants.as_deref())?.ok_or_else(|| {
@@ -26,6 +26,7 @@ pub(super) fn choose(all: Vec<Tenant>, only: &[String]) -> Result<Vec<Turn>, Err
     {
         return Err(
             Error::usage(format!("there is no tenant {} with an id", Printable(name)))
+                .with_code(ErrorCode::NoSuchTenant)
                 .with_hint("`souverain tenant list` prints the tenants"),
         );
     }

@@ -12,7 +12,7 @@ use super::{
     turn::{Step, Turn},
 };
 use crate::{
-    Error, Session, Warning,
+    Error, ErrorCode, Session, Warning,
     plan::Plan,
     run::{Event, OnEvent},
     text::Printable,
@@ -135,7 +135,8 @@ impl<'a> Tally<'a> {
             failures.len(),
             report::tenants(self.summary.tenants),
             names.join(", "),
-        ));
+        ))
+        .with_code(ErrorCode::DeliveryFailed);
         let plan = &self.plan.name;
         let again = match failures.len() {
             _ if !is_run(self.plan) => "the line of each tenant has its cause".to_owned(),
