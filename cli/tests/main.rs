@@ -18,6 +18,7 @@ mod init;
 mod inside;
 mod limits;
 mod list;
+mod locations;
 mod log;
 mod man;
 mod plain;

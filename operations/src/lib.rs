@@ -8,7 +8,7 @@
 //! ```
 //! use std::fs;
 //!
-//! use souverain_operations::{Session, Warning, export, init, restore};
+//! use souverain_operations::{Session, Source, Target, Warning, export, init, restore};
 //!
 //! fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let work = tempfile::tempdir()?;
@@ -20,19 +20,19 @@
 //!     let session = Session::open(work.path().join("home"), observer)?;
 //!     init::run(&session, &init::Options::default())?;
 //!
-//!     let mut options = export::Options::new([&data]);
+//!     let mut options = export::Options::new([Source::path(&data)]);
 //!     options.encryption.tags.push("nightly".to_owned());
 //!     export::run(&session, &options, &mut |_event| Ok(()))?;
 //!
 //!     // `prepare` only reads and checks. `apply` writes.
-//!     let options = restore::Options::new("nightly".parse()?, &copy);
+//!     let options = restore::Options::new("nightly".parse()?, Target::path(&copy));
 //!     restore::prepare(&session, &options)?.apply()?;
 //!     assert_eq!(fs::read_to_string(copy.join("note.txt"))?, "hello");
 //!     Ok(())
 //! }
 //! ```
 //!
-//! [`dump::rows`] reads a table without a restore, and [`run`] executes a [`plan`].
+//! [`dump::rows`] reads a table without a restore, and [`run`] executes a [`plan`]. An [`ErrorCode`] tells errors apart.
 //!
 //! The library does not use the terminal. It reads secrets from the same environment variables as the program.
 
@@ -42,7 +42,9 @@ pub mod audit;
 pub mod binding;
 mod buckets;
 pub mod car;
+#[doc(hidden)]
 pub mod car_part;
+#[doc(hidden)]
 pub mod compare;
 pub mod copy;
 pub mod diff;
@@ -62,11 +64,13 @@ mod hosted;
 pub mod init;
 pub mod input;
 pub mod list;
+mod location;
 pub mod log;
 pub mod ls;
 pub mod migrate;
 pub mod mount;
 mod observer;
+#[doc(hidden)]
 pub mod output_file;
 mod own_sql;
 pub mod peer;
@@ -86,6 +90,7 @@ pub mod repair;
 pub mod restore;
 pub mod run;
 pub mod session;
+#[doc(hidden)]
 pub mod settings;
 pub mod share;
 pub mod show;
@@ -96,6 +101,7 @@ pub mod subscribe;
 mod subscribed_keys;
 pub mod sync;
 mod temporary_snapshot;
+#[doc(hidden)]
 pub mod text;
 pub mod types;
 pub mod verify;
@@ -103,5 +109,6 @@ mod workers;
 
 pub use cid::Cid;
 pub use error::{Error, ErrorCode};
+pub use location::{Source, Target};
 pub use observer::{Observer, Reporter, Silent, Step, Warning};
 pub use session::Session;

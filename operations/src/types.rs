@@ -1,4 +1,4 @@
-//! Types of other crates that options, reports and the [`Observer`](crate::Observer) have.
+//! Types of other crates and of internal modules that options, reports and the [`Observer`](crate::Observer) have.
 
 pub use audit::RecordedAudit;
 pub use connectors::{csv::Separator, tables::TablePattern};
@@ -28,3 +28,9 @@ pub use snapshot::{
 };
 pub use uuid::Uuid;
 pub use zeroize::Zeroizing;
+
+#[doc(inline)]
+pub use crate::{
+    settings::{InvalidOption, Key as SettingKey, Kind as SettingKind},
+    text::SourceLabels,
+};
