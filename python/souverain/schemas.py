@@ -7,8 +7,10 @@ from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 class Failure(TypedDict):
     """Error with its causes, and the next step."""
 
+    code: NotRequired[str | None]
     error: str
     hint: NotRequired[str | None]
+    retryable: NotRequired[bool | None]
 
 
 class FoundTenant(TypedDict):
@@ -861,8 +863,10 @@ class PortalLink(TypedDict):
 class Problem(TypedDict):
     """Error as in RFC 9457."""
 
+    code: NotRequired[str]
     detail: str
     hint: NotRequired[str | None]
+    retryable: NotRequired[bool]
     status: int
     title: str
     type: str

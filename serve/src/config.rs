@@ -8,6 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use operations::ErrorCode;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use utoipa::ToSchema;
 
@@ -154,7 +155,8 @@ pub(crate) fn parse_toml<T: DeserializeOwned>(path: &Path, text: &str) -> Result
     toml_edit::de::from_str(text).map_err(|error| {
         let before = error.span().and_then(|span| text.get(..span.start));
         let line = before.unwrap_or_default().matches('\n').count() + 1;
-        Refusal::Invalid.with(
+        Refusal::Invalid.with_code(
+            ErrorCode::InvalidSettings,
             format!(
                 "{}, line {line}: {}",
                 path.display(),

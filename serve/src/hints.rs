@@ -1,6 +1,9 @@
 //! Hints for errors of the server, which its API sends too.
 
-use operations::error::advice::{Advice, ErrorKind, Explain, failed};
+use operations::{
+    ErrorCode,
+    error::advice::{Advice, ErrorKind, Explain, failed},
+};
 
 use crate::{Refusal, ServeError};
 
@@ -29,10 +32,34 @@ impl Explain for ServeError {
             Self::File { cause, .. } | Self::System(cause) => cause.advice(),
         }
     }
+
+    fn code(&self) -> Option<ErrorCode> {
+        match self {
+            Self::Log(error) => error.code(),
+            Self::Prove(error) => error.code(),
+            Self::Home(error) => error.code(),
+            Self::Store(error) => error.code(),
+            Self::Catalog(error) => error.code(),
+            Self::Copies(cause) => cause.code(),
+            Self::Audit(error) => error.code(),
+            Self::Delivery(error) => error.code(),
+            Self::File { cause, .. } | Self::System(cause) => cause.code(),
+            Self::Refused(refusal, failure) => Some(failure.known_code().unwrap_or(refusal.code())),
+            Self::Database(cause) => Some(match cause.sqlite_error_code() {
+                Some(rusqlite::ErrorCode::DiskFull) => ErrorCode::DiskFull,
+                Some(rusqlite::ErrorCode::DatabaseBusy) => ErrorCode::Busy,
+                _ => ErrorCode::Unavailable,
+            }),
+        }
+    }
 }
 
 impl Explain for &ServeError {
     fn advice(&self) -> Advice {
         (**self).advice()
+    }
+
+    fn code(&self) -> Option<ErrorCode> {
+        (**self).code()
     }
 }

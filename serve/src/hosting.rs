@@ -6,6 +6,7 @@ use std::{
 };
 
 use delivery::{Account, homes, roster::Roster};
+use operations::ErrorCode;
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
 use snapshot::home::{Home, InitOptions};
@@ -196,9 +197,11 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
             "`souverain tenant suspend {}` stops its jobs and its agent",
             tenant.name
         );
-        return Err(
-            Refusal::Conflict.with("a job or another command uses the home of the tenant", hint)
-        );
+        return Err(Refusal::Conflict.with_code(
+            ErrorCode::HomeLocked,
+            "a job or another command uses the home of the tenant",
+            hint,
+        ));
     }
     delivery::account::Binding::retire_requests(&roster, &tenant.name)?;
     service.record(

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use operations::ErrorCode;
 use protocol::{log::cosignature, note::UnverifiedNote};
 use snapshot::home::Home;
 use tlog::{LogError, OwnPolicy};
@@ -45,7 +46,8 @@ pub(crate) fn check(home: &Path) -> Result<()> {
         .iter()
         .find(|fork| fork.accuses_log)
     {
-        Some(fork) => Err(Refusal::Conflict.with(
+        Some(fork) => Err(Refusal::Conflict.with_code(
+            ErrorCode::LogForked,
             format!(
                 "the log {} is forked: it signed two different histories",
                 fork.origin.as_str()

@@ -7,7 +7,7 @@ use snapshot::disk::durable_file;
 use crate::{
     ServeError, Service,
     config::{FILE_SIZE_MAX, read_text},
-    error::{Refusal, Result, at, not_found},
+    error::{Missing, Refusal, Result, at, not_found},
     plans::{self, Plan, PlanSettings},
     service::event,
     tenants::{
@@ -86,7 +86,7 @@ fn changed_file(
     let before = read_text(&tenant.home.join(plans::FILE))?;
     let all = plans::parse(&before)?;
     match all.get(name) {
-        None if settings.is_none() => return Err(not_found("plan")),
+        None if settings.is_none() => return Err(not_found(Missing::Plan)),
         None if all.len() >= PLANS_MAX => {
             return Err(Refusal::Conflict.with(
                 format!("the tenant has {PLANS_MAX} plans"),

@@ -160,5 +160,7 @@ pub(crate) fn failure(object: &Value) -> Option<Failure> {
     (object["type"] == "error").then(|| Failure {
         error: cut(&error),
         hint: object["hint"].as_str().map(cut),
+        code: object["code"].as_str().map(cut),
+        retryable: object["retryable"].as_bool(),
     })
 }

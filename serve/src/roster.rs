@@ -104,10 +104,9 @@ fn without_home(known: &roster::Tenant) -> Arc<Tenant> {
             id: known.id.clone(),
             ..State::default()
         },
-        problem: known.obstacle().map(|failure| Failure {
-            error: failure.text,
-            hint: failure.hint,
-        }),
+        problem: known
+            .obstacle()
+            .map(|failure| Failure::from_parts(failure.text, failure.hint)),
         ..Tenant::default()
     };
     tenant.settings.suspended = known.is_suspended;

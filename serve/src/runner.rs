@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use operations::ErrorCode;
 use protocol::log::entry::Outcome;
 use snapshot::home::Home;
 
@@ -240,7 +241,8 @@ fn follow(service: &Service, mut job: Job) {
         );
         job.fail(
             Reason::Quota,
-            crate::Failure::new("the job reached its time limit", hint),
+            crate::Failure::new("the job reached its time limit", hint)
+                .with_code(ErrorCode::TimeLimit),
         );
     } else if job.state != JobState::Done && (stopped.is_some() || is_cancelled(service, &job)) {
         (job.state, job.failure, job.reason) = (JobState::Cancelled, None, None);
@@ -248,7 +250,7 @@ fn follow(service: &Service, mut job: Job) {
         && let Err(error) = (subjects::home_of(service, &job).unwrap_or(tenant))
             .and_then(|tenant| resume(&tenant, &mut job))
     {
-        job.fail(Reason::Killed, error.failure());
+        job.fail(Reason::Killed, error.failure().with_code(ErrorCode::Killed));
     }
     finish(service, job);
 }

@@ -173,13 +173,7 @@ fn lost_homes(service: &Service) -> Result<Vec<(String, Failure)>> {
         let found = tenant
             .obstacle()
             .filter(|one| one.cause == Cause::HomeGone && !tenant.has_left)?;
-        Some((
-            tenant.name,
-            Failure {
-                error: found.text,
-                hint: found.hint,
-            },
-        ))
+        Some((tenant.name, Failure::from_parts(found.text, found.hint)))
     });
     Ok(lost.collect())
 }

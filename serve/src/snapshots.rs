@@ -15,7 +15,7 @@ use utoipa::ToSchema;
 use crate::{
     Service, Time, copies,
     database::{Record, Tables},
-    error::{Result, not_found},
+    error::{Missing, Result, not_found},
     stores,
     tenants::{Stamp, Tenant},
 };
@@ -163,7 +163,7 @@ pub(crate) fn refresh(service: &Service, tenant: &Tenant) -> Result<()> {
 pub(crate) fn find(service: &Service, tenant: &Tenant, cid: &str) -> Result<(Cid, Snapshot)> {
     refresh(service, tenant)?;
     let found = (service.database.read()).first("tenant = ? AND cid = ?", &[&tenant.name, &cid])?;
-    (cid.parse().ok().zip(found)).ok_or_else(|| not_found("snapshot"))
+    (cid.parse().ok().zip(found)).ok_or_else(|| not_found(Missing::Snapshot))
 }
 
 /// Returns the snapshot that a job made. Asks the store itself, whose counter can lag after a kill.

@@ -6,7 +6,7 @@ use std::{
 };
 
 use delivery::{Ticket, account::Departure};
-use operations::{Error, Session, input::TimeLimit, run};
+use operations::{Error, ErrorCode, Session, input::TimeLimit, run};
 
 use super::Location;
 pub use crate::deliveries::{leaving::Terms, tickets::NewTicket};
@@ -36,6 +36,7 @@ pub fn invite(
             Error::usage(format!(
                 "there is no tenant {name:?}, and a new one needs an id"
             ))
+            .with_code(ErrorCode::NoSuchTenant)
             .with_hint("pass the value that names the tenant in the database, as in `--id 42`")
         })?;
         let settings = TenantSettings::default();

@@ -123,7 +123,7 @@ fn warn_of_databases(
     (lines.iter()).try_for_each(|line| session.warn("shared-database", Printable(line)))
 }
 
-fn with_hint(Failure { error, hint }: &Failure) -> String {
+fn with_hint(Failure { error, hint, .. }: &Failure) -> String {
     match hint {
         Some(hint) => format!("{error}; {hint}"),
         None => error.clone(),

@@ -149,5 +149,6 @@ fn summarize(cause: &Cause, parts: &[Tracked]) -> Failure {
             )),
             _ => first.failure.hint.clone(),
         },
+        ..first.failure.clone()
     }
 }

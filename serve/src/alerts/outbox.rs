@@ -195,7 +195,7 @@ fn send(
         .config
         .alerts
         .get(name)
-        .ok_or_else(|| crate::error::not_found("channel"))?;
+        .ok_or_else(|| crate::error::not_found(crate::error::Missing::Channel))?;
     let sent = transport::send(&channel.transport, id, incident).map_err(|reason| {
         Refusal::Unavailable.with(
             format!("cannot send the alert to {name}: {reason}"),

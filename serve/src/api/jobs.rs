@@ -14,7 +14,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::page::{OfTenant, Page, Paging, Written, of_tenant};
 use crate::{
-    error::{Result, not_found},
+    error::{Missing, Result, not_found},
     http::{
         caller::{Caller, blocking},
         input::{Input, Path, Query},
@@ -207,7 +207,7 @@ async fn next_event(
 fn find(caller: &Caller, id: &str) -> Result<Job> {
     let job = Job::find(caller.service.database.read(), id)?;
     if !caller.token.sees(&job.tenant) {
-        return Err(not_found("job"));
+        return Err(not_found(Missing::Job));
     }
     if job.token.as_ref() != Some(&caller.token.id) {
         caller.token.require(Scope::Read)?;

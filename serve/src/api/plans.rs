@@ -10,7 +10,7 @@ use super::page::{OfTenant, Page, Paging, Written, of_homes};
 use crate::{
     Failure, Service, Time,
     deliveries::rows,
-    error::{Result, not_found},
+    error::{Missing, Result, not_found},
     http::{
         caller::Caller,
         input::{Input, Path, Query},
@@ -192,7 +192,7 @@ fn status(
         caller,
         databases,
         tenant,
-        found.ok_or_else(|| not_found("plan"))?,
+        found.ok_or_else(|| not_found(Missing::Plan))?,
     ))
 }
 

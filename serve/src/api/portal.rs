@@ -24,7 +24,7 @@ use crate::{
     ServeError, Time,
     deliveries::{leaving, tickets::NewTicket, watch, with_account},
     downloads,
-    error::{Refusal, Result, not_found},
+    error::{Missing, Refusal, Result, not_found},
     http::{
         caller::Caller,
         input::{Input, Path, malformed},
@@ -112,7 +112,7 @@ struct Saved {
 
 fn own_tenant(caller: &Caller) -> Result<Arc<Tenant>> {
     let name = caller.token.tenant.as_deref();
-    (caller.service.tenants).find(name.ok_or_else(|| not_found("tenant"))?)
+    (caller.service.tenants).find(name.ok_or_else(|| not_found(Missing::Tenant))?)
 }
 
 /// Changes the account of the tenant of a session, unless the tenant is suspended.

@@ -12,6 +12,7 @@ use std::{
 };
 
 use holders::copies::{CopyError, Settings};
+use operations::ErrorCode;
 use snapshot::{disk::durable_file, name::Name};
 use store::Disk;
 
@@ -97,7 +98,8 @@ pub(crate) fn names(tenant: &Tenant) -> Result<Vec<Name>> {
 pub(crate) fn find(tenant: &Tenant, name: &str) -> Result<Name> {
     let mut names = names(tenant)?.into_iter();
     names.find(|known| known.as_str() == name).ok_or_else(|| {
-        Refusal::NotFound.with(
+        Refusal::NotFound.with_code(
+            ErrorCode::NoSuchHolder,
             "there is no such holder",
             "GET /api/v1/tenants/NAME/holders lists them",
         )
@@ -171,12 +173,15 @@ fn remove_unused_credentials(tenant: &Tenant, name: &Name) {
 
 /// Replaces the parts of an error that mean nothing to a client: the stored file, and for a tenant the options of the command line.
 fn explain(error: ServeError, token: &Token, credentials: &Path) -> ServeError {
-    let ServeError::Refused(refusal, Failure { error, hint }) = error else {
+    let ServeError::Refused(refusal, failure) = error else {
         return error;
     };
+    let code = failure.known_code().unwrap_or(refusal.code());
+    let Failure { error, hint, .. } = failure;
     let stored = credentials.display().to_string();
     let hint = hint.filter(|hint| token.is_operator() && !hint.contains(&stored));
-    refusal.with(
+    refusal.with_code(
+        code,
         error.replace(&stored, "the request"),
         hint.as_deref().unwrap_or(
             "check the address and the region, and that the key may list, read, write and delete objects",

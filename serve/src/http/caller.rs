@@ -7,7 +7,7 @@ use axum::{Json, extract::FromRequestParts, http::request::Parts};
 use super::limits::Slots;
 use crate::{
     ServeError, Service,
-    error::{Result, not_found},
+    error::{Missing, Result, not_found},
     tenants::{OWN_TENANT, Tenant},
     tokens::{self, Scope, Token},
 };
@@ -37,7 +37,7 @@ impl Caller {
     /// Returns a tenant for an operation. Tenants that the token may not see seem not to exist.
     pub(crate) fn tenant(&self, name: &str, scope: Scope) -> Result<Arc<Tenant>> {
         if !self.token.sees(name) {
-            return Err(not_found("tenant"));
+            return Err(not_found(Missing::Tenant));
         }
         self.token.require(scope)?;
         self.service.tenants.find(name)

@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use data_encoding::BASE64;
+use operations::ErrorCode;
 use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
@@ -68,7 +69,8 @@ impl Keyed {
             response: None,
         };
         let _slot = caller.slots.take(new.key.clone(), 1).ok_or_else(|| {
-            Refusal::Conflict.with(
+            Refusal::Conflict.with_code(
+                ErrorCode::Busy,
                 "a request with this key is in progress",
                 "repeat the request in a moment",
             )

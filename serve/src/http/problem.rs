@@ -8,6 +8,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use delivery::DeliveryError;
+use operations::ErrorCode;
 use serde::Serialize;
 use snapshot::home::HomeError;
 use utoipa::ToSchema;
@@ -25,6 +26,12 @@ pub(crate) struct Problem {
     /// Message of the command line.
     detail: String,
     hint: Option<String>,
+    /// Stable code, as in docs/errors.md. Only earlier versions send none.
+    #[schema(required = false)]
+    code: &'static str,
+    /// True if the same request can succeed later without a repair.
+    #[schema(required = false)]
+    retryable: bool,
 }
 
 /// Leaves the wording to `explain`, which has the hints.
@@ -66,11 +73,14 @@ pub(super) fn bug() -> Response {
         Failure::new(
             "this is a bug in souverain",
             "please report it with the output of the server",
-        ),
+        )
+        .with_code(ErrorCode::Bug),
     )
 }
 
-fn render(status: StatusCode, Failure { error, hint }: Failure) -> Response {
+fn render(status: StatusCode, failure: Failure) -> Response {
+    let code = failure.known_code().unwrap_or(ErrorCode::Failed);
+    let Failure { error, hint, .. } = failure;
     if status.is_server_error() {
         tracing::error!(error, "a request failed");
     }
@@ -80,6 +90,8 @@ fn render(status: StatusCode, Failure { error, hint }: Failure) -> Response {
         status: status.as_u16(),
         detail: error,
         hint,
+        code: code.name(),
+        retryable: code.is_retryable(),
     };
     let mut response =
         (status, [(header::CONTENT_TYPE, MEDIA_TYPE)], Json(problem)).into_response();

@@ -8,6 +8,7 @@ mod request;
 pub(crate) mod usage;
 pub(crate) mod work;
 
+use operations::ErrorCode;
 use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -17,7 +18,7 @@ pub(crate) use self::request::JobRequest;
 use crate::{
     Failure, Service, Time,
     database::{Record, Tables},
-    error::{Refusal, Result, not_found},
+    error::{Missing, Refusal, Result, not_found},
     process::Process,
     service::event,
     tenants::{
@@ -132,7 +133,7 @@ impl Job {
     pub(crate) fn find(tables: Tables<'_>, id: &str) -> Result<Self> {
         tables
             .first("id = ?", &[&id])?
-            .ok_or_else(|| not_found("job"))
+            .ok_or_else(|| not_found(Missing::Job))
     }
 
     /// Returns true for a delivery that a tenant has asked for in the portal.
@@ -157,8 +158,10 @@ impl Job {
                 && self.token.as_ref() != Some(&token.id)
             {
                 self.results = None;
-                self.failure = (self.failure)
-                    .map(|_| Failure::new("the preview failed", "only its author sees the cause"));
+                self.failure = (self.failure).map(|_| {
+                    Failure::new("the preview failed", "only its author sees the cause")
+                        .with_code(ErrorCode::Failed)
+                });
             }
         }
         self

@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 
 use super::person::{Coverage, PersonLanguage, TableFormat};
 use crate::{
-    error::{Refusal, Result, not_found},
+    error::{Missing, Refusal, Result, not_found},
     options::{
         Options,
         groups::{
@@ -264,7 +264,7 @@ impl JobRequest {
                 &tenant
                     .plans
                     .get(plan)
-                    .ok_or_else(|| not_found("plan"))?
+                    .ok_or_else(|| not_found(Missing::Plan))?
                     .settings,
             ),
             Self::Preview { settings, .. } => Resources::of_plan(settings),

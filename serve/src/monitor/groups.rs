@@ -160,15 +160,15 @@ fn describe(overview: &Overview, group: &Group, tenants: &BTreeSet<String>) -> F
         .iter()
         .find(|one| tenants.contains(&one.tenant.name));
     match first.filter(|_| tenants.len() < group.tenants.len()) {
-        Some(first) => Failure {
-            error: format!(
+        Some(first) => Failure::from_parts(
+            format!(
                 "tenants affected: {}, such as {}: {}",
                 tenants.len(),
                 first.tenant.name,
                 first.text
             ),
-            hint: first.hint.clone(),
-        },
+            first.hint.clone(),
+        ),
         None => Failure::new(&group.text, &group.hint),
     }
 }

@@ -13,7 +13,7 @@ use crate::{
     Service, Time,
     config::Config,
     deliveries::rows,
-    error::{Refusal, Result, not_found},
+    error::{Missing, Refusal, Result, not_found},
     hosting::{self, Keys},
     tenants::{Tenant, TenantSettings},
     tokens::{self, Token},
@@ -99,10 +99,10 @@ fn choose_tenant(
 ) -> Result<Arc<Tenant>> {
     let id = request.tenant_id.as_deref();
     match (request.tenant.as_ref().or(creator.tenant.as_ref()), id) {
-        (Some(name), _) if !creator.sees(name) => Err(not_found("tenant")),
+        (Some(name), _) if !creator.sees(name) => Err(not_found(Missing::Tenant)),
         (Some(name), _) => Some(service.tenants.find(name)?)
             .filter(|tenant| id.is_none_or(|id| has_id(tenant, id)))
-            .ok_or_else(|| not_found("tenant")),
+            .ok_or_else(|| not_found(Missing::Tenant)),
         (None, Some(id)) => find_or_add(service, creator, id, request.name.as_deref()),
         (None, None) => Err(Refusal::Invalid.with(
             "the request names no tenant",

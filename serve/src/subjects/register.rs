@@ -17,7 +17,7 @@ use utoipa::ToSchema;
 use super::target::{self, Target};
 use crate::{
     ServeError, Service, Time,
-    error::{Refusal, Result, not_found},
+    error::{Missing, Refusal, Result, not_found},
     jobs::person::Coverage,
     tenants::{OWN_TENANT, Tenant},
     tokens::Token,
@@ -123,7 +123,7 @@ pub(crate) fn update(
         return Err(Refusal::Conflict.with("the request is closed", "nothing was changed"));
     }
     let (name, number) = id.rsplit_once('.').unwrap_or((OWN_TENANT, id));
-    let number = number.parse().map_err(|_| not_found("request"))?;
+    let number = number.parse().map_err(|_| not_found(Missing::Request))?;
     change(&*service.tenants.find_or_own(name)?, token, &how(number))?;
     find(service, &coverage, id)
 }
@@ -204,7 +204,7 @@ impl From<SubjectRight> for Kind {
 fn find(service: &Service, coverage: &Coverage, id: &str) -> Result<SubjectRequest> {
     let mut all = list(service, coverage)?.into_iter();
     all.find(|request| request.id == id)
-        .ok_or_else(|| not_found("request"))
+        .ok_or_else(|| not_found(Missing::Request))
 }
 
 fn names(service: &Service, coverage: &Coverage) -> Result<Names> {

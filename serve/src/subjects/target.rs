@@ -13,7 +13,7 @@ use snapshot::home::Home;
 use super::holder;
 use crate::{
     ServeError, Service,
-    error::{Refusal, Result, not_found},
+    error::{Missing, Refusal, Result, not_found},
     jobs::person::Coverage,
     plans::Plan,
     tenants::{
@@ -80,7 +80,7 @@ pub(crate) fn limit(service: &Service, token: &Token, mut wanted: Coverage) -> R
         ));
     }
     if wanted.tenant.as_ref().is_some_and(|name| !token.sees(name)) {
-        return Err(not_found("tenant"));
+        return Err(not_found(Missing::Tenant));
     }
     wanted.tenant.take_if(|name| name == OWN_TENANT);
     let own = match token.tenant.as_deref() {
@@ -99,7 +99,7 @@ pub(crate) fn limit(service: &Service, token: &Token, mut wanted: Coverage) -> R
             tenant: Some(own.name.clone()),
             ..Coverage::default()
         }),
-        false => Err(not_found("tenant")),
+        false => Err(not_found(Missing::Tenant)),
     }
 }
 

@@ -24,7 +24,7 @@ use crate::{
     Failure, ServeError,
     config::read_text,
     database::lock,
-    error::{Refusal, Result, at, not_found},
+    error::{Missing, Refusal, Result, at, not_found},
     plans::{self, Plan},
 };
 
@@ -129,7 +129,7 @@ impl Tenants {
             {
                 self.own_home.clone()
             }
-            _ => return Err(not_found("tenant")),
+            _ => return Err(not_found(Missing::Tenant)),
         };
         self.load(name, home)
     }
@@ -177,7 +177,7 @@ impl Tenants {
         let has_subscriptions = name == OWN_TENANT && subscription::has_any(&home);
         if stamps[0].is_none() {
             lock(&self.loaded).remove(name);
-            return Err(not_found("tenant"));
+            return Err(not_found(Missing::Tenant));
         }
         if let Some(tenant) = lock(&self.loaded).get(name).filter(|tenant| {
             tenant.stamps == stamps && tenant.has_subscriptions == has_subscriptions

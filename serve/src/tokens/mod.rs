@@ -16,7 +16,7 @@ pub use self::scope::Scope;
 use crate::{
     Service, Time,
     database::{Record, Tables},
-    error::{Refusal, Result, not_found},
+    error::{Missing, Refusal, Result, not_found},
     service::event,
     tenants::databases::Asker,
     time::{DAY, new_id, seconds_in},
@@ -170,7 +170,7 @@ impl Token {
             .as_ref()
             .is_some_and(|tenant| !parent.sees(tenant))
         {
-            return Err(not_found("tenant"));
+            return Err(not_found(Missing::Tenant));
         }
         self.tenant = self.tenant.take().or(parent.tenant.clone());
         if !parent.session {
@@ -313,7 +313,7 @@ pub fn family(service: &Service, id: &str) -> Result<Vec<Token>> {
         .all(&format!("{FAMILY} ORDER BY id"), &[&id])?;
     Some(tokens)
         .filter(|tokens| !tokens.is_empty())
-        .ok_or_else(|| not_found("token"))
+        .ok_or_else(|| not_found(Missing::Token))
 }
 
 /// Revokes a token and all tokens below it. The command line can do so even if the log cannot be written.
@@ -321,7 +321,7 @@ pub fn revoke(service: &Service, caller: Option<&Token>, id: &str) -> Result<()>
     let token = list(service, caller)?
         .into_iter()
         .find(|token| token.id == id)
-        .ok_or_else(|| not_found("token"))?;
+        .ok_or_else(|| not_found(Missing::Token))?;
     match record(service, Action::TOKEN_REVOKE, caller, &token) {
         recorded if caller.is_some() => recorded?,
         recorded => drop(service.report("record the revocation", recorded)),

@@ -147,10 +147,9 @@ fn entry(roster: &Roster, running: &Running, status: &TenantStatus) -> Result<Ro
         state: status.state,
         severity: status.severity.name().to_owned(),
         cause: status.cause.map(|cause| cause.name().to_owned()),
-        failure: status.cause.map(|_| Failure {
-            error: status.text.clone(),
-            hint: status.hint.clone(),
-        }),
+        failure: status
+            .cause
+            .map(|_| Failure::from_parts(status.text.clone(), status.hint.clone())),
         plan: status.plan.clone(),
         since: status.since_ms.map(Time::from_ms),
         delivered: newest(|plan| plan.delivered_ms),

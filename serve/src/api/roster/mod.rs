@@ -12,7 +12,7 @@ use utoipa_axum::router::OpenApiRouter;
 
 use crate::{
     Service,
-    error::{Result, not_found},
+    error::{Missing, Result, not_found},
     http::caller::Caller,
     jobs::{Job, JobRequest, UNFINISHED},
     tenants::OWN_TENANT,
@@ -30,7 +30,7 @@ fn visible(caller: &Caller, wanted: Option<&str>) -> Result<Option<(Roster, Over
     let service = &caller.service;
     let token = &caller.token;
     if wanted.is_some_and(|name| !token.sees(name)) {
-        return Err(not_found("tenant"));
+        return Err(not_found(Missing::Tenant));
     }
     token.require(Scope::Read)?;
     if service.tenants_directory().is_none() {
