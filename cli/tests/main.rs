@@ -7,6 +7,7 @@ mod dialects;
 mod drill;
 mod drill_verdicts;
 mod erase;
+mod error_codes;
 mod export;
 mod files;
 mod forget;

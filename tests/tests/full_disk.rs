@@ -38,6 +38,8 @@ fn export_to_a_full_disk_continues_once_there_is_room() {
     let export = ["export", "data", "--commit-every", "1", "--json"];
     for _ in 0..2 {
         let ran = run(&["export", "data", "--commit-every", "1"]).failed(1, "no space left");
+        let again = run(&["export", "data", "--commit-every", "1", "--json"]).objects();
+        assert_eq!(again.last().expect("an error")["code"], "disk-full");
         assert!(ran.stderr.contains(ROOM), "{ran:#?}");
         assert_eq!(run(&["list"]).succeeded().stdout.lines().count(), 1);
         run(&["verify", small.trim()]).succeeded();

@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal};
 
 use operations::{
-    Error,
+    Error, ErrorCode,
     forget::{self, Decision, Event, Loss, OutsideCopy, Planned},
     text::{Printable, snapshots, tag_list},
 };
@@ -61,6 +61,7 @@ fn confirm(context: &Context, planned: &Planned<'_>) -> Result<bool, Error> {
         Some(Loss::Snapshots { count, keys }) => (snapshots(count), keys),
         Some(Loss::Erasure(effect)) if !is_confirmed(&context.ui, &effect, "erase") => {
             return Err(Error::failed(format!("this {effect}"))
+                .with_code(ErrorCode::NotConfirmed)
                 .with_hint("add `--yes` to erase without a question; nothing was forgotten"));
         }
         Some(Loss::Erasure(_)) | None => return Ok(false),
@@ -70,7 +71,7 @@ fn confirm(context: &Context, planned: &Planned<'_>) -> Result<bool, Error> {
             format!(" and destroy {keys}, so that no copy could be decrypted any more")
         });
         let message = format!("this would forget {what}{}", keys.unwrap_or_default());
-        return Err(Error::failed(message)
+        return Err(Error::failed(message).with_code(ErrorCode::NotConfirmed)
             .with_hint("add `--yes` to forget without a question, or `--dry-run` to list the snapshots; nothing was forgotten"));
     }
     let keys = keys.map(|keys| {
@@ -87,7 +88,10 @@ fn confirm(context: &Context, planned: &Planned<'_>) -> Result<bool, Error> {
         .confirm(&question, "forget", Some("cancel"))
     {
         Some(true) => Ok(io::stdout().is_terminal() && !context.ui.is_json()),
-        _ => Err(Error::failed("cancelled; nothing was forgotten")),
+        _ => {
+            Err(Error::failed("cancelled; nothing was forgotten")
+                .with_code(ErrorCode::NotConfirmed))
+        }
     }
 }
 

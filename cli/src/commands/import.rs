@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 
 use operations::{
-    Error,
+    Error, ErrorCode,
     restore::{self, Contents, Options, Planned, Preview, Restored, StreamKind},
     text::{Printable, Size},
 };
@@ -76,6 +76,7 @@ pub(super) fn review(context: &Context, preview: &Preview) -> Result<(), Error> 
     };
     if !(io::stdin().is_terminal() && stderr_is_terminal()) {
         return Err(Error::failed(format!("`--replace` would delete {lost}"))
+            .with_code(ErrorCode::NotConfirmed)
             .with_hint("add `--yes` to delete this data, or choose an empty target"));
     }
     let (prompt, question) = (
@@ -85,6 +86,7 @@ pub(super) fn review(context: &Context, preview: &Preview) -> Result<(), Error> 
     match prompt.confirm(&question, "delete", Some("cancel")) {
         Some(true) => Ok(()),
         _ => Err(Error::failed("cancelled; nothing was deleted")
+            .with_code(ErrorCode::NotConfirmed)
             .with_hint("choose an empty target to keep this data")),
     }
 }

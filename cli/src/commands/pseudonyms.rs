@@ -1,6 +1,6 @@
 //! `souverain pseudonyms`: lists pseudonym domains, and destroys their keys.
 
-use operations::{Error, pseudonyms};
+use operations::{Error, ErrorCode, pseudonyms};
 use serde::Serialize;
 use snapshot::name::Name;
 
@@ -69,6 +69,7 @@ impl DestroyArgs {
         let effect = format!("destroys {key}, so that later copies get other pseudonyms");
         if !self.yes && !is_confirmed(&context.ui, &effect, "destroy") {
             return Err(Error::failed("not confirmed; nothing was destroyed")
+                .with_code(ErrorCode::NotConfirmed)
                 .with_hint(format!("`--yes` {effect}")));
         }
         planned.apply(|| {

@@ -13,6 +13,8 @@ struct JsonError<'a> {
     causes: &'a [String],
     hint: Option<&'a str>,
     exit: u8,
+    code: &'static str,
+    retryable: bool,
 }
 
 /// Prints an error to standard error, or with `--json` to standard output.
@@ -27,6 +29,8 @@ pub(crate) fn report_error(ui: &Ui, error: &Error) {
             causes: error.causes(),
             hint: error.hint(),
             exit: error.exit_code(),
+            code: error.code().name(),
+            retryable: error.is_retryable(),
         };
         let _ = ui.print_object("error", &object);
     } else {

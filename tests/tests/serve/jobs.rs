@@ -156,6 +156,31 @@ fn schedules_run_plans_and_maintenance_without_the_secrets_of_the_server() {
 }
 
 #[test]
+fn problems_and_failed_jobs_have_codes() {
+    let host = Host::new(&["a"], "");
+    let reader = host.token("a", "read");
+    for (answer, code) in [
+        (host.call("GET tenants/b"), "no-such-tenant"),
+        (host.call("GET tenants/a/plans/p"), "no-such-plan"),
+        (host.call("GET tenants/a/snapshots/x"), "no-such-snapshot"),
+        (host.call("GET nothing"), "not-found"),
+        (host.call("PUT tenants/a/plans/p {'sources':7}"), "usage"),
+        (host.call_as("wrong", "GET tenants"), "unauthenticated"),
+        (
+            host.call_as(&reader, "PUT tenants/a/plans/p {'sources':['~/a']}"),
+            "permission-denied",
+        ),
+    ] {
+        let problem: serde_json::Value = serde_json::from_str(&answer.body).expect("is JSON");
+        assert_eq!(problem["code"], code, "{problem}");
+        assert_eq!(problem["retryable"], false);
+    }
+    let job = host.job("'export','sources':['~/a/missing']", "failed");
+    assert_eq!(job["failure"]["code"], "no-such-file", "{job}");
+    assert_eq!(job["failure"]["retryable"], false);
+}
+
+#[test]
 fn export_over_quota_fails_and_keeps_earlier_snapshots() {
     let host = Host::new(&["a"], "");
     host.cli("tenant set a --max-bytes 2MiB");
@@ -166,6 +191,7 @@ fn export_over_quota_fails_and_keeps_earlier_snapshots() {
         failed["reason"] == "quota" && text(&failed["failure"]["hint"]).contains("--leftovers"),
         "{failed}"
     );
+    assert_eq!(failed["failure"]["code"], "over-quota");
     host.call("PUT tenants/a/plans/p {'sources':['~/a']}").ok();
     assert_eq!(host.job("'run','plan':'p'", "failed")["reason"], "quota");
     assert!(host.call("GET tenants/a").ok()["stored_bytes"].as_u64() <= Some(2 << 20));

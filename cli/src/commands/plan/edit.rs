@@ -1,7 +1,7 @@
 //! `souverain plan set` and `souverain plan remove`.
 
 use operations::{
-    Error,
+    Error, ErrorCode,
     plan::{self, Planned, Setting},
     text::{Printable, printable_lines},
 };
@@ -78,7 +78,7 @@ impl RemoveArgs {
             };
             let effect = format!("deletes the plan {name} from {path}{timer}");
             if !self.yes && !is_confirmed(&context.ui, &effect, "remove") {
-                return Err(Error::failed(format!("this {effect}")).with_hint(
+                return Err(Error::failed(format!("this {effect}")).with_code(ErrorCode::NotConfirmed).with_hint(
                     "add `--yes` to remove it without a question, or `--dry-run` to print its lines; nothing was changed",
                 ));
             }

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use operations::Error;
+use operations::{Error, ErrorCode};
 use serde_json::json;
 use serve::{
     Service,
@@ -82,6 +82,7 @@ impl ConfirmRestoreArgs {
         if !listed.is_empty() && !self.dry_run {
             if !self.yes && !is_confirmed(&context.ui, EFFECT, "confirm") {
                 return Err(Error::failed("not confirmed; the deliveries stay stopped")
+                    .with_code(ErrorCode::NotConfirmed)
                     .with_hint(format!("`--yes` {EFFECT}")));
             }
             self.confirm_all(context, &service, &listed)?;

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use operations::{Error, text::Printable};
+use operations::{Error, ErrorCode, text::Printable};
 use serde_json::{Value, json};
 use serve::{
     Service,
@@ -132,6 +132,7 @@ impl RemoveArgs {
         );
         if !self.yes && !is_confirmed(&context.ui, &effect, "remove") {
             return Err(Error::failed("not confirmed; nothing was changed")
+                .with_code(ErrorCode::NotConfirmed)
                 .with_hint(format!("`--yes` {effect}")));
         }
         print(

@@ -1,7 +1,7 @@
 //! `souverain subject erase`: erases one person from the databases, and from later restores.
 
 use operations::{
-    Error,
+    Error, ErrorCode,
     input::KeyOptions,
     subject::{
         PersonOptions, Search,
@@ -83,6 +83,7 @@ impl Args {
         let effect = "erases the person for ever, also from restores of older snapshots";
         if !is_confirmed(&context.ui, effect, "erase") {
             return Err(Error::failed("nothing was erased")
+                .with_code(ErrorCode::NotConfirmed)
                 .with_hint("add `--yes` to make these changes without a question"));
         }
         planned.apply(&mut print).map(drop)
