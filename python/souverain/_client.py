@@ -59,7 +59,7 @@ class Client(Operations):
             pause = min(pause * 1.5, POLL_MAX_S)
         if current["state"] == "done":
             return current
-        failure = current.get("failure") or {"error": f"the job is {current['state']}"}
-        error = JobFailed(failure["error"], failure.get("hint"))
+        failure = current.get("failure") or {"error": f"the job is {current['state']}", "code": current["state"]}
+        error = JobFailed(failure["error"], failure.get("hint"), code=failure.get("code"), retryable=failure.get("retryable"))
         error.job = current
         raise error

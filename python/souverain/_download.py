@@ -107,7 +107,7 @@ class Transfer:
         self._attempts.pause_or_raise(error)
         self._response = self._open(self.position, self.etag)
         if self.position and self._response.status != 206 or self._response.headers.get("ETag") != self.etag:
-            raise Error("the file changed during the download", "download it again")
+            raise Error("the file changed during the download", "download it again", code="changed-meanwhile", retryable=True)
 
     def _open(self, start: int, etag: str) -> HTTPResponse:
         headers = {"Range": f"bytes={start}-", "If-Range": etag} if start else {}
@@ -119,7 +119,7 @@ class Transfer:
                 self._attempts.pause_or_raise(error)
         if response.status == 206 and not response.headers.get("Content-Range", "").startswith(f"bytes {start}-"):
             response.close()
-            raise Error("the server sent another part of the file", "check any proxy before the server")
+            raise Error("the server sent another part of the file", "check any proxy before the server", code="unexpected-answer")
         return response
 
 
@@ -135,7 +135,7 @@ def _open_locked(path: Path) -> BinaryIO:
                 raise BlockingIOError
         except (BlockingIOError, FileNotFoundError):
             file.close()
-            raise Error(f"another download writes to {path}", "wait for it, or choose another name") from None
+            raise Error(f"another download writes to {path}", "wait for it, or choose another name", code="busy", retryable=True) from None
     return file
 
 

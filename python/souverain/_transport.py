@@ -129,7 +129,7 @@ class Transport:
         try:
             return None if response.status == 204 else json.loads(content)
         except ValueError:
-            raise Error(f"the answer of {self.url} is not JSON", "check the URL", response.status) from None
+            raise Error(f"the answer of {self.url} is not JSON", "check the URL", response.status, code="unexpected-answer") from None
 
 
 class Attempts:
@@ -164,12 +164,16 @@ def retry_after(error: Error) -> int | None:
 
 
 def _refusal(response: HTTPResponse) -> Error:
+    # Proxies and earlier servers send no `retryable`.
+    is_temporary = response.status in TEMPORARY_STATUSES or response.status == 429
     try:
         problem = json.loads(response.read(PROBLEM_BYTES_MAX))
-        error = Error(str(problem["detail"]), problem.get("hint"), response.status)
+        detail = str(problem["detail"])
+        retryable = problem.get("retryable", is_temporary)
+        error = Error(detail, problem.get("hint"), response.status, code=problem.get("code"), retryable=retryable)
     except (ValueError, KeyError, TypeError):
         hint = "use the final URL: the client follows no redirect" if response.status < 400 else "check the URL, and any proxy"
-        error = Error("the answer is not one of the API", hint, response.status)
+        error = Error("the answer is not one of the API", hint, response.status, code="unexpected-answer", retryable=is_temporary)
     if re.fullmatch(r"[0-9]{1,9}", seconds := response.headers.get("Retry-After", "")):
         vars(error)["_retry_after"] = int(seconds)
     return error

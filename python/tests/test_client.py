@@ -56,6 +56,7 @@ def test_error_has_status_detail_and_hint(server):
         Client(server.url, server.application_token, timeout=TIMEOUT_S).list_tenants()
     error = pickle.loads(pickle.dumps(caught.value))
     assert error.status == 403 and "read" in error.detail and error.hint in str(error)
+    assert (error.code, error.retryable) == ("permission-denied", False)
 
 
 def test_failed_job_raises_its_failure(server, operator, snapshot):
@@ -64,6 +65,7 @@ def test_failed_job_raises_its_failure(server, operator, snapshot):
     with pytest.raises(JobFailed, match="missing") as caught:
         operator.wait_for_job(job["id"])
     assert caught.value.job["state"] == "failed"
+    assert (caught.value.code, caught.value.retryable) == ("no-such-file", False)
 
 
 def test_waiting_ends_after_its_timeout_and_following_survives_a_broken_stream(server, operator, relay, database_url, add_member):
@@ -107,6 +109,8 @@ def test_answer_of_something_else_is_an_error(server, relay, answer, status, req
     with pytest.raises(Error) as caught:
         through(relay, server, retries=1).read_session()
     assert (caught.value.status, len(relay.requests)) == (status, requests) and caught.value.hint
+    assert caught.value.code == ("unexpected-answer" if status else "unreachable")
+    assert caught.value.retryable == (status in (503, 429, None))
 
 
 def test_token_follows_no_redirect_and_takes_no_proxy(server, relay, monkeypatch):
