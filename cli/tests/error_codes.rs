@@ -207,7 +207,7 @@ fn error_of_the_library_has_no_password() {
     ] {
         let source = Source::server(&address).expect("is an address");
         let error = failed_export(&sandbox, source.clone());
-        assert_eq!(error.code(), ErrorCode::DatabaseFailed, "{error}");
+        assert_eq!(error.code(), ErrorCode::DatabaseUnreachable, "{error}");
         let cause = error.source().expect("has a source");
         let shown = format!("{source:?} {error} {error:?} {cause} {cause:?}");
         assert!(!shown.contains("hunter2"), "{shown}");

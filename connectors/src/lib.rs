@@ -26,6 +26,7 @@ pub mod csv;
 pub mod database;
 pub mod document;
 pub mod environment;
+pub mod fault;
 pub mod files;
 pub mod gaps;
 pub mod json;
@@ -57,8 +58,8 @@ pub use files::{
     source::own_mounts,
 };
 pub use registry::{
-    CONNECTORS, PLANNER, RECOVERED_TABLES, UnknownEngine, is_tree, may_have_erasures, named, of,
-    server_of,
+    CONNECTORS, PLANNER, RECOVERED_TABLES, UnknownEngine, fault_of, is_tree, may_have_erasures,
+    named, of, server_of,
 };
 
 use connector::Connector;

@@ -12,6 +12,7 @@ use snapshot::{
 use crate::{
     connector::{Connector, Server},
     csv::Csv,
+    fault::Fault,
     files::Files,
     json::{Json, Layout},
     mysql::Mysql,
@@ -77,6 +78,20 @@ pub fn is_tree(engine: &Engine) -> bool {
 #[must_use]
 pub fn server_of(engine: &Engine) -> Option<&'static dyn Server> {
     of(engine).ok()?.server()
+}
+
+/// Returns the reason for an error of any engine, such as the cause of a [`SourceError::Database`].
+#[must_use]
+pub fn fault_of(error: &(dyn std::error::Error + 'static)) -> Option<Fault> {
+    error
+        .downcast_ref()
+        .and_then(crate::postgres::failure::Failure::fault)
+        .or_else(|| {
+            error
+                .downcast_ref()
+                .and_then(crate::mysql::failure::Failure::fault)
+        })
+        .or_else(|| error.downcast_ref().and_then(crate::sqlite::fault))
 }
 
 /// Returns the connector that an address or a prefix names.

@@ -19,7 +19,7 @@ use snapshot::{
 };
 
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput, path_pattern},
     place::PlaceOptions,
@@ -170,6 +170,7 @@ pub fn rows(
     };
     let unknown = || {
         Error::failed(format!("the snapshot has no table {table}"))
+            .with_code(ErrorCode::NoSuchTable)
             .with_hint("`souverain ls` lists the contents of the snapshot")
     };
     let malformed = |_: MalformedRow| Error::unverified(format!("a row of {table} is malformed"));
@@ -250,7 +251,9 @@ fn find_table<'a>(
         ref several => {
             let names: Vec<_> = several.iter().map(|table| table.name.as_str()).collect();
             let message = format!("{} tables have the name {name}", names.len());
-            Err(Error::failed(message).with_hint(format!("choose one: {}", names.join(", "))))
+            Err(Error::failed(message)
+                .with_code(ErrorCode::AmbiguousName)
+                .with_hint(format!("choose one: {}", names.join(", "))))
         }
     }
 }

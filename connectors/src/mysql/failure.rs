@@ -4,7 +4,10 @@ use std::io;
 
 use snapshot::{source::SourceError, target::TargetError};
 
-use crate::wire::{Problem, TlsOptionNames, explain};
+use crate::{
+    fault::Fault,
+    wire::{Problem, TlsOptionNames, explain},
+};
 
 /// Numbers of the server's errors.
 pub(crate) mod code {
@@ -108,6 +111,7 @@ pub(crate) const TLS_OPTIONS: TlsOptionNames = TlsOptionNames {
 pub(crate) struct Failure {
     message: String,
     hint: Option<String>,
+    fault: Option<Fault>,
     /// Number of an error of the server.
     code: Option<u16>,
 }
@@ -117,6 +121,7 @@ impl Failure {
         Self {
             message: message.into(),
             hint: Some(hint.into()),
+            fault: None,
             code: None,
         }
     }
@@ -127,6 +132,7 @@ impl Failure {
         Self {
             message: format!("{message} (error {code})"),
             hint: hint.map(|(_, hint)| (*hint).to_owned()),
+            fault: fault_of(code),
             code: Some(code),
         }
     }
@@ -135,6 +141,15 @@ impl Failure {
     pub(crate) fn or_hint(mut self, hint: &str) -> Self {
         self.hint.get_or_insert_with(|| hint.to_owned());
         self
+    }
+
+    pub(crate) fn fault(&self) -> Option<Fault> {
+        self.fault
+    }
+
+    pub(crate) fn with_fault(self, fault: Fault) -> Self {
+        let fault = Some(fault);
+        Self { fault, ..self }
     }
 
     /// Puts the place of the error before its message.
@@ -207,7 +222,7 @@ impl From<io::Error> for Failure {
         if let Some(error) = error.get_ref().and_then(|inner| inner.downcast_ref()) {
             return explain(error, &TLS_OPTIONS).into();
         }
-        match error.kind() {
+        let failure = match error.kind() {
             io::ErrorKind::UnexpectedEof => Self::new("the server closed the connection", LOST),
             io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound => Self::new(
                 error.to_string(),
@@ -221,6 +236,27 @@ impl From<io::Error> for Failure {
                 Self::new(error.to_string(), "check the host and the port")
             }
             _ => Self::new(error.to_string(), LOST),
+        };
+        Self {
+            fault: Fault::of_connection(&error),
+            ..failure
         }
+    }
+}
+
+fn fault_of(code: u16) -> Option<Fault> {
+    match code {
+        1053 | 1317 | 1927 | 4031 => Some(Fault::Unreachable),
+        // MySQL picks a random plugin for an unknown user, and sends 1524 if that plugin is not loaded.
+        1045 | 1129 | 1130 | 1524 | 1698 | 1820 | 1862 | 3159 => Some(Fault::LoginRefused),
+        code::NO_SUCH_DATABASE => Some(Fault::NoSuchDatabase),
+        code::NO_SUCH_TABLE => Some(Fault::NoSuchTable),
+        code::DEADLOCK | code::LOCK_TIMEOUT | code::DEFINITION_CHANGED | 1040 | 1203 | 1226 => {
+            Some(Fault::Busy)
+        }
+        1021 | 1114 => Some(Fault::DiskFull),
+        _ => code::DENIED
+            .contains(&code)
+            .then_some(Fault::PermissionDenied),
     }
 }

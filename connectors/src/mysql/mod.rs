@@ -7,7 +7,7 @@ mod column;
 mod connector;
 mod convert;
 mod definition;
-mod failure;
+pub(crate) mod failure;
 mod lexer;
 mod literal;
 mod name_case;

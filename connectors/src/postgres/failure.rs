@@ -2,7 +2,7 @@
 
 use std::io;
 
-use crate::wire::Problem;
+use crate::{fault::Fault, wire::Problem};
 
 /// Codes of the server's errors (SQLSTATE).
 pub(crate) mod code {
@@ -84,6 +84,7 @@ const HINTS: [(&str, &str); 15] = [
 pub(crate) struct Failure {
     message: String,
     hint: Option<String>,
+    fault: Option<Fault>,
     /// Code and first sentence of an error of the server.
     refusal: Option<(String, String)>,
 }
@@ -106,6 +107,7 @@ impl Failure {
         Self {
             message: message.into(),
             hint: None,
+            fault: None,
             refusal: None,
         }
     }
@@ -118,6 +120,15 @@ impl Failure {
     pub(crate) fn with_hint(self, hint: impl Into<String>) -> Self {
         let hint = Some(hint.into());
         Self { hint, ..self }
+    }
+
+    pub(crate) fn fault(&self) -> Option<Fault> {
+        self.fault
+    }
+
+    pub(crate) fn with_fault(self, fault: Fault) -> Self {
+        let fault = Some(fault);
+        Self { fault, ..self }
     }
 
     /// Puts the place of the error before its message.
@@ -169,6 +180,7 @@ impl From<Notice> for Failure {
         Self {
             message: format!("{}{}", error.message, detail.unwrap_or_default()),
             hint: own.map(str::to_owned).or(error.hint),
+            fault: fault_of(&error.code),
             refusal: Some((error.code, error.message)),
         }
     }
@@ -184,7 +196,7 @@ impl From<Problem> for Failure {
 impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         const LOST: &str = "the connection was lost: check that the server is running and reachable, then run again";
-        match error.kind() {
+        let failure = match error.kind() {
             io::ErrorKind::UnexpectedEof => Self::new("the server closed the connection", LOST),
             io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound => Self::new(
                 error.to_string(),
@@ -195,6 +207,23 @@ impl From<io::Error> for Failure {
                 "check the address, and that no firewall blocks it; connect_timeout sets the time for connecting",
             ),
             _ => Self::new(error.to_string(), LOST),
+        };
+        Self {
+            fault: Fault::of_connection(&error),
+            ..failure
         }
+    }
+}
+
+fn fault_of(code: &str) -> Option<Fault> {
+    match code {
+        code::ADMIN_SHUTDOWN | "57P02" | "57P03" => Some(Fault::Unreachable),
+        code::INVALID_AUTHORIZATION | "28P01" => Some(Fault::LoginRefused),
+        code::INSUFFICIENT_PRIVILEGE => Some(Fault::PermissionDenied),
+        code::UNDEFINED_DATABASE => Some(Fault::NoSuchDatabase),
+        code::UNDEFINED_TABLE => Some(Fault::NoSuchTable),
+        code::DEADLOCK | code::LOCK_NOT_AVAILABLE | "40001" | "53300" => Some(Fault::Busy),
+        "53100" => Some(Fault::DiskFull),
+        _ => None,
     }
 }

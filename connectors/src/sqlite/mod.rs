@@ -19,6 +19,7 @@ pub mod table;
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path, time::Duration};
 
+use crate::fault::Fault;
 use rusqlite::{Connection, ErrorCode, ffi};
 
 pub(crate) use self::connector::Sqlite;
@@ -90,6 +91,16 @@ pub(crate) fn hint(error: &rusqlite::Error) -> Option<String> {
         _ => return None,
     };
     Some(hint.to_owned())
+}
+
+pub(crate) fn fault(error: &rusqlite::Error) -> Option<Fault> {
+    match error.sqlite_error_code()? {
+        ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked => Some(Fault::Busy),
+        ErrorCode::PermissionDenied | ErrorCode::ReadOnly => Some(Fault::PermissionDenied),
+        ErrorCode::DatabaseCorrupt => Some(Fault::Damaged),
+        ErrorCode::DiskFull => Some(Fault::DiskFull),
+        _ => None,
+    }
 }
 
 /// Text encoding of a database.

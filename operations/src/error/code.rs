@@ -102,6 +102,8 @@ codes! {
 
     /// A database or bucket that is a source or a target cannot be used.
     DatabaseFailed = "database-failed",
+    /// The server of a database does not answer, or the connection was lost.
+    DatabaseUnreachable = "database-unreachable",
     /// The server has no database with this name.
     NoSuchDatabase = "no-such-database",
     /// A server refused the credentials, or there are none.
@@ -174,6 +176,7 @@ impl ErrorCode {
             Self::Interrupted
                 | Self::ChangedMeanwhile
                 | Self::HomeLocked
+                | Self::DatabaseUnreachable
                 | Self::Unreachable
                 | Self::Busy
                 | Self::TooSlow

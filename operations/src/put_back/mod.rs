@@ -21,7 +21,7 @@ use privacy::{
 
 pub use crate::restore::tenant_options::PutBackOptions;
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     erasures::Erasures,
     export,
     restore::{self, Settings},
@@ -94,6 +94,7 @@ pub fn run(
     };
     if let Some(path) = tenant.key_table.as_ref().filter(|path| path.exists()) {
         return Err(Error::usage(format!("{} exists", path.display()))
+            .with_code(ErrorCode::TargetExists)
             .with_hint("name a new file with `--key-table`"));
     }
     let request = run.request()?;

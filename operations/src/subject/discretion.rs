@@ -29,7 +29,7 @@ impl Censor {
     }
 
     pub(super) fn error(&self, error: &Error) -> Error {
-        let censored = Error::failed(self.text(&error.to_string()));
+        let censored = Error::failed(self.text(&error.to_string())).with_code(error.code());
         match error.hint() {
             Some(hint) => censored.with_hint(self.text(hint)),
             None => censored,

@@ -13,8 +13,8 @@ use snapshot::{disk::deletion::refuse_home, keys::RecipientSet};
 
 use super::{PersonOptions, Search, Who, log_requests, warn_of_all, warn_of_gaps};
 use crate::{
-    Error, Session, input::passphrase, output_file::OutputFile, restore::warn_of_cautions,
-    text::Printable,
+    Error, ErrorCode, Session, input::passphrase, output_file::OutputFile,
+    restore::warn_of_cautions, text::Printable,
 };
 
 #[derive(Clone, Debug, clap::Args)]
@@ -120,7 +120,7 @@ impl Options {
         drop(bar);
         warn_of_all(session, &data.warnings)?;
         if !data.is_known {
-            return Err(Error::failed("no database has a row of this person").with_hint(
+            return Err(Error::failed("no database has a row of this person").with_code(ErrorCode::NotFound).with_hint(
                 "check the spelling and the maps; if you hold no data, tell the person, and run `souverain subject requests close ID`",
             ));
         }
@@ -189,6 +189,7 @@ fn write(
     refuse_home(path)?;
     if path.symlink_metadata().is_ok() {
         return Err(Error::failed(format!("{} already exists", path.display()))
+            .with_code(ErrorCode::TargetExists)
             .with_hint("pass another path with `--output`"));
     }
     Ok(data.write_directory(language, path)?)

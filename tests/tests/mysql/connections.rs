@@ -156,3 +156,20 @@ fn a_server_gets_no_file() {
     assert_eq!(answers[2], 0);
     CommandOutput::of(export.wait_with_output().expect("ends")).failed(1, "asks for a file");
 }
+
+#[test]
+fn refusals_of_the_server_have_codes() {
+    let sandbox = Sandbox::new();
+    let missing = Flavor::Mysql.shared().named("never_created");
+    for (url, code) in [
+        (missing.url_as("no_such_user"), "login-refused"),
+        (missing.url(), "no-such-database"),
+    ] {
+        let objects = sandbox.run(&["export", &url, "--json"]).objects();
+        assert_eq!(
+            objects.last().expect("an error")["code"],
+            code,
+            "{objects:?}"
+        );
+    }
+}

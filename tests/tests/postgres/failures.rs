@@ -184,3 +184,22 @@ fn connection_errors_give_the_cause_but_not_the_password() {
         );
     }
 }
+
+#[test]
+fn refusals_of_the_server_have_codes() {
+    let url = SERVER.create_database("codes");
+    SERVER.psql(&url, "CREATE TABLE closed (a int); CREATE ROLE coded LOGIN");
+    let sandbox = souverain_tests::program::Sandbox::new();
+    for (url, code) in [
+        (url.replace("postgres@", "coded@"), "permission-denied"),
+        (url.replace("postgres@", "no_such_role@"), "login-refused"),
+        (SERVER.url("never_created"), "no-such-database"),
+    ] {
+        let objects = sandbox.run(&["export", &url, "--json"]).objects();
+        assert_eq!(
+            objects.last().expect("an error")["code"],
+            code,
+            "{objects:?}"
+        );
+    }
+}

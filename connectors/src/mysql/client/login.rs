@@ -12,6 +12,7 @@ use super::{
     password, tls,
 };
 use crate::{
+    fault::Fault,
     mysql::{
         address::{Endpoint, TlsMode},
         failure::Failure,
@@ -211,7 +212,10 @@ fn open(endpoint: &Endpoint, stop: &Stop) -> Result<Transport, Failure> {
     let addresses = match &endpoint.socket {
         Some(path) => vec![SockAddr::unix(path)?],
         None => {
-            let unknown = |e: io::Error| Failure::new(e.to_string(), "check the name of the host");
+            let unknown = |e: io::Error| {
+                Failure::new(e.to_string(), "check the name of the host")
+                    .with_fault(Fault::Unreachable)
+            };
             let found = (&*endpoint.host, endpoint.port).to_socket_addrs();
             found.map_err(unknown)?.map(SockAddr::from).collect()
         }

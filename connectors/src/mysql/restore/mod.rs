@@ -48,7 +48,10 @@ use super::{
     name_case::NameCase,
     old_collation::OldCollation,
 };
-use crate::connector::{FILLING, without_jobs};
+use crate::{
+    connector::{FILLING, without_jobs},
+    fault::Fault,
+};
 
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
 /// Privileges that building tables and swapping them needs. Without DROP, a failed import could not clean up.
@@ -179,14 +182,17 @@ impl MysqlTarget {
         if missing.is_empty() {
             return Ok(());
         }
-        Err(self.cannot()(Failure::new(
-            format!(
-                "{} lacks these privileges on the database: {}",
-                self.import.account,
-                missing.join(", ")
-            ),
-            format!("run `GRANT ALL ON {database}.* TO …` as an administrator"),
-        )))
+        Err(self.cannot()(
+            Failure::new(
+                format!(
+                    "{} lacks these privileges on the database: {}",
+                    self.import.account,
+                    missing.join(", ")
+                ),
+                format!("run `GRANT ALL ON {database}.* TO …` as an administrator"),
+            )
+            .with_fault(Fault::PermissionDenied),
+        ))
     }
 
     /// Fails if another database refers to a table that would be replaced. Its key would follow the old table.

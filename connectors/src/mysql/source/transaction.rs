@@ -9,6 +9,7 @@ use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
 
 use crate::{
+    fault::Fault,
     gaps,
     mysql::{
         ENGINE,
@@ -117,7 +118,7 @@ impl Transaction {
                 "run `GRANT SELECT ON {}.* TO …`; or export chosen tables with `--table`",
                 quote(database)
             ),
-        )))
+        ).with_fault(Fault::PermissionDenied)))
     }
 
     /// Fails if the account may not read the code of a view or a routine, or if an import would refuse the SQL.

@@ -26,10 +26,13 @@ use super::{
     scram::{Binding, Scram},
     tls::{Handshake, TlsMode},
 };
-use crate::postgres::{
-    charset::Charset,
-    endpoint::{Endpoint, Host},
-    failure::{Failure, code},
+use crate::{
+    fault::Fault,
+    postgres::{
+        charset::Charset,
+        endpoint::{Endpoint, Host},
+        failure::{Failure, code},
+    },
 };
 
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -46,7 +49,7 @@ pub(super) struct Route {
 pub(crate) fn connect(endpoint: &Endpoint, host: &Host, stop: &Stop) -> Result<Client, Failure> {
     let open =
         |address: &SockAddr| Transport::connect(address, &FRAMING, endpoint.connect_timeout, stop);
-    let mut last = Failure::plain("the host has no address");
+    let mut last = Failure::plain("the host has no address").with_fault(Fault::Unreachable);
     for address in addresses(host)? {
         let attempt = Attempt {
             endpoint,
@@ -95,10 +98,10 @@ fn addresses(host: &Host) -> Result<Vec<SockAddr>, Failure> {
     }
     match (host.name.as_str(), host.port).to_socket_addrs() {
         Ok(found) => Ok(found.map(SockAddr::from).collect()),
-        Err(error) => Err(Failure::new(
-            error.to_string(),
-            "check the name of the host",
-        )),
+        Err(error) => Err(
+            Failure::new(error.to_string(), "check the name of the host")
+                .with_fault(Fault::Unreachable),
+        ),
     }
 }
 
@@ -234,6 +237,7 @@ impl Attempt<'_> {
                 "the server asks for a password, and none is set",
                 "set the password in PGPASSWORD or in ~/.pgpass",
             )
+            .with_fault(Fault::LoginRefused)
         })
     }
 }

@@ -3,10 +3,13 @@
 use snapshot::target::TargetError;
 
 use super::{Plan, existing, failed};
-use crate::postgres::{
-    client::Client,
-    failure::Failure,
-    name::{TableName, literal},
+use crate::{
+    fault::Fault,
+    postgres::{
+        client::Client,
+        failure::Failure,
+        name::{TableName, literal},
+    },
 };
 
 /// Roles whose members can run programs on the server, directly or by reading and writing its files.
@@ -89,6 +92,7 @@ fn refuse_unless(
     if may.map_err(failed(what()))? {
         return Ok(());
     }
-    let refusal = Failure::new("the role lacks the privilege", hint);
+    let refusal =
+        Failure::new("the role lacks the privilege", hint).with_fault(Fault::PermissionDenied);
     Err(failed(what())(refusal))
 }

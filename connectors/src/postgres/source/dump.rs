@@ -8,7 +8,10 @@ use std::{
 };
 
 use super::relay::Relay;
-use crate::postgres::{charset::Charset, client::Client, failure::Failure};
+use crate::{
+    fault::Fault,
+    postgres::{charset::Charset, client::Client, failure::Failure},
+};
 
 /// Maximum size of a section of the schema in bytes of SQL.
 const SCRIPT_SIZE_MAX: u64 = 64 << 20;
@@ -67,11 +70,13 @@ impl Dumper {
                 None => Failure::new(
                     "pg_dump is not installed, or has no pg_restore beside it",
                     hint,
-                ),
+                )
+                .with_fault(Fault::MissingProgram),
                 Some(newest) => Failure::new(
                     format!("pg_dump {newest} is older than the server, which is {server_major}"),
                     hint,
-                ),
+                )
+                .with_fault(Fault::MissingProgram),
             })
     }
 

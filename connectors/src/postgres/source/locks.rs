@@ -4,11 +4,14 @@
 
 use std::collections::HashSet;
 
-use crate::postgres::{
-    client::{Client, Row},
-    failure::{Failure, code},
-    name::{TableName, oid_array},
-    session::{self, Purpose},
+use crate::{
+    fault::Fault,
+    postgres::{
+        client::{Client, Row},
+        failure::{Failure, code},
+        name::{TableName, oid_array},
+        session::{self, Purpose},
+    },
 };
 
 /// Number of tables to lock in one statement.
@@ -108,7 +111,8 @@ fn check_privileges(client: &mut Client) -> Result<(), Failure> {
         Some(row) => Err(Failure::new(
             format!("permission denied for {}", TableName::at(row, 0)?),
             "grant SELECT on it to the role, or export as its owner",
-        )),
+        )
+        .with_fault(Fault::PermissionDenied)),
     }
 }
 

@@ -16,6 +16,7 @@ use super::{
     rewrite_statement::COLLISIONS,
 };
 use crate::{
+    fault::Fault,
     postgres::{
         failure::{Failure, code},
         name::{literal, quote},
@@ -124,7 +125,7 @@ impl RewritableDatabase for Rewriter {
                         return Err(cannot()(Failure::new(
                             "other transactions keep them locked",
                             "the database is unchanged; suspend the tenant in the application, and run the command again",
-                        )));
+                        ).with_fault(Fault::Busy)));
                     }
                 }
                 Err(failure) => return Err(cannot()(failure)),

@@ -2,6 +2,7 @@
 
 use std::{error::Error, io};
 
+use connectors::fault::Fault;
 use holders::copies::{RequestFault, StorageError};
 use snapshot::objects::{Failure, ObjectError};
 
@@ -24,6 +25,9 @@ pub(super) fn code_of_request(cause: &(dyn Error + 'static)) -> Option<ErrorCode
 
 // Connectors box their causes, because the traits of sources and targets know none of these types.
 fn own_code(error: &(dyn Error + 'static)) -> Option<ErrorCode> {
+    if let Some(fault) = connectors::fault_of(error) {
+        return Some(code_of_fault(fault));
+    }
     if let Some(error) = error.downcast_ref::<crate::Error>() {
         return Some(error.code());
     }
@@ -39,5 +43,19 @@ fn own_code(error: &(dyn Error + 'static)) -> Option<ErrorCode> {
         Failure::Denied => Some(ErrorCode::PermissionDenied),
         Failure::Interrupted => Some(ErrorCode::Interrupted),
         Failure::Unreadable | Failure::Unavailable => None,
+    }
+}
+
+fn code_of_fault(fault: Fault) -> ErrorCode {
+    match fault {
+        Fault::Unreachable => ErrorCode::DatabaseUnreachable,
+        Fault::LoginRefused => ErrorCode::LoginRefused,
+        Fault::PermissionDenied => ErrorCode::PermissionDenied,
+        Fault::NoSuchDatabase => ErrorCode::NoSuchDatabase,
+        Fault::NoSuchTable => ErrorCode::NoSuchTable,
+        Fault::Busy => ErrorCode::Busy,
+        Fault::DiskFull => ErrorCode::DiskFull,
+        Fault::Damaged => ErrorCode::Damaged,
+        Fault::MissingProgram => ErrorCode::MissingProgram,
     }
 }

@@ -229,11 +229,6 @@ impl Explain for SourceError {
             }
             Self::NoTable { .. } => Some(ErrorCode::NoSuchTable),
             Self::NoListedPath { .. } => Some(ErrorCode::NoSuchFile),
-            Self::Database { .. }
-                if connectors::servers().any(|server| server.lacks_database(self)) =>
-            {
-                Some(ErrorCode::NoSuchDatabase)
-            }
             Self::Database { cause, .. } => Some(super::database::code(&**cause)),
             _ => None,
         }
