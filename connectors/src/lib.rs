@@ -19,6 +19,11 @@ use snapshot::{
     target::{Target, TargetError},
 };
 use store::{Store, StoreError};
+use tables::{
+    csv::{CsvOptions, Findings},
+    database::Database,
+    pattern::TableRules,
+};
 
 pub mod connector;
 pub mod conversion;
@@ -33,16 +38,13 @@ pub mod json;
 mod lines;
 pub mod location;
 pub mod mysql;
-pub mod neutral;
 mod origin;
 pub mod plain;
 pub mod postgres;
 mod registry;
 pub mod roots;
-mod rows;
 pub mod sqlite;
 mod table_file;
-pub mod tables;
 mod wire;
 
 /// Streams of the kind `Tree`, which have the same format for every source.
@@ -63,11 +65,9 @@ pub use registry::{
 };
 
 use connector::Connector;
-use database::Database;
 use files::selection::FileRules;
 use registry::{by_address, by_prefix};
 use table_file::FileDatabase;
-use tables::TableRules;
 
 /// Options for opening a source.
 #[derive(Clone, Debug, Default)]
@@ -84,9 +84,9 @@ pub struct SourceOptions {
     pub files: FileRules,
     /// Chooses the tables of databases.
     pub tables: TableRules,
-    pub csv: csv::CsvOptions,
+    pub csv: CsvOptions,
     /// Receives the dialect of each CSV file that was read.
-    pub csv_findings: csv::Findings,
+    pub csv_findings: Findings,
     pub buckets: Buckets,
 }
 
@@ -95,7 +95,7 @@ impl SourceOptions {
     #[must_use]
     pub fn as_recorded(dialect: Option<&Dialect>) -> Self {
         Self {
-            csv: csv::CsvOptions::as_recorded(dialect),
+            csv: CsvOptions::as_recorded(dialect),
             ..Self::default()
         }
     }

@@ -3,8 +3,7 @@
 use std::io::{self, Read};
 
 use snapshot::target::Content;
-
-use crate::rows::memory;
+use tables::rows::memory;
 
 /// Maximum length of a row in a snapshot. The longest is a CSV row of control characters, which take six bytes each in JSON.
 pub(crate) const ROW_LEN_MAX: usize = 2 << 30;

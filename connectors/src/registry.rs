@@ -8,6 +8,7 @@ use snapshot::{
     source::SourceError,
     target::{Placement, TableFormat, TargetError},
 };
+use tables::rows::RowSyntax;
 
 use crate::{
     connector::{Connector, Server},
@@ -17,7 +18,6 @@ use crate::{
     json::{Json, Layout},
     mysql::Mysql,
     postgres::Postgres,
-    rows::RowSyntax,
     sqlite::Sqlite,
 };
 

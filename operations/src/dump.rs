@@ -5,10 +5,7 @@
 
 use std::{ops::ControlFlow, slice};
 
-use connectors::{
-    PLANNER,
-    database::{Database, MalformedRow, RowCodec, Scan, StoredDatabase},
-};
+use connectors::{PLANNER, database::StoredDatabase};
 use protocol::manifest::Stream;
 use snapshot::{
     blocks::Blocks,
@@ -17,6 +14,12 @@ use snapshot::{
     open::OpenSnapshot,
     target::TableFormat,
 };
+use tables::{
+    database::{Database, Scan},
+    rows::{MalformedRow, RowCodec},
+};
+
+pub use tables::rows::{Value, ValueKind};
 
 use crate::{
     Error, ErrorCode, Session,
@@ -30,8 +33,6 @@ use crate::{
         output::{Output, only_source_with_tables},
     },
 };
-
-pub use connectors::database::{Value, ValueKind};
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]

@@ -1,7 +1,6 @@
 //! Types of other crates and of internal modules that options, reports and the [`Observer`](crate::Observer) have.
 
 pub use audit::RecordedAudit;
-pub use connectors::{csv::Separator, tables::TablePattern};
 pub use holders::{copies::CopyRecord, pull::PullReport};
 pub use jiff::{
     Span, Timestamp,
@@ -26,6 +25,7 @@ pub use snapshot::{
     progress::Progress,
     retention::{ClockDoubt, Reason},
 };
+pub use tables::{csv::Separator, pattern::TablePattern};
 pub use uuid::Uuid;
 pub use zeroize::Zeroizing;
 

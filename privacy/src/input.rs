@@ -5,8 +5,11 @@ use std::{
     sync::atomic::Ordering,
 };
 
-use connectors::database::{Database, MalformedRow, Scan, Value};
 use snapshot::{progress::Progress, writing::Stopped};
+use tables::{
+    database::{Database, Scan},
+    rows::{MalformedRow, Value},
+};
 
 use crate::{PrivacyError, Problem, schema::Table};
 

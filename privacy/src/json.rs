@@ -2,8 +2,8 @@
 
 use std::{borrow::Cow, fmt, str::FromStr};
 
-use connectors::{database::Value, json::object::Members};
 use serde_json::value::RawValue;
+use tables::{json::object::Members, rows::Value};
 
 use crate::{Problem, spelling::letters::is_accent};
 

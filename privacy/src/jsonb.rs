@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use connectors::database::{Value, ValueKind};
+use tables::rows::{Value, ValueKind};
 
 use crate::json::Json;
 

@@ -1,6 +1,6 @@
 //! Selects the rows of a tenant, masks personal data, and answers the requests of persons ([`subject`]).
 //!
-//! The first two steps read a [`connectors::database::Database`] several times, and are then the source of an ordinary export:
+//! The first two steps read a [`tables::database::Database`] several times, and are then the source of an ordinary export:
 //!
 //! ```text
 //! database -> schema -> subset -> tenant ----------------------------> export

@@ -1,8 +1,11 @@
 //! Writes the streams of a database to an export, in the order in which they are restored.
 
-use connectors::database::{Description, LARGE_OBJECTS, RowSyntax, TableDescription};
 use protocol::manifest::{StreamKind, TableKeys};
 use snapshot::writing::{SnapshotWriter, StreamDecl, StreamWriter, recovery_file};
+use tables::{
+    database::{Description, LARGE_OBJECTS},
+    rows::{RowSyntax, TableDescription},
+};
 
 use crate::{PrivacyError, Problem};
 

@@ -2,8 +2,8 @@
 
 use std::{fmt, fs::File, path::Path};
 
-use connectors::database::memory;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use tables::rows::memory;
 
 use crate::Problem;
 

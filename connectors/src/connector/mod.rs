@@ -11,6 +11,11 @@ use snapshot::{
     source::{Source, SourceError},
     target::{Content, Placement, TableFormat, Target, TargetError},
 };
+use tables::{
+    convert::Converter,
+    database::{Database, EditableDatabase, Intent, Location, RewritableDatabase},
+    rows::RowSyntax,
+};
 
 pub(crate) use self::{
     jobs::{FILLING, with_fewer_jobs, without_jobs},
@@ -20,11 +25,7 @@ pub use self::{
     scratch::{Program, ScratchError, ScratchOptions, ScratchServer},
     server::Server,
 };
-use crate::{
-    SourceOptions,
-    neutral::Converter,
-    rows::{Database, EditableDatabase, Intent, Location, RewritableDatabase, RowSyntax},
-};
+use crate::SourceOptions;
 
 /// One kind of source and target.
 pub trait Connector: Sync {

@@ -1,17 +1,15 @@
 //! Finds the rows that fail a check of their source. An engine that is not strict can be told to skip its checks.
 
 use snapshot::source::SourceError;
+use tables::{
+    convert::{Check, LeftOut, Schema, Table},
+    rows::{Input, RowCodec},
+    values::LossKind,
+};
 
 use super::{
     keys::is_stored,
     scan::{Findings, Scanner, Tally},
-};
-use crate::{
-    neutral::{
-        LossKind,
-        schema::{Check, LeftOut, Schema, Table},
-    },
-    rows::{Input, RowCodec, sql::tokens},
 };
 
 /// Removes the checks that rows fail, and records these rows.
@@ -49,7 +47,7 @@ fn failures(
     columns: &[usize],
 ) -> Result<Tally, SourceError> {
     let (syntax, mut rows) = (scanner.description.syntax, Tally::default());
-    let condition = tokens(syntax, &check.condition, 0..check.condition.len());
+    let condition = syntax.tokens(&check.condition, 0..check.condition.len());
     let [part] = &table.parts[..] else {
         return Ok(rows);
     };

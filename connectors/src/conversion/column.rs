@@ -1,14 +1,17 @@
 //! Finds the type of a column from its declaration and all its values.
 
+use tables::{
+    convert::{Column, ValueWriter},
+    values::{
+        CastBuffer, Type, Value, cast,
+        number::{Number, parse_integer},
+        time, whole,
+    },
+};
+
 use super::{
     measures::{Digits, is_unusual_json},
     scan::Tally,
-};
-use crate::neutral::{
-    CastBuffer, Type, Value, ValueWriter, cast,
-    number::{Number, parse_integer},
-    schema::Column,
-    time, whole,
 };
 
 /// Way in which a source stores the values of a column.

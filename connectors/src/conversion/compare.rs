@@ -5,20 +5,17 @@ use protocol::{
     migration::Content,
 };
 use snapshot::source::SourceError;
+use tables::{
+    convert::{Part, Table},
+    database::Database,
+    values::{CastBuffer, Type, Value, cast, number::write_integer},
+};
 
 use super::{
     Conversion,
     scan::{self, Scanner},
 };
-use crate::{
-    neutral::{
-        CastBuffer, Type, Value, cast,
-        number::write_integer,
-        schema::{Part, Table},
-    },
-    registry,
-    rows::Database,
-};
+use crate::registry;
 
 impl Conversion {
     /// Returns the content of a table of the schema in its source, after the losses that were allowed.

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use snapshot::source::SourceError;
+use tables::{
+    convert::{Formula, LeftOut, Schema, Table, Written},
+    values::{LossKind, Type, Value},
+};
 
 use super::{
-    checks, keys,
+    Loss, checks, keys,
     scan::{self, Findings, Scanner, Tally},
-};
-use crate::neutral::{
-    Loss, LossKind, Type, Value,
-    schema::{Formula, LeftOut, Schema, Table, Written},
 };
 
 /// Maximum number of characters of a value in the key of an example.

@@ -7,9 +7,10 @@ use snapshot::{
     import::PlannedSource,
     target::{Conclusion, Content, Deletion, ImportOptions, StreamReport, Target, TargetError},
 };
+use tables::convert::Schema;
 
 use super::{Conversion, database_at};
-use crate::{neutral::schema::Schema, registry};
+use crate::registry;
 
 /// Returns true if these sources can go into the database `target` together. They have no SQL, so their tables cannot conflict.
 #[must_use]

@@ -8,12 +8,12 @@ use std::{
 };
 
 use snapshot::source::SourceError;
+use tables::{
+    convert::{Column, ForeignKey, Key, LeftOut, Schema, Table},
+    values::{LossKind, Type, Value},
+};
 
 use super::scan::{self, Findings, Scanner, Tally};
-use crate::neutral::{
-    LossKind, Type, Value,
-    schema::{Column, ForeignKey, Key, LeftOut, Schema, Table},
-};
 
 /// Number of hashes in a slice: 32 MiB.
 const SLICE_LEN: u64 = 4 << 20;

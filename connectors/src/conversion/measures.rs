@@ -1,6 +1,6 @@
 //! Measures decimals and JSON for a target that limits them.
 
-use crate::neutral::{DecimalSize, Type, Value, number::Number};
+use tables::values::{DecimalSize, Type, Value, number::Number};
 
 /// Levels of JSON, and digits of its numbers, that all engines take.
 const JSON_DEPTH_MAX: usize = 30;
@@ -54,7 +54,7 @@ pub(super) fn is_unusual_json(json: &str) -> bool {
     let (mut rest, mut depth) = (json.as_bytes(), 0_usize);
     while let Some(first) = rest.first() {
         let len = match first {
-            b'"' => crate::rows::json_string::len(rest).ok(),
+            b'"' => tables::json::string::len(rest).ok(),
             b'[' | b'{' => {
                 depth += 1;
                 (depth <= JSON_DEPTH_MAX).then_some(1)

@@ -9,6 +9,7 @@ mod compare;
 mod examine;
 mod group;
 mod keys;
+mod loss;
 mod measures;
 mod rows;
 mod scan;
@@ -23,22 +24,18 @@ use snapshot::{
     source::SourceError,
     target::{Target, TargetError},
 };
+use tables::{
+    convert::{Converter, Schema, ValueWriter, Written},
+    database::{Database, Description},
+};
 
 use self::scan::{Findings, Scanner};
 pub use self::{
     group::{can_share, join},
+    loss::Loss,
     survey::Retyped,
 };
-use crate::{
-    connector::Connector,
-    environment,
-    neutral::{
-        Converter, Loss, ValueWriter,
-        schema::{Schema, Written},
-    },
-    registry,
-    rows::{Database, Description},
-};
+use crate::{connector::Connector, environment, registry};
 
 /// Returns the connector of the target if a source needs a conversion to get there.
 #[must_use]

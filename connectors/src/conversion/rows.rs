@@ -9,16 +9,14 @@ use std::{
 use crossbeam_channel::{Receiver, Sender, bounded};
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, TargetError};
+use tables::{
+    convert::{Part, RowReader, Table, WrittenTable},
+    rows::{MalformedRow, RowCodec, RowSyntax, memory},
+    values::Value,
+};
 
 use super::{Conversion, scan};
-use crate::{
-    lines::ROW_LEN_MAX,
-    neutral::{
-        RowReader, Value,
-        schema::{Part, Table, WrittenTable},
-    },
-    rows::{MalformedRow, RowCodec, RowSyntax, memory},
-};
+use crate::lines::ROW_LEN_MAX;
 
 /// Number of bytes after which the next newline ends a batch of rows.
 const BATCH_SIZE: usize = 128 << 10;

@@ -3,13 +3,11 @@
 use std::{collections::BTreeMap, ops::ControlFlow};
 
 use snapshot::source::SourceError;
-
-use crate::{
-    neutral::{
-        Converter, LossKind, RowReader, Type, ValueWriter,
-        schema::{Part, Table},
-    },
-    rows::{Database, Description, MalformedRow, Scan},
+use tables::{
+    convert::{Converter, Part, RowReader, Table, ValueWriter},
+    database::{Database, Description, Scan},
+    rows::MalformedRow,
+    values::{LossKind, Type},
 };
 
 /// Source of a conversion, with the converters of both engines.

@@ -4,15 +4,15 @@ use std::{fmt, mem::discriminant};
 
 use serde::Serialize;
 use snapshot::source::SourceError;
+use tables::{
+    convert::{Schema, Table},
+    values::{CastBuffer, LossKind, Type},
+};
 
 use super::{
     column::{ColumnSurvey, Storage},
     measures::Digits,
     scan::{Findings, Scanner},
-};
-use crate::neutral::{
-    CastBuffer, LossKind, Type,
-    schema::{Schema, Table},
 };
 
 /// Maximum length of a chain of foreign keys along which a type is passed on.

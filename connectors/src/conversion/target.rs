@@ -12,9 +12,9 @@ use protocol::manifest::{SourceMeta, Stream, StreamKind, StreamMeta, TableKeys};
 use snapshot::target::{
     Conclusion, Content, Deletion, Existing, ImportOptions, StreamReport, Target, TargetError,
 };
+use tables::rows::{RowSyntax, TableDescription};
 
 use super::{Conversion, rows::LineConverter};
-use crate::rows::{RowSyntax, TableDescription};
 
 pub(super) struct Adapter {
     /// The source as the target sees it.

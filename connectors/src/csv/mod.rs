@@ -2,35 +2,11 @@
 //!
 //! All columns are text. As in PostgreSQL, nothing stands for NULL, and `""` for empty text. The snapshot contains each row as a
 //! JSON object, because a row in a snapshot is one line.
-//!
-//! [`Reader`] takes a sample of the text. `survey` splits it by each separator, `title` finds the header in the result, and
-//! `detect` chooses among the results. `parser` then splits the whole file.
 
-mod detect;
-mod doubts;
-mod error;
-mod exact;
-mod finding;
-mod foreign;
-mod header;
-mod options;
-mod parser;
-mod quote;
-mod reader;
 mod source;
 mod stored;
-mod survey;
-#[cfg(test)]
-mod tests;
-mod title;
 
-pub use error::CsvError;
-pub(crate) use exact::ExactReader;
-pub use finding::{Doubt, Finding, Findings};
-pub use options::{CsvOptions, Separator};
-pub use quote::{put_csv, put_quoted_csv};
-pub use reader::Reader;
-pub use stored::{HeaderVerdict, judge_header};
+pub use stored::judge_header;
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
 
@@ -39,14 +15,12 @@ use snapshot::{
     source::{Source, SourceError},
     target::{TableFormat, Target, TargetError},
 };
+use tables::{convert::Converter, rows::RowSyntax};
 
 use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms},
-    json,
-    neutral::Converter,
-    rows::RowSyntax,
-    table_file,
+    json, table_file,
 };
 
 const PREFIX: &str = "csv:";

@@ -13,8 +13,8 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{SnapshotWriter, Stopped, StreamWriter},
 };
+use tables::csv::{CsvError, CsvOptions, Findings, Reader};
 
-use super::{CsvError, CsvOptions, Findings, Reader};
 use crate::{SourceOptions, table_file::TableFile};
 
 /// Number of bytes to collect before writing.

@@ -4,31 +4,15 @@ use std::ops::ControlFlow;
 
 use protocol::manifest::Engine;
 use snapshot::source::SourceError;
-
-use super::{
-    Separator,
-    header::{Signs, may_be_personal},
-    parser::Syntax,
-    put_csv,
-    survey::{Sample, Survey},
+use tables::{
+    csv::{HeaderVerdict, put_csv},
+    database::{Database, Scan},
 };
-use crate::rows::{Database, Scan};
 
 /// Number of rows that are compared with the header.
 const ROWS_MAX: u64 = 200;
 /// Number of bytes of rows after which no further row is taken.
 const SAMPLE_LEN: usize = 1 << 20;
-
-/// Result of comparing the names of the columns with the rows.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum HeaderVerdict {
-    /// The names are not a row, or do not come from a CSV file.
-    Names,
-    /// The names look like a row that can have personal data.
-    Data,
-    /// The names are texts above texts, and none is a common name of a column.
-    Unclear,
-}
 
 /// Compares the names of the columns with the first rows.
 ///
@@ -65,23 +49,7 @@ pub fn judge_header(database: &mut dyn Database) -> Result<HeaderVerdict, Source
         ControlFlow::Continue(())
     })?;
     let text = String::from_utf8_lossy(&csv);
-    let sample = Sample {
-        text: &text,
-        line: 1,
-        is_whole: true,
-    };
-    let syntax = Syntax {
-        separator: Separator::COMMA,
-        cr: false,
-        trim: false,
-    };
-    let rows = Survey::of(sample, syntax).rows;
-    let signs = Signs::of(&rows);
-    Ok(match rows.first() {
-        Some(first) if signs.is_data() && may_be_personal(first) => HeaderVerdict::Data,
-        _ if signs.names == 0 => HeaderVerdict::Unclear,
-        _ => HeaderVerdict::Names,
-    })
+    Ok(HeaderVerdict::of(&text))
 }
 
 fn put_line<'a>(csv: &mut Vec<u8>, values: impl Iterator<Item = Option<&'a str>>) {

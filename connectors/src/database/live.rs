@@ -1,30 +1,27 @@
 //! Finds and opens a live database whose rows can be changed.
 
 use snapshot::{location, source::SourceError};
+use tables::database::{EditableDatabase, Intent, Location, RewritableDatabase};
 
-use crate::{
-    connector::Dbms,
-    environment, registry,
-    rows::{EditableDatabase, Intent, Location, RewritableDatabase},
-};
+use crate::{connector::Dbms, environment, registry};
 
-impl Location {
-    /// Returns `HOST:PORT/DATABASE`, by which a home knows the database, or `None` if it is a file.
-    #[must_use]
-    pub fn server_address(&self) -> Option<&str> {
-        let (engine, address) = std::str::from_utf8(&self.identity).ok()?.split_once('\0')?;
-        registry::named(engine)?.server().map(|_| address)
-    }
+/// Returns `HOST:PORT/DATABASE`, by which a home knows the database, or `None` if it is a file.
+#[must_use]
+pub fn server_address(location: &Location) -> Option<&str> {
+    let (engine, address) = std::str::from_utf8(&location.identity)
+        .ok()?
+        .split_once('\0')?;
+    registry::named(engine)?.server().map(|_| address)
+}
 
-    /// Parses a URL. Does not connect.
-    ///
-    /// # Errors
-    /// The URL is malformed, or names no database.
-    pub fn parse(given: &str) -> Result<Self, SourceError> {
-        let resolved = environment::resolve(given.as_ref())?;
-        let given = &*resolved.to_string_lossy();
-        dbms(given)?.locate(given)
-    }
+/// Parses a URL. Does not connect.
+///
+/// # Errors
+/// The URL is malformed, or names no database.
+pub fn locate(given: &str) -> Result<Location, SourceError> {
+    let resolved = environment::resolve(given.as_ref())?;
+    let given = &*resolved.to_string_lossy();
+    dbms(given)?.locate(given)
 }
 
 /// Begins a transaction that can change the rows of a database.

@@ -8,12 +8,14 @@ mod live;
 mod pattern;
 mod schemas;
 mod stored;
+#[cfg(test)]
+mod tests;
 
 pub use self::{
     copy::StoredSource,
-    live::{open_to_edit, open_to_rewrite},
+    live::{locate, open_to_edit, open_to_rewrite, server_address},
     pattern::{DatabasePattern, schema_name},
     schemas::{check_schemas, schema_start},
     stored::StoredDatabase,
 };
-pub use crate::{registry::TAB_SEPARATED, rows::*};
+pub use crate::registry::TAB_SEPARATED;

@@ -8,8 +8,9 @@ use snapshot::{
     progress::Progress,
     target::TargetError,
 };
+use tables::database::LARGE_OBJECTS;
 
-use crate::{registry, rows::LARGE_OBJECTS};
+use crate::registry;
 
 /// Reads each schema as an import does, and returns what an import would refuse. Ignores damage, which other checks report.
 #[must_use]

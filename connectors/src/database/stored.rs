@@ -7,8 +7,11 @@ use snapshot::{
     blocks::Blocks, import, open::OpenSnapshot, progress::Progress, source::SourceError,
     target::TargetError,
 };
+use tables::{
+    database::{Database, Description, LARGE_OBJECTS, LineVisitor, Scan},
+    rows::TableDescription,
+};
 
-use super::{Database, Description, LARGE_OBJECTS, LineVisitor, Scan, TableDescription};
 use crate::{
     lines::{Lines, ROW_LEN_MAX},
     origin::origin,

@@ -12,6 +12,7 @@ use snapshot::{
     target::TableFormat,
     writing::SnapshotWriter,
 };
+use tables::rows::{RowSyntax, TableDescription};
 
 use super::{
     CHANGED, DocumentError, Edits, Origin,
@@ -23,7 +24,6 @@ use super::{
 use crate::{
     plain::{file_name, forms::Replay},
     registry,
-    rows::{RowSyntax, TableDescription},
 };
 
 const SCHEMA: &str = "schema.sql";

@@ -15,6 +15,7 @@ mod write;
 use protocol::manifest::{Engine, StreamKind};
 use serde::{Deserialize, Serialize};
 use snapshot::source::SourceError;
+use tables::rows::RowSyntax;
 
 pub use self::{
     folder::FolderSource,
@@ -22,7 +23,7 @@ pub use self::{
     read::{Edits, FileSource},
     write::{Written, write},
 };
-use crate::{registry, rows::RowSyntax};
+use crate::registry;
 
 /// Value of the member `format`.
 const FORMAT: &str = "souverain export";

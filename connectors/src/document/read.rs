@@ -8,6 +8,7 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{SnapshotWriter, StreamDecl, StreamWriter, recovery_file},
 };
+use tables::rows::{RowSyntax, TableDescription, cell::put_bytes};
 
 use super::{
     BATCH_LEN, DocumentError, FORMAT, Origin, SECTIONS, VERSION,
@@ -16,7 +17,6 @@ use super::{
     scan::Scanner,
     syntax_of,
 };
-use crate::rows::{RowSyntax, TableDescription, cell::put_bytes};
 
 /// Maximum length of the head of a table in bytes.
 const HEAD_LEN_MAX: usize = 1 << 20;

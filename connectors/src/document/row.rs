@@ -3,15 +3,15 @@
 use std::{collections::HashMap, ops::Range};
 
 use protocol::manifest::Column;
-
-use crate::plain::forms::Replay;
-use crate::rows::{
+use tables::rows::{
     MalformedRow, RowCodec, RowSyntax, TableDescription,
     cell::{
         BYTES, Cell, Cells, Cursor, PlainValue, Rewriter, Stop, Style, Unfit, decode_hex,
         put_bytes, put_string,
     },
 };
+
+use crate::plain::forms::Replay;
 
 /// Converter for the lines of one stream.
 pub(super) enum LineCodec {

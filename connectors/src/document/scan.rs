@@ -3,15 +3,13 @@
 use std::io::Read;
 
 use serde::de::DeserializeOwned;
+use tables::rows::{
+    cell::{Cursor, Stop},
+    memory,
+};
 
 use super::DocumentError;
-use crate::{
-    lines::ROW_LEN_MAX,
-    rows::{
-        cell::{Cursor, Stop},
-        memory,
-    },
-};
+use crate::lines::ROW_LEN_MAX;
 
 /// Number of bytes to read at once.
 const READ_LEN: usize = 256 << 10;

@@ -9,6 +9,14 @@ use std::{
 use parquet::errors::ParquetError;
 use serde::de::IgnoredAny;
 use snapshot::{source::SourceError, writing::StreamWriter};
+use tables::{
+    csv::{CsvError, ExactReader},
+    rows::{
+        self, RowCodec, RowSyntax, TableDescription,
+        cell::{Cursor, PlainValue, Stop},
+        decode::Value,
+    },
+};
 
 use super::{
     BATCH_LEN, DocumentError, Edits,
@@ -16,15 +24,7 @@ use super::{
     row::LineCodec,
     scan::Scanner,
 };
-use crate::{
-    csv::{CsvError, ExactReader},
-    plain::{ParquetReader, forms::Replay},
-    rows::{
-        self, RowCodec, RowSyntax, TableDescription,
-        cell::{Cursor, PlainValue, Stop},
-        decode::Value,
-    },
-};
+use crate::plain::{ParquetReader, forms::Replay};
 
 /// Maximum number of rows of a table without columns. Only the package knows it, because Parquet stores no such rows.
 const EMPTY_ROWS_MAX: u64 = 1 << 24;

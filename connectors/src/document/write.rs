@@ -20,11 +20,11 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{Body, Message, SnapshotWriter, Stopped, StreamDecl, StreamEnd},
 };
+use tables::rows::{RowSyntax, TableDescription, cell::put_bytes, memory};
 
 use super::{
     BATCH_LEN, FORMAT, Origin, SECTIONS, VERSION, check::Digest, row::LineCodec, syntax_of,
 };
-use crate::rows::{RowSyntax, TableDescription, cell::put_bytes, memory};
 
 /// Capacity of the channels between the threads.
 const QUEUE: usize = 8;

@@ -7,12 +7,11 @@ use snapshot::{
     source::{Source, SourceError},
     target::{Placement, Target, TargetError},
 };
+use tables::{convert::Converter, rows::RowSyntax};
 
 use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms},
-    neutral::Converter,
-    rows::RowSyntax,
 };
 
 pub mod archive;

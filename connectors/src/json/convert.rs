@@ -2,14 +2,12 @@
 
 use protocol::manifest::Column;
 use snapshot::source::SourceError;
-
-use crate::{
-    neutral::{
-        Converter, Type, Value, ValueWriter,
-        number::parse_integer,
-        schema::{Schema, SchemaReader},
-    },
-    rows::{Database, MalformedRow, RowSyntax, json_string},
+use tables::{
+    convert::{Converter, Schema, SchemaReader, ValueWriter},
+    database::Database,
+    json::string,
+    rows::{MalformedRow, RowSyntax},
+    values::{Type, Value, number::parse_integer},
 };
 
 pub(crate) struct Values;
@@ -46,7 +44,7 @@ impl Converter for Values {
             [b'"', text @ .., b'"'] if !text.contains(&b'\\') => Value::Text(&json[1..=text.len()]),
             [b'"', text @ .., b'"'] => {
                 text.clone_into(buffer);
-                let len = json_string::unescape(buffer).ok_or(MalformedRow)?;
+                let len = string::unescape(buffer).ok_or(MalformedRow)?;
                 Value::from_utf8(&buffer[..len])
             }
             _ => parse_integer(json).map_or(Value::Decimal(json), Value::Integer),

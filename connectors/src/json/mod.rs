@@ -4,12 +4,11 @@
 //! values.
 
 pub(crate) mod convert;
-pub mod object;
+
 mod reader;
 mod source;
 pub(crate) mod syntax;
 
-use crate::rows::json_string as string;
 pub use reader::{JsonError, Layout, Reader};
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
@@ -19,12 +18,11 @@ use snapshot::{
     source::{Source, SourceError},
     target::{TableFormat, Target, TargetError},
 };
+use tables::{convert::Converter, rows::RowSyntax};
 
 use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms},
-    neutral::Converter,
-    rows::RowSyntax,
     table_file,
 };
 

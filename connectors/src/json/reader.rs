@@ -3,9 +3,7 @@
 use std::io::{self, BufRead, Read};
 
 use protocol::text::{self, TextError};
-
-use super::object;
-use crate::rows::memory;
+use tables::{json::object, rows::memory};
 
 /// Maximum length of an object in bytes.
 const OBJECT_LEN_MAX: usize = 256 << 20;

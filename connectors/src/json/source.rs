@@ -7,8 +7,9 @@ use snapshot::{
     source::{Source, SourceError},
     writing::SnapshotWriter,
 };
+use tables::json::object;
 
-use super::{JsonError, Layout, Reader, object};
+use super::{JsonError, Layout, Reader};
 use crate::table_file::TableFile;
 
 /// Maximum number of different names in the objects of a file. The manifest lists them all.

@@ -7,6 +7,12 @@ use snapshot::{
     source::{Source, SourceError},
     target::{Placement, TableFormat, Target, TargetError},
 };
+use tables::{
+    convert::Converter,
+    database::{Database, EditableDatabase, Intent, Location, RewritableDatabase},
+    pattern::TableRules,
+    rows::RowSyntax,
+};
 
 use super::{
     ENGINE,
@@ -22,9 +28,6 @@ use crate::{
         About, Connector, Dbms, Program, SchemaCheck, ScratchError, ScratchOptions, ScratchServer,
         Server,
     },
-    neutral::Converter,
-    rows::{Database, EditableDatabase, Intent, Location, RewritableDatabase, RowSyntax},
-    tables::TableRules,
 };
 
 pub(crate) struct Mysql;

@@ -1,13 +1,13 @@
 //! Parts of a `CREATE TABLE` statement, in the form that `SHOW CREATE TABLE` prints.
 
 use protocol::manifest::{Column, ForeignKey, TableKeys};
+use tables::sql::{Cursor, Token, TokenKind};
 
 use super::{
     column::{INVISIBLE, Kind},
     lexer::{span, tokens},
     literal::quote,
 };
-use crate::rows::sql::{Cursor, Token, TokenKind};
 
 /// Words that end the type or the default of a column.
 const CLAUSES: [&str; 21] = [

@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
+use tables::sql::{FirstToken, Token, TokenKind};
+
 use super::literal::{put_unescaped, quoted_len};
-use crate::rows::sql::{FirstToken, Token, TokenKind};
 
 /// Reads the token at the start of a text that is not empty. `x'00'` and `_utf8mb4'a'` are a word and a literal.
 pub(crate) fn first_token(sql: &str) -> FirstToken {

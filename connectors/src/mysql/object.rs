@@ -2,12 +2,13 @@
 
 use std::{fmt, ops::Range};
 
+use tables::sql::Cursor;
+
 use super::{
     lexer::{rewrite, span, tokens},
     literal::{quote, string},
     script,
 };
-use crate::rows::sql::Cursor;
 
 /// Kinds in the order in which they are created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

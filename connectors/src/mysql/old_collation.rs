@@ -5,11 +5,12 @@
 
 use std::collections::HashSet;
 
+use tables::sql::{Cursor, Token, TokenKind};
+
 use super::{
     definition::{Definition, ItemKind, word_after},
     lexer::tokens,
 };
-use crate::rows::sql::{Cursor, Token, TokenKind};
 
 pub(crate) const NAME: &str = "utf8mb4_general_ci";
 const CLAUSE: &str = " COLLATE utf8mb4_general_ci";

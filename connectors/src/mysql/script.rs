@@ -8,8 +8,9 @@
 
 use std::{borrow::Cow, ops::Range};
 
+use tables::sql::{FirstToken, Token, TokenKind};
+
 use super::lexer;
-use crate::rows::sql::{FirstToken, Token, TokenKind};
 
 macro_rules! settings {
     () => {

@@ -2,9 +2,9 @@
 
 use data_encoding::HEXLOWER;
 use snapshot::target::TableFormat;
+use tables::csv::put_csv;
 
-use crate::csv::put_csv;
-pub(crate) use crate::rows::decode::Value;
+pub(crate) use tables::rows::decode::Value;
 
 /// Encoder for the rows of one table. It allocates nothing per row.
 #[derive(Debug)]

@@ -19,10 +19,7 @@ pub(crate) mod tally;
 mod workbook;
 
 pub use self::parquet::ParquetReader;
-pub use crate::{
-    csv::{put_csv, put_quoted_csv},
-    rows::decode::Value,
-};
 pub use folder::{FolderTarget, file_name, only_table};
 pub use table::TableTarget;
+pub use tables::rows::decode::Value;
 pub use workbook::Workbook;

@@ -5,12 +5,13 @@ use std::io::{self, Write};
 use protocol::manifest::StreamMeta;
 use snapshot::target::TableFormat;
 
+pub(crate) use tables::rows::decode::Values;
+
 use super::{
     encode::{RowEncoder, Value},
     formula, long_value,
     tally::Tally,
 };
-pub(crate) use crate::rows::decode::Values;
 
 /// Number of encoded bytes to collect before writing.
 const FLUSH_LEN: usize = 64 << 10;

@@ -10,6 +10,7 @@ use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::target::{
     Conclusion, Content, Deletion, ImportOptions, StreamReport, TableFormat, Target, TargetError,
 };
+use tables::rows::{RowSyntax, decode::RowError};
 
 use super::{
     fields::{Examiner, Field, NoRows},
@@ -23,7 +24,6 @@ use super::{
 use crate::{
     lines::{Lines, ROW_LEN_MAX},
     registry,
-    rows::{RowSyntax, decode::RowError},
 };
 
 /// Maximum length of the part before the rows.

@@ -7,6 +7,11 @@ use snapshot::{
     source::{Source, SourceError},
     target::{Placement, TableFormat, Target, TargetError},
 };
+use tables::{
+    convert::Converter,
+    database::{Database, EditableDatabase, Intent, Location, RewritableDatabase},
+    rows::RowSyntax,
+};
 
 use crate::{
     SourceOptions,
@@ -14,8 +19,6 @@ use crate::{
         About, Connector, Dbms, Program, SchemaCheck, ScratchError, ScratchOptions, ScratchServer,
         Server,
     },
-    neutral::Converter,
-    rows::{Database, EditableDatabase, Intent, Location, RewritableDatabase, RowSyntax},
 };
 
 use super::{

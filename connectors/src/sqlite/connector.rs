@@ -9,12 +9,15 @@ use snapshot::{
     source::{Source, SourceError},
     target::{Placement, Target, TargetError},
 };
+use tables::{
+    convert::Converter,
+    database::{Database, EditableDatabase, Intent, Location, RewritableDatabase},
+    rows::RowSyntax,
+};
 
 use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms, Program, SchemaCheck, Server},
-    neutral::Converter,
-    rows::{Database, EditableDatabase, Intent, Location, RewritableDatabase, RowSyntax},
 };
 
 use super::{Encoding, PREFIX, path, restore::SqliteTarget, source::SqliteSource, syntax};

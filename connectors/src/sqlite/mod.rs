@@ -71,7 +71,7 @@ pub(crate) fn hint(error: &rusqlite::Error) -> Option<String> {
             "run as a user who may read the database and write to its directory, where WAL mode keeps files; \
              or copy it with its FILE-wal to another directory and export the copy"
         }
-        (ErrorCode::OutOfMemory, _) => crate::rows::memory::HINT,
+        (ErrorCode::OutOfMemory, _) => tables::rows::memory::HINT,
         (ErrorCode::FileLockingProtocolFailed, _) => {
             "pass the path by which the application opens the database, not a hard link or a mount of the file alone"
         }

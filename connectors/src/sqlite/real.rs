@@ -8,7 +8,7 @@
 
 use std::fmt::Write;
 
-use crate::neutral::number::short_decimal;
+use tables::values::number::short_decimal;
 
 /// Maximum length of a real in bytes.
 pub(crate) const REAL_LEN_MAX: usize = 512;

@@ -7,8 +7,10 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{Body, SnapshotWriter},
 };
-
-use crate::rows::{Database, Description, LineVisitor, RowSyntax, Scan, TableDescription, memory};
+use tables::{
+    database::{Database, Description, LineVisitor, Scan},
+    rows::{RowSyntax, TableDescription, memory},
+};
 
 /// Source of one table, which is parsed again for each pass.
 pub(crate) struct FileDatabase {

@@ -19,9 +19,9 @@ use rustix::{
 };
 use rustls::ClientConnection;
 use socket2::{SockAddr, Socket, TcpKeepalive, Type};
+use tables::rows::memory;
 
 use super::pace::Pace;
-use crate::rows::memory;
 
 const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
     .with_time(Duration::from_secs(60))

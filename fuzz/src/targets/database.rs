@@ -1,7 +1,7 @@
 //! Schema and rows of a database in a snapshot, as `anonymize` reads them. A zero byte separates the SQL from the rows.
 
-use connectors::database::{Database, Description, LineVisitor, Scan, TableDescription};
 use privacy::{anonymize::Plan, draft::draft, rules::Rules};
+use tables::{database::{Database, Description, LineVisitor, Scan}, rows::TableDescription};
 use protocol::manifest::{Column, Engine, SourceMeta};
 use snapshot::{progress::Progress, source::SourceError};
 

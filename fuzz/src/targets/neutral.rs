@@ -1,6 +1,7 @@
 //! A field of any engine, as a conversion reads, casts and writes it.
 
-use connectors::neutral::{CastBuffer, DecimalSize, Type, Value, cast};
+
+use tables::values::{CastBuffer, DecimalSize, Type, Value, cast};
 
 pub(crate) fn run(input: &[u8]) {
     let kinds = [

@@ -1,11 +1,7 @@
 //! The SQL of a source, as a conversion reads it and writes it for each engine.
 
-use connectors::{
-    CONNECTORS,
-    connector::Connector,
-    database::{Database, Description, LineVisitor, Scan},
-    neutral::schema::Schema,
-};
+use connectors::{CONNECTORS, connector::Connector};
+use tables::{database::{Database, Description, LineVisitor, Scan}, convert::Schema};
 use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
 

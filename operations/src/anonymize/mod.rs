@@ -8,7 +8,7 @@ use std::{
 };
 
 use cid::Cid;
-use connectors::{SourceOptions, database::Database, files::source::StoredTree};
+use connectors::{SourceOptions, files::source::StoredTree};
 use privacy::{
     anonymize::{MaskedSource, Plan},
     domain::DomainKey,
@@ -27,6 +27,7 @@ use snapshot::{
     name::Name,
 };
 use store::Store;
+use tables::database::Database;
 
 use crate::{
     Error, Session,

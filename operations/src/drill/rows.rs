@@ -8,9 +8,10 @@ use std::{
     sync::atomic,
 };
 
-use connectors::{
-    SourceOptions,
-    database::{Database, RowCodec, Scan, StoredDatabase},
+use connectors::{SourceOptions, database::StoredDatabase};
+use tables::{
+    database::{Database, Scan},
+    rows::RowCodec,
 };
 
 use super::{

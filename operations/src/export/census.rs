@@ -1,6 +1,6 @@
 //! Looks at the database of `each-tenant` without an export: lists its tenants, and finds the settings that cannot work.
 
-use connectors::database::{Database, DatabasePattern};
+use connectors::database::DatabasePattern;
 use delivery::homes;
 use privacy::{
     PrivacyError,
@@ -8,6 +8,7 @@ use privacy::{
     tenant::{self, Census, CensusRequest, FileClaims},
 };
 use snapshot::home::Home;
+use tables::database::Database;
 
 use super::{
     Options, TenantOptions,

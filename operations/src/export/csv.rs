@@ -2,12 +2,13 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
-use connectors::{
-    csv::{self, CsvOptions, Doubt, Finding, Findings, HeaderVerdict, Separator, judge_header},
-    database::Database,
-};
+use connectors::csv::{self, judge_header};
 use privacy::detect::names_a_person;
 use protocol::{dialect::Dialect, text::Encoding};
+use tables::{
+    csv::{CsvOptions, Doubt, Finding, Findings, HeaderVerdict, Separator},
+    database::Database,
+};
 
 use crate::{
     Error, Session,

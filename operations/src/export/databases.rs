@@ -5,10 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use connectors::{
-    SourceOptions,
-    database::{DatabasePattern, Location},
-};
+use connectors::{SourceOptions, database::DatabasePattern};
 use privacy::{
     subset::Request,
     tenant::{Census, ExportableTable, TenantSource},
@@ -99,7 +96,7 @@ impl Options {
             // An invalid id fails only its own tenant, later.
             let location = pattern
                 .address(id)
-                .and_then(|address| Location::parse(&address));
+                .and_then(|address| connectors::database::locate(&address));
             let identity = location.map(|found| found.identity).unwrap_or_default();
             let (common, _) = self.tenant.request_for(session, &identity, options)?;
             Ok(self.tenant.each().request(common, &pattern.name(id)))
@@ -181,6 +178,6 @@ fn explain(pattern: &DatabasePattern, error: SourceError) -> Error {
 fn name_of(pattern: &DatabasePattern) -> String {
     let location = pattern
         .address("ID")
-        .and_then(|address| Location::parse(&address));
+        .and_then(|address| connectors::database::locate(&address));
     database_name(&location.map(|found| found.identity).unwrap_or_default())
 }

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use cid::Cid;
-use connectors::{SourceOptions, database::Database};
+use connectors::SourceOptions;
 use delivery::{Contents, Table, account::Selection, homes};
 use privacy::{
     map::Map,
@@ -14,6 +14,7 @@ use privacy::{
 use protocol::log::entry::Action;
 use snapshot::{home::Home, location, source::Source};
 use store::Store;
+use tables::database::Database;
 
 use super::{
     ExportReport, ForeignRowsAction, KeyMode, Options, RowOptions, TenantOptions,

@@ -11,11 +11,11 @@ use std::{
 use connectors::{
     files::selection::{FileRules, PathList, Patterns, is_windows_path, slip},
     has_prefix,
-    tables::{TablePattern, TableRules},
 };
 use holders::copies::{Address, Settings};
 use protocol::{size, text};
 use snapshot::home::Home;
+use tables::pattern::{TablePattern, TableRules};
 
 use crate::{
     Error, Session,
@@ -194,7 +194,7 @@ fn read_list(path: &Path) -> Result<Vec<u8>, Error> {
 
 /// Refuses more patterns than the memory of the process can hold.
 fn check_memory(patterns: &[String]) -> Result<(), Error> {
-    use connectors::database::memory;
+    use tables::rows::memory;
     /// Memory in bytes for a pattern with a wildcard, which becomes a regular expression, and for another one.
     const SIZES: (u64, u64) = (32 << 10, 4 << 10);
     let size = |pattern: &String| match pattern.contains(['*', '?', '[']) {

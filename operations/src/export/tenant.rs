@@ -4,7 +4,6 @@ use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
 use connectors::{
     SourceOptions,
-    database::Database,
     files::{bucket::BucketTree, source::StoredTree},
     has_prefix, is_bucket,
 };
@@ -15,6 +14,7 @@ use privacy::{
     tenant::{EachTenant, FilePattern, TenantSource, Tree},
 };
 use snapshot::source::Source;
+use tables::database::Database;
 
 use super::{RowOptions, binding};
 use crate::{

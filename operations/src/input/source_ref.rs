@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use connectors::database::Location;
 use snapshot::catalog::{self, ListedSnapshot, SnapshotRecord, SourceId};
 use store::Store;
 
@@ -22,8 +21,12 @@ impl<'a> SourceRef<'a> {
     pub fn find(name: &'a str, store: &Store, snapshots: &[ListedSnapshot]) -> Result<Self, Error> {
         let is_path = name.contains('/') || connectors::has_prefix(name.as_ref());
         let path = is_path.then(|| connectors::source_path(name)).flatten();
-        let address = is_path.then(|| Location::parse(name).ok()).flatten();
-        let address = address.as_ref().and_then(Location::server_address);
+        let address = is_path
+            .then(|| connectors::database::locate(name).ok())
+            .flatten();
+        let address = address
+            .as_ref()
+            .and_then(connectors::database::server_address);
         let path = path.as_deref().and_then(Path::to_str).or(address);
         let (mut seen, mut ids, mut locations) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for record in snapshots.iter().map(|listed| &listed.record) {

@@ -1,9 +1,8 @@
 //! Reads back a database that was converted to another engine, and compares its values with those of the snapshot.
 
 use connectors::{
-    conversion::{Conversion, target_of},
+    conversion::{Conversion, Loss, target_of},
     database::StoredDatabase,
-    neutral::Loss,
 };
 use protocol::{
     manifest::{Stream, StreamKind},

@@ -11,13 +11,14 @@ mod successor;
 use std::{fs::File, io::Write, path::Path};
 
 use cid::Cid;
-use connectors::database::{self, Database, Intent, Location, RewritableDatabase, Triggers};
+use connectors::database;
 use privacy::{
     map::Map,
     subject::StoredMap,
     subset::{Request, Tenant},
     tenant::put_back::{Plan, Wanted, Written},
 };
+use tables::database::{Database, Intent, Location, RewritableDatabase, Triggers};
 
 pub use crate::restore::tenant_options::PutBackOptions;
 use crate::{
@@ -89,7 +90,7 @@ pub fn run(
         options: tenant,
         settings,
         url,
-        location: Location::parse(url)?,
+        location: connectors::database::locate(url)?,
         doubt: None,
     };
     if let Some(path) = tenant.key_table.as_ref().filter(|path| path.exists()) {

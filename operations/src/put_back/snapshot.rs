@@ -3,10 +3,7 @@
 use std::path::Path;
 
 use cid::Cid;
-use connectors::{
-    database::{Database, StoredDatabase},
-    may_have_erasures,
-};
+use connectors::{database::StoredDatabase, may_have_erasures};
 use delivery::homes;
 use privacy::{
     PrivacyError,
@@ -16,6 +13,7 @@ use privacy::{
 use protocol::log::entry::{Action, EntryFields, Outcome};
 use snapshot::{home::Home, open::OpenSnapshot};
 use store::Store;
+use tables::database::Database;
 
 use super::PutBackOptions;
 use crate::{

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use connectors::database::{self, Database, Intent};
+use connectors::database;
 use delivery::homes::is_same_id;
 use privacy::{
     PrivacyError,
@@ -16,6 +16,7 @@ use privacy::{
         put_back::{Plan, Wanted},
     },
 };
+use tables::database::{Database, Intent};
 
 use super::{
     Run,

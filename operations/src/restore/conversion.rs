@@ -9,9 +9,8 @@ use std::{
 
 use connectors::{
     Buckets,
-    conversion::{self, Conversion, target_of},
+    conversion::{self, Conversion, Loss, target_of},
     database::StoredDatabase,
-    neutral::{Loss, LossKind, schema::LeftOut},
 };
 use protocol::manifest::StreamKind;
 use snapshot::{
@@ -19,6 +18,7 @@ use snapshot::{
     import::{ImportError, PlannedSource},
     target::{Target, TargetError},
 };
+use tables::{convert::LeftOut, values::LossKind};
 
 use super::{
     Sequence, Settings,

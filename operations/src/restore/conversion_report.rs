@@ -1,14 +1,9 @@
 //! Describes a conversion before it runs.
 
-use connectors::{
-    conversion::{Conversion, Retyped},
-    neutral::{
-        Loss,
-        schema::{LeftOut, Renamed},
-    },
-};
+use connectors::conversion::{Conversion, Loss, Retyped};
 use serde::Serialize;
 use snapshot::import::PlannedSource;
+use tables::convert::{LeftOut, Renamed};
 
 use crate::text::Printable;
 

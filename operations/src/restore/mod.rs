@@ -55,18 +55,16 @@ pub(crate) use self::{
     sequence::{Checked, Sequence},
     targets::parse_targets,
 };
-pub use connectors::{
-    conversion::Retyped,
-    neutral::{
-        Loss, LossKind,
-        schema::{LeftOut, Renamed},
-    },
-};
+pub use connectors::conversion::{Loss, Retyped};
 pub use protocol::manifest::StreamKind;
 pub use snapshot::{
     contents::PathPattern,
     import::{RestoredStream, SourceReport},
     target::Deletion,
+};
+pub use tables::{
+    convert::{LeftOut, Renamed},
+    values::LossKind,
 };
 
 /// Opens a snapshot, selects the data, searches it for erased persons, and checks the targets.

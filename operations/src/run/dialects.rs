@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use connectors::csv::{Finding, Findings};
 use protocol::dialect::Dialect;
 use snapshot::disk::durable_file;
+use tables::csv::{Finding, Findings};
 
 use crate::{Error, Session, export::describe_dialect, text::Printable};
 

@@ -1,15 +1,13 @@
 //! Opens a snapshot as the source of a new one, and tells own snapshots from those of others.
 
 use cid::Cid;
-use connectors::{
-    database::{Database, StoredDatabase},
-    files::source::StoredTree,
-};
+use connectors::{database::StoredDatabase, files::source::StoredTree};
 use protocol::{
     log::entry::{Action, EntryFields},
     manifest::{Engine, StreamKind},
 };
 use snapshot::{blocks::Blocks, home::Home, open::OpenSnapshot};
+use tables::database::Database;
 
 use super::Session;
 use crate::{

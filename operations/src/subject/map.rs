@@ -1,6 +1,5 @@
 //! Proposes the map of a database's personal data.
 
-use connectors::database::Location;
 pub use privacy::subject::MapUpdate;
 use privacy::subject::{Decisions, StoredMap};
 use protocol::log::entry::Action;
@@ -97,7 +96,11 @@ pub struct Mapped {
 impl Mapped {
     /// Returns true if a source of a plan is this database.
     pub fn is_source(&self, source: &str) -> bool {
-        let identity = |url| Location::parse(url).ok().map(|own| own.identity);
+        let identity = |url| {
+            connectors::database::locate(url)
+                .ok()
+                .map(|own| own.identity)
+        };
         identity(source).is_some_and(|other| identity(&self.database) == Some(other))
     }
 }

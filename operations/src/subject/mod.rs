@@ -12,7 +12,6 @@ pub mod map;
 pub mod relayed;
 pub mod requests;
 
-use connectors::database::Location;
 use privacy::{
     Problem,
     subject::{Inquiry, StoredMap, TenantScope},
@@ -150,7 +149,7 @@ impl PersonOptions {
         let mut chosen = Vec::new();
         for url in &self.databases {
             let shown = location::redact(url);
-            let found = StoredMap::find(home, &Location::parse(url)?.identity)?;
+            let found = StoredMap::find(home, &connectors::database::locate(url)?.identity)?;
             let found =
                 found.ok_or_else(|| missing(format!("this home has no map of {shown}"), &shown))?;
             // Only a variable adds something: the password.

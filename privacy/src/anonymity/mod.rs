@@ -12,8 +12,8 @@ use std::{
     num::NonZeroU64,
 };
 
-use connectors::database::Value;
 use serde::{Deserialize, Serialize};
+use tables::rows::Value;
 
 pub use self::risk::{ExposedClass, Inference, Risk};
 use self::{risk::Tally, tuples::Tuples};

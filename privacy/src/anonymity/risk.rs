@@ -4,8 +4,8 @@
 
 use std::io;
 
-use connectors::database::Value;
 use serde::Serialize;
+use tables::rows::Value;
 use zeroize::Zeroizing;
 
 use super::{Goal, tuples::Dictionary};

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use connectors::database::Value;
+use tables::rows::Value;
 
 use super::{
     Goal,

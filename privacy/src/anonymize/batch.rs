@@ -2,8 +2,8 @@
 
 use std::{collections::VecDeque, mem, sync::LazyLock, thread};
 
-use connectors::database::memory;
 use crossbeam_channel::{Receiver, Sender, bounded};
+use tables::rows::memory;
 
 use crate::{PrivacyError, Problem, input::Row, schema::Table};
 

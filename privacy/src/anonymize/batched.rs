@@ -1,6 +1,6 @@
 //! Applies `shuffle` and `command`, which need the values of many rows at once.
 
-use connectors::database::Value;
+use tables::rows::Value;
 
 use super::{batch::Batch, mask::Masker};
 use crate::{

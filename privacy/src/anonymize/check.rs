@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use connectors::database::{Value, ValueKind};
+use tables::rows::{Value, ValueKind};
 
 use crate::{
     Problem,

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use connectors::database::{Value, sql::Token};
+use tables::{rows::Value, sql::Token};
 
 use super::{
     check::{Check, Test, conflict},

@@ -1,6 +1,6 @@
 //! Judges expressions in indexes and generated columns by their tokens. In doubt, an expression counts as unsafe.
 
-use connectors::database::sql::{Token, TokenKind};
+use tables::sql::{Token, TokenKind};
 
 /// Functions that accept any text or number, and keywords that can come before a parenthesis.
 const TOTAL_FUNCTIONS: &str = "lcase ucase if locate substring_index sha sha1 sha2 crc32 hex year month lower upper coalesce ifnull nullif trim btrim length char_length md5 left right substr substring replace reverse split_part to_tsvector setweight abs round date date_trunc date_part extract timezone strftime normalize unaccent initcap ltrim rtrim concat concat_ws translate regexp_replace strpos position instr starts_with octet_length character_length hashtext greatest least array_to_string cardinality array_length varying any all and or not in when then else from";

@@ -1,7 +1,7 @@
 //! Applies the rules to batches of rows, tests the new rows, and searches them for identifiers.
 
-use connectors::database::{RowSyntax, Value, ValueKind};
 use snapshot::progress::Progress;
+use tables::rows::{RowSyntax, Value, ValueKind};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use connectors::database::RowSyntax;
+use tables::rows::RowSyntax;
 
 use crate::Problem;
 

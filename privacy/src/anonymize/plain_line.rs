@@ -1,6 +1,6 @@
 //! Writes a row with plain dates and numbers. Without a primary key, `noise` depends on the whole row, but not on its spelling.
 
-use connectors::database::{RowSyntax, Value};
+use tables::rows::{RowSyntax, Value};
 
 use super::columns::ColumnRules;
 use crate::{PrivacyError, input::Row, schema::Table, transform::Transformer};

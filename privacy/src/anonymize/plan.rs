@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use connectors::{
-    database::{Database, Scan},
-    files::source::StoredTree,
-};
+use connectors::files::source::StoredTree;
 use snapshot::progress::Progress;
+use tables::database::{Database, Scan};
 
 use super::{
     check::Check,

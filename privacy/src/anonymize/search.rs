@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeSet, io::Read};
 
-use connectors::{
-    database::{RowSyntax, Scan, sql::TokenKind},
-    files::source::StoredTree,
-};
+use connectors::files::source::StoredTree;
+use tables::{database::Scan, rows::RowSyntax, sql::TokenKind};
 
 use super::{
     batch::{self, Batch},

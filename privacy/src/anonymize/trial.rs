@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use connectors::database::Scan;
+use tables::database::Scan;
 
 use super::{
     batch,

@@ -1,6 +1,6 @@
 //! Decides if unique keys stay unique: by the properties of the rules, or else by a test of the new rows.
 
-use connectors::database::sql::Token;
+use tables::sql::Token;
 
 use super::{
     check::{Check, Test, UniqueKey, conflict},

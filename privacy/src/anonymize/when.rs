@@ -2,7 +2,7 @@
 
 use std::{cell::RefCell, collections::BTreeMap};
 
-use connectors::database::{RowSyntax, Value};
+use tables::rows::{RowSyntax, Value};
 
 use super::columns::ColumnRules;
 use crate::{

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use connectors::database::{Database, Description, LineVisitor, Scan};
 use snapshot::source::SourceError;
+use tables::database::{Database, Description, LineVisitor, Scan};
 
 use crate::anonymize::batch::Batch;
 

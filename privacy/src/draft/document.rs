@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use connectors::database::ValueKind;
+use tables::rows::ValueKind;
 
 use super::{
     leaks::{Findings, Hit},

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use connectors::database::sql::TokenKind;
+use tables::sql::TokenKind;
 
 use super::{
     standing::Standing,

@@ -26,8 +26,8 @@ mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::Database;
 use snapshot::progress::Progress;
+use tables::database::Database;
 
 use self::{cache::Cached, choice::Choice, facts::TableFacts, keys::KeyColumns, units::Unit};
 use crate::{

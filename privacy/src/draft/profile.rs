@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use connectors::database::Scan;
+use tables::database::Scan;
 
 use super::{
     document::{Content, Scope},

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, ops::Range};
 
-use connectors::database::sql::{self, TokenKind};
+use tables::sql::{self, TokenKind};
 
 use super::{Drafter, leaks::Findings};
 use crate::{
@@ -36,7 +36,7 @@ impl Drafter<'_> {
         }
         for (name, edits) in layout::defaults(schema) {
             let is_personal = edits.iter().any(|edit| {
-                let tokens = sql::tokens(schema.syntax, &schema.script.text, edit.span.clone());
+                let tokens = schema.syntax.tokens(&schema.script.text, edit.span.clone());
                 let mut texts = tokens
                     .iter()
                     .filter(|token| token.kind == TokenKind::Literal)

@@ -10,9 +10,9 @@ use std::{
     path::Path,
 };
 
-use connectors::database::Value;
 use protocol::manifest::ForeignKey;
 use serde::{Deserialize, Serialize};
+use tables::rows::Value;
 
 pub use self::declared::DeclaredReference;
 pub use self::personal::PersonalTable;

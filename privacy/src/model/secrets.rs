@@ -1,6 +1,6 @@
 //! Recognises secrets by their names. The values do not count: a key can look like any UUID, and a code like any number.
 
-use connectors::database::Value;
+use tables::rows::Value;
 
 use super::{
     SecretKind,

@@ -1,6 +1,6 @@
 //! Reads the type and the default in the definition of a column.
 
-use connectors::database::sql::{Cursor, Token, TokenKind};
+use tables::sql::{Cursor, Token, TokenKind};
 
 /// Tokens that end the type or the default of a column.
 const COLUMN_CLAUSES: [&str; 11] = [

@@ -1,6 +1,6 @@
 //! Reduces the texts that a collation considers equal to one. In doubt, two letters stay different: they could name two tenants.
 
-use connectors::database::Folding;
+use tables::rows::Folding;
 use unicode_normalization::UnicodeNormalization;
 
 pub(super) fn fold(text: &str, folding: Folding) -> String {

@@ -1,7 +1,7 @@
 //! Evaluates conditions on single rows without their database: CHECK constraints, and `--where` for snapshots.
 
-use connectors::database::{
-    self, Input, RowSyntax, Value,
+use tables::{
+    rows::{Input, RowSyntax, Value},
     sql::{Token, TokenKind},
 };
 
@@ -63,7 +63,7 @@ impl Condition {
     }
 }
 
-pub(crate) struct Evaluator(Box<dyn database::Evaluator>);
+pub(crate) struct Evaluator(Box<dyn tables::rows::Evaluator>);
 
 impl Evaluator {
     pub(crate) fn new(syntax: RowSyntax) -> Self {

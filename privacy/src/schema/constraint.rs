@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use connectors::database::sql::Token;
+use tables::sql::Token;
 
 use super::script::{Cursor, Edit, span};
 

@@ -1,9 +1,8 @@
 //! Converts between the type `hstore` of PostgreSQL, such as `"a"=>"1", "b"=>NULL`, and objects of JSON.
 
-use connectors::database::Value;
+use tables::rows::{Value, read_quoted, write_quoted};
 
 use crate::json::Json;
-use connectors::database::{read_quoted, write_quoted};
 
 /// Returns an object of strings and nulls, or `None` if the server cannot have written the text.
 #[must_use]

@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use connectors::database::{
-    RowSyntax,
+use tables::{
+    rows::RowSyntax,
     sql::{self, Token, TokenKind},
 };
 
@@ -190,7 +190,7 @@ pub(crate) fn comment_clauses(statement: &Statement) -> Vec<Range<usize>> {
 
 /// Removes the commas that removed columns and indexes have left in the statement at the end of a script.
 pub(super) fn remove_stray_commas(syntax: RowSyntax, script: &mut String, start: usize) {
-    let tokens = sql::tokens(syntax, script, start..script.len());
+    let tokens = syntax.tokens(script, start..script.len());
     for pair in tokens.windows(2).rev() {
         if pair[0].is(",") && (pair[1].is(",") || pair[1].is(")")) {
             let gap = if pair[1].is(")") { "\n" } else { "" };

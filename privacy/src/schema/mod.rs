@@ -18,20 +18,22 @@ mod types;
 
 use std::collections::BTreeSet;
 
-use connectors::{
-    database::{Description, RowCodec, RowSyntax, TableDescription, sql::Token},
-    tables::TablePattern,
-};
-
 pub(crate) use condition::{Condition, Evaluator};
-pub use connectors::database::Array;
-pub(crate) use connectors::database::ColumnType;
 pub(crate) use constraint::{Constraint, ConstraintKind};
 pub(crate) use declarations::{ColumnDefinition, Declarations};
 pub(crate) use lookup::by_table;
 pub use period::Timeline;
 pub(crate) use script::{Cursor, Edit, Script, Statement};
+pub use tables::rows::Array;
+pub(crate) use tables::rows::ColumnType;
 pub(crate) use types::{Domain, is_uuid, starts_with_date, truth};
+
+use tables::{
+    database::Description,
+    pattern::TablePattern,
+    rows::{RowCodec, RowSyntax, TableDescription},
+    sql::Token,
+};
 
 use self::lookup::Lookup;
 use crate::{PrivacyError, Problem, spelling::letters::composed};
@@ -200,7 +202,7 @@ impl Schema {
     }
 
     pub(crate) fn tokens(&self, sql: &str) -> Vec<Token> {
-        connectors::database::sql::tokens(self.syntax, sql, 0..sql.len())
+        self.syntax.tokens(sql, 0..sql.len())
     }
 
     /// Returns the table with a name, or all its partitions.

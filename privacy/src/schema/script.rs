@@ -7,12 +7,13 @@ use std::{
     sync::OnceLock,
 };
 
-use connectors::database::{
-    Description, RowSyntax,
+use tables::{
+    database::Description,
+    rows::RowSyntax,
     sql::{self, Token, TokenKind},
 };
 
-pub(crate) use connectors::database::sql::Cursor;
+pub(crate) use tables::sql::Cursor;
 
 use super::inline;
 use crate::Problem;
@@ -159,7 +160,7 @@ impl Statement {
         })?;
         Ok(spans.into_iter().map(move |span| {
             let span = part.start + span.start..part.start + span.end;
-            let mut tokens = sql::tokens(syntax, text, span.clone());
+            let mut tokens = syntax.tokens(text, span.clone());
             let is_comment = |token: &mut Token| token.kind == TokenKind::Comment;
             let mut comments: Vec<Token> = tokens.extract_if(.., is_comment).collect();
             let definer = inline::take_definer(&mut tokens);

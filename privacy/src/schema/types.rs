@@ -2,8 +2,8 @@
 
 use std::{borrow::Cow, ops::RangeInclusive};
 
-use connectors::database::{ColumnDetails, ColumnType, Folding, Value, ValueKind};
 use protocol::manifest::Column;
+use tables::rows::{ColumnDetails, ColumnType, Folding, Value, ValueKind};
 
 use super::{Schema, collation};
 use crate::json::Json;

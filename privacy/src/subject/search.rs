@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::Database;
 use snapshot::progress::Progress;
+use tables::database::Database;
 
 use super::{
     StoredMap, TenantScope, evidence,

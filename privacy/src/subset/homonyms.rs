@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use connectors::database::Scan;
+use tables::database::Scan;
 
 use super::{
     columns::{ColumnId, Doubt, Search, TenantColumns, is_named_after},

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use connectors::database::Value;
+use tables::rows::Value;
 
 use super::periods::Periods;
 use crate::{

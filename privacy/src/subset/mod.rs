@@ -30,9 +30,9 @@ mod undeclared;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::Scan;
 use protocol::manifest::SourceWarning;
 use serde::Serialize;
+use tables::database::Scan;
 
 use self::{graph::Graph, ownership::Owners, paths::Path, settled::Extent};
 use crate::{

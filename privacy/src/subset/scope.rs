@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use connectors::database::Scan;
+use tables::database::Scan;
 
 use super::{
     Request, Tenant,

@@ -13,7 +13,6 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use connectors::database::{Database, Description};
 use protocol::{
     manifest::{SourceMeta, SourceWarning, StreamKind, WarningKind},
     selection::Selection,
@@ -25,6 +24,7 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{SnapshotWriter, StreamWriter},
 };
+use tables::database::{Database, Description};
 
 pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
 pub use division::{Division, EachTenant, ExportableTable, describe};

@@ -11,11 +11,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use connectors::database::{RowCodec, TableDescription, Value};
 use protocol::manifest::TableKeys;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use snapshot::progress::Progress;
+use tables::rows::{RowCodec, TableDescription, Value};
 
 use crate::Problem;
 

@@ -1,6 +1,6 @@
 //! Applies a rule to each element of an array, or to each value of an `hstore`.
 
-use connectors::database::Value;
+use tables::rows::Value;
 
 use super::{JsonRules, Rule, Transformer, invalid};
 use crate::{

@@ -2,9 +2,9 @@
 
 use std::{collections::HashMap, num::NonZeroU32, sync::Arc};
 
-use connectors::database::Value;
 use jiff::civil::Date;
 use serde::Deserialize;
+use tables::rows::Value;
 
 use super::{
     hierarchy::parse_hierarchy,

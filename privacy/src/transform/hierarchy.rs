@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use connectors::csv::{CsvError, CsvOptions, Reader, Separator};
+use tables::csv::{CsvError, CsvOptions, Reader, Separator};
 
 use super::{generalize::Level, invalid};
 use crate::Problem;
@@ -82,7 +82,7 @@ fn read_lines(text: &str, separator: Option<Separator>, trim: bool) -> Result<Li
 
 #[cfg(test)]
 mod tests {
-    use connectors::database::Value;
+    use tables::rows::Value;
 
     use super::*;
 

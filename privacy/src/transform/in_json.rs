@@ -2,8 +2,8 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use connectors::database::Value;
 use serde::{Deserialize, Deserializer, de::Error};
+use tables::rows::Value;
 
 use super::{Context, Rule, Transformer, constant, invalid};
 use crate::{

@@ -20,8 +20,8 @@ mod tests;
 
 use std::ops::RangeInclusive;
 
-use connectors::database::{Value, ValueKind};
 use serde::Deserialize;
+use tables::rows::{Value, ValueKind};
 use zeroize::Zeroizing;
 
 pub use self::password::Format as PasswordFormat;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use connectors::database::Value;
 use serde::Deserialize;
+use tables::rows::Value;
 
 use super::{Context, Transformer, invalid};
 use crate::{

@@ -2,9 +2,9 @@
 
 use std::num::NonZeroU16;
 
-use connectors::database::ValueKind;
 use jiff::{SignedDuration, civil::Date};
 use serde::Deserialize;
+use tables::rows::ValueKind;
 
 use super::{Context, invalid, spellings::read_number};
 use crate::{

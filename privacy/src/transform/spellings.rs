@@ -1,6 +1,6 @@
 //! Connects the rules that read dates and numbers with the spelling of their columns.
 
-use connectors::database::{Value, ValueKind};
+use tables::rows::{Value, ValueKind};
 
 use super::Transformer;
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use connectors::database::{Database, StoredDatabase, TableDescription};
+use connectors::database::StoredDatabase;
 use protocol::{
     block::{raw_cid, sha256},
     snapshot::folder,
@@ -21,6 +21,7 @@ use souverain_tests::{
     running::RunningAgent,
 };
 use store::Store;
+use tables::{database::Database, rows::TableDescription};
 
 use super::OldHome;
 

@@ -3,12 +3,13 @@
 use std::{collections::HashMap, ops::Range};
 
 use protocol::manifest::StreamMeta;
-
-use crate::json::{
-    object::{offset_in, parse},
-    string,
+use tables::{
+    json::{
+        object::{offset_in, parse},
+        string,
+    },
+    rows::decode::{RowDecoder, RowError, Value, Values},
 };
-use crate::rows::decode::{RowDecoder, RowError, Value, Values};
 
 /// Decoder for the rows of one table.
 pub(super) struct ObjectRows {

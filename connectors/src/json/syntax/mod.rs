@@ -5,18 +5,18 @@ mod decoder;
 use std::ops::Range;
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
-
-use super::object;
-use crate::{
+use tables::{
+    json::object,
     rows::{
         ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
         SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value,
         cell::Cells,
         decode::{RowDecoder, size_without},
-        sql::{FirstToken, Token},
     },
-    sqlite::{self, Encoding, syntax::evaluator::InMemory},
+    sql::{FirstToken, Token},
 };
+
+use crate::sqlite::{self, Encoding, syntax::evaluator::InMemory};
 
 pub(crate) const SYNTAX: RowSyntax = &Objects;
 

@@ -4,16 +4,15 @@
 
 use std::collections::HashMap;
 
-use crate::{
-    mysql::{
-        client::Client,
-        column::Kind,
-        definition::{Item, clause},
-        failure::Failure,
-        lexer::rewrite,
-        literal::{self, quote},
-    },
-    rows::sql::TokenKind,
+use tables::sql::TokenKind;
+
+use crate::mysql::{
+    client::Client,
+    column::Kind,
+    definition::{Item, clause},
+    failure::Failure,
+    lexer::rewrite,
+    literal::{self, quote},
 };
 
 pub(super) fn restore(client: &mut Client, table: &str, item: &mut Item) -> Result<(), Failure> {

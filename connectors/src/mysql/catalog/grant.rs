@@ -1,6 +1,8 @@
 //! Parses a line of `SHOW GRANTS`, and matches its pattern as the servers do.
 
-use crate::{mysql::lexer::tokens, rows::sql::Cursor};
+use tables::sql::Cursor;
+
+use crate::mysql::lexer::tokens;
 
 pub(crate) struct Grant {
     /// The line takes global privileges away in one database.

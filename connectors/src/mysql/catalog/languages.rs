@@ -1,11 +1,10 @@
 //! Normalises the libraries and routines that MySQL 9 has in other languages than SQL.
 
-use crate::{
-    mysql::{
-        lexer::{rewrite, tokens},
-        literal::string,
-    },
-    rows::sql::{Cursor, TokenKind},
+use tables::sql::{Cursor, TokenKind};
+
+use crate::mysql::{
+    lexer::{rewrite, tokens},
+    literal::string,
 };
 
 /// Writes a body between dollar signs as a string, which nothing takes for SQL. Removes the name of the database from the

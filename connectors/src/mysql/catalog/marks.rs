@@ -1,13 +1,12 @@
 //! Chooses the objects that earlier versions must skip: libraries, duality views, and all that cannot be created without them.
 
+use tables::sql::Cursor;
+
 use super::languages::without_libraries;
-use crate::{
-    mysql::{
-        lexer::tokens,
-        object::{Object, ObjectKind},
-        script,
-    },
-    rows::sql::Cursor,
+use crate::mysql::{
+    lexer::tokens,
+    object::{Object, ObjectKind},
+    script,
 };
 
 /// Returns the script for objects in the order of their creation.

@@ -2,17 +2,16 @@
 
 use std::collections::{HashMap, HashSet};
 
+use tables::sql::{Token, TokenKind};
+
 use super::{Inventory, show_as_stored};
-use crate::{
-    mysql::{
-        client::Client,
-        failure::{Failure, code},
-        lexer::{rewrite, tokens},
-        literal::quote,
-        name_case::NameCase,
-        object::{Context, Object, ObjectKind},
-    },
-    rows::sql::{Token, TokenKind},
+use crate::mysql::{
+    client::Client,
+    failure::{Failure, code},
+    lexer::{rewrite, tokens},
+    literal::quote,
+    name_case::NameCase,
+    object::{Context, Object, ObjectKind},
 };
 
 /// Returns an object of the current database, or `None` if the account may not read its code.

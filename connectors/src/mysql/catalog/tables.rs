@@ -3,20 +3,18 @@
 use std::collections::HashMap;
 
 use protocol::manifest::Column;
+use tables::{
+    rows::TableDescription,
+    sql::{Cursor, TokenKind},
+};
 
 use super::{constants, objects::without_database, show_as_stored, unknown_syntax};
-use crate::{
-    mysql::{
-        client::Client,
-        definition::{Definition, ItemKind, word_after},
-        failure::Failure,
-        lexer::{rewrite, with_comments},
-        literal::{self, quote},
-    },
-    rows::{
-        TableDescription,
-        sql::{Cursor, TokenKind},
-    },
+use crate::mysql::{
+    client::Client,
+    definition::{Definition, ItemKind, word_after},
+    failure::Failure,
+    lexer::{rewrite, with_comments},
+    literal::{self, quote},
 };
 
 #[derive(Clone, Debug)]

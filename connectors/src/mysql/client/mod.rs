@@ -15,11 +15,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use tables::rows::memory;
+
 use self::packet::{BODY_LEN_MAX, unexpected};
 pub(crate) use self::packet::{Outcome, Reader};
 use super::failure::{Failure, RAISE_PACKET_SIZE, code};
 pub(crate) use crate::wire::Stop;
-use crate::{rows::memory, wire::Transport};
+use crate::wire::Transport;
 
 const QUIT: u8 = 1;
 const QUERY: u8 = 3;

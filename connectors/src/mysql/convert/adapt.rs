@@ -1,12 +1,13 @@
 //! Changes a neutral schema where MySQL or MariaDB would refuse it, and lists each difference.
 
-use super::types::DECIMAL_MAX;
-use crate::neutral::{
-    DecimalSize, Type,
-    schema::{
+use tables::{
+    convert::{
         Action, Check, Constant, Expression, ForeignKey, Formula, Function, LeftOut, Schema, Table,
     },
+    values::{DecimalSize, Type},
 };
+
+use super::types::DECIMAL_MAX;
 
 /// Maximum length of a chain of foreign keys along which a type is passed on.
 const CHAIN_LEN_MAX: usize = 16;

@@ -3,28 +3,29 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use snapshot::source::SourceError;
-
-use super::{
-    read_columns::{default, refine},
-    read_expression::Dialect,
-};
-use crate::{
-    mysql::{
-        column::Kind,
-        definition::{Definition, Item, ItemKind},
-        lexer::{span, tokens},
-        literal::quote,
-        object::{Context, Object},
-        script,
-        syntax::SYNTAX,
-    },
-    neutral::schema::{
+use tables::{
+    convert::{
         Identity, LeftOut, Schema, SchemaReader,
         draft::{Constraint, Draft, DraftColumn, DraftName, DraftTable, Rule, Term},
         parse::SourceDialect,
         statement::Statement,
     },
-    rows::{Database, sql::Cursor},
+    database::Database,
+    sql::Cursor,
+};
+
+use super::{
+    read_columns::{default, refine},
+    read_expression::Dialect,
+};
+use crate::mysql::{
+    column::Kind,
+    definition::{Definition, Item, ItemKind},
+    lexer::{span, tokens},
+    literal::quote,
+    object::{Context, Object},
+    script,
+    syntax::SYNTAX,
 };
 
 const NOT_CONVERTED: &str = "a conversion takes only tables, keys and indexes";

@@ -1,16 +1,14 @@
 //! Finds the types and defaults that an application means by its columns.
 
 use protocol::manifest;
+use tables::{
+    convert::{Column, Expression, Table},
+    sql::{Token, TokenKind},
+    values::Type,
+};
 
 use super::types;
-use crate::{
-    mysql::{column::Kind, definition::Item, lexer::tokens, literal},
-    neutral::{
-        Type,
-        schema::{Column, Expression, Table},
-    },
-    rows::sql::{Token, TokenKind},
-};
+use crate::mysql::{column::Kind, definition::Item, lexer::tokens, literal};
 
 /// Number of characters up to which an index of any target takes all values.
 const SHORT_INDEX_LEN: u32 = 600;

@@ -1,20 +1,17 @@
 //! Constants, operators and functions in the SQL that MySQL and MariaDB print.
 
-use super::types;
-use crate::{
-    mysql::{lexer::rewrite, syntax::SYNTAX},
-    neutral::{
-        Type,
-        schema::{
-            Clock, Constant, Expression, Function, Operator,
-            parse::{PatternSyntax, SourceDialect},
-        },
+use tables::{
+    convert::{
+        Clock, Constant, Expression, Function, Operator,
+        parse::{PatternSyntax, SourceDialect},
     },
-    rows::{
-        RowSyntax,
-        sql::{Cursor, Token, TokenKind},
-    },
+    rows::RowSyntax,
+    sql::{Cursor, Token, TokenKind},
+    values::Type,
 };
+
+use super::types;
+use crate::mysql::{lexer::rewrite, syntax::SYNTAX};
 
 /// Maximum number of arguments of `concat`. Each is a level of the expression.
 const PARTS_MAX: usize = 16;

@@ -1,12 +1,13 @@
 //! Chooses the lengths of texts and bytes, so that keys and rows stay within the limits of InnoDB.
 
+use tables::{
+    convert::{Column, Constant, Expression, Function, Index, LeftOut, Operator, Table},
+    values::Type,
+};
+
 use super::{
     adapt::type_check,
     types::{character_size, fixed_size},
-};
-use crate::neutral::{
-    Type,
-    schema::{Column, Constant, Expression, Function, Index, LeftOut, Operator, Table},
 };
 
 /// Maximum number of bytes, and of columns, of an index.

@@ -1,12 +1,12 @@
 //! Types of MySQL and their neutral types.
 
 use protocol::manifest::Column;
-
-use crate::{
-    mysql::{column::Kind, lexer::tokens, literal::string},
-    neutral::{DecimalSize, Type},
-    rows::sql::TokenKind,
+use tables::{
+    sql::TokenKind,
+    values::{DecimalSize, Type},
 };
+
+use crate::mysql::{column::Kind, lexer::tokens, literal::string};
 
 /// Largest decimal that both servers have.
 pub(super) const DECIMAL_MAX: DecimalSize = DecimalSize {

@@ -1,20 +1,17 @@
 //! Neutral values as constants of MySQL.
 
 use protocol::manifest::Column;
-
-use super::{read::Reader, types, write::Writer};
-use crate::{
-    mysql::literal,
-    neutral::{
-        Converter, DecimalSize, LossKind, Type, Value, ValueWriter,
-        schema::{SchemaReader, SchemaWriter},
-        time,
-    },
+use tables::{
+    convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
     rows::{
         MalformedRow, RowSyntax,
         cell::{Decimal, decode_hex},
     },
+    values::{DecimalSize, LossKind, Type, Value, time},
 };
+
+use super::{read::Reader, types, write::Writer};
+use crate::mysql::literal;
 
 const DATE_LEN: usize = "2000-01-01".len();
 /// Length up to which a `FLOAT` has its own shortest digits, and not those of a double.

@@ -1,6 +1,14 @@
 //! Writes a neutral schema as the script of an export, for both MySQL and MariaDB.
 
 use protocol::manifest;
+use tables::{
+    convert::{
+        Column, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
+        layout::{Layout, PlacedColumn},
+    },
+    rows::TableDescription,
+    values::Type,
+};
 
 use super::{
     adapt::adapt,
@@ -9,20 +17,10 @@ use super::{
     write_expression::{Dialect, NAME_LEN_MAX},
     write_indexes::Indexes,
 };
-use crate::{
-    mysql::{
-        definition::{Definition, ItemKind},
-        literal::quote,
-        script::PREAMBLE,
-    },
-    neutral::{
-        Type,
-        schema::{
-            Column, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
-            layout::{Layout, PlacedColumn},
-        },
-    },
-    rows::TableDescription,
+use crate::mysql::{
+    definition::{Definition, ItemKind},
+    literal::quote,
+    script::PREAMBLE,
 };
 
 /// With this collation, texts that differ in the source stay different: by case, by accents, and by spaces at their end.

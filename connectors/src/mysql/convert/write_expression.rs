@@ -2,22 +2,21 @@
 
 use std::mem::discriminant;
 
+use tables::{
+    convert::{
+        Clock, Function, ValueWriter, Wildcard,
+        layout::{IndexLimit, TargetDialect},
+        names::NameRules,
+        render::{ExpressionDialect, Typed, scale},
+    },
+    values::{DecimalSize, Type, Value},
+};
+
 use super::{
     Values,
     types::{self, DECIMAL_MAX},
 };
-use crate::{
-    mysql::literal::{quote, string},
-    neutral::{
-        DecimalSize, Type, Value, ValueWriter,
-        schema::{
-            Clock, Function, Wildcard,
-            layout::{IndexLimit, TargetDialect},
-            names::NameRules,
-            render::{ExpressionDialect, Typed, scale},
-        },
-    },
-};
+use crate::mysql::literal::{quote, string};
 
 /// Maximum length of a name in characters.
 pub(super) const NAME_LEN_MAX: usize = 64;

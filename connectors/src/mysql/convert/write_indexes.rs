@@ -2,24 +2,23 @@
 //!
 //! Neither server has partial indexes, and MariaDB has none on expressions. So such a unique index gets invisible columns.
 
+use tables::{
+    convert::{
+        Constant, Expression, Index, IndexTerm, LeftOut, Table,
+        layout::{Layout, TargetDialect},
+        names::Names,
+        render::Typed,
+    },
+    values::Type,
+};
+
 use super::{
     adapt::reads_counter,
     sizes::{self, KEY_PARTS_MAX, KEY_SIZE_MAX, Lengths, USUAL_LEN},
     types,
     write_expression::Dialect,
 };
-use crate::{
-    mysql::literal::quote,
-    neutral::{
-        Type,
-        schema::{
-            Constant, Expression, Index, IndexTerm, LeftOut, Table,
-            layout::{Layout, TargetDialect},
-            names::Names,
-            render::Typed,
-        },
-    },
-};
+use crate::mysql::literal::quote;
 
 /// Maximum number of indexes of a table.
 const INDEXES_MAX: usize = 64;

@@ -5,13 +5,12 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use crate::{
-    mysql::{
-        column::Kind,
-        definition::Definition,
-        lexer::{rewrite, tokens},
-    },
-    rows::sql::{Cursor, Token, TokenKind},
+use tables::sql::{Cursor, Token, TokenKind};
+
+use crate::mysql::{
+    column::Kind,
+    definition::Definition,
+    lexer::{rewrite, tokens},
 };
 
 const OPERATORS: &str = "= < > BETWEEN IN LIKE REGEXP";

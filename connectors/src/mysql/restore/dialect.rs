@@ -2,19 +2,18 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use tables::sql::{Cursor, Token, TokenKind};
+
 use super::check_names::CheckNames;
-use crate::{
-    mysql::{
-        client::Client,
-        column::Kind,
-        definition::{Definition, Item, ItemKind, clause, word_after},
-        failure::Failure,
-        lexer::{rewrite, span},
-        literal::string,
-        object::Object,
-        script::SETTINGS,
-    },
-    rows::sql::{Cursor, Token, TokenKind},
+use crate::mysql::{
+    client::Client,
+    column::Kind,
+    definition::{Definition, Item, ItemKind, clause, word_after},
+    failure::Failure,
+    lexer::{rewrite, span},
+    literal::string,
+    object::Object,
+    script::SETTINGS,
 };
 
 /// Names of one collation in MySQL and in MariaDB.

@@ -3,12 +3,12 @@
 use std::{borrow::Cow, net::IpAddr};
 
 use serde_json::value::RawValue;
-
-use crate::{
+use tables::{
     json::object::{DEPTH_MAX, Members},
-    mysql::{column::Kind, literal},
-    neutral::{CastBuffer, Type, Value, cast, number::Number},
+    values::{CastBuffer, Type, Value, cast, number::Number},
 };
+
+use crate::mysql::{column::Kind, literal};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Equality {

@@ -9,15 +9,13 @@ use std::{
 };
 
 use protocol::manifest::Column;
+use tables::sql::TokenKind;
 
-use crate::{
-    mysql::{
-        column::Kind,
-        definition::Definition,
-        lexer::tokens,
-        literal::{Field, unescape},
-    },
-    rows::sql::TokenKind,
+use crate::mysql::{
+    column::Kind,
+    definition::Definition,
+    lexer::tokens,
+    literal::{Field, unescape},
 };
 
 /// Such columns of a table, by their position in a row.

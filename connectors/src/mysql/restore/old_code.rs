@@ -2,16 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use crate::{
-    mysql::{
-        client::Client,
-        failure::Failure,
-        lexer::{rewrite, span, tokens},
-        literal::{quote, string},
-        object::{Object, ObjectKind},
-        old_collation::NAME,
-    },
-    rows::sql::{Cursor, Token, TokenKind},
+use tables::sql::{Cursor, Token, TokenKind};
+
+use crate::mysql::{
+    client::Client,
+    failure::Failure,
+    lexer::{rewrite, span, tokens},
+    literal::{quote, string},
+    object::{Object, ObjectKind},
+    old_collation::NAME,
 };
 
 /// Errors "Illegal mix of collations" for two, three and more operands.

@@ -5,17 +5,16 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use tables::sql::TokenKind;
+
 use super::{old_code, session, stage::Stage};
-use crate::{
-    mysql::{
-        catalog::languages::without_libraries,
-        client::Client,
-        failure::{Failure, code},
-        lexer::{rewrite, tokens},
-        literal::{quote, string},
-        object::{Object, ObjectKind},
-    },
-    rows::sql::TokenKind,
+use crate::mysql::{
+    catalog::languages::without_libraries,
+    client::Client,
+    failure::{Failure, code},
+    lexer::{rewrite, tokens},
+    literal::{quote, string},
+    object::{Object, ObjectKind},
 };
 
 pub(super) struct Rehearsal<'a> {

@@ -4,16 +4,14 @@ use std::{collections::BTreeMap, io::Read};
 
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, TargetError};
+use tables::sql::{Cursor, Token};
 
-use crate::{
-    mysql::{
-        definition::{Definition, word_after},
-        lexer::{span, tokens},
-        object::{Context, Object, ObjectKind},
-        old_collation::OldCollation,
-        script,
-    },
-    rows::sql::{Cursor, Token},
+use crate::mysql::{
+    definition::{Definition, word_after},
+    lexer::{span, tokens},
+    object::{Context, Object, ObjectKind},
+    old_collation::OldCollation,
+    script,
 };
 
 /// Maximum size of a stream of SQL in bytes.

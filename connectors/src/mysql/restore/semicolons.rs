@@ -2,10 +2,11 @@
 //!
 //! The `;` does not change what the code does, but `mysqldump` then writes a trigger that cannot be loaded.
 
+use tables::sql::Cursor;
+
 use super::session;
-use crate::{
-    mysql::{client::Client, failure::Failure, lexer::rewrite, literal::quote, object::Object},
-    rows::sql::Cursor,
+use crate::mysql::{
+    client::Client, failure::Failure, lexer::rewrite, literal::quote, object::Object,
 };
 
 /// Kind and name of each such object, and the trigger that fires next.

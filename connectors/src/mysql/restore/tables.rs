@@ -2,17 +2,16 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use tables::sql::Token;
+
 use super::stage::Stage;
-use crate::{
-    mysql::{
-        client::Client,
-        column::Kind,
-        definition::{Definition, Item, ItemKind, clause},
-        failure::Failure,
-        lexer::{rewrite, span},
-        literal::quote,
-    },
-    rows::sql::Token,
+use crate::mysql::{
+    client::Client,
+    column::Kind,
+    definition::{Definition, Item, ItemKind, clause},
+    failure::Failure,
+    lexer::{rewrite, span},
+    literal::quote,
 };
 
 /// Writes the SQL for new tables.

@@ -2,14 +2,13 @@
 
 use std::collections::HashMap;
 
+use tables::sql::{Cursor, Token};
+
 use super::Import;
-use crate::{
-    mysql::{
-        failure::Failure,
-        lexer::tokens,
-        literal::{quote, string},
-    },
-    rows::sql::{Cursor, Token},
+use crate::mysql::{
+    failure::Failure,
+    lexer::tokens,
+    literal::{quote, string},
 };
 
 const PARAMETERS: &str = "SELECT ROUTINE_TYPE, SPECIFIC_NAME, PARAMETER_MODE FROM information_schema.PARAMETERS \

@@ -6,13 +6,11 @@ use std::{
 };
 
 use protocol::manifest::Column;
+use tables::rows::TableDescription;
 
 use super::database::STORED_ORDER;
-use crate::{
-    mysql::{
-        client::Client, column::Kind, failure::Failure, literal::quote, projection::Projection,
-    },
-    rows::TableDescription,
+use crate::mysql::{
+    client::Client, column::Kind, failure::Failure, literal::quote, projection::Projection,
 };
 
 /// Maximum number of rows in one condition, and the size in bytes from which it gets no more.

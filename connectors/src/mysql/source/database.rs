@@ -3,18 +3,19 @@
 use std::{collections::HashMap, ops::ControlFlow};
 
 use snapshot::source::SourceError;
+use tables::{
+    database::{Database, Description, LineVisitor, Scan, Term, Test, lookup},
+    sql::TokenKind,
+};
 
 use super::{Transaction, size_bytes};
-use crate::{
-    mysql::{
-        column::Kind,
-        definition::{Definition, ItemKind},
-        failure::{Failure, failed},
-        lexer::{tokens, with_comments},
-        literal::{quote, quote_all},
-        name_case::NameCase,
-    },
-    rows::{Database, Description, LineVisitor, Scan, Term, Test, lookup, sql::TokenKind},
+use crate::mysql::{
+    column::Kind,
+    definition::{Definition, ItemKind},
+    failure::{Failure, failed},
+    lexer::{tokens, with_comments},
+    literal::{quote, quote_all},
+    name_case::NameCase,
 };
 
 /// Makes a query return the rows in their stored order, whichever columns it needs.

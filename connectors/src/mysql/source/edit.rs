@@ -9,17 +9,18 @@ use std::{
 };
 
 use snapshot::source::SourceError;
+use tables::{
+    database::{Database, Description, Edit, EditableDatabase, LineVisitor, Scan},
+    rows::{RowCodec, Value},
+};
 
 use super::{Transaction, chosen::Chosen, connect, stable::Stable};
-use crate::{
-    mysql::{
-        catalog::Table,
-        definition::ItemKind,
-        failure::{Failure, failed},
-        literal::quote,
-        syntax::SYNTAX,
-    },
-    rows::{Database, Description, Edit, EditableDatabase, LineVisitor, RowCodec, Scan, Value},
+use crate::mysql::{
+    catalog::Table,
+    definition::ItemKind,
+    failure::{Failure, failed},
+    literal::quote,
+    syntax::SYNTAX,
 };
 
 const WRITING: &str = "ISOLATION LEVEL REPEATABLE READ, READ WRITE";

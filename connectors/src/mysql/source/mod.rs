@@ -20,6 +20,11 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{SnapshotWriter, Stopped, StreamDecl, recovery_file},
 };
+use tables::{
+    database::{Database, Scan},
+    pattern::TableRules,
+    rows::TableDescription,
+};
 
 pub(crate) use self::transaction::Transaction;
 use super::{
@@ -28,10 +33,6 @@ use super::{
     failure::failed,
     syntax::SYNTAX,
     table,
-};
-use crate::{
-    rows::{Database, Scan, TableDescription},
-    tables::TableRules,
 };
 
 pub(crate) struct MysqlSource {

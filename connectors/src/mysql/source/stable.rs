@@ -9,12 +9,10 @@ use std::{
 };
 
 use snapshot::source::SourceError;
+use tables::database::{Database, Description, LineVisitor, Scan, Term};
 
 use super::Transaction;
-use crate::{
-    mysql::failure::{Failure, failed},
-    rows::{Database, Description, LineVisitor, Scan, Term},
-};
+use crate::mysql::failure::{Failure, failed};
 
 /// Transaction in which each pass over a table returns the same rows, or fails.
 pub(crate) struct Stable {

@@ -7,6 +7,10 @@ use std::ops::ControlFlow;
 
 use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
+use tables::{
+    database::{Description, LineVisitor, Scan},
+    rows::memory,
+};
 
 use crate::{
     fault::Fault,
@@ -24,7 +28,6 @@ use crate::{
         syntax::SYNTAX,
         table,
     },
-    rows::{Description, LineVisitor, Scan, memory},
 };
 
 /// Maximum number of attempts to read the schema while others change it.

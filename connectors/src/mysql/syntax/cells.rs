@@ -2,22 +2,20 @@
 
 use data_encoding::HEXLOWER;
 use protocol::manifest::Column;
+use tables::rows::{
+    MalformedRow,
+    cell::{
+        BYTES, Cell, Cells, Decimal, PlainValue, Rewriter, Style, Unfit, decode_hex,
+        is_safe_integer, put_string, put_tagged,
+    },
+    decode::Value,
+};
 
 use super::decoder::{DATE_LEN, UTC, is_binary, to_iso};
-use crate::{
-    mysql::{
-        column::Kind,
-        convert::type_numbers,
-        literal::{self, Field},
-    },
-    rows::{
-        MalformedRow,
-        cell::{
-            BYTES, Cell, Cells, Decimal, PlainValue, Rewriter, Style, Unfit, decode_hex,
-            is_safe_integer, put_string, put_tagged,
-        },
-        decode::Value,
-    },
+use crate::mysql::{
+    column::Kind,
+    convert::type_numbers,
+    literal::{self, Field},
 };
 
 /// Tag of a value of JSON as text.

@@ -3,16 +3,16 @@
 //! A condition first becomes one of PostgreSQL, whose translation has the patterns and the intervals.
 
 use rusqlite::Connection;
+use tables::{
+    rows::{ColumnType, Evaluator, Input, Value},
+    sql::{Cursor, Token, TokenKind},
+};
 
 use crate::{
     mysql::{lexer, literal},
     postgres::syntax::{
         condition::translate_condition,
         functions::{self, FLAGS, text},
-    },
-    rows::{
-        ColumnType, Evaluator, Input, Value,
-        sql::{Cursor, Token, TokenKind},
     },
     sqlite::syntax::evaluator::InMemory,
 };

@@ -3,18 +3,18 @@
 use std::ops::Range;
 
 use protocol::manifest::StreamMeta;
-
-use crate::{
-    mysql::{
-        column::Kind,
-        literal::{self, Field},
-        table,
-    },
-    neutral::is_json,
+use tables::{
     rows::{
         cell::{Decimal, decode_hex},
         decode::{RowDecoder, RowError, Value, Values},
     },
+    values::is_json,
+};
+
+use crate::mysql::{
+    column::Kind,
+    literal::{self, Field},
+    table,
 };
 
 pub(super) const DATE_LEN: usize = "2000-01-01".len();

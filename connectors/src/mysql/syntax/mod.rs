@@ -9,17 +9,19 @@ mod types;
 use std::ops::Range;
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
+use tables::{
+    rows::{
+        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
+        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, ValueKind,
+        cell::Cells,
+        decode::{RowDecoder, size_without},
+    },
+    sql::{FirstToken, Token},
+};
 
 use super::{
     literal::{self, Field},
     script, table,
-};
-use crate::rows::{
-    ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
-    SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, ValueKind,
-    cell::Cells,
-    decode::{RowDecoder, size_without},
-    sql::{FirstToken, Token},
 };
 
 pub(crate) const SYNTAX: RowSyntax = &Inserts;

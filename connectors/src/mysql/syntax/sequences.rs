@@ -1,6 +1,6 @@
 //! SQL for the sequences of MariaDB.
 
-use crate::rows::SequenceSyntax;
+use tables::rows::SequenceSyntax;
 
 pub(super) const SET_SEQUENCE: &str = "DO SETVAL";
 

@@ -3,11 +3,9 @@
 use std::ops::RangeInclusive;
 
 use protocol::manifest::Column;
+use tables::rows::{ColumnDetails, ColumnType, Folding};
 
-use crate::{
-    mysql::column::Kind,
-    rows::{ColumnDetails, ColumnType, Folding},
-};
+use crate::mysql::column::Kind;
 
 /// `POINT(0 0)` without a reference system.
 const ORIGIN: &str = "\\x00000000010100000000000000000000000000000000000000";

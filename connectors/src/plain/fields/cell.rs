@@ -4,9 +4,9 @@ use std::io::Write;
 
 use data_encoding::HEXLOWER;
 use serde::de::IgnoredAny;
+use tables::rows::decode::Value;
 
 use super::{Kind, Typing, digits::Digits, times};
-use crate::rows::decode::Value;
 
 /// Largest integer up to which a floating-point number of 8 bytes holds all.
 const DOUBLE_INTEGER_MAX: u64 = 1 << 53;

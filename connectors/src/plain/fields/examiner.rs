@@ -2,11 +2,10 @@
 
 use std::io;
 
+use tables::rows::decode::Value;
+
 use super::{Field, Typing};
-use crate::{
-    plain::rows::{RowWriter, Values},
-    rows::decode::Value,
-};
+use crate::plain::rows::{RowWriter, Values};
 
 /// Writer that shows each value to its field, and passes it on.
 pub(in crate::plain) struct Examiner<'a, W> {

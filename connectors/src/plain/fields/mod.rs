@@ -6,16 +6,16 @@ mod examiner;
 mod times;
 
 use protocol::manifest::{Column, StreamMeta};
+use tables::{
+    rows::decode::Value,
+    values::{DecimalSize, Type},
+};
 
 pub(super) use self::{
     cell::Cell,
     examiner::{Examiner, NoRows},
 };
-use crate::{
-    connector::Connector,
-    neutral::{DecimalSize, Type},
-    rows::decode::Value,
-};
+use crate::connector::Connector;
 
 /// Maximum number of digits of a decimal. Common readers round longer ones.
 const PRECISION_MAX: i32 = 38;
@@ -74,7 +74,7 @@ pub(super) struct Field {
     pub(super) is_required: bool,
     has_values: bool,
     pub(super) has_empty_text: bool,
-    /// See [`Converter::has_odd_texts`](crate::neutral::Converter::has_odd_texts).
+    /// See [`Converter::has_odd_texts`](tables::convert::Converter::has_odd_texts).
     pub(super) has_odd_texts: bool,
     /// Empty text is a label, so a number stands for a value without one.
     pub(super) has_empty_label: bool,

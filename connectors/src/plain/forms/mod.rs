@@ -11,12 +11,12 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use snapshot::target::TableFormat;
+use tables::rows::{cell::Decimal, decode::Value};
 
 pub(super) use self::recorder::Recorder;
 pub(crate) use self::replay::Replay;
 use self::spelling::TimeStyle;
 use super::fields::{Field, Kind, Typing};
-use crate::rows::{cell::Decimal, decode::Value};
 
 /// Maximum number of runs in a column. Later cells get no note.
 const RUNS_MAX: usize = 2048;

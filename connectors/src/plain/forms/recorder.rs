@@ -4,17 +4,15 @@ use std::io;
 
 use protocol::manifest::StreamMeta;
 use snapshot::target::TableFormat;
+use tables::rows::decode::Value;
 
 use super::{
     Ambiguity, ColumnForms, Form, Forms, RUNS_MAX, Runs,
     spelling::{self, TimeStyle},
 };
-use crate::{
-    plain::{
-        fields::Field,
-        rows::{RowWriter, Values},
-    },
-    rows::decode::Value,
+use crate::plain::{
+    fields::Field,
+    rows::{RowWriter, Values},
 };
 
 /// Forms of the rows so far.

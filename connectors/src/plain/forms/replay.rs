@@ -1,10 +1,11 @@
 //! Gives the cells of a plain file the forms that were recorded for them.
 
-use super::{Ambiguity, Form, Forms, hex_digits, spelling};
-use crate::rows::{
+use tables::rows::{
     cell::{PlainValue, decode_hex},
     decode::Value,
 };
+
+use super::{Ambiguity, Form, Forms, hex_digits, spelling};
 
 /// Forms of the cells that are still to be read.
 #[derive(Default)]

@@ -9,11 +9,9 @@ use parquet::{
     errors::{ParquetError, Result},
     schema::types::Type,
 };
+use tables::rows::decode::Value;
 
-use crate::{
-    plain::fields::{Cell, Field, Kind, Typing},
-    rows::decode::Value,
-};
+use crate::plain::fields::{Cell, Field, Kind, Typing};
 
 /// Number of rows that the library gets at once.
 const BATCH_ROWS: usize = 1024;

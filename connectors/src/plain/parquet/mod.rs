@@ -10,6 +10,7 @@ mod reader;
 use std::io::{self, Write};
 
 use protocol::manifest::StreamMeta;
+use tables::rows::decode::Value;
 
 pub use self::reader::ParquetReader;
 use self::{column::Column, encoder::Encoder};
@@ -17,7 +18,6 @@ use super::{
     fields::Field,
     rows::{RowWriter, Values},
 };
-use crate::rows::decode::Value;
 
 /// Limits of a row group. Two are in memory: one is filled while the other is compressed.
 const GROUP_ROWS_MAX: usize = 122_880;

@@ -18,8 +18,7 @@ use parquet::{
     file::reader::{ChunkReader, FileReader, SerializedFileReader},
     schema::types::ColumnDescriptor,
 };
-
-use crate::rows::decode::Value;
+use tables::rows::decode::Value;
 
 /// Number of rows that the library decodes at once.
 const BATCH_ROWS: usize = 1024;

@@ -19,13 +19,13 @@ use archive::Archive;
 pub(super) use column::Column;
 use names::SheetNames;
 pub(super) use sheets::Sheets;
+use tables::rows::{self, ValueKind};
 
 use super::{
     encode::Value,
     rows::{RowWriter, Values},
     tally::Tally,
 };
-use crate::database::{self, ValueKind};
 
 /// Name of the sheet that says which table each sheet has.
 const INDEX: &str = "Tables";
@@ -61,7 +61,7 @@ impl Workbook {
         &mut self,
         name: &str,
         columns: impl Iterator<Item = (&'a str, &'a str)>,
-        rows: &[Vec<Option<database::Value<'_>>>],
+        rows: &[Vec<Option<rows::Value<'_>>>],
         out: &mut dyn Write,
     ) -> io::Result<String> {
         let first = self.sheets.len();
@@ -134,9 +134,8 @@ impl Workbook {
 
     /// Adds the sheet that lists the others, and returns its name.
     fn add_index(&mut self, out: &mut dyn Write) -> io::Result<String> {
-        let text = |text: &String| Some(database::Value::text(text.clone()));
-        let number =
-            |number: u64| Some(database::Value::new(ValueKind::Number, number.to_string()));
+        let text = |text: &String| Some(rows::Value::text(text.clone()));
+        let number = |number: u64| Some(rows::Value::new(ValueKind::Number, number.to_string()));
         let row = |sheet: &Sheet| {
             let first_row = number(sheet.rows_before + 1);
             vec![
@@ -152,7 +151,7 @@ impl Workbook {
     }
 }
 
-fn plain_value<'a>(value: &'a database::Value<'_>) -> Value<'a> {
+fn plain_value<'a>(value: &'a rows::Value<'_>) -> Value<'a> {
     match (value.kind, &*value.text) {
         (ValueKind::Number, number) => Value::Number(number),
         (ValueKind::Json, "true") => Value::Boolean(true),

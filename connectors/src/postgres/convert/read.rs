@@ -3,24 +3,20 @@
 use std::collections::{BTreeMap, HashSet};
 
 use snapshot::source::SourceError;
+use tables::{
+    convert::{
+        Identity, LeftOut, Schema, SchemaReader,
+        draft::{Draft, DraftName, Role},
+        parse::{SourceDialect, significant},
+        statement::Statement,
+    },
+    database::{Database, LARGE_OBJECTS},
+    sql::{Cursor, Token, TokenKind},
+    values::Type,
+};
 
 use super::{read_expression::Dialect, read_tables};
-use crate::{
-    neutral::{
-        Type,
-        schema::{
-            Identity, LeftOut, Schema, SchemaReader,
-            draft::{Draft, DraftName, Role},
-            parse::{SourceDialect, significant},
-            statement::Statement,
-        },
-    },
-    postgres::{name::quote, syntax::SYNTAX},
-    rows::{
-        Database, LARGE_OBJECTS,
-        sql::{Cursor, Token, TokenKind},
-    },
-};
+use crate::postgres::{name::quote, syntax::SYNTAX};
 
 const NOT_CONVERTED: &str = "a conversion takes only tables, keys and indexes";
 const UNUSED: &str = "no column has it as its type, other than in an array";

@@ -3,21 +3,20 @@
 use std::collections::{HashMap, HashSet};
 
 use protocol::manifest::Column;
+use tables::{
+    convert::{
+        Clock, Constant, Converter, Expression, Function, Operator, Wildcard,
+        draft::{Constraint, DraftColumn, Rule},
+        parse::{PatternSyntax, SourceDialect},
+        statement::Definition,
+    },
+    rows::{self, RowSyntax},
+    sql::Cursor,
+    values::Type,
+};
 
 use super::{Values, types};
-use crate::{
-    neutral::{
-        Converter, Type,
-        schema::{
-            Clock, Constant, Expression, Function, Operator, Wildcard,
-            draft::{Constraint, DraftColumn, Rule},
-            parse::{PatternSyntax, SourceDialect},
-            statement::Definition,
-        },
-    },
-    postgres::syntax::SYNTAX,
-    rows::{self, RowSyntax, sql::Cursor},
-};
+use crate::postgres::syntax::SYNTAX;
 
 /// Maximum number of domains that are based on each other. A hostile schema can have a cycle.
 const DOMAINS_MAX: usize = 32;

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::{
-    neutral::schema::{
+use tables::{
+    convert::{
         LeftOut,
         draft::{Constraint, Draft, DraftColumn, Role, Rule},
         statement::Statement,
     },
-    rows::sql::Cursor,
+    sql::Cursor,
 };
 
 /// Maximum number of levels of partitions. A hostile schema can have a cycle.

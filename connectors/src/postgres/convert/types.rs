@@ -1,8 +1,7 @@
 //! Types of PostgreSQL and their neutral types.
 
 use protocol::manifest::Column;
-
-use crate::neutral::{DecimalSize, Type};
+use tables::values::{DecimalSize, Type};
 
 /// Maximum length that `character varying` can declare.
 const VARCHAR_LEN_MAX: u32 = 10 << 20;

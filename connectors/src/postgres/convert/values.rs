@@ -2,18 +2,18 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use protocol::manifest::Column;
-
-use super::{read::Reader, types, write::Writer};
-use crate::{
-    neutral::{
-        Converter, LossKind, Type, Value, ValueWriter, is_json,
+use tables::{
+    convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
+    rows::{self, Array, MalformedRow, RowSyntax, read_quoted},
+    values::{
+        LossKind, Type, Value, is_json,
         number::Number,
-        schema::{SchemaReader, SchemaWriter},
         time::{is_infinite, split_era},
     },
-    postgres::syntax::fields::{COPY_ESCAPES, encode_copy},
-    rows::{self, Array, MalformedRow, RowSyntax, read_quoted},
 };
+
+use super::{read::Reader, types, write::Writer};
+use crate::postgres::syntax::fields::{COPY_ESCAPES, encode_copy};
 
 pub(crate) struct Values;
 

@@ -1,24 +1,22 @@
 //! Writes a neutral schema in the statements of `pg_dump`, which an import knows how to stage.
 
 use protocol::manifest;
+use tables::{
+    convert::{
+        Column, Identity, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
+        layout::{Layout, PlacedColumn, PlacedIndex},
+    },
+    rows::TableDescription,
+    values::Type,
+};
 
 use super::{
     types,
     write_expression::{Dialect, NAME_LEN_MAX},
 };
-use crate::{
-    neutral::{
-        Type,
-        schema::{
-            Column, Identity, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
-            layout::{Layout, PlacedColumn, PlacedIndex},
-        },
-    },
-    postgres::{
-        name::{TableName, literal, quote},
-        session,
-    },
-    rows::TableDescription,
+use crate::postgres::{
+    name::{TableName, literal, quote},
+    session,
 };
 
 pub(crate) struct Writer;

@@ -2,19 +2,18 @@
 
 use std::mem::discriminant;
 
-use super::{Values, types};
-use crate::{
-    neutral::{
-        Type, Value, ValueWriter,
-        schema::{
-            Clock, Wildcard,
-            layout::{IndexLimit, TargetDialect},
-            names::NameRules,
-            render::{ExpressionDialect, Typed},
-        },
+use tables::{
+    convert::{
+        Clock, ValueWriter, Wildcard,
+        layout::{IndexLimit, TargetDialect},
+        names::NameRules,
+        render::{ExpressionDialect, Typed},
     },
-    postgres::{name::literal, syntax::SYNTAX},
+    values::{Type, Value},
 };
+
+use super::{Values, types};
+use crate::postgres::{name::literal, syntax::SYNTAX};
 
 /// Maximum length of a name or of a label in bytes. The server cuts longer names in silence.
 pub(super) const NAME_LEN_MAX: usize = 63;

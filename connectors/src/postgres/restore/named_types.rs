@@ -5,12 +5,10 @@
 use std::collections::HashMap;
 
 use snapshot::target::TargetError;
+use tables::json::object::offset_in;
 
 use super::{existing, failed};
-use crate::{
-    json::object::offset_in,
-    postgres::{client::Client, name::TableName, script},
-};
+use crate::postgres::{client::Client, name::TableName, script};
 
 /// Words that end the type of a domain or of an attribute.
 const CLAUSES: [&str; 6] = ["COLLATE", "CONSTRAINT", "DEFAULT", "NOT", "NULL", ";"];

@@ -3,19 +3,20 @@
 use std::{collections::BTreeSet, ops::ControlFlow};
 
 use snapshot::source::{Source, SourceError};
+use tables::{
+    database::{Database, Description, LineVisitor, Scan, Term, Test, lookup},
+    rows::TableDescription,
+};
 
 use super::{
     PostgresSource, Transaction, encoding::StreamEncoding, error::failed, large_objects,
     tables::Table,
 };
-use crate::{
-    postgres::{
-        client::{Client, Stop},
-        failure::Failure,
-        name::quote,
-        script,
-    },
-    rows::{Database, Description, LineVisitor, Scan, TableDescription, Term, Test, lookup},
+use crate::postgres::{
+    client::{Client, Stop},
+    failure::Failure,
+    name::quote,
+    script,
 };
 
 /// Makes each query return the rows of a table in their order on disk, whichever columns it needs.

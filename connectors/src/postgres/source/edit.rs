@@ -6,19 +6,20 @@ use std::{
 };
 
 use snapshot::source::SourceError;
+use tables::{
+    database::{Edit, EditableDatabase},
+    rows::Value,
+};
 
 use super::{
     PostgresSource,
     database::{PostgresDatabase, STABLE_ORDER},
     error::failed,
 };
-use crate::{
-    postgres::{
-        failure::Failure,
-        name::{literal, quote},
-        session::{self, Purpose},
-    },
-    rows::{Edit, EditableDatabase, Value},
+use crate::postgres::{
+    failure::Failure,
+    name::{literal, quote},
+    session::{self, Purpose},
 };
 
 /// Triggers of the application expect its own search path.

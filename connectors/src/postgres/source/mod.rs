@@ -31,6 +31,7 @@ mod tables;
 
 use std::sync::Arc;
 
+use ::tables::{database::LARGE_OBJECTS, pattern::TableRules};
 use access::Access;
 use catalog::Catalog;
 use dump::{Dumper, Schema};
@@ -47,16 +48,12 @@ use snapshot::{
 };
 use tables::Table;
 
-use crate::{
-    postgres::{
-        charset::Charset,
-        client::{Client, Stop},
-        endpoint::Endpoint,
-        failure::Failure,
-        script, session,
-    },
-    rows::LARGE_OBJECTS,
-    tables::TableRules,
+use crate::postgres::{
+    charset::Charset,
+    client::{Client, Stop},
+    endpoint::Endpoint,
+    failure::Failure,
+    script, session,
 };
 
 /// Maximum number of attempts to read the schema while others change it.

@@ -8,6 +8,10 @@ use std::{
 };
 
 use snapshot::source::SourceError;
+use tables::database::{
+    Database, Description, Intent, LineVisitor, Record, RewritableDatabase, Scan, Shape,
+    SideEffect, TableChange, Term, Triggers,
+};
 
 use super::{
     PostgresSource,
@@ -21,10 +25,6 @@ use crate::{
         failure::{Failure, code},
         name::{literal, quote},
         session::{self, Purpose},
-    },
-    rows::{
-        Database, Description, Intent, LineVisitor, Record, RewritableDatabase, Scan, Shape,
-        SideEffect, TableChange, Term, Triggers,
     },
 };
 
@@ -224,7 +224,7 @@ impl Rewriter {
         let (mut copy, mut chunk) = (self.database.client.copy_in(&sql)?, Vec::new());
         for (position, row) in rows.iter().enumerate() {
             chunk.extend_from_slice(position.to_string().as_bytes());
-            for field in crate::rows::fields(row.as_ref()).take(columns.len()) {
+            for field in tables::database::fields(row.as_ref()).take(columns.len()) {
                 chunk.push(b'\t');
                 chunk.extend_from_slice(field);
             }
@@ -336,7 +336,7 @@ impl Rewriter {
 fn identifying(shape: Shape<'_>, rows: &[&[u8]]) -> Vec<Record> {
     let values = |row: &&[u8]| match shape.is_unique {
         true => {
-            let all = Vec::from_iter(crate::rows::fields(row));
+            let all = Vec::from_iter(tables::database::fields(row));
             Vec::from_iter(shape.key.iter().map(|&at| all[at])).join(&b'\n')
         }
         false => row.to_vec(),

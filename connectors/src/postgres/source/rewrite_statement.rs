@@ -7,13 +7,12 @@ use std::{
     ops::ControlFlow,
 };
 
+use tables::database::{Shape, SideEffect, TableChange, Triggers, fields};
+
 use super::rewrite::{NO_PATH, OWN_PATH, Rewriter, list, same_row};
-use crate::{
-    postgres::{
-        failure::Failure,
-        name::{oid_array, quote},
-    },
-    rows::{Shape, SideEffect, TableChange, Triggers, fields},
+use crate::postgres::{
+    failure::Failure,
+    name::{oid_array, quote},
 };
 
 /// Codes for a violated unique or exclusion constraint.

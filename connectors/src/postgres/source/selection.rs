@@ -7,16 +7,14 @@ use std::{collections::BTreeMap, ops::Range};
 
 use protocol::manifest::WarningKind;
 use snapshot::source::SourceError;
+use tables::pattern::TableRules;
 
 use super::{catalog::Catalog, error::failed};
-use crate::{
-    postgres::{
-        client::{Client, Row},
-        failure::Failure,
-        name::{TableName, oid_array},
-        script,
-    },
-    tables::TableRules,
+use crate::postgres::{
+    client::{Client, Row},
+    failure::Failure,
+    name::{TableName, oid_array},
+    script,
 };
 
 /// Removes the tables that the rules leave out from the catalog, and foreign keys to them from the SQL that `pg_dump` wrote

@@ -2,9 +2,7 @@
 
 use data_encoding::HEXLOWER;
 use protocol::manifest::Column;
-
-use super::fields::{COPY_ESCAPES, encode_copy};
-use crate::rows::{
+use tables::rows::{
     MalformedRow,
     cell::{
         BYTES, Cell, Cells, Decimal, PlainValue, Rewriter, Style, Unfit, decode_hex,
@@ -12,6 +10,8 @@ use crate::rows::{
     },
     decode::Value,
 };
+
+use super::fields::{COPY_ESCAPES, encode_copy};
 
 /// Tag of a value of JSON as text.
 const JSON: &str = "$json";

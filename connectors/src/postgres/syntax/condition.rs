@@ -1,14 +1,12 @@
 //! Translates the usual conditions of PostgreSQL for the evaluator in memory, and refuses all others.
 
 use jiff::Span;
-
-use crate::{
-    rows::{
-        ColumnType, Input,
-        sql::{Cursor, Token, TokenKind},
-    },
-    sqlite::syntax::evaluator::{push_token, verbatim},
+use tables::{
+    rows::{ColumnType, Input},
+    sql::{Cursor, Token, TokenKind},
 };
+
+use crate::sqlite::syntax::evaluator::{push_token, verbatim};
 
 /// Operators and functions of PostgreSQL, longest first, with their replacements. [`super::functions`] defines the operators.
 const TRANSLATIONS: [(&str, &str); 20] = [

@@ -2,9 +2,9 @@
 
 use protocol::manifest::StreamMeta;
 use serde::de::IgnoredAny;
+use tables::rows::decode::{RowDecoder, RowError, Value, Values};
 
 use crate::postgres::name::COPY_TAIL;
-use crate::rows::decode::{RowDecoder, RowError, Value, Values};
 
 /// Decoder for the rows of one table.
 pub(super) struct CopyRows {

@@ -3,11 +3,9 @@
 use std::ops::Range;
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
+use tables::rows::{MalformedRow, Value};
 
-use crate::{
-    postgres::charset,
-    rows::{MalformedRow, Value},
-};
+use crate::postgres::charset;
 
 /// Characters that COPY escapes, each with the letter after the backslash.
 pub(crate) const COPY_ESCAPES: [(u8, u8); 7] = [

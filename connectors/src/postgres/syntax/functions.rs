@@ -7,8 +7,7 @@ use rusqlite::{
     functions::{Context, FunctionFlags},
     types::ValueRef,
 };
-
-use crate::rows::Array;
+use tables::rows::Array;
 
 pub(crate) const FLAGS: FunctionFlags =
     FunctionFlags::SQLITE_UTF8.union(FunctionFlags::SQLITE_DETERMINISTIC);

@@ -10,21 +10,20 @@ mod objects;
 use std::ops::Range;
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
+use tables::{
+    rows::{
+        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
+        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, cell::Cells,
+        decode::RowDecoder,
+    },
+    sql::{FirstToken, Token, TokenKind},
+};
 
 use super::{
     name::{COPY_TAIL, CopyHead, TableName, literal},
     restore, script,
 };
-use crate::{
-    rows::{
-        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
-        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value,
-        cell::Cells,
-        decode::RowDecoder,
-        sql::{FirstToken, Token, TokenKind},
-    },
-    sqlite::syntax::{common_token, evaluator::InMemory},
-};
+use crate::sqlite::syntax::{common_token, evaluator::InMemory};
 
 pub(crate) const SYNTAX: RowSyntax = &CopySyntax;
 
@@ -127,7 +126,7 @@ impl Syntax for CopySyntax {
 
     fn min_plain_size(&self, table: &StreamMeta) -> u64 {
         // CSV has no bytes for NULL. An escape can become a single byte.
-        crate::rows::decode::size_without(table, table.columns.len() * "\\N".len()) / 2
+        tables::rows::decode::size_without(table, table.columns.len() * "\\N".len()) / 2
     }
 
     /// Returns a command of `psql`, in which no name can have a newline.

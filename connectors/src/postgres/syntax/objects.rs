@@ -1,8 +1,10 @@
 //! SQL for the sequences, the large objects and the vectors for text search of a changed copy.
 
 use protocol::manifest::Column;
-
-use crate::rows::{SchemaObjects, SequenceSyntax, TextVector, sql::literal};
+use tables::{
+    rows::{SchemaObjects, SequenceSyntax, TextVector},
+    sql::literal,
+};
 
 pub(super) const SET_SEQUENCE: &str = "SELECT pg_catalog . setval";
 /// Configurations for text search that come with PostgreSQL.

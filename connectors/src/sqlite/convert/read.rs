@@ -3,24 +3,26 @@
 use std::{collections::HashMap, ops::ControlFlow};
 
 use snapshot::source::SourceError;
-
-use super::{
-    read_expression::{Dialect, unquoted},
-    write_expression::RANDOM_UUID,
-};
-use crate::{
-    neutral::schema::{
+use tables::{
+    convert::{
         Expression, Identity, LeftOut, Schema, SchemaReader,
         draft::{Draft, DraftName, Role, Rule},
         parse::significant,
         statement::Statement,
     },
-    rows::{Database, RowCodec, Scan, TableDescription, sql::Cursor},
-    sqlite::{
-        collation::unmark,
-        script::{parse_create, read_statement},
-        table::{ROWID_NAMES, Table},
-    },
+    database::{Database, Scan},
+    rows::{RowCodec, TableDescription},
+    sql::Cursor,
+};
+
+use super::{
+    read_expression::{Dialect, unquoted},
+    write_expression::RANDOM_UUID,
+};
+use crate::sqlite::{
+    collation::unmark,
+    script::{parse_create, read_statement},
+    table::{ROWID_NAMES, Table},
 };
 
 pub(super) const SEQUENCE_TABLE: &str = "sqlite_sequence";

@@ -1,16 +1,16 @@
 //! Types and functions in the SQL of SQLite.
 
-use super::types;
-use crate::{
-    neutral::{
-        Type,
-        schema::{
-            Clock, Expression, Function, Operator,
-            parse::{PatternSyntax, SourceDialect},
-        },
+use tables::{
+    convert::{
+        Clock, Expression, Function, Operator,
+        parse::{PatternSyntax, SourceDialect},
     },
-    rows::{RowSyntax, sql::Cursor},
+    rows::RowSyntax,
+    sql::Cursor,
+    values::Type,
 };
+
+use super::types;
 
 pub(super) fn unquoted(type_sql: &str) -> &str {
     type_sql.trim_matches(['"', '[', ']', '`', '\''])

@@ -1,6 +1,6 @@
 //! Declared types of SQLite and their neutral types.
 
-use crate::neutral::{DecimalSize, Type};
+use tables::values::{DecimalSize, Type};
 
 /// Follows the usual names of types, and otherwise the rules of SQLite for the affinity.
 pub(super) fn declared(sql: &str) -> Type {

@@ -2,18 +2,18 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use protocol::manifest::Column;
-
-use super::{read::Reader, types, write::Writer};
-use crate::{
-    neutral::{
-        Converter, LossKind, Type, Value, ValueWriter,
+use tables::{
+    convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
+    rows::{MalformedRow, RowSyntax, ValueKind},
+    values::{
+        LossKind, Type, Value,
         number::Number,
-        schema::{SchemaReader, SchemaWriter},
         time::{is_infinite, split_era},
     },
-    rows::{MalformedRow, RowSyntax, ValueKind},
-    sqlite::{Encoding, literal, real},
 };
+
+use super::{read::Reader, types, write::Writer};
+use crate::sqlite::{Encoding, literal, real};
 
 /// Number of digits that Django, Rails and SQLAlchemy write for a fraction of a second.
 const FRACTION_LEN: usize = 6;

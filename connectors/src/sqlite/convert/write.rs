@@ -1,20 +1,18 @@
 //! Writes a neutral schema as the script of an export from SQLite.
 
 use protocol::manifest::{self, TableKeys};
-
-use super::{read::SEQUENCE_TABLE, types, write_expression::Dialect};
-use crate::{
-    neutral::{
-        Type, Value,
-        schema::{
-            Column, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
-            layout::{Layout, PlacedColumn, PlacedIndex},
-            render::ExpressionDialect,
-        },
+use tables::{
+    convert::{
+        Column, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
+        layout::{Layout, PlacedColumn, PlacedIndex},
+        render::ExpressionDialect,
     },
     rows::{self, RowCodec, TableDescription, ValueKind},
-    sqlite::{Encoding, quoted, script::to_script, syntax, table::free_rowid_name},
+    values::{Type, Value},
 };
+
+use super::{read::SEQUENCE_TABLE, types, write_expression::Dialect};
+use crate::sqlite::{Encoding, quoted, script::to_script, syntax, table::free_rowid_name};
 
 const SETTINGS: &str = "PRAGMA encoding='UTF-8';\nPRAGMA foreign_keys=OFF;\nPRAGMA ignore_check_constraints=ON;\nBEGIN;\n";
 const CREATE_SEQUENCE_TABLE: &str = "PRAGMA writable_schema=ON;\nCREATE TABLE sqlite_sequence(name,seq);\nPRAGMA writable_schema=OFF;\n";

@@ -2,20 +2,19 @@
 
 use std::mem::discriminant;
 
-use super::{Values, read::is_internal, types};
-use crate::{
-    neutral::{
-        Type, Value, ValueWriter,
-        schema::{
-            Clock, Wildcard,
-            layout::{IndexLimit, TargetDialect},
-            names::NameRules,
-            render::{ExpressionDialect, Typed, scale},
-        },
+use tables::{
+    convert::{
+        Clock, ValueWriter, Wildcard,
+        layout::{IndexLimit, TargetDialect},
+        names::NameRules,
+        render::{ExpressionDialect, Typed, scale},
     },
-    rows::sql::literal,
-    sqlite::script::significant,
+    sql::literal,
+    values::{Type, Value},
 };
+
+use super::{Values, read::is_internal, types};
+use crate::sqlite::script::significant;
 
 /// UUID of version 4.
 pub(super) const RANDOM_UUID: &str = "(lower(hex(randomblob(4)) || '-' || hex(randomblob(2)) || '-4' || substr(hex(randomblob(2)), 2) || '-' || \

@@ -8,9 +8,10 @@ use std::{fs, path::Path};
 
 use protocol::manifest::{StreamKind, StreamMeta};
 use rusqlite::{Connection, ErrorCode, limits::Limit};
+use tables::rows::memory;
 
 use super::location::{CACHE_SIZE, DatabaseLocation};
-use crate::{rows::memory, sqlite::table::Table};
+use crate::sqlite::table::Table;
 
 /// Number of pages that every import can use: 64 MiB with pages of 4 KiB.
 const PAGES_FREE: u64 = 16 << 10;

@@ -3,11 +3,12 @@
 use std::path::PathBuf;
 
 use snapshot::source::SourceError;
+use tables::database::{Database, Description, LineVisitor, Scan, Term, Test, lookup};
 
 use super::{SqliteSource, database, reader::Reader, rows};
-use crate::{
-    rows::{Database, Description, LineVisitor, Scan, Term, Test, lookup},
-    sqlite::{Encoding, quoted, table::rowid_name},
+use crate::sqlite::{
+    Encoding, quoted,
+    table::{Table, rowid_name},
 };
 
 pub(super) struct SqliteDatabase {
@@ -42,7 +43,7 @@ impl SqliteDatabase {
     ) -> Result<(), SourceError> {
         let (connection, table) = (
             &self.reader.connection,
-            self.description.tables[scan.table].in_sqlite(),
+            Table::described(&self.description.tables[scan.table]),
         );
         let read = rows::visit(
             connection,
@@ -99,7 +100,7 @@ impl Database for SqliteDatabase {
         terms: &[Term],
         visit: &mut LineVisitor<'_>,
     ) -> Option<Result<(), SourceError>> {
-        let table = self.description.tables[scan.table].in_sqlite();
+        let table = Table::described(&self.description.tables[scan.table]);
         let condition = lookup::condition(terms, |column, test| {
             let name = quoted(&table.columns[column].name);
             match test {

@@ -4,6 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rusqlite::{Connection, OpenFlags, params_from_iter, types::Value as SqlValue};
 use snapshot::source::SourceError;
+use tables::{
+    database::{Edit, EditableDatabase},
+    rows::{TableDescription, Value, ValueKind},
+};
 
 use super::{
     SqliteSource, database,
@@ -11,10 +15,7 @@ use super::{
     reader::Reader,
     schema::{Object, module},
 };
-use crate::{
-    rows::{Edit, EditableDatabase, TableDescription, Value, ValueKind},
-    sqlite::{connection::connect, message, quoted, table::ROWID_NAMES},
-};
+use crate::sqlite::{connection::connect, message, quoted, table::ROWID_NAMES};
 
 /// Foreign keys are off, so that no cascade changes other rows than those of the edits.
 const BEGIN: &str =

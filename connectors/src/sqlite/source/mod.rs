@@ -26,15 +26,13 @@ use snapshot::{
     source::{Source, SourceError},
     writing::SnapshotWriter,
 };
+use tables::pattern::TableRules;
 
 use crate::{
     roots,
-    {
-        sqlite::{
-            LOCK_WAIT,
-            connection::{FileConnection, connect_read_only},
-        },
-        tables::TableRules,
+    sqlite::{
+        LOCK_WAIT,
+        connection::{FileConnection, connect_read_only},
     },
 };
 

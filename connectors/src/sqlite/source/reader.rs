@@ -5,20 +5,18 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{SnapshotWriter, StreamDecl, recovery_file},
 };
+use tables::{database::Description, rows::TableDescription};
 
 use super::{
     SqliteSource, keys, rows,
     schema::{Object, Script, tables},
     selection::LeftOut,
 };
-use crate::{
-    rows::{Description, TableDescription},
-    sqlite::{
-        Encoding,
-        collation::StandIns,
-        connection::{FileConnection, FileVersion},
-        table::Table,
-    },
+use crate::sqlite::{
+    Encoding,
+    collation::StandIns,
+    connection::{FileConnection, FileVersion},
+    table::Table,
 };
 
 /// Open transaction on a source. Dropping it ends the transaction.
@@ -118,7 +116,7 @@ impl Reader {
         before.write(description.before.as_bytes())?;
         before.finish(b"")?;
         for described in &description.tables {
-            let (table, name) = (described.in_sqlite(), &described.name);
+            let (table, name) = (Table::described(described), &described.name);
             decl.position += 1;
             decl.kind = StreamKind::Table;
             decl.name = name.clone();

@@ -15,6 +15,10 @@ use rusqlite::{
     types::{ToSqlOutput, ValueRef},
 };
 use snapshot::source::SourceError;
+use tables::database::{
+    Database, Description, Intent, LineVisitor, Record, RewritableDatabase, Scan, Shape,
+    SideEffect, TableChange, Term, Triggers,
+};
 
 use super::{
     SqliteSource, database,
@@ -22,13 +26,7 @@ use super::{
     reader::Reader,
     rewrite_sql::{self as sql, Parameters},
 };
-use crate::{
-    rows::{
-        Database, Description, Intent, LineVisitor, Record, RewritableDatabase, Scan, Shape,
-        SideEffect, TableChange, Term, Triggers,
-    },
-    sqlite::{Encoding, connection::connect, literal, quoted},
-};
+use crate::sqlite::{Encoding, connection::connect, literal, quoted};
 
 /// Foreign keys are off, so that no cascade runs and the order of the rows does not matter.
 const SETTINGS: &str = "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL; PRAGMA temp_store=MEMORY";

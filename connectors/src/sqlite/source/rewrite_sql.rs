@@ -4,15 +4,13 @@ use rusqlite::{
     Connection,
     types::{ToSqlOutput, ValueRef},
 };
+use tables::database::{Shape, fields};
 
-use crate::{
-    rows::{Shape, fields},
-    sqlite::{
-        Encoding,
-        literal::{self, Value},
-        quoted,
-        table::rowid_name,
-    },
+use crate::sqlite::{
+    Encoding,
+    literal::{self, Value},
+    quoted,
+    table::rowid_name,
 };
 
 /// Number of keys in one query. A column without an index is scanned once for each query.

@@ -7,8 +7,8 @@ use snapshot::{
     source::SourceError,
     writing::{Stopped, StreamWriter},
 };
+use tables::{database::LineVisitor, rows::memory};
 
-use crate::rows::{LineVisitor, memory};
 use crate::sqlite::{
     Encoding, SQL_LEN_MAX,
     literal::{self, Sink},

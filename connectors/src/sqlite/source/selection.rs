@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use protocol::manifest::{ForeignKey, SourceWarning, TableKeys, WarningKind};
 use rusqlite::Connection;
 use snapshot::source::SourceError;
+use tables::pattern::TableRules;
 
 use super::schema::Object;
-use crate::tables::TableRules;
 
 /// Tables that an export leaves out.
 #[derive(Debug, Default)]

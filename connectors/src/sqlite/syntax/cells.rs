@@ -3,18 +3,16 @@
 use std::io::Write;
 
 use protocol::manifest::Column;
-
-use crate::{
-    rows::{
-        MalformedRow,
-        cell::{
-            BYTES, Cell, Cells, Decimal, PlainValue, Unfit, decode_hex, is_safe_integer,
-            put_string, put_tagged, put_tagged_hex,
-        },
-        decode::Value,
+use tables::rows::{
+    MalformedRow,
+    cell::{
+        BYTES, Cell, Cells, Decimal, PlainValue, Unfit, decode_hex, is_safe_integer, put_string,
+        put_tagged, put_tagged_hex,
     },
-    sqlite::{Encoding, literal, real},
+    decode::Value,
 };
+
+use crate::sqlite::{Encoding, literal, real};
 
 const BLOB: &str = "$blob";
 const INTEGER: &str = "$integer";

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use protocol::manifest::StreamMeta;
+use tables::rows::decode::{RowDecoder, RowError, Value, Values};
 
-use crate::rows::decode::{RowDecoder, RowError, Value, Values};
 use crate::sqlite::{Encoding, literal, restore::rows::RowReader, table::Table};
 
 /// Decoder for the rows of one table.

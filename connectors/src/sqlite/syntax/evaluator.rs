@@ -5,14 +5,12 @@ use rusqlite::{
     limits::Limit,
     types::{ToSqlOutput, Value as SqlValue},
 };
-
-use crate::{
-    rows::{
-        ColumnType, Evaluator, Input, Value, ValueKind,
-        sql::{Token, TokenKind},
-    },
-    sqlite::message,
+use tables::{
+    rows::{ColumnType, Evaluator, Input, Value, ValueKind},
+    sql::{Token, TokenKind},
 };
+
+use crate::sqlite::message;
 
 /// Maximum size in bytes of a value that a condition reads or computes.
 const VALUE_SIZE_MAX: i32 = 64 << 20;

@@ -3,11 +3,9 @@
 use std::ops::Range;
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
+use tables::rows::{Value, ValueKind};
 
-use crate::{
-    rows::{Value, ValueKind},
-    sqlite::{Encoding, literal, real, table::Table},
-};
+use crate::sqlite::{Encoding, literal, real, table::Table};
 
 pub(super) fn split_statement(
     prefix: &[u8],

@@ -8,18 +8,19 @@ mod fields;
 use std::ops::Range;
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
+use tables::{
+    rows::{
+        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
+        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, cell::Cells,
+        decode::RowDecoder,
+    },
+    sql::{FirstToken, Token, TokenKind},
+};
 
 use super::{
     Encoding, collation, restore,
     script::{self, Kind},
     table::Table,
-};
-use crate::rows::{
-    ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
-    SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value,
-    cell::Cells,
-    decode::RowDecoder,
-    sql::{FirstToken, Token, TokenKind},
 };
 
 /// Returns the syntax of a database with this encoding.
@@ -71,13 +72,13 @@ impl Syntax for Statements {
     }
 
     fn head_and_tail(&self, table: &TableDescription, _: &str) -> Option<(String, Vec<u8>)> {
-        let table = table.in_sqlite();
+        let table = Table::described(table);
         Some((table.head(), table.tail().into_bytes()))
     }
 
     fn frame(&self, table: &TableDescription) -> Frame {
         Frame {
-            prefix: table.in_sqlite().prefix().into_bytes(),
+            prefix: Table::described(table).prefix().into_bytes(),
             separator: b',',
             suffix: Table::SUFFIX.as_bytes(),
             has_names: false,
@@ -170,11 +171,11 @@ impl Syntax for Statements {
     }
 }
 
-impl TableDescription {
-    pub(super) fn in_sqlite(&self) -> Table {
-        Table {
-            name: self.name.clone(),
-            columns: self.row_columns().cloned().collect(),
+impl Table {
+    pub(super) fn described(table: &TableDescription) -> Self {
+        Self {
+            name: table.name.clone(),
+            columns: table.row_columns().cloned().collect(),
         }
     }
 }

@@ -9,7 +9,6 @@ mod round;
 
 use std::{collections::BTreeMap, path::Path};
 
-use connectors::database::Database;
 use delivery::account::{Binding, State, tenure};
 use privacy::{
     map::Map,
@@ -17,6 +16,7 @@ use privacy::{
     subset::Request,
     tenant::{Census, CensusRequest, EachTenant, RowMark, RowState},
 };
+use tables::database::Database;
 
 pub(crate) use self::{
     bound::{Bound, Predecessors},

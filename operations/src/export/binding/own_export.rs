@@ -1,12 +1,12 @@
 //! Checks that an export with `--tenant` in a hosted home selects the customer of that home.
 
-use connectors::database::Database;
 use delivery::account::{Binding, State};
 use privacy::{
     subset::Request,
     tenant::{Census, CensusRequest, EachTenant, Likeness, source_identity},
 };
 use snapshot::catalog::{self, SourceId};
+use tables::database::Database;
 
 use super::{OTHER_CUSTOMERS, column_of, database_name, tenant_of};
 use crate::{Error, Session};

@@ -1,6 +1,6 @@
 //! Describes a table as it is in the copy.
 
-use connectors::database::{RowCodec, RowSyntax};
+use tables::rows::{RowCodec, RowSyntax};
 
 use super::numbered_label;
 use crate::{

@@ -1,6 +1,6 @@
 //! Changes the labels and the indexes that are part of the statement of their table.
 
-use connectors::database::sql::{Token, TokenKind, literal};
+use tables::sql::{Token, TokenKind, literal};
 
 use super::{Layout, numbered_value};
 use crate::{

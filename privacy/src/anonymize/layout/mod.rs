@@ -10,8 +10,8 @@ use std::{
     ops::Range,
 };
 
-use connectors::database::{
-    SchemaObjects,
+use tables::{
+    rows::SchemaObjects,
     sql::{TokenKind, literal},
 };
 

@@ -2,7 +2,10 @@
 
 use std::collections::HashMap;
 
-use connectors::database::{SchemaObjects, TextVector, sql::TokenKind};
+use tables::{
+    rows::{SchemaObjects, TextVector},
+    sql::TokenKind,
+};
 
 use crate::{
     Problem,

@@ -2,8 +2,8 @@
 
 use std::{ops::Range, sync::LazyLock};
 
-use connectors::database::Value;
 use regex::Regex;
+use tables::rows::Value;
 
 use crate::{detect::column_name::has_word, json::Json, model::secrets::is_secret_member};
 

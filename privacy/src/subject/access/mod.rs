@@ -9,12 +9,10 @@ mod write;
 
 use std::{collections::BTreeSet, path::PathBuf};
 
-use connectors::{
-    database::{Value, ValueKind, memory},
-    plain::file_name,
-};
+use connectors::plain::file_name;
 use serde::Serialize;
 use snapshot::{progress::Progress, target::TableFormat};
+use tables::rows::{Value, ValueKind, memory};
 
 pub use in_text::without_secrets as text_without_secrets;
 pub use page::Language;

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeSet, convert::Infallible};
 
-use connectors::database::Value;
+use tables::rows::Value;
 
 use super::in_text;
 use crate::{

@@ -2,9 +2,10 @@
 
 use std::{borrow::Cow, io, path::Path};
 
-use connectors::{
-    database::Value,
-    plain::{Workbook, put_csv, put_quoted_csv},
+use connectors::plain::Workbook;
+use tables::{
+    csv::{put_csv, put_quoted_csv},
+    rows::Value,
 };
 
 use super::{PersonalData, TableData};

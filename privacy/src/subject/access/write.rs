@@ -8,8 +8,8 @@ use std::{
     path::Path,
 };
 
-use connectors::database::memory;
 use snapshot::{clock, disk::staging::StagingDirectory, home::Home, keys::RecipientSet};
+use tables::rows::memory;
 use zeroize::Zeroizing;
 
 use super::{Language, PersonalData};

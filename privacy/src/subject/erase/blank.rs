@@ -1,6 +1,6 @@
 //! Chooses the columns of a row that an erasure overwrites, and their new values.
 
-use connectors::database::{Value, ValueKind};
+use tables::rows::{Value, ValueKind};
 
 use crate::{
     detect::column::{Category, classify},

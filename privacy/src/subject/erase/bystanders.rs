@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use connectors::database::Edit;
+use tables::database::Edit;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::Value;
+use tables::rows::Value;
 
 use super::plan::Plan;
 use crate::{

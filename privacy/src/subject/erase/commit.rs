@@ -5,8 +5,9 @@
 //! 3. The transactions are committed, and then the files are deleted.
 //! 4. The request is closed, if nothing remains.
 
-use connectors::database::{EditableDatabase, open_to_edit};
+use connectors::database::open_to_edit;
 use snapshot::{home::Home, keys::RecipientSet, progress::Progress};
+use tables::database::EditableDatabase;
 
 use super::{
     Addressee, CompletedErasure, DatabasePlan, FileAction, Part, PlannedErasure,

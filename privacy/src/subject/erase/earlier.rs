@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::Location;
 use serde::{Deserialize, Serialize};
 use snapshot::{home::Home, keys::Identities};
 
@@ -77,7 +76,11 @@ impl Earlier {
         inquiry: Inquiry<'_>,
     ) -> Result<Self, PrivacyError> {
         let (mut earlier, scope) = (Self::default(), inquiry.tenants);
-        let identity = |url: &str| Location::parse(url).ok().map(|own| own.identity);
+        let identity = |url: &str| {
+            connectors::database::locate(url)
+                .ok()
+                .map(|own| own.identity)
+        };
         for record in requests
             .iter()
             .flat_map(|request| request.unfinished(identities))

@@ -7,8 +7,8 @@ use std::{
     path::PathBuf,
 };
 
-use connectors::database::EditableDatabase;
 use snapshot::{home::Home, progress::Progress};
+use tables::database::EditableDatabase;
 
 use super::{
     held::{Dependents, Reach},

@@ -5,7 +5,6 @@ use std::{
     fmt::Write,
 };
 
-use connectors::database::Description;
 use data_encoding::BASE64;
 use jiff::Timestamp;
 use protocol::manifest::SourceMeta;
@@ -15,6 +14,7 @@ use snapshot::{
     home::Home,
     keys::{Identities, RecipientSet},
 };
+use tables::database::Description;
 use zeroize::Zeroizing;
 
 use super::origin::Exports;

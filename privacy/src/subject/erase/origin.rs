@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, path::Path};
 
-use connectors::database::{Description, Location};
 use jiff::Timestamp;
 use protocol::manifest::{Engine, SourceMeta};
 use serde::{Deserialize, Serialize};
@@ -13,6 +12,7 @@ use snapshot::{
     open::OpenSnapshot,
 };
 use store::Store;
+use tables::database::{Description, Location};
 
 use super::list::{Entry, source_tag, tag};
 use crate::{
@@ -51,7 +51,7 @@ impl History {
         let maps = StoredMap::all(home)?;
         let maps = maps
             .iter()
-            .filter_map(|map| Location::parse(&map.database).ok());
+            .filter_map(|map| connectors::database::locate(&map.database).ok());
         let mut history = Self {
             newest_ms: 0,
             sources: Vec::new(),

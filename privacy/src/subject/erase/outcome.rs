@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::{Database, Scan, StoredDatabase};
+use connectors::database::StoredDatabase;
 use jiff::Timestamp;
 use snapshot::{erased::RowChanges, progress::Progress};
+use tables::database::{Database, Scan};
 
 use super::{
     checks,

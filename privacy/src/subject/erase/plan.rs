@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::Value;
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
+use tables::rows::Value;
 
 use super::{Action, Step, blank::Columns};
 use crate::{

@@ -4,13 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::{Database, StoredDatabase};
+use connectors::database::StoredDatabase;
 use jiff::Timestamp;
 use protocol::manifest::SnapshotMeta;
 use snapshot::{
     blocks::Blocks, erased::TableChanges, keys::Identities, open::OpenSnapshot, progress::Progress,
     source::SourceError,
 };
+use tables::database::Database;
 
 use super::{
     list::{ErasureList, future_warning},

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, path::PathBuf};
 
-use connectors::database::{Edit, EditableDatabase};
 use snapshot::{clock, progress::Progress};
+use tables::database::{Edit, EditableDatabase};
 
 use super::{
     Action, Step,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use connectors::database::sql::{Token, TokenKind};
+use tables::sql::{Token, TokenKind};
 
 use crate::schema::{Cursor, Schema, Statement};
 

@@ -9,8 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use connectors::database::{Database, Location};
 use snapshot::{home::Home, progress::Progress};
+use tables::database::Database;
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Key};
 
 use super::{PersonalTable, SubjectMap, Treatment, propose::propose, table_names, unclassified};
@@ -137,7 +137,7 @@ impl StoredMap {
     /// Returns the map of the database with this [identity](Location::identity), if the home has one.
     pub fn find(home: &Home, identity: &[u8]) -> Result<Option<Self>, PrivacyError> {
         let is_same = |stored: &Self| {
-            Location::parse(&stored.database).is_ok_and(|own| own.identity == identity)
+            connectors::database::locate(&stored.database).is_ok_and(|own| own.identity == identity)
         };
         Ok(Self::all(home)?.into_iter().find(is_same))
     }
@@ -148,7 +148,7 @@ impl StoredMap {
         url: &str,
         decisions: &Decisions,
     ) -> Result<MapUpdate, PrivacyError> {
-        let location = Location::parse(url)?;
+        let location = connectors::database::locate(url)?;
         let mut input = Input::new(
             connectors::open_database(url.as_ref())?,
             &Progress::default(),
@@ -212,13 +212,17 @@ impl StoredMap {
 
     /// Opens the database for reading.
     pub fn open(&self) -> Result<Box<dyn Database>, PrivacyError> {
-        Location::parse(&self.database)?;
+        connectors::database::locate(&self.database)?;
         Ok(connectors::open_database(self.address().as_ref())?)
     }
 
     /// Returns the address to connect with. A variable counts only while it names the database of the map.
     pub(in crate::subject) fn address(&self) -> String {
-        let identity = |address: &str| Location::parse(address).ok().map(|own| own.identity);
+        let identity = |address: &str| {
+            connectors::database::locate(address)
+                .ok()
+                .map(|own| own.identity)
+        };
         let of_variable = self.map.variable.iter().map(|name| format!("env:{name}"));
         let mut addresses = self.given.iter().cloned().chain(of_variable);
         let same = addresses.find(|address| identity(address) == identity(&self.database));

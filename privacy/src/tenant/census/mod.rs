@@ -10,8 +10,8 @@ use std::{
     sync::OnceLock,
 };
 
-use connectors::database::Database;
 use snapshot::{clock::now_ms, progress::Progress};
+use tables::database::Database;
 
 pub(super) use self::{
     creation::Creation,

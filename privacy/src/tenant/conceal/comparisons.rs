@@ -1,6 +1,6 @@
 //! Finds the constants that an expression in a schema compares a column with.
 
-use connectors::database::sql::{Token, TokenKind};
+use tables::sql::{Token, TokenKind};
 
 use super::mentions::is_name;
 use crate::schema::Cursor;

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connectors::database::sql::{Token, TokenKind};
+use tables::sql::{Token, TokenKind};
 
 use super::mentions::sequence_of_call;
 use crate::schema::{Cursor, Schema, Statement};

@@ -1,6 +1,6 @@
 //! Conceals other tenants in an engine whose tables contain their partitions and counters.
 
-use connectors::database::sql::{Token, TokenKind};
+use tables::sql::{Token, TokenKind};
 
 use super::Hidden;
 use crate::{

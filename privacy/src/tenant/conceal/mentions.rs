@@ -1,6 +1,6 @@
 //! Names that a statement of `pg_dump` defines and uses. As in the rest of the crate, they lack the schema `public`.
 
-use connectors::database::sql::{Token, TokenKind};
+use tables::sql::{Token, TokenKind};
 
 use crate::schema::{Cursor, Statement};
 

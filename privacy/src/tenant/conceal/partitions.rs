@@ -5,7 +5,7 @@ use std::{
     collections::{HashMap, HashSet, hash_map::Entry},
 };
 
-use connectors::database::sql::Token;
+use tables::sql::Token;
 
 use super::{Hidden, comparisons::compared_values};
 use crate::{

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use connectors::database::{
-    RowSyntax, SequenceSyntax,
+use tables::{
+    rows::{RowSyntax, SequenceSyntax},
     sql::{Token, TokenKind},
 };
 

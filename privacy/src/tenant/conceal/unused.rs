@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use connectors::database::sql::TokenKind;
+use tables::sql::TokenKind;
 
 use super::{
     Hidden,

@@ -8,8 +8,8 @@ use std::{
     sync::{Mutex, OnceLock, PoisonError},
 };
 
-use connectors::database::{Database, Description, LineVisitor, Scan};
 use snapshot::{progress::Progress, source::SourceError};
+use tables::database::{Database, Description, LineVisitor, Scan};
 
 use super::spool::{BLOCK_LEN_MAX, Block, Spool};
 use crate::{PrivacyError, input::Input};

@@ -16,9 +16,9 @@ pub(super) mod spool;
 
 use std::{fmt, str::FromStr};
 
-use connectors::database::Database;
 use protocol::manifest::{SourceWarning, WarningKind};
 use snapshot::progress::Progress;
+use tables::database::Database;
 
 pub use self::exportable::ExportableTable;
 use self::{cache::Cache, shares::Shares};

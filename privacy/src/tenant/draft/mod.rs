@@ -10,7 +10,7 @@ mod text;
 
 use std::collections::BTreeSet;
 
-use connectors::database::Database;
+use ::tables::database::Database;
 use snapshot::progress::Progress;
 
 use self::text::{Entries, Lines};

@@ -5,9 +5,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use connectors::database::Database;
 use protocol::paths::PathKind;
 use snapshot::progress::Progress;
+use tables::database::Database;
 
 use super::{
     FilePattern, Tree, split_column,

@@ -2,9 +2,9 @@
 
 use std::{fs, path::Path};
 
-use connectors::database::Description;
 use protocol::paths::PathKind;
 use snapshot::source::SourceError;
+use tables::database::Description;
 
 use super::{FileClaims, FilePattern, SPECIAL, Tree, Wanted, is_inside, split_column, tree::Glob};
 use crate::{PrivacyError, Problem, schema::Schema, subset::Request};

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, path::PathBuf};
 
-use connectors::database::{Database, Description, LineVisitor, Scan, Term};
 use snapshot::source::SourceError;
+use tables::database::{Database, Description, LineVisitor, Scan, Term};
 
 /// Rows of one table.
 #[derive(Clone, Debug, Default)]

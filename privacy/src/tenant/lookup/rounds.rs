@@ -6,7 +6,7 @@ use std::{
     sync::atomic::Ordering,
 };
 
-use connectors::database::{Scan, Term, Test};
+use tables::database::{Scan, Term, Test};
 
 use super::{excerpt::Part, terms};
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use connectors::database::{Term, Test};
+use tables::database::{Term, Test};
 
 use crate::{
     map::{Key, Reference},

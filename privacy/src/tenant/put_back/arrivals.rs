@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use connectors::database::Record;
+use tables::database::Record;
 
 use super::{
     Plan,

@@ -5,9 +5,12 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use connectors::database::{ColumnType, Record, ValueKind, fields};
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use snapshot::blanks;
+use tables::{
+    database::{Record, fields},
+    rows::{ColumnType, ValueKind},
+};
 
 use super::{
     Plan,

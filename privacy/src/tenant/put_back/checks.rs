@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connectors::database::{Intent, Record, RewritableDatabase};
+use tables::database::{Intent, Record, RewritableDatabase};
 
 use super::{
     Plan,

@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connectors::database::{Database, Intent, Record, fields};
+use tables::database::{Database, Intent, Record, fields};
 
 use super::{
     Plan,

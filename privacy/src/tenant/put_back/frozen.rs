@@ -2,8 +2,8 @@
 
 use std::ops::ControlFlow;
 
-use connectors::database::{Database, Description, LineVisitor, RewritableDatabase, Scan, Term};
 use snapshot::source::SourceError;
+use tables::database::{Database, Description, LineVisitor, RewritableDatabase, Scan, Term};
 
 use crate::{
     PrivacyError,

@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use connectors::database::{Database, Record, Scan};
+use tables::database::{Database, Record, Scan};
 
 use super::{
     Plan,

@@ -1,7 +1,7 @@
 //! Makes new keys in the form of the old ones.
 
-use connectors::database::{ColumnType, Value, ValueKind};
 use data_encoding::HEXLOWER as HEX;
+use tables::rows::{ColumnType, Value, ValueKind};
 
 use super::refusal;
 use crate::{

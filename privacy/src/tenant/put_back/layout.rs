@@ -5,7 +5,10 @@ use std::{
     ops::Range,
 };
 
-use connectors::database::{Record, Shape, Value, fields};
+use tables::{
+    database::{Record, Shape, fields},
+    rows::Value,
+};
 
 use super::{
     blanks::{self, Secret},

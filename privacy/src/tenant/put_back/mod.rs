@@ -28,9 +28,9 @@ mod undo;
 mod wanted;
 mod write;
 
-use connectors::database::{Database, Intent, RewritableDatabase, Triggers};
 use serde::Serialize;
 use snapshot::{progress::Progress, source::Source};
+use tables::database::{Database, Intent, RewritableDatabase, Triggers};
 
 use self::{
     diff::Diff,

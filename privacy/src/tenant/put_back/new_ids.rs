@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use connectors::database::{ColumnType, Intent, Record, RewritableDatabase, fields};
+use tables::{
+    database::{Intent, Record, RewritableDatabase, fields},
+    rows::ColumnType,
+};
 
 use super::{
     NewKey, Plan,

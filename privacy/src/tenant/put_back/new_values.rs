@@ -5,7 +5,7 @@ use std::{
     ops::Range,
 };
 
-use connectors::database::{Record, Value};
+use tables::{database::Record, rows::Value};
 
 use super::{
     key_form::KeyForm,

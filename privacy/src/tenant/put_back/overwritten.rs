@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::{Database, Scan};
 use snapshot::progress::Progress;
+use tables::database::{Database, Scan};
 
 use super::{scanned::Scanned, wanted::Wanted};
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use connectors::database::{Record, fields};
+use tables::database::{Record, fields};
 
 use super::{
     Plan,

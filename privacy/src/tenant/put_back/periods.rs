@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connectors::database::{Record, RewritableDatabase};
+use tables::database::{Record, RewritableDatabase};
 
 use super::{
     checks::{Check, find},

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use connectors::database::{Record, RewritableDatabase, Scan};
 use snapshot::progress::Progress;
+use tables::database::{Record, RewritableDatabase, Scan};
 
 use super::{
     frozen::Frozen,

@@ -5,8 +5,11 @@ use std::{
     ops::{ControlFlow, Range},
 };
 
-use connectors::database::{Database, Description, LineVisitor, RowCodec, Scan, Term, Test};
 use snapshot::source::SourceError;
+use tables::{
+    database::{Database, Description, LineVisitor, Scan, Term, Test},
+    rows::RowCodec,
+};
 
 /// Database without indexes.
 pub(super) struct Scanned<'a> {

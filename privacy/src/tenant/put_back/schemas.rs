@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use connectors::database::ColumnType;
+use tables::rows::ColumnType;
 
 use super::{
     Plan,

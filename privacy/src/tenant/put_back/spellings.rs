@@ -4,7 +4,10 @@
 
 use std::collections::HashSet;
 
-use connectors::database::{ColumnType, Record, RewritableDatabase, ValueKind};
+use tables::{
+    database::{Record, RewritableDatabase},
+    rows::{ColumnType, ValueKind},
+};
 
 use super::{
     Plan,

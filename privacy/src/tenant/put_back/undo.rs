@@ -2,7 +2,6 @@
 
 use std::ops::ControlFlow;
 
-use connectors::database::Description;
 use protocol::{
     manifest::{SourceMeta, StreamKind},
     selection::Selection,
@@ -11,6 +10,7 @@ use snapshot::{
     source::{Source, SourceError},
     writing::SnapshotWriter,
 };
+use tables::database::Description;
 
 use super::{present::Saved, refusal};
 use crate::{PrivacyError, output::Output, schema::Schema};

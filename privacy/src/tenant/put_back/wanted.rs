@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::{Database, Description, Scan};
 use protocol::manifest::{Engine, SourceWarning};
 use snapshot::progress::Progress;
+use tables::database::{Database, Description, Scan};
 
 use super::{refusal, scanned::Scanned, undo};
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use connectors::database::{Record, SideEffect, TableChange, Triggers, fields};
+use tables::database::{Record, SideEffect, TableChange, Triggers, fields};
 
 use super::{
     Plan, Written,

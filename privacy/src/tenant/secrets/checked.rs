@@ -1,6 +1,9 @@
 //! Replaces a secret with a value that the CHECK constraints of its column accept.
 
-use connectors::database::{Value, ValueKind, sql::TokenKind};
+use tables::{
+    rows::{Value, ValueKind},
+    sql::TokenKind,
+};
 
 use super::{Blank, Changes, refusal};
 use crate::{

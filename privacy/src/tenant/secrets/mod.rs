@@ -6,10 +6,13 @@ mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::{Value, ValueKind, sql::Token};
 use data_encoding::HEXLOWER as HEX;
 use protocol::manifest::{SourceMeta, SourceWarning};
 use snapshot::blanks;
+use tables::{
+    rows::{Value, ValueKind},
+    sql::Token,
+};
 
 use self::checked::Checks;
 pub(super) use self::{

@@ -3,10 +3,10 @@
 use std::num::NonZeroU32;
 
 use argon2::{Algorithm, Argon2, Version};
-use connectors::database::memory;
 use data_encoding::{BASE64, BASE64_NOPAD, HEXLOWER, HEXUPPER};
 use md5::{Digest as _, Md5};
 use ring::{digest, pbkdf2};
+use tables::rows::memory;
 use zeroize::Zeroizing;
 
 use super::format::{Digest, Format, Scheme};

@@ -8,9 +8,9 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use connectors::database::{Value, ValueKind};
 use data_encoding::HEXLOWER;
 use serde::Deserialize;
+use tables::rows::{Value, ValueKind};
 use zeroize::Zeroizing;
 
 pub use self::format::Format;

@@ -1,16 +1,14 @@
 //! Reserves numbers of `AUTO_INCREMENT` columns, and of the sequences of MariaDB.
 
 use protocol::manifest::Column;
+use tables::{database::Intent, sql::Cursor};
 
 use super::{Rewriter, unchanged};
-use crate::{
-    mysql::{
-        catalog::tables::definition,
-        failure::{Failure, code},
-        lexer::{span, tokens},
-        literal::quote,
-    },
-    rows::{Intent, sql::Cursor},
+use crate::mysql::{
+    catalog::tables::definition,
+    failure::{Failure, code},
+    lexer::{span, tokens},
+    literal::quote,
 };
 
 /// Count of the numbers that each attempt leaves to the sessions that insert meanwhile.

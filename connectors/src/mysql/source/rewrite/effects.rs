@@ -9,16 +9,15 @@ use std::{
     ops::ControlFlow,
 };
 
+use tables::{database::SideEffect, rows::TableDescription};
+
 use super::{Rewriter, TRIGGER_ADVICE, unchanged};
-use crate::{
-    mysql::{
-        client::{Client, Stop},
-        failure::Failure,
-        literal::{SUFFIX, quote},
-        projection::Projection,
-        table::prefix,
-    },
-    rows::{SideEffect, TableDescription},
+use crate::mysql::{
+    client::{Client, Stop},
+    failure::Failure,
+    literal::{SUFFIX, quote},
+    projection::Projection,
+    table::prefix,
 };
 
 /// Maximum number of times that this session reads a table.

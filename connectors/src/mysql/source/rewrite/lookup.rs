@@ -7,17 +7,16 @@ use std::{
     time::{Duration, Instant},
 };
 
+use tables::database::{Record, Shape};
+
 use super::{
     Rewriter,
     sql::{BATCH_LEN_MAX, Rows, constants, has_any_key, has_key, pick},
     unchanged,
 };
-use crate::{
-    mysql::{
-        failure::{Failure, code},
-        projection::Projection,
-    },
-    rows::{Record, Shape},
+use crate::mysql::{
+    failure::{Failure, code},
+    projection::Projection,
 };
 
 /// Time in which this session gives way to all others. In a deadlock, the server would end the smaller transaction.

@@ -13,20 +13,18 @@ mod sql;
 mod write;
 
 use snapshot::source::SourceError;
+use tables::database::{
+    Database, Description, Intent, LineVisitor, Record, RewritableDatabase, Scan, Shape,
+    SideEffect, TableChange, Term, Triggers,
+};
 
 use self::{reach::Reach, references::Reference};
 use super::{Transaction, connect};
-use crate::{
-    mysql::{
-        address::Endpoint,
-        catalog::listed,
-        failure::{Failure, code, failed},
-        literal::quote,
-    },
-    rows::{
-        Database, Description, Intent, LineVisitor, Record, RewritableDatabase, Scan, Shape,
-        SideEffect, TableChange, Term, Triggers,
-    },
+use crate::mysql::{
+    address::Endpoint,
+    catalog::listed,
+    failure::{Failure, code, failed},
+    literal::quote,
 };
 
 /// Without `autocommit`, no statement takes effect after the server has rolled the transaction back.

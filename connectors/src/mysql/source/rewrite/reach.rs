@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::{
-    mysql::{
-        lexer::tokens,
-        object::{Object, ObjectKind},
-        source::Transaction,
-    },
-    rows::sql::{Cursor, Token},
+use tables::sql::{Cursor, Token};
+
+use crate::mysql::{
+    lexer::tokens,
+    object::{Object, ObjectKind},
+    source::Transaction,
 };
 
 const MODIFIERS: [&str; 5] = ["LOW_PRIORITY", "HIGH_PRIORITY", "DELAYED", "IGNORE", "INTO"];

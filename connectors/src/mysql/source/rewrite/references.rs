@@ -5,14 +5,13 @@
 
 use std::collections::BTreeSet;
 
+use tables::database::{Description, TableChange};
+
 use super::{
     sql::{BATCH_LEN_MAX, Constants, Rows, constants, has_any_key, pick},
     unchanged,
 };
-use crate::{
-    mysql::{client::Client, failure::Failure, literal::quote, source::Transaction},
-    rows::{Description, TableChange},
-};
+use crate::mysql::{client::Client, failure::Failure, literal::quote, source::Transaction};
 
 const KEYS: &str = "SELECT CONSTRAINT_NAME, TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, REFERENCED_TABLE_SCHEMA, REFERENCED_TABLE_NAME, \
     REFERENCED_COLUMN_NAME FROM information_schema.KEY_COLUMN_USAGE WHERE REFERENCED_TABLE_NAME IS NOT NULL \

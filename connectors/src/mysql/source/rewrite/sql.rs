@@ -3,15 +3,13 @@
 use std::borrow::Cow;
 
 use protocol::manifest::Column;
+use tables::database::{Description, Shape, fields};
 
 use super::unchanged;
-use crate::{
-    mysql::{
-        column::Kind,
-        failure::Failure,
-        literal::{Field, quote, quote_all},
-    },
-    rows::{Description, Shape, fields},
+use crate::mysql::{
+    column::Kind,
+    failure::Failure,
+    literal::{Field, quote, quote_all},
 };
 
 /// Maximum number of keys in a query, and of statements that are sent together.

@@ -1,14 +1,13 @@
 //! Writes the changes, with one statement for each row. Many statements travel together.
 
+use tables::database::{SideEffect, TableChange};
+
 use super::{
     COLLISIONS, LAX, Rewriter, STRICT, TRIGGER_ADVICE,
     sql::{BATCH_LEN_MAX, Rows, constants},
     unchanged,
 };
-use crate::{
-    mysql::{catalog::listed, client::Client, failure::Failure},
-    rows::{SideEffect, TableChange},
-};
+use crate::mysql::{catalog::listed, client::Client, failure::Failure};
 
 /// The server counts the statements of triggers too.
 const WRITES: &str = "SHOW SESSION STATUS WHERE Variable_name IN ('Com_insert', 'Com_insert_select', 'Com_update', 'Com_update_multi', \

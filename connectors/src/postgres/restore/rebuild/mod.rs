@@ -4,6 +4,7 @@
 mod start;
 mod tables;
 
+use ::tables::database::LARGE_OBJECTS;
 use protocol::manifest::{Stream, StreamKind, StreamMeta};
 use snapshot::target::{Conclusion, Content, StreamReport, TargetError};
 
@@ -19,11 +20,8 @@ use super::{
     statement::{Kind, Statement},
     transactions::Transactions,
 };
-use crate::{
-    postgres::{
-        charset::Charset, endpoint::Endpoint, failure::Failure, name::TableName, script, session,
-    },
-    rows::LARGE_OBJECTS,
+use crate::postgres::{
+    charset::Charset, endpoint::Endpoint, failure::Failure, name::TableName, script, session,
 };
 
 /// Maximum size in bytes of a script that is read as a whole.

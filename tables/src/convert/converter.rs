@@ -1,0 +1,71 @@
+//! Questions about types and values that each engine with tables answers.
+
+use protocol::manifest::Column;
+
+use super::{SchemaReader, SchemaWriter};
+use crate::{
+    rows::{MalformedRow, RowSyntax},
+    values::{DecimalSize, LossKind, Type, Value},
+};
+
+/// Converts between the tables of one engine and the neutral form.
+pub trait Converter: Sync {
+    fn schema(&self) -> &dyn SchemaReader;
+
+    /// Returns the type that a column declares. Unless the engine is strict, the values can have other types.
+    fn declared_type(&self, column: &Column) -> Type;
+
+    /// Returns true for a strict engine whose columns of text, labels or JSON can also give other values to plain files.
+    fn has_odd_texts(&self) -> bool {
+        false
+    }
+
+    /// Decodes a field of a column of this type. An engine that is not strict returns the value as it is stored.
+    fn read<'a>(
+        &self,
+        syntax: RowSyntax,
+        field: &'a [u8],
+        kind: &Type,
+        buffer: &'a mut Vec<u8>,
+    ) -> Result<Value<'a>, MalformedRow>;
+
+    /// Returns `None` if the engine cannot be the target of a conversion.
+    fn writer(&self) -> Option<&dyn ValueWriter>;
+}
+
+/// Writes neutral values as the fields of an engine.
+pub trait ValueWriter: Sync {
+    fn schema(&self) -> &dyn SchemaWriter;
+
+    /// Returns the type that keeps all values of a neutral type, in the SQL of the engine.
+    fn native_type(&self, kind: &Type) -> String;
+
+    /// Returns false if the native type of a decimal depends on `is_long`.
+    fn has_long_decimals(&self) -> bool;
+
+    /// Returns true if references to a column can ignore the case of ASCII letters, or spaces at the end.
+    fn has_collations(&self) -> bool;
+
+    /// Returns true if an import fails for a reference to a row that does not exist.
+    fn checks_references(&self) -> bool;
+
+    /// Returns the largest precision and scale, if each decimal must declare them.
+    fn decimal_limit(&self) -> Option<DecimalSize> {
+        None
+    }
+
+    /// Returns true if the definition of a column depends on the size of its values.
+    fn measures(&self, _kind: &Type, _is_in_key: bool) -> bool {
+        false
+    }
+
+    /// Returns the loss and the replacement if the engine cannot store a value.
+    fn replace<'a>(
+        &self,
+        value: Value<'_>,
+        buffer: &'a mut String,
+    ) -> Option<(LossKind, Value<'a>)>;
+
+    /// Appends a value that [`ValueWriter::replace`] has passed or returned.
+    fn write(&self, value: Value<'_>, kind: &Type, out: &mut Vec<u8>);
+}

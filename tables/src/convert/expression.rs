@@ -1,0 +1,315 @@
+//! Expressions of defaults, checks, indexes and generated columns. The lists of operators and functions are fixed.
+
+use crate::values::{Type, Value};
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Expression {
+    /// SQL that has no neutral form. No target can write it.
+    Unknown,
+    Constant(Constant),
+    /// Index in [`Table::columns`](super::Table::columns).
+    Column(usize),
+    /// The present moment in UTC.
+    Now(Clock),
+    /// The present moment in UTC, plus some seconds.
+    Moment {
+        shift_s: i64,
+        /// Form of the moment as text, with the fields `%Y`, `%m`, `%d`, `%H`, `%M`, `%S`, and `%f` for `SS.SSS`.
+        format: Option<String>,
+    },
+    RandomUuid,
+    Not(Box<Self>),
+    IsNull(Box<Self>),
+    Binary(Operator, Box<Self>, Box<Self>),
+    In(Box<Self>, Vec<Self>),
+    Like {
+        text: Box<Self>,
+        pattern: Vec<Wildcard>,
+        ignores_case: bool,
+    },
+    Call(Function, Vec<Self>),
+    /// Pairs of a condition and a result, and the result if no condition holds.
+    Case(Vec<(Self, Self)>, Box<Self>),
+    Cast(Box<Self>, Type),
+}
+
+/// [`Value`] that owns its content.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Constant {
+    Null,
+    Boolean(bool),
+    Integer(i64),
+    Decimal(String),
+    Float(f64),
+    Text(String),
+    Binary(Vec<u8>),
+    Date(String),
+    Time(String),
+    Timestamp(String),
+    TimestampTz(String),
+    Uuid(String),
+    Json(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Clock {
+    Date,
+    Time,
+    Timestamp,
+    /// Whole seconds since 1970.
+    Seconds,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Operator {
+    Or,
+    And,
+    Equal,
+    NotEqual,
+    /// Equality for which two NULLs are equal.
+    Same,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+    Add,
+    Subtract,
+    Multiply,
+    Divide,
+    Remainder,
+    Concatenate,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Function {
+    Abs,
+    Coalesce,
+    NullIf,
+    /// Number of characters of a text, or of bytes.
+    Length,
+    Lower,
+    Upper,
+    /// Removes spaces at both ends.
+    Trim,
+    TrimStart,
+    TrimEnd,
+    Replace,
+    Substring,
+    /// Position of the second text in the first, from 1. It is 0 if the first does not contain it.
+    Position,
+    Round,
+    IsJson,
+    RandomBytes,
+    /// Bytes as hexadecimal digits in upper case.
+    Hex,
+}
+
+/// Part of a pattern.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wildcard {
+    Exactly(char),
+    AnyCharacter,
+    AnyText,
+}
+
+impl Expression {
+    /// Calls `visit` with each column that the expression reads.
+    pub fn visit_columns(&mut self, visit: &mut dyn FnMut(&mut usize)) {
+        match self {
+            Self::Unknown
+            | Self::Constant(_)
+            | Self::Now(_)
+            | Self::Moment { .. }
+            | Self::RandomUuid => {}
+            Self::Column(column) => visit(column),
+            Self::Not(inner)
+            | Self::IsNull(inner)
+            | Self::Cast(inner, _)
+            | Self::Like { text: inner, .. } => inner.visit_columns(visit),
+            Self::Binary(_, left, right) => {
+                left.visit_columns(visit);
+                right.visit_columns(visit);
+            }
+            Self::In(value, list) => {
+                value.visit_columns(visit);
+                list.iter_mut().for_each(|item| item.visit_columns(visit));
+            }
+            Self::Call(_, list) => list.iter_mut().for_each(|item| item.visit_columns(visit)),
+            Self::Case(branches, otherwise) => {
+                for (condition, result) in branches {
+                    condition.visit_columns(visit);
+                    result.visit_columns(visit);
+                }
+                otherwise.visit_columns(visit);
+            }
+        }
+    }
+
+    /// Returns the columns that the expression reads, in their order.
+    #[must_use]
+    pub fn columns(&self) -> Vec<usize> {
+        let mut columns = Vec::new();
+        (self.clone()).visit_columns(&mut |column| columns.push(*column));
+        columns.sort_unstable();
+        columns.dedup();
+        columns
+    }
+
+    /// Returns the first of two values if `operator` holds between them, and otherwise the second. With NULL as one of them,
+    /// the result is the other if `skips_null`, and otherwise NULL.
+    pub fn extreme(operator: Operator, values: &[Self], skips_null: bool) -> Option<Self> {
+        // The values are copied, so that nested calls would grow exponentially.
+        let is_small = |value: &Self| matches!(value, Self::Column(_) | Self::Constant(_));
+        let [first, second] = <&[Self; 2]>::try_from(values).ok()?;
+        values.iter().all(is_small).then_some(())?;
+        let decides = if skips_null { second } else { first };
+        let holds = Self::Binary(operator, first.clone().into(), second.clone().into());
+        let mut branches = vec![(holds, first.clone())];
+        if matches!(decides, Self::Column(_) | Self::Constant(Constant::Null)) {
+            branches.push((Self::IsNull(decides.clone().into()), first.clone()));
+        }
+        Some(Self::Case(branches, second.clone().into()))
+    }
+
+    /// Returns true if a condition can refuse other rows where only the letters of ASCII have a case.
+    pub(super) fn needs_locale(&self) -> bool {
+        let is_ascii = |value: &Self| value.as_text().is_some_and(str::is_ascii);
+        match self {
+            Self::Binary(operator @ (Operator::Equal | Operator::NotEqual), left, right) => {
+                let is_safe = |one: &Self, other: &Self| {
+                    one.recased().is_some_and(|text| {
+                        is_ascii(other) || *operator == Operator::Equal && text == other
+                    })
+                };
+                !is_safe(left, right)
+                    && !is_safe(right, left)
+                    && (left.needs_locale() || right.needs_locale())
+            }
+            Self::In(value, list) if value.recased().is_some() => !list.iter().all(is_ascii),
+            Self::Like { text, pattern, .. } if text.recased().is_some() => {
+                !Wildcard::like(pattern).is_ascii()
+            }
+            Self::Call(Function::Lower | Function::Upper, _) => true,
+            Self::Not(inner)
+            | Self::IsNull(inner)
+            | Self::Cast(inner, _)
+            | Self::Like { text: inner, .. } => inner.needs_locale(),
+            Self::Binary(_, left, right) => left.needs_locale() || right.needs_locale(),
+            Self::In(value, list) => value.needs_locale() || list.iter().any(Self::needs_locale),
+            Self::Call(_, list) => list.iter().any(Self::needs_locale),
+            Self::Case(branches, otherwise) => {
+                let mut parts = branches.iter().flat_map(|(when, then)| [when, then]);
+                otherwise.needs_locale() || parts.any(Self::needs_locale)
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns the text whose case this expression changes.
+    fn recased(&self) -> Option<&Self> {
+        match self {
+            Self::Call(Function::Lower | Function::Upper, arguments) => arguments.first(),
+            _ => None,
+        }
+    }
+}
+
+impl Operator {
+    /// Returns the operator in standard SQL.
+    pub(super) fn symbol(self) -> &'static str {
+        match self {
+            Self::Or => "OR",
+            Self::And => "AND",
+            Self::Equal => "=",
+            Self::NotEqual => "<>",
+            Self::Same => "IS NOT DISTINCT FROM",
+            Self::Less => "<",
+            Self::LessOrEqual => "<=",
+            Self::Greater => ">",
+            Self::GreaterOrEqual => ">=",
+            Self::Add => "+",
+            Self::Subtract => "-",
+            Self::Multiply => "*",
+            Self::Divide => "/",
+            Self::Remainder => "%",
+            Self::Concatenate => "||",
+        }
+    }
+}
+
+impl Function {
+    /// Returns the name that engines usually give the function.
+    pub(super) fn name(self) -> Option<&'static str> {
+        Some(match self {
+            Self::Abs => "abs",
+            Self::Coalesce => "coalesce",
+            Self::NullIf => "nullif",
+            Self::Length => "length",
+            Self::Lower => "lower",
+            Self::Upper => "upper",
+            Self::Trim => "trim",
+            Self::TrimStart => "ltrim",
+            Self::TrimEnd => "rtrim",
+            Self::Replace => "replace",
+            Self::Substring => "substr",
+            Self::Position | Self::Round | Self::IsJson | Self::RandomBytes | Self::Hex => {
+                return None;
+            }
+        })
+    }
+}
+
+impl Wildcard {
+    /// Returns a pattern for `LIKE`, with a backslash as its escape.
+    pub fn like(pattern: &[Self]) -> String {
+        let part = |part: &Self| match part {
+            Self::AnyCharacter => "_".to_owned(),
+            Self::AnyText => "%".to_owned(),
+            Self::Exactly(special @ ('_' | '%' | '\\')) => format!("\\{special}"),
+            Self::Exactly(character) => character.to_string(),
+        };
+        pattern.iter().map(part).collect()
+    }
+}
+
+impl Constant {
+    /// Returns `None` for malformed text and for an invalid date.
+    #[must_use]
+    pub fn new(value: Value<'_>) -> Option<Self> {
+        Some(match value {
+            Value::Null => Self::Null,
+            Value::Boolean(value) => Self::Boolean(value),
+            Value::Integer(value) => Self::Integer(value),
+            Value::Decimal(text) => Self::Decimal(text.to_owned()),
+            Value::Float(value) => Self::Float(value),
+            Value::Text(text) => Self::Text(text.to_owned()),
+            Value::MalformedText(_) | Value::InvalidDate(_) => return None,
+            Value::Binary(bytes) => Self::Binary(bytes.to_owned()),
+            Value::Date(text) => Self::Date(text.to_owned()),
+            Value::Time(text) => Self::Time(text.to_owned()),
+            Value::Timestamp(text) => Self::Timestamp(text.to_owned()),
+            Value::TimestampTz(text) => Self::TimestampTz(text.to_owned()),
+            Value::Uuid(text) => Self::Uuid(text.to_owned()),
+            Value::Json(text) => Self::Json(text.to_owned()),
+        })
+    }
+
+    #[must_use]
+    pub fn value(&self) -> Value<'_> {
+        match self {
+            Self::Null => Value::Null,
+            Self::Boolean(value) => Value::Boolean(*value),
+            Self::Integer(value) => Value::Integer(*value),
+            Self::Decimal(text) => Value::Decimal(text),
+            Self::Float(value) => Value::Float(*value),
+            Self::Text(text) => Value::Text(text),
+            Self::Binary(bytes) => Value::Binary(bytes),
+            Self::Date(text) => Value::Date(text),
+            Self::Time(text) => Value::Time(text),
+            Self::Timestamp(text) => Value::Timestamp(text),
+            Self::TimestampTz(text) => Value::TimestampTz(text),
+            Self::Uuid(text) => Value::Uuid(text),
+            Self::Json(text) => Value::Json(text),
+        }
+    }
+}

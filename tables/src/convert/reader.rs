@@ -1,0 +1,79 @@
+//! Reads the rows of any engine as neutral values.
+
+use std::ops::Range;
+
+use super::Converter;
+use crate::{
+    database::Description,
+    rows::{MalformedRow, RowCodec, RowSyntax},
+    values::{CastBuffer, Type, Value, cast},
+};
+
+/// Reader for some columns of one table.
+pub struct RowReader {
+    converter: &'static dyn Converter,
+    syntax: RowSyntax,
+    is_strict: bool,
+    codec: RowCodec,
+    columns: Vec<(usize, Type)>,
+    fields: Vec<Range<usize>>,
+    decoded: Vec<u8>,
+    cast: CastBuffer,
+}
+
+impl RowReader {
+    /// Prepares to read `columns`: each is a position among the values of a row, and the type that its values get.
+    pub fn new(
+        converter: &'static dyn Converter,
+        description: &Description,
+        table: usize,
+        columns: Vec<(usize, Type)>,
+    ) -> Self {
+        Self {
+            converter,
+            syntax: description.syntax,
+            is_strict: description.syntax.features().is_strict,
+            codec: RowCodec::new(description.syntax, &description.tables[table]),
+            columns,
+            fields: Vec::new(),
+            decoded: Vec::new(),
+            cast: CastBuffer::default(),
+        }
+    }
+
+    /// Passes each value of a line to `visit`, with the index of its column in the reader.
+    #[inline]
+    pub fn read(
+        &mut self,
+        line: &[u8],
+        mut visit: impl FnMut(usize, Value<'_>),
+    ) -> Result<(), MalformedRow> {
+        self.split(line)?;
+        for index in 0..self.columns.len() {
+            visit(index, self.value(line, index)?);
+        }
+        Ok(())
+    }
+
+    /// Finds the fields of a line, for [`RowReader::value`].
+    #[inline]
+    pub fn split(&mut self, line: &[u8]) -> Result<(), MalformedRow> {
+        self.codec.split(line, &mut self.fields)
+    }
+
+    /// Returns a value of the line that was split last. Fails if it does not have the type of its column.
+    #[inline]
+    pub fn value<'a>(
+        &'a mut self,
+        line: &'a [u8],
+        index: usize,
+    ) -> Result<Value<'a>, MalformedRow> {
+        let (position, kind) = &self.columns[index];
+        let field = &line[self.fields.get(*position).ok_or(MalformedRow)?.clone()];
+        let value = (self.converter).read(self.syntax, field, kind, &mut self.decoded)?;
+        match self.is_strict {
+            true => Ok(value),
+            false => cast(value, kind, &mut self.cast).ok_or(MalformedRow),
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! One model of a database for all engines: its schema, its rows and their values, and the traits that read and change them.
+//!
+//! This crate opens no file and no connection. `connectors` implements its traits, and `privacy` uses them.
+
+pub mod convert;
+pub mod csv;
+pub mod database;
+pub mod json;
+pub mod pattern;
+pub mod rows;
+pub mod sql;
+pub mod values;

@@ -1,0 +1,64 @@
+//! Decodes the rows of snapshots into values.
+
+/// Decoder for the rows of one table.
+pub trait RowDecoder {
+    /// Returns the line after the rows.
+    fn tail(&self) -> &[u8] {
+        b""
+    }
+
+    /// Passes the values of a line, which ends in a newline, to `out`. Can change the line.
+    fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError>;
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RowError {
+    Malformed,
+    /// The database has the encoding `SQL_ASCII`, which allows any bytes.
+    NotUtf8,
+}
+
+/// Value of one column.
+#[derive(Clone, Copy, Debug)]
+pub enum Value<'a> {
+    Null,
+    Text(&'a str),
+    /// Number in the syntax of JSON, with all digits.
+    Number(&'a str),
+    Boolean(bool),
+    /// Valid JSON.
+    Json(&'a str),
+    Binary(&'a [u8]),
+}
+
+/// Receiver of the values of a row.
+pub trait Values {
+    /// Adds the value of the next column.
+    fn value(&mut self, value: Value<'_>);
+
+    /// Adds an infinite number, `Infinity` or `-Infinity`, to a column that can also have such a text.
+    fn infinity(&mut self, text: &str) {
+        self.value(Value::Text(text));
+    }
+
+    /// Adds a text that is not valid in its encoding.
+    fn malformed_text(&mut self, bytes: &[u8]) {
+        self.value(Value::Binary(bytes));
+    }
+
+    /// Adds all values of the row as an object in JSON. Returns false if the format needs single values.
+    fn object(&mut self, _object: &str) -> bool {
+        false
+    }
+}
+
+/// Returns the size of a table in bytes, without its head and without `dropped` bytes of each row.
+pub fn size_without(table: &protocol::manifest::StreamMeta, dropped: usize) -> u64 {
+    let dropped = table
+        .rows
+        .unwrap_or_default()
+        .saturating_mul(dropped as u64);
+    table
+        .bytes
+        .saturating_sub(dropped.saturating_add(table.head.into()))
+}

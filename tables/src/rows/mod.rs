@@ -1,0 +1,37 @@
+//! Rows in the syntax of their engine, and the questions that an engine answers about them.
+
+mod array;
+pub mod cell;
+pub mod decode;
+pub mod memory;
+mod row;
+mod syntax;
+mod types;
+
+use protocol::manifest::{Column, TableKeys};
+
+pub use array::{Array, read_quoted, write_quoted};
+pub use row::{Frame, MalformedRow, RowCodec, Value, ValueKind};
+pub use syntax::{
+    Evaluator, Features, Input, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TextVector,
+};
+pub use types::{ColumnDetails, ColumnType, Folding};
+
+/// Table with rows of its own.
+#[derive(Clone, Debug)]
+pub struct TableDescription {
+    /// Name of its stream.
+    pub name: String,
+    /// Columns. The generated ones, which have no value in a row, come last.
+    pub columns: Vec<Column>,
+    pub keys: TableKeys,
+}
+
+impl TableDescription {
+    /// Iterates over the columns that have a value in each row.
+    pub fn row_columns(&self) -> impl Iterator<Item = &Column> {
+        self.columns
+            .iter()
+            .filter(|column| column.generated.is_none())
+    }
+}

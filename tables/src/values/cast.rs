@@ -1,0 +1,129 @@
+//! Gives a value the type of its column.
+
+use serde::de::IgnoredAny;
+
+use super::{
+    DecimalSize, Type, Value,
+    number::{Number, parse_integer},
+    time::{self, Timestamp},
+};
+
+/// Largest size of an integer below which floating-point numbers have no gaps.
+const DOUBLE_INTEGER_MAX: u64 = 1 << 53;
+
+/// Memory for the results of [`cast`].
+#[derive(Debug, Default)]
+pub struct CastBuffer {
+    written: Vec<u8>,
+    parsed: String,
+}
+
+/// Returns a value as one of a type, or `None` if that would change it. Text and binary columns take the text of any value.
+pub fn cast<'a>(value: Value<'a>, kind: &Type, buffer: &'a mut CastBuffer) -> Option<Value<'a>> {
+    match (kind, value) {
+        (_, Value::Null)
+        | (Type::Mixed, _)
+        | (Type::Boolean, Value::Boolean(_))
+        | (Type::Integer { bytes: 8 }, Value::Integer(_))
+        | (Type::Float { .. }, Value::Float(_))
+        | (Type::Text { len_max: None } | Type::Other, Value::Text(_))
+        | (Type::Text { .. } | Type::Other, Value::MalformedText(_))
+        | (Type::Binary, Value::Binary(_))
+        | (Type::Date, Value::Date(_))
+        | (Type::Time, Value::Time(_))
+        | (Type::Timestamp, Value::Timestamp(_))
+        | (Type::TimestampTz, Value::TimestampTz(_))
+        | (Type::Uuid, Value::Uuid(_))
+        | (Type::Json | Type::Array(_), Value::Json(_)) => Some(value),
+        (Type::Boolean, Value::Integer(bit @ (0 | 1))) => Some(Value::Boolean(bit == 1)),
+        (Type::Binary, Value::MalformedText(bytes)) => Some(Value::Binary(bytes)),
+        (Type::Float { .. }, Value::Integer(integer)) => {
+            (integer.unsigned_abs() <= DOUBLE_INTEGER_MAX).then_some(Value::Float(integer as f64))
+        }
+        (Type::Integer { bytes: 8 }, Value::Float(float)) => whole(float).map(Value::Integer),
+        // The shortest decimal of such a number is another integer, and an engine would store it as that integer.
+        (Type::Decimal { .. }, Value::Float(float))
+            if (DOUBLE_INTEGER_MAX as f64..i64::MAX as f64).contains(&float.abs()) =>
+        {
+            cast(Value::Integer(float as i64), kind, buffer)
+        }
+        (_, Value::MalformedText(_)) => None,
+        _ => parse(value.text(&mut buffer.written), kind, &mut buffer.parsed),
+    }
+}
+
+fn parse<'a>(text: &'a str, kind: &Type, buffer: &'a mut String) -> Option<Value<'a>> {
+    let only_if = |fits: bool, value: Value<'a>| fits.then_some(value);
+    match kind {
+        Type::Boolean => match text {
+            "1" | "t" | "true" | "True" | "TRUE" => Some(Value::Boolean(true)),
+            "0" | "f" | "false" | "False" | "FALSE" => Some(Value::Boolean(false)),
+            _ => None,
+        },
+        Type::Integer { bytes } => {
+            let integer = parse_integer(text)?;
+            let high_bits = integer >> (u32::from(*bytes) * 8 - 1);
+            only_if(matches!(high_bits, 0 | -1), Value::Integer(integer))
+        }
+        Type::Decimal { size, .. } => only_if(is_decimal(text, *size), Value::Decimal(text)),
+        Type::Float { .. } => match Number::parse(text) {
+            Some(number) => only_if(number.fits_double(), Value::Float(number.to_double())),
+            None => only_if(is_decimal(text, None), Value::Float(text.parse().ok()?)),
+        },
+        Type::Text { len_max: Some(max) } => {
+            let max = *max as usize;
+            only_if(
+                text.len() <= max || text.chars().count() <= max,
+                Value::Text(text),
+            )
+        }
+        Type::Text { .. } | Type::Other | Type::Mixed => Some(Value::Text(text)),
+        Type::Binary => Some(Value::Binary(text.as_bytes())),
+        Type::Date => only_if(time::is_date(text), Value::Date(text)),
+        Type::Time => time::time(text, buffer).map(Value::Time),
+        Type::Timestamp if time::is_infinite(text) => Some(Value::Timestamp(text)),
+        Type::TimestampTz if time::is_infinite(text) => Some(Value::TimestampTz(text)),
+        Type::Timestamp => {
+            let local = Timestamp::parse(text).filter(|parsed| parsed.offset.is_none())?;
+            local.to_neutral(buffer).map(Value::Timestamp)
+        }
+        Type::TimestampTz => (Timestamp::parse(text)?.to_neutral(buffer)).map(Value::TimestampTz),
+        Type::Uuid => uuid(text, buffer).map(Value::Uuid),
+        Type::Json | Type::Array(_) => only_if(is_json(text), Value::Json(text)),
+        Type::Enum { labels, .. } => {
+            only_if(labels.iter().any(|label| label == text), Value::Text(text))
+        }
+    }
+}
+
+/// Returns the integer that a floating-point number means, if it can mean no other.
+pub fn whole(float: f64) -> Option<i64> {
+    (float.fract() == 0.0 && float.abs() <= DOUBLE_INTEGER_MAX as f64).then_some(float as i64)
+}
+
+pub fn is_json(text: &str) -> bool {
+    serde_json::from_str::<IgnoredAny>(text).is_ok()
+}
+
+fn is_decimal(text: &str, size: Option<DecimalSize>) -> bool {
+    match text {
+        "NaN" => true,
+        "Infinity" | "-Infinity" => size.is_none(),
+        _ => Number::parse(text).is_some_and(|number| number.fits(size)),
+    }
+}
+
+/// Accepts 32 digits in any case, with all hyphens or none.
+fn uuid<'a>(text: &str, buffer: &'a mut String) -> Option<&'a str> {
+    let (has_hyphens, mut bytes) = (text.len() == 36, text.bytes());
+    buffer.clear();
+    for position in 0..36 {
+        if matches!(position, 8 | 13 | 18 | 23) {
+            (!has_hyphens || bytes.next()? == b'-').then(|| buffer.push('-'))?;
+        } else {
+            let digit = bytes.next().filter(u8::is_ascii_hexdigit)?;
+            buffer.push(digit.to_ascii_lowercase().into());
+        }
+    }
+    bytes.next().is_none().then_some(buffer)
+}

@@ -1,0 +1,16 @@
+//! Values and types in a form that belongs to no engine.
+
+mod cast;
+mod loss;
+pub mod number;
+pub mod time;
+mod types;
+mod value;
+
+pub use self::cast::{is_json, whole};
+pub use self::{
+    cast::{CastBuffer, cast},
+    loss::LossKind,
+    types::{DecimalSize, Type},
+    value::Value,
+};
