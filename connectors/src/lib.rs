@@ -31,6 +31,7 @@ pub mod csv;
 pub mod database;
 pub mod document;
 pub mod environment;
+mod evaluator;
 pub mod fault;
 pub mod files;
 pub mod gaps;

@@ -8,7 +8,6 @@ use snapshot::{
     source::SourceError,
     target::{Placement, TableFormat, TargetError},
 };
-use tables::rows::RowSyntax;
 
 use crate::{
     connector::{Connector, Server},
@@ -40,9 +39,6 @@ pub const PLANNER: Planner = Planner(|engine| {
 
 /// Engine of the files in which `recover.sh` leaves plain tables.
 pub const RECOVERED_TABLES: Engine = Engine::JSONL;
-
-/// Syntax of values with tabs between them, backslashes before special characters, and `\N` for NULL.
-pub const TAB_SEPARATED: RowSyntax = crate::postgres::syntax::SYNTAX;
 
 /// Error for an engine of a later version.
 #[derive(Debug)]

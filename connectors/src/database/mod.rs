@@ -18,4 +18,3 @@ pub use self::{
     schemas::{check_schemas, schema_start},
     stored::StoredDatabase,
 };
-pub use crate::registry::TAB_SEPARATED;

@@ -7,6 +7,7 @@
 use std::{borrow::Cow, collections::HashMap, io::Write as _};
 
 use data_encoding::HEXLOWER;
+use tables::rows::stand_ins::{byte_of, has_stand_ins, stand_in};
 
 use super::{client::Client, failure::Failure};
 
@@ -15,8 +16,6 @@ pub(crate) const UTF8: &str = "UTF8";
 pub(crate) const SQL_ASCII: &str = "SQL_ASCII";
 /// The only other encoding without a conversion to UTF-8.
 const MULE_INTERNAL: &str = "MULE_INTERNAL";
-/// Code point that stands for the byte 0. Only bytes from 0x80 have stand-ins.
-const STAND_INS: u32 = 0xF_DE00;
 
 #[derive(Debug)]
 pub(crate) struct Charset {
@@ -208,20 +207,6 @@ fn decode_utf8(bytes: &[u8]) -> String {
         text.extend(chunk.invalid().iter().copied().map(stand_in));
     }
     text
-}
-
-pub(crate) fn stand_in(byte: u8) -> char {
-    char::from_u32(STAND_INS + u32::from(byte)).expect("the private area has this code point")
-}
-
-/// Returns the byte that a character stands for, if it is a stand-in.
-pub(crate) fn byte_of(c: char) -> Option<u8> {
-    let byte = u8::try_from(u32::from(c).checked_sub(STAND_INS)?).ok()?;
-    (!byte.is_ascii()).then_some(byte)
-}
-
-pub(crate) fn has_stand_ins(text: &str) -> bool {
-    !text.is_ascii() && text.chars().any(|c| byte_of(c).is_some())
 }
 
 #[cfg(test)]

@@ -18,8 +18,9 @@ use std::{
 };
 
 use rusqlite::Connection;
+use tables::sql::lexer::{Kind, tokens, unquoted};
 
-use super::script::{Kind, significant, tokens, unquoted};
+use super::script::significant;
 
 /// Statement that turns the marks in a schema into the original names.
 pub(crate) const RESTORE_NAMES: &str = "UPDATE sqlite_master SET \

@@ -5,78 +5,13 @@
 
 use std::{borrow::Cow, io::BufRead};
 
+use tables::sql::lexer::{Kind, is_space, is_word, tokens, unquoted};
+
 /// Maximum size of a schema statement in bytes.
 pub(crate) const STATEMENT_LEN_MAX: usize = 16 << 20;
 
 /// Kinds of objects in a schema.
 const OBJECT_KINDS: [&str; 4] = ["TABLE", "INDEX", "VIEW", "TRIGGER"];
-
-/// Kind of a token.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    Space,
-    /// `-- …`, without the newline.
-    LineComment,
-    /// `/* … */`. Contains false if the end is missing.
-    BlockComment(bool),
-    /// String or quoted name.
-    Quoted,
-    /// Word or number.
-    Word,
-    /// Any other single character.
-    Symbol,
-}
-
-/// Splits SQL into tokens. Together they contain the whole text.
-pub(crate) fn tokens(sql: &str) -> impl Iterator<Item = (Kind, &str)> {
-    let mut rest = sql;
-    std::iter::from_fn(move || {
-        let (kind, len) = first_token(rest)?;
-        let (token, later) = rest.split_at(len);
-        rest = later;
-        Some((kind, token))
-    })
-}
-
-fn first_token(sql: &str) -> Option<(Kind, usize)> {
-    let run = |test: fn(u8) -> bool| sql.bytes().position(|b| !test(b)).unwrap_or(sql.len());
-    let first = *sql.as_bytes().first()?;
-    Some(match first {
-        _ if is_space(first) => (Kind::Space, run(is_space)),
-        b'-' if sql.starts_with("--") => (Kind::LineComment, run(|b| b != b'\n')),
-        b'/' if sql.starts_with("/*") => match sql[2..].find("*/") {
-            Some(end) => (Kind::BlockComment(true), end + 4),
-            None => (Kind::BlockComment(false), sql.len()),
-        },
-        b'\'' | b'"' | b'`' => (Kind::Quoted, quoted_len(sql.as_bytes(), first)),
-        b'[' => {
-            let len = sql.find(']').map_or(sql.len(), |end| end + 1);
-            (Kind::Quoted, len)
-        }
-        _ if is_word(first) => (Kind::Word, run(is_word)),
-        _ => (Kind::Symbol, 1),
-    })
-}
-
-fn quoted_len(sql: &[u8], quote: u8) -> usize {
-    let mut at = 1;
-    while let Some(found) = memchr::memchr(quote, &sql[at..]) {
-        at += found + 1;
-        if sql.get(at) != Some(&quote) {
-            return at;
-        }
-        at += 1;
-    }
-    sql.len()
-}
-
-fn is_space(byte: u8) -> bool {
-    matches!(byte, b' ' | b'\t' | b'\n' | b'\x0c' | b'\r')
-}
-
-fn is_word(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$') || !byte.is_ascii()
-}
 
 /// Returns the tokens without white space and comments.
 pub(crate) fn significant(sql: &str) -> impl Iterator<Item = &str> {
@@ -179,20 +114,6 @@ pub(crate) fn creates_virtual(sql: &str) -> bool {
         tokens
             .next()
             .is_some_and(|token| token.eq_ignore_ascii_case(word))
-    })
-}
-
-pub(crate) fn unquoted(token: &str) -> Option<Cow<'_, str>> {
-    let quote = *token.as_bytes().first()?;
-    let end = match quote {
-        b'\'' | b'"' | b'`' => char::from(quote),
-        b'[' => ']',
-        _ => return Some(Cow::Borrowed(token)),
-    };
-    let inner = token[1..].strip_suffix(end)?;
-    Some(match end {
-        ']' => Cow::Borrowed(inner),
-        _ => Cow::Owned(inner.replace(&format!("{end}{end}"), &end.to_string())),
     })
 }
 

@@ -11,11 +11,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use protocol::manifest::TableKeys;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use snapshot::progress::Progress;
-use tables::rows::{RowCodec, TableDescription, Value};
+use tables::rows::{Value, tab_separated};
 
 use crate::Problem;
 
@@ -51,18 +50,10 @@ impl Command {
                 "the program must write one line for each line that it reads, and exit with 0",
             )
         };
-        let codec = RowCodec::new(
-            connectors::database::TAB_SEPARATED,
-            &TableDescription {
-                name: String::new(),
-                columns: Vec::new(),
-                keys: TableKeys::default(),
-            },
-        );
         let mut input = Vec::new();
         for value in values.iter().flatten() {
-            codec.write_value(0, Some(value), &mut input);
-            codec.end_row(&mut input);
+            tab_separated::encode_copy_text(&value.text, &mut input);
+            input.push(b'\n');
         }
         let (expected, output) = (
             values.iter().flatten().count(),
@@ -77,8 +68,7 @@ impl Command {
             )));
         }
         for (value, line) in values.iter_mut().filter(|value| value.is_some()).zip(lines) {
-            let new = codec
-                .decode(line.strip_suffix(b"\n").unwrap_or(line))
+            let new = tab_separated::decode(line.strip_suffix(b"\n").unwrap_or(line))
                 .map_err(|_| failed("it wrote a single backslash".to_owned()))?;
             *value = value
                 .take()

@@ -5,7 +5,9 @@ pub mod cell;
 pub mod decode;
 pub mod memory;
 mod row;
+pub mod stand_ins;
 mod syntax;
+pub mod tab_separated;
 mod types;
 
 use protocol::manifest::{Column, TableKeys};

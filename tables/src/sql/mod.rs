@@ -1,5 +1,7 @@
 //! Splits the SQL of a schema into tokens.
 
+pub mod lexer;
+
 use std::ops::Range;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,10 +13,10 @@ use tables::{
         cell::Cells,
         decode::{RowDecoder, size_without},
     },
-    sql::{FirstToken, Token},
+    sql::{FirstToken, Token, lexer::common_token},
 };
 
-use crate::sqlite::{self, Encoding, syntax::evaluator::InMemory};
+use crate::evaluator::InMemory;
 
 pub(crate) const SYNTAX: RowSyntax = &Objects;
 
@@ -112,11 +112,14 @@ impl Syntax for Objects {
     }
 
     fn statements(&self, sql: &str) -> Result<Vec<Range<usize>>, String> {
-        sqlite::syntax::of(Encoding::Utf8).statements(sql)
+        sql.trim()
+            .is_empty()
+            .then(Vec::new)
+            .ok_or_else(|| "SQL in a source that has none".to_owned())
     }
 
-    fn first_token(&self, sql: &str, previous: Option<&Token>) -> FirstToken {
-        sqlite::syntax::of(Encoding::Utf8).first_token(sql, previous)
+    fn first_token(&self, sql: &str, _: Option<&Token>) -> FirstToken {
+        common_token(sql)
     }
 
     fn table_name(&self, _: String, table: String) -> String {

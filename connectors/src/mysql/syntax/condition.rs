@@ -1,6 +1,4 @@
 //! Evaluates the usual conditions of MySQL in memory, and refuses all others.
-//!
-//! A condition first becomes one of PostgreSQL, whose translation has the patterns and the intervals.
 
 use rusqlite::Connection;
 use tables::{
@@ -9,22 +7,29 @@ use tables::{
 };
 
 use crate::{
-    mysql::{lexer, literal},
-    postgres::syntax::{
-        condition::translate_condition,
+    evaluator::{
+        InMemory,
+        arithmetic::computable,
+        check_operator,
         functions::{self, FLAGS, text},
+        verbatim,
     },
-    sqlite::syntax::evaluator::InMemory,
+    mysql::{lexer, literal},
 };
 
 /// Operators and functions, longest first, with their replacements.
-const TRANSLATIONS: [(&str, &str); 18] = [
+const TRANSLATIONS: [(&str, &str); 23] = [
     ("< = >", "IS"),
     ("| |", "OR"),
     ("& &", "AND"),
     ("! (", "NOT ("),
     ("/", "*1.0/"),
     ("length (", "octet_length("),
+    ("char_length (", "length("),
+    ("character_length (", "length("),
+    ("TRIM ( BOTH FROM", "trim("),
+    ("now ( )", "current_timestamp"),
+    ("ILIKE", "MATCH"),
     ("lcase (", "lower("),
     ("ucase (", "upper("),
     ("if (", "iif("),
@@ -39,7 +44,7 @@ const TRANSLATIONS: [(&str, &str); 18] = [
     ("MOD", "%"),
 ];
 /// Functions that have the same results in memory, and keywords that can come before a parenthesis.
-const KNOWN_CALLS: &str = "abs char_length character_length coalesce concat date day ifnull json_valid left lower ltrim month now nullif octet_length replace right round rtrim substr substring trim upper year and between case else in not or then when";
+const KNOWN_CALLS: &str = "abs coalesce concat date day ifnull json_valid left lower ltrim month now nullif octet_length replace right round rtrim substr substring trim upper year and between case else in not or then when";
 
 pub(super) fn evaluator() -> Box<dyn Evaluator> {
     let evaluator = InMemory {
@@ -120,8 +125,10 @@ fn translate(expression: &[Token], inputs: &[Input<'_>]) -> Result<String, Strin
             sql += &plain(token, rest.first(), has_date)?;
         }
     }
-    translate_condition(&lexer::tokens(&sql), inputs)
-        .map_err(|reason| reason.replace("PostgreSQL", "MySQL"))
+    let tokens =
+        computable(&lexer::tokens(&sql), inputs).ok_or("it computes with a type of MySQL")?;
+    tokens.iter().try_for_each(check_operator)?;
+    Ok(verbatim(&tokens))
 }
 
 /// Returns the text of a token that needs no translation, with the space after it.

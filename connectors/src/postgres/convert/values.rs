@@ -4,7 +4,10 @@ use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use protocol::manifest::Column;
 use tables::{
     convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
-    rows::{self, Array, MalformedRow, RowSyntax, read_quoted},
+    rows::{
+        self, Array, MalformedRow, RowSyntax, read_quoted,
+        tab_separated::{COPY_ESCAPES, encode_copy},
+    },
     values::{
         LossKind, Type, Value, is_json,
         number::Number,
@@ -13,7 +16,6 @@ use tables::{
 };
 
 use super::{read::Reader, types, write::Writer};
-use crate::postgres::syntax::fields::{COPY_ESCAPES, encode_copy};
 
 pub(crate) struct Values;
 

@@ -5,8 +5,10 @@
 
 use std::{borrow::Cow, sync::Arc};
 
+use tables::rows::stand_ins::has_stand_ins;
+
 use crate::postgres::{
-    charset::{Charset, SQL_ASCII, UTF8, has_stand_ins},
+    charset::{Charset, SQL_ASCII, UTF8},
     failure::Failure,
     session,
 };

@@ -9,9 +9,8 @@ use tables::rows::{
         is_safe_integer, needs_escapes, put_quoted, put_string, put_tagged, put_tagged_hex,
     },
     decode::Value,
+    tab_separated::{COPY_ESCAPES, encode_copy},
 };
-
-use super::fields::{COPY_ESCAPES, encode_copy};
 
 /// Tag of a value of JSON as text.
 const JSON: &str = "$json";

@@ -1,10 +1,8 @@
 //! Rows in the text format of COPY, and the SQL of `pg_dump`.
 
 mod cells;
-pub(crate) mod condition;
+mod condition;
 mod decoder;
-pub(super) mod fields;
-pub(crate) mod functions;
 mod objects;
 
 use std::ops::Range;
@@ -14,16 +12,16 @@ use tables::{
     rows::{
         ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
         SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, cell::Cells,
-        decode::RowDecoder,
+        decode::RowDecoder, tab_separated,
     },
-    sql::{FirstToken, Token, TokenKind},
+    sql::{FirstToken, Token, TokenKind, lexer::common_token},
 };
 
 use super::{
     name::{COPY_TAIL, CopyHead, TableName, literal},
     restore, script,
 };
-use crate::sqlite::syntax::{common_token, evaluator::InMemory};
+use crate::evaluator::{InMemory, functions};
 
 pub(crate) const SYNTAX: RowSyntax = &CopySyntax;
 
@@ -89,7 +87,7 @@ impl Syntax for CopySyntax {
     fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
         let row = line.strip_suffix(b"\n")?;
         if !codec.names.is_empty() || !row.is_empty() {
-            fields::split_at_tabs(row, fields);
+            tab_separated::split_at_tabs(row, fields);
         }
         Some(())
     }
@@ -103,16 +101,13 @@ impl Syntax for CopySyntax {
     }
 
     fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow> {
-        match field {
-            b"\\N" => Ok(None),
-            _ => fields::decode_copy(field).map(Some),
-        }
+        tab_separated::decode(field)
     }
 
     fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>) {
         match value {
             None => out.extend_from_slice(b"\\N"),
-            Some(value) => fields::encode_copy_text(&value.text, out),
+            Some(value) => tab_separated::encode_copy_text(&value.text, out),
         }
     }
 

@@ -1,12 +1,10 @@
 //! Imports tables and indexes that have a collation of the application.
 
 use snapshot::target::TargetError;
+use tables::sql::lexer::{tokens, unquoted};
 
 use super::DatabaseImport;
-use crate::sqlite::{
-    collation, quoted,
-    script::{significant, tokens, unquoted},
-};
+use crate::sqlite::{collation, quoted, script::significant};
 
 impl DatabaseImport {
     /// Returns true if the declaration of a table names a collation of the application.

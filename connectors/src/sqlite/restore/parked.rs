@@ -6,8 +6,9 @@
 use std::collections::BTreeMap;
 
 use rusqlite::{Connection, config::DbConfig, params_from_iter, types::Value};
+use tables::sql::lexer::unquoted;
 
-use crate::sqlite::script::{significant, unquoted};
+use crate::sqlite::script::significant;
 
 /// Number of new objects after which rows are parked.
 const OBJECTS_MAX: usize = 64;

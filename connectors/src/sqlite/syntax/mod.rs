@@ -2,7 +2,6 @@
 
 mod cells;
 mod decoder;
-pub(crate) mod evaluator;
 mod fields;
 
 use std::ops::Range;
@@ -14,14 +13,11 @@ use tables::{
         SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, cell::Cells,
         decode::RowDecoder,
     },
-    sql::{FirstToken, Token, TokenKind},
+    sql::{FirstToken, Token, lexer::common_token},
 };
 
-use super::{
-    Encoding, collation, restore,
-    script::{self, Kind},
-    table::Table,
-};
+use super::{Encoding, collation, restore, script, table::Table};
+use crate::evaluator;
 
 /// Returns the syntax of a database with this encoding.
 pub(crate) fn of(encoding: Encoding) -> RowSyntax {
@@ -185,23 +181,6 @@ fn marked_collation(sql: &str) -> Option<FirstToken> {
     let (name, len) = collation::parse_mark(sql)?;
     let (kind, text, _) = common_token(name);
     Some((kind, text, len))
-}
-
-pub(crate) fn common_token(sql: &str) -> FirstToken {
-    let (kind, token) = script::tokens(sql).next().expect("the text is not empty");
-    let kind = match kind {
-        Kind::Space => None,
-        Kind::LineComment | Kind::BlockComment(_) => Some(TokenKind::Comment),
-        Kind::Quoted if token.starts_with('\'') => Some(TokenKind::Literal),
-        Kind::Quoted => Some(TokenKind::QuotedName),
-        Kind::Word => Some(TokenKind::Word),
-        Kind::Symbol => Some(TokenKind::Symbol),
-    };
-    (
-        kind,
-        script::unquoted(token).unwrap_or(token.into()).into_owned(),
-        token.len(),
-    )
 }
 
 /// Follows the rules of SQLite for the affinity, and the usual names for other types.

@@ -1,14 +1,13 @@
-//! Fields in the text format of COPY.
+//! Fields with tabs between them, backslashes before special characters, and `\N` for NULL: the text format of COPY.
 
 use std::ops::Range;
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
-use tables::rows::{MalformedRow, Value};
 
-use crate::postgres::charset;
+use super::{MalformedRow, Value, stand_ins};
 
 /// Characters that COPY escapes, each with the letter after the backslash.
-pub(crate) const COPY_ESCAPES: [(u8, u8); 7] = [
+pub const COPY_ESCAPES: [(u8, u8); 7] = [
     (b'\\', b'\\'),
     (b'\n', b'n'),
     (b'\t', b't'),
@@ -19,7 +18,8 @@ pub(crate) const COPY_ESCAPES: [(u8, u8); 7] = [
 ];
 
 /// Tests eight bytes at a time. Fields are so short that a call of `memchr` for each would take longer.
-pub(super) fn split_at_tabs(row: &[u8], fields: &mut Vec<Range<usize>>) {
+#[inline]
+pub fn split_at_tabs(row: &[u8], fields: &mut Vec<Range<usize>>) {
     const LOW_BITS: u64 = u64::from_ne_bytes([0x7f; 8]);
     let (words, rest) = row.as_chunks::<8>();
     let (mut last, mut start) = ([0; 8], 0);
@@ -36,7 +36,17 @@ pub(super) fn split_at_tabs(row: &[u8], fields: &mut Vec<Range<usize>>) {
     fields.push(start..row.len());
 }
 
-pub(super) fn decode_copy(field: &[u8]) -> Result<Value<'_>, MalformedRow> {
+/// Returns the value of a field, or `None` for NULL.
+#[inline]
+pub fn decode(field: &[u8]) -> Result<Option<Value<'_>>, MalformedRow> {
+    match field {
+        b"\\N" => Ok(None),
+        _ => decode_copy(field).map(Some),
+    }
+}
+
+#[inline]
+fn decode_copy(field: &[u8]) -> Result<Value<'_>, MalformedRow> {
     if memchr::memchr(b'\\', field).is_none() {
         return Ok(std::str::from_utf8(field).map_or_else(|_| Value::binary(field), Value::text));
     }
@@ -53,7 +63,7 @@ pub(super) fn decode_copy(field: &[u8]) -> Result<Value<'_>, MalformedRow> {
         {
             // The encoding of the database has no character for this byte.
             let byte = HEX.decode(&[*high, *low]).map_err(|_| MalformedRow)?[0];
-            text.extend(charset::stand_in(byte).encode_utf8(&mut [0; 4]).bytes());
+            text.extend(stand_ins::stand_in(byte).encode_utf8(&mut [0; 4]).bytes());
             rest = after;
             continue;
         }
@@ -67,19 +77,21 @@ pub(super) fn decode_copy(field: &[u8]) -> Result<Value<'_>, MalformedRow> {
     Ok(String::from_utf8(text).map_or_else(|error| Value::binary(error.as_bytes()), Value::text))
 }
 
-pub(super) fn encode_copy_text(text: &str, out: &mut Vec<u8>) {
-    if !charset::has_stand_ins(text) {
+#[inline]
+pub fn encode_copy_text(text: &str, out: &mut Vec<u8>) {
+    if !stand_ins::has_stand_ins(text) {
         return encode_copy(text.as_bytes(), out);
     }
     for c in text.chars() {
-        match charset::byte_of(c) {
+        match stand_ins::byte_of(c) {
             Some(byte) => out.extend(format!("\\x{byte:02x}").bytes()),
             None => encode_copy(c.encode_utf8(&mut [0; 4]).as_bytes(), out),
         }
     }
 }
 
-pub(crate) fn encode_copy(text: &[u8], out: &mut Vec<u8>) {
+#[inline]
+pub fn encode_copy(text: &[u8], out: &mut Vec<u8>) {
     if !text.iter().fold(false, |found, &byte| {
         found | (byte < b' ') | (byte == b'\\')
     }) {

@@ -1,4 +1,7 @@
-//! Evaluates conditions on single rows in an empty database in memory. Other engines translate theirs for it.
+//! Evaluates conditions on single rows in an empty database in memory. Each engine translates its conditions for it.
+
+pub(crate) mod arithmetic;
+pub(crate) mod functions;
 
 use rusqlite::{
     Connection,
@@ -9,8 +12,6 @@ use tables::{
     rows::{ColumnType, Evaluator, Input, Value, ValueKind},
     sql::{Token, TokenKind},
 };
-
-use crate::sqlite::message;
 
 /// Maximum size in bytes of a value that a condition reads or computes.
 const VALUE_SIZE_MAX: i32 = 64 << 20;
@@ -80,7 +81,10 @@ impl Evaluator for InMemory {
         );
         self.connection
             .prepare(&query)
-            .map_err(|error| message(&error))?;
+            .map_err(|error| match error {
+                rusqlite::Error::SqlInputError { msg, .. } => msg,
+                error => error.to_string(),
+            })?;
         Ok(query)
     }
 
@@ -121,6 +125,14 @@ fn input(column: &Input<'_>) -> String {
         "BINARY"
     };
     format!("{parameter} COLLATE {collation} AS {}", quote(column.name))
+}
+
+/// Fails for an operator that can have another meaning in memory.
+pub(crate) fn check_operator(token: &Token) -> Result<(), String> {
+    if token.kind == TokenKind::Symbol && !"()<>=!+-*/%|,.".contains(&token.text) {
+        return Err(format!("it uses the operator {}", token.text));
+    }
+    Ok(())
 }
 
 pub(crate) fn push_token(sql: &mut String, token: &Token, next: Option<&Token>) {

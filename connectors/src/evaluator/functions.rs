@@ -1,4 +1,4 @@
-//! Operators and functions of PostgreSQL that SQLite lacks, or defines in another way.
+//! Operators and functions of servers that the database in memory lacks, or defines in another way.
 
 use jiff::{Span, civil::DateTime};
 use regex::RegexBuilder;
