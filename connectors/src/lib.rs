@@ -21,7 +21,7 @@ use snapshot::{
 use store::{Store, StoreError};
 use tables::{
     csv::{CsvOptions, Findings},
-    database::Database,
+    database::{Database, Engines},
     pattern::TableRules,
 };
 
@@ -30,6 +30,7 @@ pub mod conversion;
 pub mod csv;
 pub mod database;
 pub mod document;
+mod engines;
 pub mod environment;
 mod evaluator;
 pub mod fault;
@@ -56,6 +57,7 @@ pub mod tree {
     };
 }
 
+pub use engines::AllEngines;
 pub use files::{
     bucket::{Buckets, is_bucket},
     source::own_mounts,
@@ -149,7 +151,11 @@ pub fn open_database_with(
     let connector = by_prefix(given).ok_or_else(|| SourceError::Unknown(redact(&text)))?;
     match (connector.dbms(), connector.syntax()) {
         (Some(dbms), _) => dbms.open(given),
-        (None, Some(syntax)) => FileDatabase::open(open_source(given, 0, options)?, syntax),
+        (None, Some(syntax)) => FileDatabase::open(
+            open_source(given, 0, options)?,
+            syntax,
+            connector.about().renaming_hint,
+        ),
         (None, None) => Err(SourceError::Unknown(redact(&text))),
     }
 }
@@ -195,9 +201,7 @@ pub fn source_path(given: &str) -> Option<PathBuf> {
 /// part of a source, and for a source that an earlier version exported.
 pub fn source_argument(store: &Store, id: &SourceId) -> Result<Option<String>, StoreError> {
     let identity = catalog::source_identity(store, id)?.unwrap_or_default();
-    let identity = String::from_utf8(identity).unwrap_or_default();
-    let parts: Vec<_> = identity.split('\0').collect();
-    Ok(named(parts[0]).and_then(|connector| connector.argument(&parts[1..])))
+    Ok(AllEngines.address(&identity))
 }
 
 /// Returns a path or an address as an export names it: a file with tables begins with the prefix of its engine.

@@ -3,7 +3,7 @@
 use std::{fs::File, io::Read, path::Path};
 
 use cid::Cid;
-use connectors::{PLANNER, may_have_erasures};
+use connectors::{AllEngines, PLANNER, may_have_erasures};
 use privacy::subject::{ErasureList, lost_erasures};
 use protocol::manifest::Stream;
 use snapshot::{
@@ -220,7 +220,14 @@ impl Erasures {
             let identities = self.keys.load(home.as_ref(), &session.reporter)?;
             let observer = session.reporter.observer();
             let _step = observer.step("searching for erased persons", &Default::default());
-            Ok(list.apply(blocks, snapshot, sources, &identities, &session.progress)?)
+            Ok(list.apply(
+                &AllEngines,
+                blocks,
+                snapshot,
+                sources,
+                &identities,
+                &session.progress,
+            )?)
         };
         let warnings = search().map_err(|error| {
             error.with_more_hints("`--ignore-erasures` restores without searching for erased persons, and brings them back")

@@ -79,6 +79,7 @@ pub mod place;
 pub mod plan;
 mod plans_file;
 pub mod preview;
+mod privacy_files;
 pub mod prune;
 pub mod pseudonyms;
 pub mod pull;

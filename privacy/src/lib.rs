@@ -15,6 +15,7 @@ pub mod detect;
 pub mod domain;
 pub mod draft;
 mod error;
+pub mod files;
 mod input;
 pub mod json;
 pub mod jsonb;

@@ -5,6 +5,7 @@
 pub mod convert;
 pub mod csv;
 pub mod database;
+pub mod file_names;
 pub mod json;
 pub mod pattern;
 pub mod rows;

@@ -110,8 +110,8 @@ pub struct About {
     pub magic: &'static [u8],
     /// Directories with the system's settings for clients, which a confined job may read.
     pub system_paths: &'static [&'static str],
-    /// Advice for a column whose name identifies a person.
-    pub renaming_hint: &'static str,
+    /// See [`tables::database::Description::renaming_hint`].
+    pub renaming_hint: Option<&'static str>,
 }
 
 impl About {
@@ -137,7 +137,7 @@ impl About {
             side_files: &[],
             magic: &[],
             system_paths: &[],
-            renaming_hint: "rename the column",
+            renaming_hint: None,
         }
     }
 

@@ -37,7 +37,9 @@ impl Connector for Csv {
     fn about(&self) -> About {
         About {
             has_types: false,
-            renaming_hint: "if the first line of the file is a row, pass `--no-header` where the file is read; otherwise rename the column",
+            renaming_hint: Some(
+                "if the first line of the file is a row, pass `--no-header` where the file is read; otherwise rename the column",
+            ),
             ..About::table_file(Engine::CSV, PREFIX, ["CSV", "a CSV file"], TableFormat::Csv)
         }
     }

@@ -12,7 +12,10 @@ use snapshot::{
     target::TableFormat,
     writing::SnapshotWriter,
 };
-use tables::rows::{RowSyntax, TableDescription};
+use tables::{
+    file_names::file_name,
+    rows::{RowSyntax, TableDescription},
+};
 
 use super::{
     CHANGED, DocumentError, Edits, Origin,
@@ -21,10 +24,7 @@ use super::{
     syntax_of,
     table_file::Rows,
 };
-use crate::{
-    plain::{file_name, forms::Replay},
-    registry,
-};
+use crate::{plain::forms::Replay, registry};
 
 const SCHEMA: &str = "schema.sql";
 

@@ -16,7 +16,7 @@ use super::DocumentError;
 use crate::plain::forms::Forms;
 
 /// File that describes the folder.
-pub const PACKAGE: &str = crate::plain::package::PACKAGE;
+pub const PACKAGE: &str = tables::file_names::PACKAGE;
 const VERSION: u64 = 1;
 /// Maximum size of [`PACKAGE`] in bytes. It describes each column twice, and with indentation.
 const PACKAGE_SIZE_MAX: u64 = 16 * MANIFEST_SIZE_MAX as u64;

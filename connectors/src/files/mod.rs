@@ -50,7 +50,7 @@ impl Connector for Files {
             side_files: &[],
             magic: &[],
             system_paths: &[],
-            renaming_hint: "rename the column",
+            renaming_hint: None,
         }
     }
 

@@ -45,7 +45,9 @@ impl Connector for Json {
             ),
         };
         About {
-            renaming_hint: "the keys of the objects become columns: make the identifier a value, as in [{\"email\": …}, …]",
+            renaming_hint: Some(
+                "the keys of the objects become columns: make the identifier a value, as in [{\"email\": …}, …]",
+            ),
             ..about
         }
     }

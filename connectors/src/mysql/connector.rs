@@ -54,7 +54,7 @@ impl Connector for Mysql {
             magic: &[],
             // The option files of the system can have the passwords of the operator.
             system_paths: &[],
-            renaming_hint: "rename the column",
+            renaming_hint: None,
         }
     }
 

@@ -19,7 +19,7 @@ pub(crate) mod tally;
 mod workbook;
 
 pub use self::parquet::ParquetReader;
-pub use folder::{FolderTarget, file_name, only_table};
+pub use folder::{FolderTarget, only_table};
 pub use table::TableTarget;
 pub use tables::rows::decode::Value;
 pub use workbook::Workbook;

@@ -56,7 +56,7 @@ impl Connector for Postgres {
             side_files: &[],
             magic: &[],
             system_paths: &["/etc/postgresql", "/etc/postgresql-common"],
-            renaming_hint: "rename the column",
+            renaming_hint: None,
         }
     }
 

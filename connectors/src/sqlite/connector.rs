@@ -48,7 +48,7 @@ impl Connector for Sqlite {
             side_files: &["-wal", "-shm", "-journal"],
             magic: b"SQLite format 3\0",
             system_paths: &[],
-            renaming_hint: "rename the column",
+            renaming_hint: None,
         }
     }
 

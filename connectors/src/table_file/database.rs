@@ -32,10 +32,12 @@ impl FileDatabase {
     pub(crate) fn open(
         mut source: Box<dyn Source>,
         syntax: RowSyntax,
+        renaming_hint: Option<&'static str>,
     ) -> Result<Box<dyn Database>, SourceError> {
         let pass = read(&mut *source, &mut |_| ControlFlow::Continue(()))?
             .expect("the visitor does not end the pass");
         let description = Description {
+            renaming_hint,
             identity: source.identity(),
             source: pass.meta,
             syntax,

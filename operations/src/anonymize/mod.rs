@@ -8,7 +8,7 @@ use std::{
 };
 
 use cid::Cid;
-use connectors::{SourceOptions, files::source::StoredTree};
+use connectors::{AllEngines, SourceOptions, files::source::StoredTree};
 use privacy::{
     anonymize::{MaskedSource, Plan},
     domain::DomainKey,
@@ -34,6 +34,7 @@ use crate::{
     erasures::ErasureOptions,
     export::{DetectedDialect, DialectOptions, EncryptionOptions, RowOptions},
     input::KeyOptions,
+    privacy_files,
     settings::{InvalidOption, conflict, required, text},
     text::Printable,
 };
@@ -159,7 +160,8 @@ pub fn draft(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Res
     let made = options.with_database(session, on_event, |database, trees| {
         let mut map = Map::default();
         if let Some(home) = &home
-            && let Some(stored) = StoredMap::find(home, &database.description().identity)?
+            && let Some(stored) =
+                StoredMap::find(home, &AllEngines, &database.description().identity)?
         {
             // Tenants get no rows of its excluded tables, but a copy needs them.
             map.extend(Map {
@@ -294,6 +296,7 @@ impl Options {
         }
         let recipients = self.encryption.recipients(session, Some(&home))?;
         self.with_database(session, on_event, |database, trees| {
+            let trees = privacy_files::stored(trees, &SourceOptions::default());
             let mut plan = Plan::new(database, trees, rules, request, &session.progress)?;
             plan.kept_identifiers()?
                 .iter()

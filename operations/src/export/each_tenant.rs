@@ -275,7 +275,7 @@ impl Divided<'_> {
         }
         let recipients = options.encryption.recipients(session, Some(home))?;
         let mut source = self.select(position, session, home)?;
-        let mut files = source.select_files(self.trees, &self.claims, self.source_options)?;
+        let mut files = source.select_files(self.trees, &self.claims)?;
         session.progress.reset();
         let has_files = !files.sources.is_empty() || files.withheld > 0;
         let found = std::mem::take(&mut files.folders);
@@ -288,7 +288,7 @@ impl Divided<'_> {
         }
         gaps::record_hidden(session, &mut source);
         // The state of each tenant then names the privilege.
-        if let (Shares::Rows(_), Some(hidden)) = (&self.shares, source.hidden_objects()) {
+        if let (Shares::Rows(_), Some(hidden)) = (&self.shares, gaps::hidden_objects(&source)) {
             session.warn(hidden.kind.code(), Printable(&hidden))?;
         }
         let files = super::tenant_files::undisputed(session, files)?;

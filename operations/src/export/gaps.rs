@@ -9,6 +9,7 @@ use std::{
 use cid::Cid;
 use connectors::gaps;
 use privacy::tenant::{FileDigests, TenantSource};
+use protocol::manifest::SourceWarning;
 use serde::{Serialize, de::DeserializeOwned};
 use snapshot::{
     catalog::{self, circumstances},
@@ -25,9 +26,15 @@ use crate::{Error, Session, text::Printable};
 /// Extension of the file with the losses that the operator has accepted.
 const ACCEPTED: &str = "accepted";
 
+/// Returns the warning that missing privileges hide objects of the database. It names no tenant.
+pub(super) fn hidden_objects(source: &TenantSource<'_>) -> Option<SourceWarning> {
+    let mut warnings = source.database_warnings().iter();
+    warnings.find(|one| gaps::is_hidden(one)).cloned()
+}
+
 /// Tells a tenant of hidden objects, unless the operator has accepted their absence.
 pub(super) fn record_hidden(session: &Session, source: &mut TenantSource<'_>) {
-    if let Some(hidden) = source.hidden_objects()
+    if let Some(hidden) = hidden_objects(source)
         && !session.reporter.would_accept(hidden.kind.code(), &hidden)
     {
         source.record_gap(hidden);

@@ -315,7 +315,7 @@ impl Options {
             let OpenSources {
                 mut sources,
                 counts,
-            } = tenant.select(session, database, request, &[], &options)?;
+            } = tenant.select(session, database, request, &[])?;
             if self.dry_run {
                 on_event(Event::Tables(&counts))?;
             }

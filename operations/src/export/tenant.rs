@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
 use connectors::{
-    SourceOptions,
+    AllEngines, SourceOptions,
     files::{bucket::BucketTree, source::StoredTree},
     has_prefix, is_bucket,
 };
@@ -21,6 +21,7 @@ use crate::{
     Error, Session,
     erasures::ErasureOptions,
     input::{KeyOptions, SnapshotInput},
+    privacy_files::{self, Bucket, Disk},
     settings::{InvalidOption, conflict, requires, text},
     text::Printable,
 };
@@ -155,7 +156,7 @@ impl TenantOptions {
             let (mut request, _) = self.request(session, &*database, options)?;
             // A dry run also counts the rows that no tenant gets.
             request.reads_all = is_dry_run;
-            f(self.select(session, database, request, trees, options)?)
+            f(self.select(session, database, request, trees)?)
         })
     }
 
@@ -185,7 +186,10 @@ impl TenantOptions {
                     return Err(Error::usage("cannot select files: the snapshot has none")
                         .with_hint("leave out `--files`"));
                 }
-                Some(_) => (stored.into_iter().map(|tree| Tree::Stored(Box::new(tree)))).collect(),
+                Some(_) => privacy_files::stored(stored, options)
+                    .into_iter()
+                    .map(Tree::Stored)
+                    .collect(),
             };
             f(database, &trees)
         })
@@ -199,12 +203,12 @@ impl TenantOptions {
         let directories = given.iter().filter(|source| !has_prefix(source));
         let open = |root: PathBuf| {
             if is_bucket(root.as_os_str()) {
-                return Ok(Tree::Bucket(BucketTree::open(
+                return Ok(Tree::Bucket(Box::new(Bucket::open(
                     root.as_os_str(),
-                    &options.buckets,
-                )?));
+                    options,
+                )?)));
             }
-            Ok(Tree::Live(root))
+            Ok(Tree::Live(root, Box::new(Disk(options.clone()))))
         };
         self.roots(directories.collect())?
             .into_iter()
@@ -268,7 +272,7 @@ impl TenantOptions {
         let mut file = self.rows.map_file().map(PathBuf::from);
         let mut map = Map::default();
         if let Some(home) = session.open_home_if_any()?.filter(|_| file.is_none())
-            && let Some(stored) = StoredMap::find(&home, identity)?
+            && let Some(stored) = StoredMap::find(&home, &AllEngines, identity)?
         {
             (map, file) = (stored.map, Some(stored.path));
         }
@@ -313,7 +317,6 @@ impl TenantOptions {
         mut database: Box<dyn Database + 'a>,
         request: Request,
         trees: &[Tree<'a>],
-        options: &SourceOptions,
     ) -> Result<OpenSources<'a>, Error> {
         if self.from.is_none() {
             binding::admit(session, &mut *database, &request)?;
@@ -324,7 +327,7 @@ impl TenantOptions {
         claims.read(&mut *database, &request, trees, &session.progress)?;
         let mut source = TenantSource::select(database, request, &session.progress)?;
         super::gaps::record_hidden(session, &mut source);
-        let files = source.select_files(trees, &claims, options)?;
+        let files = source.select_files(trees, &claims)?;
         drop(bar);
         let mut sources = super::tenant_files::undisputed(session, files)?;
         session.progress.reset();

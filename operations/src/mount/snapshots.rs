@@ -178,7 +178,7 @@ impl Opened {
 fn file_names<'a>(names: impl Iterator<Item = &'a str>) -> Vec<String> {
     let escape = |name: &str| {
         let name = if name.is_empty() { "_" } else { name };
-        let mut name = connectors::plain::file_name(name, TableFormat::Csv);
+        let mut name = tables::file_names::file_name(name, TableFormat::Csv);
         name.truncate(name.len() - CSV.len());
         while name.len() > NAME_LEN_MAX {
             name.pop();

@@ -11,7 +11,7 @@ mod successor;
 use std::{fs::File, io::Write, path::Path};
 
 use cid::Cid;
-use connectors::database;
+use connectors::{AllEngines, database};
 use privacy::{
     map::Map,
     subject::StoredMap,
@@ -130,7 +130,11 @@ pub fn run(
 impl Run<'_> {
     /// Returns the request with the map of `--map`, or with the one that the home has for the target.
     fn request(&self) -> Result<Request, Error> {
-        let stored = StoredMap::find(&self.session.open_home()?, &self.location.identity)?;
+        let stored = StoredMap::find(
+            &self.session.open_home()?,
+            &AllEngines,
+            &self.location.identity,
+        )?;
         let stored = stored.filter(|_| self.options.map.is_none());
         (self.options.rows()).request(stored.map_or_else(Map::default, |stored| stored.map))
     }

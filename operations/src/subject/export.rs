@@ -13,7 +13,7 @@ use snapshot::{disk::deletion::refuse_home, keys::RecipientSet};
 
 use super::{PersonOptions, Search, Who, log_requests, warn_of_all, warn_of_gaps};
 use crate::{
-    Error, ErrorCode, Session, input::passphrase, output_file::OutputFile,
+    Error, ErrorCode, Session, input::passphrase, output_file::OutputFile, privacy_files::Xlsx,
     restore::warn_of_cautions, text::Printable,
 };
 
@@ -125,7 +125,7 @@ impl Options {
             ));
         }
         if self.format == Format::Xlsx {
-            warn_of_cautions(session, &data.make_workbooks()?);
+            warn_of_cautions(session, &data.make_workbooks::<Xlsx>()?);
         }
         let mut register = Register::open(home)?;
         let extension = if recipients.is_some() { ".tar.age" } else { "" };

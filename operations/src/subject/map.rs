@@ -1,5 +1,6 @@
 //! Proposes the map of a database's personal data.
 
+use connectors::AllEngines;
 pub use privacy::subject::MapUpdate;
 use privacy::subject::{Decisions, StoredMap};
 use protocol::log::entry::Action;
@@ -50,7 +51,14 @@ pub fn run(
         identifiers: options.identifiers.clone(),
         references: options.references.clone(),
     };
-    let update = session.logged(|| Ok(StoredMap::update(home, &options.database, &decisions)?))?;
+    let update = session.logged(|| {
+        Ok(StoredMap::update(
+            home,
+            &AllEngines,
+            &options.database,
+            &decisions,
+        )?)
+    })?;
     session.log_entry.record_success()?;
     for (table, rule) in &update.added {
         on_classified(Classified { table, rule })?;
@@ -111,5 +119,8 @@ pub fn list(home: &Home) -> Result<Vec<Mapped>, Error> {
         database: stored.database,
         tenant: stored.map.tenant,
     };
-    Ok(StoredMap::all(home)?.into_iter().map(mapped).collect())
+    Ok(StoredMap::all(home, &AllEngines)?
+        .into_iter()
+        .map(mapped)
+        .collect())
 }

@@ -12,6 +12,7 @@ pub mod map;
 pub mod relayed;
 pub mod requests;
 
+use connectors::AllEngines;
 use privacy::{
     Problem,
     subject::{Inquiry, StoredMap, TenantScope},
@@ -114,6 +115,7 @@ impl<'a> Search<'a> {
             maps: &self.maps,
             tenants: &self.tenants,
             files: &self.person.files,
+            engines: &AllEngines,
         }
     }
 }
@@ -145,11 +147,15 @@ impl PersonOptions {
                 "run `souverain subject map {database}`, and check the map"
             ))
         };
-        let mut maps = StoredMap::all(home)?;
+        let mut maps = StoredMap::all(home, &AllEngines)?;
         let mut chosen = Vec::new();
         for url in &self.databases {
             let shown = location::redact(url);
-            let found = StoredMap::find(home, &connectors::database::locate(url)?.identity)?;
+            let found = StoredMap::find(
+                home,
+                &AllEngines,
+                &connectors::database::locate(url)?.identity,
+            )?;
             let found =
                 found.ok_or_else(|| missing(format!("this home has no map of {shown}"), &shown))?;
             // Only a variable adds something: the password.

@@ -23,7 +23,6 @@ pub(crate) mod trial;
 mod unique;
 mod when;
 
-use connectors::files::{selection::FileRules, source::StoredTree};
 use protocol::{
     manifest::{SourceMeta, SourceWarning, StreamKind, WarningKind},
     selection::Selection,
@@ -44,6 +43,7 @@ use crate::{
     PrivacyError, Problem,
     anonymity::Study,
     domain::DomainKey,
+    files::StoredFiles,
     leak::LeakSummary,
     map::Role,
     model::Model,
@@ -101,7 +101,7 @@ impl<'a> Plan<'a> {
             .filter(|(_, rules)| !rules.is_dropped())
             .map(|(column, _)| column.name.as_str());
         let names = columns
-            .chain(self.trees.iter().map(StoredTree::name))
+            .chain(self.trees.iter().map(|tree| tree.name()))
             .chain([self.input.database.description().source.name.as_str()]);
         search.in_schema(self.schema.syntax, &compiled.scripts, names)?;
         if self.keeps_large_objects() {
@@ -109,7 +109,7 @@ impl<'a> Plan<'a> {
         }
         self.trees
             .iter()
-            .try_for_each(|tree| search.in_files(tree))?;
+            .try_for_each(|tree| search.in_files(&**tree))?;
         let report = Report {
             rules: self.rules.hash.clone(),
             domain: key.name.as_ref().map(ToString::to_string),
@@ -153,7 +153,7 @@ impl MaskedSource<'_> {
         let trees = std::mem::take(&mut self.plan.trees);
         let mut sources: Vec<Box<dyn Source + '_>> = vec![Box::new(self)];
         for (index, tree) in (1..).zip(trees) {
-            sources.push(Box::new(tree.select(FileRules::default(), index)));
+            sources.push(tree.source(None, index));
         }
         sources
     }

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use connectors::files::source::StoredTree;
 use snapshot::progress::Progress;
 use tables::database::{Database, Scan};
 
@@ -17,6 +16,7 @@ use crate::{
     PrivacyError, Problem,
     anonymity::Study,
     detect::header,
+    files::StoredFiles,
     input::{Input, Row},
     map::{ResolvedMap, Role},
     model::Model,
@@ -41,7 +41,7 @@ pub struct Plan<'a> {
     pub(super) columns: Vec<Vec<ColumnRules>>,
     pub(super) studies: Vec<Study>,
     /// Trees that the copy contains.
-    pub(super) trees: Vec<StoredTree<'a>>,
+    pub(super) trees: Vec<Box<dyn StoredFiles + 'a>>,
 }
 
 /// Tables and SQL of a copy.
@@ -60,15 +60,18 @@ impl<'a> Plan<'a> {
     /// Returns all problems at once.
     pub fn new(
         database: Box<dyn Database + 'a>,
-        mut trees: Vec<StoredTree<'a>>,
+        mut trees: Vec<Box<dyn StoredFiles + 'a>>,
         mut rules: Rules,
         mut request: Request,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         let schema = Schema::read(database.description())?;
         // Other errors would print these names.
-        let engine = &database.description().source.engine;
-        header::check_names(schema.user_tables(), engine, &rules.not_identifiers)?;
+        header::check_names(
+            schema.user_tables(),
+            database.description(),
+            &rules.not_identifiers,
+        )?;
         request.map.extend(rules.map());
         let (mut map, mut problems) = (request.map.resolve(&schema)?, Vec::new());
         let has_large_objects = database.description().has_large_objects;

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, io::Read};
 
-use connectors::files::source::StoredTree;
 use tables::{database::Scan, rows::RowSyntax, sql::TokenKind};
 
 use super::{
@@ -11,6 +10,7 @@ use super::{
 };
 use crate::{
     PrivacyError, detect,
+    files::StoredFiles,
     input::{Input, Row},
     json::{Json, Step},
     leak::{Collector, Filter, Ignored, LeakCheck, Place, Searcher},
@@ -293,12 +293,12 @@ impl Search {
         })
     }
 
-    pub(super) fn in_files(&mut self, tree: &StoredTree<'_>) -> Result<(), PrivacyError> {
+    pub(super) fn in_files(&mut self, tree: &dyn StoredFiles) -> Result<(), PrivacyError> {
         let [names, contents] = ["names", "contents"].map(|part| {
             self.check
                 .place(format!("{part} of the files in {}", tree.name()))
         });
-        Ok(tree.read_entries(|_, headers, data| {
+        Ok(tree.read_entries(&mut |headers, data| {
             // Zero bytes separate the fields of a header.
             let mut window: Vec<u8> = headers.iter().map(|&byte| byte.max(1)).collect();
             self.in_window(&mut window, names)

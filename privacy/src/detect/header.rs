@@ -2,6 +2,7 @@
 
 use protocol::manifest::Engine;
 use snapshot::source::SourceError;
+use tables::database::Description;
 
 use super::{Kind, column_name::ColumnName, find, personal_names::is_only_a_name};
 use crate::{
@@ -13,13 +14,10 @@ use crate::{
 /// Fails with the first such column of each table. The error has its position, but not its name.
 pub(crate) fn check_names<'a>(
     tables: impl Iterator<Item = &'a Table>,
-    engine: &Engine,
+    database: &Description,
     not_identifiers: &[String],
 ) -> Result<(), PrivacyError> {
-    let remedy = connectors::of(engine)
-        .map_err(SourceError::from)?
-        .about()
-        .renaming_hint;
+    let remedy = database.renaming_hint.unwrap_or("rename the column");
     let problems = tables.filter_map(|table| {
         let columns = table.columns.iter().filter(|column| !column.is_rowid);
         let (position, kind) = (1..).zip(columns).find_map(|(position, column)| {

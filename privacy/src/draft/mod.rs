@@ -73,7 +73,7 @@ pub fn draft(
     };
     let map = &map;
     let copied = (schema.user_tables()).filter(|table| roles[table.index] != Role::Excluded);
-    detect::header::check_names(copied, &database.description().source.engine, &[])?;
+    detect::header::check_names(copied, database.description(), &[])?;
     let parts = [
         ("files", has_files),
         ("large-objects", database.description().has_large_objects),

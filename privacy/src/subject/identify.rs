@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use snapshot::progress::Progress;
+use tables::database::Engines;
 
 use super::{
     StoredMap, TenantScope, Who, failure,
@@ -25,6 +26,7 @@ pub struct Inquiry<'a> {
     pub tenants: &'a TenantScope,
     /// Patterns for files, besides those of the maps.
     pub files: &'a [String],
+    pub engines: &'static dyn Engines,
 }
 
 impl Inquiry<'_> {

@@ -130,13 +130,10 @@ impl<'a> TenantSource<'a> {
         self
     }
 
-    /// Returns the warning that missing privileges hide objects of the database. It names no tenant.
+    /// Returns the warnings that reading the whole database has caused.
     #[must_use]
-    pub fn hidden_objects(&self) -> Option<SourceWarning> {
-        let mut warnings = self.input.database.description().source.warnings.iter();
-        warnings
-            .find(|one| connectors::gaps::is_hidden(one))
-            .cloned()
+    pub fn database_warnings(&self) -> &[SourceWarning] {
+        &self.input.database.description().source.warnings
     }
 
     /// Tells the tenant in the manifest that its snapshot lacks something.

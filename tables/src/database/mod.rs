@@ -2,6 +2,7 @@
 
 mod declared;
 mod edit;
+mod engines;
 pub mod lookup;
 mod rewrite;
 
@@ -12,6 +13,7 @@ use snapshot::source::SourceError;
 
 pub use self::{
     edit::{Edit, EditableDatabase, Location},
+    engines::Engines,
     lookup::{Term, Test},
     rewrite::{
         Intent, Record, RewritableDatabase, Shape, SideEffect, TableChange, Triggers, fields,
@@ -167,4 +169,6 @@ pub struct Description {
     pub after: String,
     pub tables: Vec<TableDescription>,
     pub has_large_objects: bool,
+    /// Advice for a column whose name identifies a person, if a new name may not be the remedy.
+    pub renaming_hint: Option<&'static str>,
 }

@@ -82,6 +82,7 @@ impl Transaction {
             dialect: None,
         };
         let description = Description {
+            renaming_hint: None,
             identity: endpoint.identity(),
             source,
             syntax: SYNTAX,

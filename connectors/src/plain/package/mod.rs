@@ -13,11 +13,10 @@ use protocol::manifest::{SnapshotMeta, SourceMeta, StreamKind, StreamMeta};
 use serde::Serialize;
 use serde_json::{Value, json};
 use snapshot::target::TableFormat;
+use tables::file_names::PACKAGE;
 
 use super::{fields::Field, forms::Forms};
 
-/// Name of the file in its folder.
-pub(crate) const PACKAGE: &str = "datapackage.json";
 /// Name and version of the members that only this program reads.
 const OWN: &str = "souverain";
 const VERSION: u32 = 1;

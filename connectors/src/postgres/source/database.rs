@@ -64,6 +64,7 @@ impl PostgresDatabase {
             keys: table.keys.clone(),
         };
         let description = Description {
+            renaming_hint: None,
             identity: source.identity(),
             source: source.meta(catalog.warnings, Vec::new()),
             syntax: crate::postgres::syntax::SYNTAX,

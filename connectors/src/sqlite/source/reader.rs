@@ -90,6 +90,7 @@ impl Reader {
             dialect: None,
         };
         let description = Description {
+            renaming_hint: None,
             identity: self.source.identity(),
             source,
             syntax: crate::sqlite::syntax::of(encoding),

@@ -24,7 +24,8 @@ use super::{
     warn_of_all, warn_of_gaps,
 };
 use crate::{
-    Error, Session, Warning, export::binding, input::KeyOptions, restore::warn_of_cautions,
+    Error, Session, Warning, export::binding, input::KeyOptions, privacy_files::Xlsx,
+    restore::warn_of_cautions,
 };
 
 const STAYS_OPEN: &str = "request-stays-open";
@@ -211,7 +212,7 @@ impl Options {
             return Err(Cause::PersonNotFound.error());
         }
         if *xlsx {
-            warn_of_cautions(session, &data.make_workbooks()?);
+            warn_of_cautions(session, &data.make_workbooks::<Xlsx>()?);
         }
         let language = language.as_deref().and_then(Language::of).or(data.language);
         let requests = writer

@@ -9,10 +9,12 @@ mod write;
 
 use std::{collections::BTreeSet, path::PathBuf};
 
-use connectors::plain::file_name;
 use serde::Serialize;
 use snapshot::{progress::Progress, target::TableFormat};
-use tables::rows::{Value, ValueKind, memory};
+use tables::{
+    file_names::file_name,
+    rows::{Value, ValueKind, memory},
+};
 
 pub use in_text::without_secrets as text_without_secrets;
 pub use page::Language;

@@ -2,23 +2,23 @@
 
 use std::{borrow::Cow, io, path::Path};
 
-use connectors::plain::Workbook;
 use tables::{
     csv::{put_csv, put_quoted_csv},
     rows::Value,
 };
 
 use super::{PersonalData, TableData};
-use crate::{PrivacyError, subject::folder};
+use crate::{PrivacyError, files::Workbook, subject::folder};
 
 impl PersonalData {
     /// Replaces the CSV files by workbooks. Returns remarks about tables and values that did not fit as they are.
-    pub fn make_workbooks(&mut self) -> Result<Vec<String>, PrivacyError> {
+    pub fn make_workbooks<W: Workbook>(&mut self) -> Result<Vec<String>, PrivacyError> {
         let mut remarks = Vec::new();
         for tables in self.tables.chunk_by_mut(|a, b| a.database == b.database) {
-            let (file, mut content) = (format!("{}.xlsx", tables[0].database), Vec::new());
-            let written = write_workbook(tables, &file, &mut content);
-            remarks.extend(written.map_err(folder::cannot("write", Path::new(&file)))?);
+            let file = format!("{}.xlsx", tables[0].database);
+            let written = write_workbook(W::default(), tables, &file);
+            let (content, more) = written.map_err(folder::cannot("write", Path::new(&file)))?;
+            remarks.extend(more);
             self.workbooks.push((file, content));
         }
         Ok(remarks)
@@ -36,20 +36,20 @@ impl PersonalData {
 
 /// Writes a workbook, and records in each table where its rows are.
 fn write_workbook(
+    mut workbook: impl Workbook,
     tables: &mut [TableData],
     file: &str,
-    out: &mut Vec<u8>,
-) -> io::Result<Vec<String>> {
-    let mut workbook = Workbook::default();
+) -> io::Result<(Vec<u8>, Vec<String>)> {
     for table in tables {
         let columns = table
             .fields
             .iter()
             .map(|field| (&*field.name, &*field.sql_type));
-        table.sheet = Some(workbook.add_table(&table.table, columns, &table.rows, out)?);
+        table.sheet =
+            Some(workbook.add_table(&table.table, &Vec::from_iter(columns), &table.rows)?);
         table.file = file.to_owned();
     }
-    workbook.finish(out)
+    workbook.finish()
 }
 
 fn to_csv(table: &TableData) -> Vec<u8> {

@@ -5,7 +5,6 @@
 //! 3. The transactions are committed, and then the files are deleted.
 //! 4. The request is closed, if nothing remains.
 
-use connectors::database::open_to_edit;
 use snapshot::{home::Home, keys::RecipientSet, progress::Progress};
 use tables::database::EditableDatabase;
 
@@ -54,7 +53,8 @@ impl PlannedErasure<'_> {
         is_exact: bool,
         progress: &Progress,
     ) -> Result<CompletedErasure, PrivacyError> {
-        let (recipients, history) = (home.default_recipients()?, History::read(home)?);
+        let recipients = home.default_recipients()?;
+        let history = History::read(home, self.inquiry.engines)?;
         let (parts, shown) = (
             std::mem::take(&mut self.parts),
             std::mem::take(&mut self.plans),
@@ -67,7 +67,7 @@ impl PlannedErasure<'_> {
                     gaps.extend(part.unsearched);
                     continue;
                 }
-                false => open_to_edit(&stored.address())?,
+                false => stored.engines.open_to_edit(&stored.address())?,
             };
             let before = Before {
                 stored,

@@ -76,11 +76,7 @@ impl Earlier {
         inquiry: Inquiry<'_>,
     ) -> Result<Self, PrivacyError> {
         let (mut earlier, scope) = (Self::default(), inquiry.tenants);
-        let identity = |url: &str| {
-            connectors::database::locate(url)
-                .ok()
-                .map(|own| own.identity)
-        };
+        let identity = |url: &str| inquiry.engines.locate(url).ok().map(|own| own.identity);
         for record in requests
             .iter()
             .flat_map(|request| request.unfinished(identities))

@@ -178,7 +178,8 @@ impl<'a> Forwarding<'a> {
         let parcel = self.parcels.entry(addressee.home.clone());
         let parcel = parcel.or_insert_with(|| Parcel {
             // The time matters only if the clock has gone back, so a damaged store is no reason to leave the entry out.
-            newest_ms: History::read(&home).map_or(0, |history| history.newest_ms),
+            newest_ms: History::read(&home, before.stored.engines)
+                .map_or(0, |history| history.newest_ms),
             home,
             entries: Vec::new(),
         });

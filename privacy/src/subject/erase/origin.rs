@@ -12,7 +12,7 @@ use snapshot::{
     open::OpenSnapshot,
 };
 use store::Store;
-use tables::database::{Description, Location};
+use tables::database::{Description, Engines, Location};
 
 use super::list::{Entry, source_tag, tag};
 use crate::{
@@ -47,17 +47,17 @@ struct ExportedSource {
 }
 
 impl History {
-    pub(super) fn read(home: &Home) -> Result<Self, PrivacyError> {
-        let maps = StoredMap::all(home)?;
+    pub(super) fn read(home: &Home, engines: &'static dyn Engines) -> Result<Self, PrivacyError> {
+        let maps = StoredMap::all(home, engines)?;
         let maps = maps
             .iter()
-            .filter_map(|map| connectors::database::locate(&map.database).ok());
+            .filter_map(|map| engines.locate(&map.database).ok());
         let mut history = Self {
             newest_ms: 0,
             sources: Vec::new(),
             maps: maps.collect(),
         };
-        history.add_snapshots(home).map_err(|cause| {
+        history.add_snapshots(home, engines).map_err(|cause| {
             failure(
                 format!("cannot list the snapshots of this home: {cause}"),
                 "nothing was erased; check the home with `souverain list`",
@@ -98,7 +98,7 @@ impl History {
         }
     }
 
-    fn add_snapshots(&mut self, home: &Home) -> Result<(), CatalogError> {
+    fn add_snapshots(&mut self, home: &Home, engines: &dyn Engines) -> Result<(), CatalogError> {
         let store = Store::open_read(home.path(), "erase a person")?;
         for (root, record) in catalog::snapshots(&store)? {
             // Imported snapshots have no ids.
@@ -109,7 +109,8 @@ impl History {
                     tag: position_tag(&root.to_bytes(), index),
                     name,
                     location: catalog::source_location(&store, id)?,
-                    argument: connectors::source_argument(&store, id)?,
+                    argument: catalog::source_identity(&store, id)?
+                        .and_then(|identity| engines.address(&identity)),
                 });
             }
         }

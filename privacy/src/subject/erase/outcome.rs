@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::StoredDatabase;
 use jiff::Timestamp;
 use snapshot::{erased::RowChanges, progress::Progress};
 use tables::database::{Database, Scan};
@@ -57,7 +56,7 @@ impl Outcome {
     /// Plans the erasure of persons from their own database.
     pub(super) fn erase(
         &mut self,
-        database: &mut StoredDatabase<'_>,
+        database: &mut dyn Database,
         rules: &Rules,
         (person, time_ms): (&Person, i64),
         progress: &Progress,
@@ -126,7 +125,7 @@ impl Outcome {
     /// Looks for persons who were erased from another database, which can be the same one with a new name or address.
     pub(super) fn compare(
         &mut self,
-        database: &mut StoredDatabase<'_>,
+        database: &mut dyn Database,
         rules: &Rules,
         person: &Person,
         progress: &Progress,
@@ -170,7 +169,7 @@ impl Outcome {
     /// Returns the changed lines of each table, by the name of its stream.
     pub(super) fn changes(
         &self,
-        database: StoredDatabase<'_>,
+        database: &mut dyn Database,
         progress: &Progress,
     ) -> Result<Vec<(String, RowChanges)>, PrivacyError> {
         let schema = Schema::read(database.description())?;
@@ -195,7 +194,7 @@ impl Outcome {
 /// Prepares a search with the map of an erasure. Also returns that map for this schema, and the tables that are not searched, because the export left out the
 /// table that says whose their rows are.
 fn search<'a>(
-    database: &'a mut StoredDatabase<'_>,
+    database: &'a mut dyn Database,
     Rules { map, tables, .. }: &Rules,
     progress: &Progress,
 ) -> Result<(Search<'a>, Map, Vec<usize>), PrivacyError> {

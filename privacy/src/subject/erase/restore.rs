@@ -4,14 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connectors::database::StoredDatabase;
 use jiff::Timestamp;
 use protocol::manifest::SnapshotMeta;
 use snapshot::{
     blocks::Blocks, erased::TableChanges, keys::Identities, open::OpenSnapshot, progress::Progress,
     source::SourceError,
 };
-use tables::database::Database;
+use tables::database::{Database, Engines};
 
 use super::{
     list::{ErasureList, future_warning},
@@ -35,6 +34,7 @@ impl ErasureList {
     /// uncertain whose they are: returns warnings about them.
     pub fn apply(
         &self,
+        engines: &dyn Engines,
         blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
         sources: &[usize],
@@ -45,26 +45,26 @@ impl ErasureList {
             (TableChanges::new(), Vec::new(), &progress.uncounted());
         for &source in sources {
             // Erasures from a database of an unknown engine would look like those from another database.
-            connectors::of(&snapshot.manifest.sources[source].engine).map_err(SourceError::from)?;
+            engines.check(&snapshot.manifest.sources[source].engine)?;
             let (mut outcome, origin) = (Outcome::default(), Origin::of(blocks, snapshot, source));
             let [own, others] =
                 self.groups(snapshot, &origin, identities, &mut outcome.warnings)?;
-            let open = || StoredDatabase::open(blocks, snapshot, source, progress);
+            let open = || engines.open_stored(blocks, snapshot, source, progress);
             if !own.is_empty() {
                 let mut database = open()?;
                 // A later erasure can delete a row that an earlier one left to another tenant.
                 let mut own = Vec::from_iter(own);
                 own.sort_by_key(|(_, (_, time))| *time);
                 for (rules, (person, time)) in own {
-                    outcome.erase(&mut database, &rules, (&person, time), progress)?;
+                    outcome.erase(&mut *database, &rules, (&person, time), progress)?;
                 }
-                let changed = outcome.changes(database, progress)?.into_iter();
+                let changed = outcome.changes(&mut *database, progress)?.into_iter();
                 changes.extend(changed.map(|(table, rows)| ((source as u32, table), rows)));
             }
             let compare = || {
                 let mut database = open()?;
                 others.iter().try_for_each(|(rules, (person, _))| {
-                    outcome.compare(&mut database, rules, person, progress)
+                    outcome.compare(&mut *database, rules, person, progress)
                 })
             };
             // Erasures from other databases must not prevent a restore.

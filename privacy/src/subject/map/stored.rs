@@ -10,7 +10,7 @@ use std::{
 };
 
 use snapshot::{home::Home, progress::Progress};
-use tables::database::Database;
+use tables::database::{Database, Engines};
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Key};
 
 use super::{PersonalTable, SubjectMap, Treatment, propose::propose, table_names, unclassified};
@@ -42,6 +42,7 @@ pub struct StoredMap {
     pub given: Option<String>,
     pub map: Map,
     pub(in crate::subject) text: String,
+    pub(in crate::subject) engines: &'static dyn Engines,
 }
 
 /// Facts about tables that the operator adds to the proposal.
@@ -82,7 +83,10 @@ pub struct Classification {
 }
 
 /// Compares each map of a home with the schema of its database. Changes nothing, and needs no identity.
-pub fn classification(home: &Home) -> Result<Vec<Classification>, PrivacyError> {
+pub fn classification(
+    home: &Home,
+    engines: &'static dyn Engines,
+) -> Result<Vec<Classification>, PrivacyError> {
     let start = |stored: StoredMap| {
         let (sender, receiver) = crossbeam_channel::bounded(1);
         let copy = stored.clone();
@@ -90,7 +94,10 @@ pub fn classification(home: &Home) -> Result<Vec<Classification>, PrivacyError> 
         thread::spawn(move || sender.send(copy.classify().map_err(|error| with_causes(&error))));
         (stored, receiver)
     };
-    let running: Vec<_> = StoredMap::all(home)?.into_iter().map(start).collect();
+    let running: Vec<_> = StoredMap::all(home, engines)?
+        .into_iter()
+        .map(start)
+        .collect();
     let deadline = Instant::now() + SCHEMA_WAIT;
     let results = running.into_iter().map(|(stored, receiver)| {
         let late = |_| {
@@ -115,7 +122,7 @@ pub fn classification(home: &Home) -> Result<Vec<Classification>, PrivacyError> 
 
 impl StoredMap {
     /// Returns the maps of a home, by the names of their files.
-    pub fn all(home: &Home) -> Result<Vec<Self>, PrivacyError> {
+    pub fn all(home: &Home, engines: &'static dyn Engines) -> Result<Vec<Self>, PrivacyError> {
         let directory = folder::path(home, "");
         let listed = fs::read_dir(&directory)
             .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
@@ -130,32 +137,36 @@ impl StoredMap {
         paths.sort();
         paths
             .into_iter()
-            .map(|path| Self::parse(read_file(&path)?, path))
+            .map(|path| Self::parse(read_file(&path)?, path, engines))
             .collect()
     }
 
-    /// Returns the map of the database with this [identity](Location::identity), if the home has one.
-    pub fn find(home: &Home, identity: &[u8]) -> Result<Option<Self>, PrivacyError> {
+    /// Returns the map of the database with this [identity](tables::database::Location::identity), if the home has one.
+    pub fn find(
+        home: &Home,
+        engines: &'static dyn Engines,
+        identity: &[u8],
+    ) -> Result<Option<Self>, PrivacyError> {
         let is_same = |stored: &Self| {
-            connectors::database::locate(&stored.database).is_ok_and(|own| own.identity == identity)
+            engines
+                .locate(&stored.database)
+                .is_ok_and(|own| own.identity == identity)
         };
-        Ok(Self::all(home)?.into_iter().find(is_same))
+        Ok(Self::all(home, engines)?.into_iter().find(is_same))
     }
 
     /// Creates the map of a database, or adds rules for its unclassified tables. Keeps all other lines of the file.
     pub fn update(
         home: &Home,
+        engines: &'static dyn Engines,
         url: &str,
         decisions: &Decisions,
     ) -> Result<MapUpdate, PrivacyError> {
-        let location = connectors::database::locate(url)?;
-        let mut input = Input::new(
-            connectors::open_database(url.as_ref())?,
-            &Progress::default(),
-        );
+        let location = engines.locate(url)?;
+        let mut input = Input::new(engines.open(url)?, &Progress::default());
         let schema = Schema::read(input.database.description())?;
         let lock = folder::lock(home)?;
-        let mut stored = match Self::find(home, &location.identity)? {
+        let mut stored = match Self::find(home, engines, &location.identity)? {
             Some(stored) => stored,
             None => {
                 let text = format!(
@@ -165,6 +176,7 @@ impl StoredMap {
                 Self::parse(
                     text,
                     free_path(home, &input.database.description().source.name),
+                    engines,
                 )?
             }
         };
@@ -189,7 +201,7 @@ impl StoredMap {
         }
         let others = proposal.not_personal.into_iter().chain(proposal.framework);
         added.extend(others.map(|name| (name, NOT_PERSONAL.to_owned())));
-        let stored = Self::parse(text, stored.path)?;
+        let stored = Self::parse(text, stored.path, engines)?;
         stored.resolve(&schema)?;
         lock.write(&stored.path, stored.text.as_bytes())?;
         let left = unclassified(&stored.map, &schema);
@@ -212,17 +224,13 @@ impl StoredMap {
 
     /// Opens the database for reading.
     pub fn open(&self) -> Result<Box<dyn Database>, PrivacyError> {
-        connectors::database::locate(&self.database)?;
-        Ok(connectors::open_database(self.address().as_ref())?)
+        self.engines.locate(&self.database)?;
+        Ok(self.engines.open(&self.address())?)
     }
 
     /// Returns the address to connect with. A variable counts only while it names the database of the map.
     pub(in crate::subject) fn address(&self) -> String {
-        let identity = |address: &str| {
-            connectors::database::locate(address)
-                .ok()
-                .map(|own| own.identity)
-        };
+        let identity = |address: &str| self.engines.locate(address).ok().map(|own| own.identity);
         let of_variable = self.map.variable.iter().map(|name| format!("env:{name}"));
         let mut addresses = self.given.iter().cloned().chain(of_variable);
         let same = addresses.find(|address| identity(address) == identity(&self.database));
@@ -231,7 +239,7 @@ impl StoredMap {
 
     /// Adds the name in `env:NAME` to the map, unless it has one.
     fn remember_variable(&mut self, address: &str) -> Result<(), PrivacyError> {
-        let name = connectors::environment::variable(address);
+        let name = self.engines.variable(address);
         if let Some(name) = name.filter(|_| self.map.variable.is_none()) {
             // Keys at the start of the file belong to no table.
             let start = if self.text.starts_with(HEADER) {
@@ -244,7 +252,7 @@ impl StoredMap {
                 start,
                 &format!("variable = {}\n", toml_edit::Value::from(name)),
             );
-            *self = Self::parse(text, self.path.clone())?;
+            *self = Self::parse(text, self.path.clone(), self.engines)?;
         }
         Ok(())
     }
@@ -254,7 +262,11 @@ impl StoredMap {
         SubjectMap::resolve(&self.map, schema)
     }
 
-    fn parse(text: String, path: PathBuf) -> Result<Self, PrivacyError> {
+    fn parse(
+        text: String,
+        path: PathBuf,
+        engines: &'static dyn Engines,
+    ) -> Result<Self, PrivacyError> {
         let map = Map::parse(&text, &path)?;
         let missing = || {
             Problem::new(
@@ -272,6 +284,7 @@ impl StoredMap {
             given: None,
             map,
             text,
+            engines,
         })
     }
 
@@ -360,7 +373,7 @@ impl StoredMap {
     fn edit(&mut self, change: impl FnOnce(&mut DocumentMut)) -> Result<(), PrivacyError> {
         let mut document: DocumentMut = self.text.parse().expect("the text was parsed as a map");
         change(&mut document);
-        *self = Self::parse(document.to_string(), self.path.clone())?;
+        *self = Self::parse(document.to_string(), self.path.clone(), self.engines)?;
         Ok(())
     }
 }

@@ -1,3 +1,4 @@
+use connectors::AllEngines;
 use rusqlite::Connection;
 use snapshot::home::{Home, InitOptions};
 
@@ -14,6 +15,7 @@ fn proposal(schema: &str) -> String {
         .unwrap();
     let update = StoredMap::update(
         &home,
+        &AllEngines,
         &format!("sqlite:{}", file.display()),
         &Decisions::default(),
     )
@@ -92,7 +94,7 @@ fn proposes_no_link_that_would_erase_the_rows_of_others() {
 fn classification_compares_each_map_with_the_live_schema() {
     let directory = tempfile::tempdir().unwrap();
     let home = Home::init(&directory.path().join("home"), &InitOptions::default()).unwrap();
-    assert!(classification(&home).unwrap().is_empty());
+    assert!(classification(&home, &AllEngines).unwrap().is_empty());
     let file = directory.path().join("app.sqlite");
     let database = Connection::open(&file).unwrap();
     database
@@ -100,6 +102,7 @@ fn classification_compares_each_map_with_the_live_schema() {
         .unwrap();
     StoredMap::update(
         &home,
+        &AllEngines,
         &format!("sqlite:{}", file.display()),
         &Decisions::default(),
     )
@@ -107,7 +110,7 @@ fn classification_compares_each_map_with_the_live_schema() {
     database
         .execute_batch("CREATE TABLE notes (user_id); CREATE TABLE jobs (state)")
         .unwrap();
-    let found = classification(&home).unwrap().remove(0);
+    let found = classification(&home, &AllEngines).unwrap().remove(0);
     assert_eq!(
         (found.tables, found.proposed),
         (3, vec!["notes".to_owned()])
@@ -115,7 +118,7 @@ fn classification_compares_each_map_with_the_live_schema() {
     assert_eq!(found.unclassified.unwrap(), ["jobs", "notes"]);
     std::fs::remove_file(&file).unwrap();
     assert!(
-        classification(&home)
+        classification(&home, &AllEngines)
             .unwrap()
             .remove(0)
             .unclassified

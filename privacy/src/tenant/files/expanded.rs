@@ -104,7 +104,7 @@ impl FileClaims {
         };
         let mut problems = Vec::new();
         for tree in trees {
-            if let Tree::Live(root) = tree
+            if let Tree::Live(root, _) = tree
                 && let Err(cause) = fs::read_dir(root)
             {
                 problems.push(SourceError::unreadable(root)(cause).into());
@@ -148,7 +148,7 @@ impl FileClaims {
         trees: &[Tree<'_>],
     ) -> Option<PrivacyError> {
         all.iter().for_each(|id| self.ids.insert(id));
-        let mut on_disks = trees.iter().filter(|tree| matches!(tree, Tree::Live(_)));
+        let mut on_disks = trees.iter().filter(|tree| matches!(tree, Tree::Live(..)));
         on_disks.find_map(|tree| {
             let mut ids = tried.iter().take(COMPARED_TENANTS_MAX);
             ids.find_map(|id| self.overlap_of(id, tree, trees))

@@ -14,13 +14,6 @@ use std::{
     str::FromStr,
 };
 
-use connectors::{
-    SourceOptions,
-    files::{
-        selection::{FileRules, PathList},
-        source::BucketSource,
-    },
-};
 use protocol::{
     manifest::{SourceMeta, WarningKind},
     paths::PathKind,
@@ -107,7 +100,6 @@ impl<'a> TenantSource<'a> {
         &mut self,
         trees: &[Tree<'a>],
         claims: &FileClaims,
-        options: &SourceOptions,
     ) -> Result<SelectedFiles<'a>, PrivacyError> {
         let mut selected = SelectedFiles::default();
         for tree in trees {
@@ -122,28 +114,11 @@ impl<'a> TenantSource<'a> {
                 }
                 continue;
             }
-            let list: Vec<u8> = found
-                .iter()
-                .flat_map(|path| path.as_os_str().as_bytes().iter().chain(&[0]))
-                .copied()
-                .collect();
-            let (files, index) = (
-                FileRules {
-                    only: Some(PathList::parse(&list)),
-                    ..options.files.clone()
-                },
-                selected.sources.len() as u32 + 1,
-            );
-            let options = SourceOptions {
-                files,
-                ..options.clone()
-            };
+            let index = selected.sources.len() as u32 + 1;
             let inner: Box<dyn Source + 'a> = match tree {
-                Tree::Live(root) => {
-                    connectors::open_source(Path::new(".").join(root).as_os_str(), index, &options)?
-                }
-                Tree::Bucket(tree) => Box::new(BucketSource::new(tree.clone(), index, &options)?),
-                Tree::Stored(tree) => Box::new(tree.clone().select(options.files, index)),
+                Tree::Live(root, disk) => disk.source(root, &found, index)?,
+                Tree::Bucket(tree) => tree.source(&found, index)?,
+                Tree::Stored(tree) => tree.source(Some(&found), index),
             };
             selected.sources.push(Box::new(TenantFiles {
                 inner,

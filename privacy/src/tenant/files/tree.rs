@@ -9,26 +9,26 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use connectors::files::{bucket::BucketTree, source::StoredTree};
 use globset::{GlobBuilder, GlobMatcher};
 use protocol::paths::PathKind;
 use snapshot::source::SourceError;
 
 use super::{FileDigest, FileDigests, FilePattern, SPECIAL, Wanted, covers, is_inside, normal};
+use crate::files::{BucketFiles, DiskFiles, StoredFiles};
 
 /// Directory with the files of all tenants.
 #[derive(Debug)]
 pub enum Tree<'a> {
-    Live(PathBuf),
-    Bucket(BucketTree),
-    Stored(Box<StoredTree<'a>>),
+    Live(PathBuf, Box<dyn DiskFiles>),
+    Bucket(Box<dyn BucketFiles>),
+    Stored(Box<dyn StoredFiles + 'a>),
 }
 
 impl Tree<'_> {
     /// Returns a path or a pattern relative to the tree, if it begins with the path of the tree. A snapshot knows only the name.
     fn below<'p>(&self, path: &'p Path) -> Option<&'p Path> {
         let is_root = |start: &&Path| match self {
-            Self::Live(root) => std::path::absolute(start)
+            Self::Live(root, _) => std::path::absolute(start)
                 .is_ok_and(|start| std::path::absolute(root).is_ok_and(|root| root == start)),
             Self::Bucket(tree) => *start == Path::new(tree.url()),
             Self::Stored(tree) => start.file_name() == Some(OsStr::new(tree.name())),
@@ -39,7 +39,7 @@ impl Tree<'_> {
 
     pub(super) fn name(&self) -> String {
         match self {
-            Self::Live(root) => root.display().to_string(),
+            Self::Live(root, _) => root.display().to_string(),
             Self::Bucket(tree) => tree.url().to_owned(),
             Self::Stored(tree) => tree.name().to_owned(),
         }
@@ -79,7 +79,7 @@ impl Tree<'_> {
             }
         };
         match self {
-            Self::Live(root) => {
+            Self::Live(root, _) => {
                 let mut pending = Vec::from_iter(paths.iter().cloned());
                 // The export itself reports what has vanished or is unreadable.
                 while let Some(path) = pending.pop() {
@@ -99,9 +99,7 @@ impl Tree<'_> {
             Self::Bucket(tree) => paths
                 .iter()
                 .try_for_each(|path| tree.visit(path, &mut offer)),
-            Self::Stored(tree) => tree.list(|path, entry| {
-                offer(Path::new(OsStr::from_bytes(path)), entry.entry.kind);
-            }),
+            Self::Stored(tree) => tree.list(&mut offer),
         }
     }
 
@@ -112,7 +110,7 @@ impl Tree<'_> {
         paths: &BTreeSet<PathBuf>,
     ) -> Result<FileDigests, SourceError> {
         let mut digests = FileDigests::new();
-        if let Self::Live(root) = self {
+        if let Self::Live(root, _) = self {
             for path in paths {
                 if let Ok(found) = root.join(path).symlink_metadata() {
                     add_digests(root, path, &found, &mut digests);
@@ -136,7 +134,7 @@ impl Tree<'_> {
             return Ok(found);
         }
         match self {
-            Self::Live(root) => {
+            Self::Live(root, _) => {
                 // A row that names a directory must not bring in the files of others.
                 let is_file = |path: &&PathBuf| {
                     root.join(path)
@@ -153,7 +151,7 @@ impl Tree<'_> {
                     found.extend(tree.has_file(path)?.then(|| path.clone()));
                 }
                 for glob in &wanted.globs {
-                    tree.visit(&glob.fixed_start(), |path, kind| {
+                    tree.visit(&glob.fixed_start(), &mut |path, kind| {
                         // A bucket has no symbolic links, which alone are refused.
                         if matches!(glob.selects(path, kind), Ok(true)) {
                             found.insert(path.to_owned());
@@ -161,12 +159,11 @@ impl Tree<'_> {
                     })?;
                 }
             }
-            Self::Stored(tree) => tree.list(|path, entry| {
-                let path = Path::new(OsStr::from_bytes(path));
-                let is_file = matches!(entry.entry.kind, PathKind::File | PathKind::HardLink);
+            Self::Stored(tree) => tree.list(&mut |path, kind| {
+                let is_file = matches!(kind, PathKind::File | PathKind::HardLink);
                 if (is_file && wanted.files.contains_key(path))
                     || wanted.globs.iter().any(|glob| {
-                        glob.selects(path, entry.entry.kind)
+                        glob.selects(path, kind)
                             .map_err(|error| refusal = Some(error))
                             == Ok(true)
                     })
@@ -184,7 +181,7 @@ impl Tree<'_> {
         file: &Path,
         found: &mut BTreeSet<PathBuf>,
     ) -> Result<(), SourceError> {
-        let Self::Live(root) = self else {
+        let Self::Live(root, _) = self else {
             return Ok(());
         };
         let failed = |path: &Path, cause| SourceError::Io {
