@@ -1,38 +1,40 @@
-//! Parts of a `CREATE TABLE` statement, in the form that `SHOW CREATE TABLE` prints.
+//! A table in the form that `SHOW CREATE TABLE` prints, as parts that an export or an import can change.
 
 use protocol::manifest::{Column, ForeignKey, TableKeys};
-use tables::sql::{Cursor, Token, TokenKind};
+use tables::sql::{self, ClauseKind, Cursor, Element, ElementKind, Grammar, Token, span};
 
 use super::{
     column::{INVISIBLE, Kind},
-    lexer::{span, tokens},
+    lexer::tokens,
     literal::quote,
 };
 
-/// Words that end the type or the default of a column.
-const CLAUSES: [&str; 21] = [
-    "AS",
-    "AUTO_INCREMENT",
-    "CHARACTER",
-    "CHECK",
-    "COLLATE",
-    "COLUMN_FORMAT",
-    "COMMENT",
-    "COMPRESSED",
-    "DEFAULT",
-    "GENERATED",
-    "INVISIBLE",
-    "NOT",
-    "NULL",
-    "ON",
-    "PRIMARY",
-    "REF_SYSTEM_ID",
-    "SRID",
-    "STORAGE",
-    "UNIQUE",
-    "WITH",
-    "WITHOUT",
-];
+pub(crate) const GRAMMAR: Grammar = Grammar {
+    clauses: &[
+        "AS",
+        "AUTO_INCREMENT",
+        "CHARACTER",
+        "CHECK",
+        "COLLATE",
+        "COLUMN_FORMAT",
+        "COMMENT",
+        "COMPRESSED",
+        "DEFAULT",
+        "GENERATED",
+        "INVISIBLE",
+        "NOT",
+        "NULL",
+        "ON",
+        "PRIMARY",
+        "REF_SYSTEM_ID",
+        "SRID",
+        "STORAGE",
+        "UNIQUE",
+        "WITH",
+        "WITHOUT",
+    ],
+    has_inline_indexes: true,
+};
 /// Engines whose rows are on another server, or in any file of this one.
 const REMOTE_ENGINES: [&str; 6] = ["connect", "federated", "oqgraph", "s3", "sphinx", "spider"];
 
@@ -47,39 +49,33 @@ pub(crate) struct Definition {
 /// Column, key or constraint.
 #[derive(Clone, Debug)]
 pub(crate) struct Item {
-    pub(crate) kind: ItemKind,
+    pub(crate) kind: ElementKind,
     /// Name of a column or a constraint.
     pub(crate) name: Option<String>,
     /// SQL after that name. Of a key, all of its SQL.
     pub(crate) sql: String,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ItemKind {
-    Column,
-    Primary,
-    Unique,
-    Index,
-    /// A full-text, spatial or vector index.
-    SpecialIndex,
-    Foreign,
-    Check,
-    Period,
-}
-
 impl Definition {
     /// Parses a statement without its `;`.
     pub(crate) fn parse(sql: &str) -> Option<Self> {
         let tokens = tokens(sql);
-        let mut cursor = Cursor(&tokens);
-        let name = cursor.take("CREATE TABLE").then(|| cursor.next())??;
-        let items = Cursor(cursor.group()?).items().into_iter();
+        let sql::Definition::Table(table) = sql::Definition::parse(&GRAMMAR, &tokens) else {
+            return None;
+        };
+        // A name with a database would reach beyond the target.
+        if table.name.namespace.is_some() {
+            return None;
+        }
+        let item = |element: Element<'_>| Item {
+            kind: element.kind,
+            name: element.name.map(|name| name.text.clone()),
+            sql: sql[span(element.body)].to_owned(),
+        };
         Some(Self {
-            name: name.text.clone(),
-            items: items
-                .map(|item| Item::parse(sql, item))
-                .collect::<Option<_>>()?,
-            options: sql[span(cursor.0)].to_owned(),
+            name: table.name.own.to_owned(),
+            items: table.elements()?.into_iter().map(item).collect(),
+            options: sql[span(table.options)].to_owned(),
         })
     }
 
@@ -126,13 +122,13 @@ impl Definition {
         self.option("ENGINE").as_deref() == Some("mrg_myisam")
     }
 
-    pub(crate) fn all(&self, kind: ItemKind) -> impl Iterator<Item = &Item> {
+    pub(crate) fn all(&self, kind: ElementKind) -> impl Iterator<Item = &Item> {
         self.items.iter().filter(move |item| item.kind == kind)
     }
 
     /// Returns the columns without their collations. The generated ones come last.
     pub(crate) fn columns(&self) -> Vec<Column> {
-        let mut columns = Vec::from_iter(self.all(ItemKind::Column).map(Item::column));
+        let mut columns = Vec::from_iter(self.all(ElementKind::Column).map(Item::column));
         columns.sort_by_key(|column| column.generated.is_some());
         columns
     }
@@ -140,41 +136,14 @@ impl Definition {
     pub(crate) fn keys(&self) -> TableKeys {
         let keys = |kind| self.all(kind).filter_map(Item::key_columns);
         TableKeys {
-            primary: keys(ItemKind::Primary).next().unwrap_or_default(),
-            unique: keys(ItemKind::Unique).collect(),
+            primary: keys(ElementKind::Primary).next().unwrap_or_default(),
+            unique: keys(ElementKind::Unique).collect(),
             foreign: self.items.iter().filter_map(Item::foreign_key).collect(),
         }
     }
 }
 
 impl Item {
-    fn parse(sql: &str, tokens: &[Token]) -> Option<Self> {
-        let (mut cursor, mut name) = (Cursor(tokens), None);
-        if cursor.take("CONSTRAINT") {
-            name = cursor.next();
-        }
-        let first = cursor.0.first()?;
-        let word = (first.kind == TokenKind::Word).then(|| first.text.to_ascii_uppercase());
-        let kind = match word.as_deref().unwrap_or_default() {
-            "PRIMARY" => ItemKind::Primary,
-            "UNIQUE" => ItemKind::Unique,
-            "KEY" | "INDEX" => ItemKind::Index,
-            "FULLTEXT" | "SPATIAL" | "VECTOR" => ItemKind::SpecialIndex,
-            "FOREIGN" => ItemKind::Foreign,
-            "CHECK" => ItemKind::Check,
-            "PERIOD" => ItemKind::Period,
-            _ => {
-                name = cursor.next();
-                ItemKind::Column
-            }
-        };
-        Some(Self {
-            kind,
-            name: name.map(|name| name.text.clone()),
-            sql: sql[span(cursor.0)].to_owned(),
-        })
-    }
-
     /// Returns true if the item has these keywords outside of parentheses, such as `ON UPDATE`.
     pub(crate) fn has(&self, words: &str) -> bool {
         Cursor(&tokens(&self.sql)).find(words)
@@ -184,51 +153,62 @@ impl Item {
     pub(crate) fn column(&self) -> Column {
         let tokens = tokens(&self.sql);
         let text = |tokens: &[Token]| self.sql[span(tokens)].to_owned();
-        let after = |words: &str| {
-            let mut cursor = Cursor(&tokens);
-            cursor.find(words).then_some(cursor)
-        };
-        let declared = clause(&tokens);
-        let mut native_type = text(declared);
-        let is_label = |token: &&Token| token.kind == TokenKind::Literal;
-        let labels = declared.iter().filter(is_label).map(|t| t.text.clone());
-        let labels = (Kind::of(&native_type) == Kind::Enum).then(|| labels.collect());
-        // MariaDB stores JSON as text.
-        if native_type == "longtext"
-            && after("CHECK ( json_valid (").is_some_and(|c| c.0.len() == 3)
-        {
-            native_type = "json".to_owned();
-        }
-        native_type.extend(after("INVISIBLE").map(|_| INVISIBLE));
-        let default = after("DEFAULT").map(|cursor| text(clause(cursor.0)));
-        Column {
+        let element = Element::unnamed_column(&GRAMMAR, &tokens);
+        let declared = element.declared_type();
+        let mut column = Column {
             name: self.name.clone().unwrap_or_default(),
-            native_type,
-            required: after("NOT NULL").is_some(),
-            default: default.filter(|default| default != "NULL"),
-            generated: after("AS").map(|mut c| text(c.group().unwrap_or_else(|| clause(c.0)))),
-            identity: after("AUTO_INCREMENT").map(|_| "by default".to_owned()),
-            collation: None,
-            labels: labels.unwrap_or_default(),
+            native_type: text(declared),
+            ..Column::default()
+        };
+        if Kind::of(&column.native_type) == Kind::Enum {
+            let labels = declared.iter().filter(|token| token.is_literal());
+            column.labels = labels.map(|label| label.text.clone()).collect();
         }
+        let mut is_invisible = false;
+        for clause in element.clauses() {
+            match clause.kind {
+                ClauseKind::NotNull => column.required = true,
+                ClauseKind::Default(value) => {
+                    column.default = Some(text(value)).filter(|sql| sql != "NULL")
+                }
+                ClauseKind::Generated(value) => {
+                    column.generated = Some(text(Cursor(value).group().unwrap_or(value)))
+                }
+                // MariaDB stores JSON as text.
+                ClauseKind::Check([call, _, _, _])
+                    if call.is("json_valid") && column.native_type == "longtext" =>
+                {
+                    column.native_type = "json".to_owned()
+                }
+                _ if clause.tokens[0].is("AUTO_INCREMENT") => {
+                    column.identity = Some("by default".to_owned())
+                }
+                _ => is_invisible |= clause.tokens[0].is("INVISIBLE"),
+            }
+        }
+        column.native_type.extend(is_invisible.then_some(INVISIBLE));
+        column
     }
 
     /// Returns the columns of a key, or `None` if it has an expression or a period.
     pub(crate) fn key_columns(&self) -> Option<Vec<String>> {
         let tokens = tokens(&self.sql);
-        let start = tokens.iter().position(|token| token.is("("))?;
-        names(&mut Cursor(&tokens[start..]))
+        let key = Element::parse(&GRAMMAR, &tokens)?.key()?;
+        key.columns().filter(|_| !key.is_temporal())
     }
 
     /// Returns a foreign key, unless it refers to another database.
     pub(crate) fn foreign_key(&self) -> Option<ForeignKey> {
-        let tokens = (self.kind == ItemKind::Foreign).then(|| tokens(&self.sql))?;
-        let mut cursor = Cursor(&tokens);
-        cursor.find("REFERENCES");
-        Some(ForeignKey {
-            columns: self.key_columns()?,
-            table: cursor.next()?.text.clone(),
-            references: names(&mut cursor)?,
+        let tokens = (self.kind == ElementKind::Foreign).then(|| tokens(&self.sql))?;
+        let ClauseKind::Foreign(reference) =
+            Element::parse(&GRAMMAR, &tokens)?.clauses().next()?.kind
+        else {
+            return None;
+        };
+        reference.table.namespace.is_none().then_some(ForeignKey {
+            columns: reference.key.columns()?,
+            table: reference.table.own.to_owned(),
+            references: reference.target?.columns()?,
         })
     }
 }
@@ -237,7 +217,7 @@ impl std::fmt::Display for Item {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match (&self.name, self.kind) {
             (None, _) => f.write_str(&self.sql),
-            (Some(name), ItemKind::Column) => write!(f, "{} {}", quote(name), self.sql),
+            (Some(name), ElementKind::Column) => write!(f, "{} {}", quote(name), self.sql),
             (Some(name), _) => write!(f, "CONSTRAINT {} {}", quote(name), self.sql),
         }
     }
@@ -245,12 +225,7 @@ impl std::fmt::Display for Item {
 
 /// Returns the type or the default with which the tokens of a column begin.
 pub(crate) fn clause(tokens: &[Token]) -> &[Token] {
-    let mut cursor = Cursor(tokens);
-    cursor.skip();
-    while (cursor.0.first()).is_some_and(|token| !CLAUSES.iter().any(|word| token.is(word))) {
-        cursor.skip();
-    }
-    &tokens[..tokens.len() - cursor.0.len()]
+    GRAMMAR.value(&mut Cursor(tokens))
 }
 
 /// Returns the word that follows some keywords outside of parentheses, in lower case. Skips `=`.
@@ -260,16 +235,4 @@ pub(crate) fn word_after(sql: &str, words: &str) -> Option<String> {
     cursor.find(words);
     cursor.take("=");
     Some(cursor.next()?.text.to_lowercase())
-}
-
-fn names(cursor: &mut Cursor<'_>) -> Option<Vec<String>> {
-    let name = |part: &[Token]| {
-        let first = part.first()?;
-        (!first.is("(") && !Cursor(part).find("WITHOUT")).then(|| first.text.clone())
-    };
-    Cursor(cursor.group()?)
-        .items()
-        .into_iter()
-        .map(name)
-        .collect()
 }

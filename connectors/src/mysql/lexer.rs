@@ -1,8 +1,6 @@
 //! Splits the SQL of MySQL into tokens, as a server does in its default mode.
 
-use std::ops::Range;
-
-use tables::sql::{FirstToken, Token, TokenKind};
+use tables::sql::{FirstToken, Token, TokenKind, span};
 
 use super::literal::{put_unescaped, quoted_len};
 
@@ -58,12 +56,6 @@ pub(crate) fn with_comments(sql: &str) -> impl Iterator<Item = Token> {
 /// Returns the tokens of a text, without its comments.
 pub(crate) fn tokens(sql: &str) -> Vec<Token> {
     Vec::from_iter(with_comments(sql).filter(|token| token.kind != TokenKind::Comment))
-}
-
-/// Returns the part of a text from the first of some tokens to the last.
-pub(crate) fn span(tokens: &[Token]) -> Range<usize> {
-    let ends = tokens.first().zip(tokens.last());
-    ends.map_or(0..0, |(first, last)| first.span.start..last.span.end)
 }
 
 /// Replaces parts of a text. At each token, `edit` gets the earlier tokens and the rest, and can return a number of tokens with

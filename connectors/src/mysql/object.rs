@@ -2,10 +2,10 @@
 
 use std::{fmt, ops::Range};
 
-use tables::sql::Cursor;
+use tables::sql::{Cursor, span};
 
 use super::{
-    lexer::{rewrite, span, tokens},
+    lexer::{rewrite, tokens},
     literal::{quote, string},
     script,
 };

@@ -5,10 +5,10 @@
 
 use std::collections::HashSet;
 
-use tables::sql::{Cursor, Token, TokenKind};
+use tables::sql::{Cursor, ElementKind, Token, TokenKind};
 
 use super::{
-    definition::{Definition, ItemKind, word_after},
+    definition::{Definition, word_after},
     lexer::tokens,
 };
 
@@ -80,7 +80,7 @@ impl OldCollation {
 
     fn note_columns(&mut self, table: &Definition) {
         let default = table.option("COLLATE");
-        for column in table.all(ItemKind::Column) {
+        for column in table.all(ElementKind::Column) {
             let inherited = default.as_deref().filter(|_| !column.has("CHARACTER SET"));
             if word_after(&column.sql, "COLLATE").as_deref().or(inherited) == Some("utf8mb4_bin") {
                 self.binary_columns

@@ -43,7 +43,6 @@ use crate::{
     PrivacyError, Problem,
     anonymity::Study,
     domain::DomainKey,
-    files::StoredFiles,
     leak::LeakSummary,
     map::Role,
     model::Model,

@@ -1,7 +1,5 @@
 //! Refuses tables whose columns are named by identifiers, as in a CSV file without a header. No rule can mask a name.
 
-use protocol::manifest::Engine;
-use snapshot::source::SourceError;
 use tables::database::Description;
 
 use super::{Kind, column_name::ColumnName, find, personal_names::is_only_a_name};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, ops::Range};
 
-use tables::sql::{self, TokenKind};
+use tables::sql::TokenKind;
 
 use super::{Drafter, leaks::Findings};
 use crate::{

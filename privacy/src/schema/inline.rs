@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use tables::{
     rows::RowSyntax,
-    sql::{self, Token, TokenKind},
+    sql::{Token, TokenKind},
 };
 
 use super::script::{Cursor, Statement, span};

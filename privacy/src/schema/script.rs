@@ -10,7 +10,7 @@ use std::{
 use tables::{
     database::Description,
     rows::RowSyntax,
-    sql::{self, Token, TokenKind},
+    sql::{Token, TokenKind},
 };
 
 pub(crate) use tables::sql::Cursor;

@@ -2,8 +2,11 @@
 
 use std::collections::HashMap;
 
-use super::{Identity, LeftOut, ReferenceRules};
-use crate::rows::{RowSyntax, TableDescription};
+use super::{Identity, LeftOut};
+use crate::{
+    rows::{RowSyntax, TableDescription},
+    sql::{Name, ReferenceRules},
+};
 
 /// Declarations that the reader of an engine has collected.
 #[derive(Debug)]
@@ -111,6 +114,10 @@ impl Draft {
 
     pub fn find(&self, full_name: &str) -> Option<usize> {
         self.indexes.get(&self.syntax.fold_name(full_name)).copied()
+    }
+
+    pub fn named(&self, name: Name<'_>) -> Option<usize> {
+        self.find(&self.syntax.full_name(name))
     }
 
     /// Adds a table, and returns its index.

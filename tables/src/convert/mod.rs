@@ -28,6 +28,7 @@ pub use self::{
 use crate::{
     database::{Database, Description},
     rows::TableDescription,
+    sql::ReferenceRules,
     values::Type,
 };
 
@@ -153,31 +154,6 @@ pub struct ForeignKey {
     pub references: Vec<usize>,
     pub rules: ReferenceRules,
     pub sql: String,
-}
-
-/// Behaviour of a foreign key.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct ReferenceRules {
-    pub on_delete: Action,
-    pub on_update: Action,
-    /// A transaction can postpone the check to its end.
-    pub is_deferrable: bool,
-    /// The check is at the end of a transaction by default.
-    pub is_deferred: bool,
-    /// A reference must not be partly NULL.
-    pub is_complete: bool,
-}
-
-/// Effect on a row whose referenced row changes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Action {
-    #[default]
-    Refuse,
-    /// Refuses at once, even if the key is deferred.
-    Restrict,
-    Cascade,
-    SetNull,
-    SetDefault,
 }
 
 #[derive(Clone, Debug)]

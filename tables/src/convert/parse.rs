@@ -3,7 +3,7 @@
 use super::{Clock, Constant, Expression, Function, Operator, Wildcard};
 use crate::{
     rows::RowSyntax,
-    sql::{self, Cursor, Token, TokenKind},
+    sql::{Cursor, Token, TokenKind},
     values::{CastBuffer, Type, cast},
 };
 

@@ -9,21 +9,9 @@ use protocol::manifest::{Column, ForeignKey, TableKeys};
 use super::Description;
 use crate::{
     rows::RowSyntax,
-    sql::{self, Cursor, Token, TokenKind},
+    sql::{Change, ClauseKind, Cursor, Definition, Element, Name, Reference, TokenKind, span},
 };
 
-/// Words that end the expression after `DEFAULT`.
-const CLAUSES: [&str; 9] = [
-    "CONSTRAINT",
-    "NOT NULL",
-    "PRIMARY",
-    "UNIQUE",
-    "CHECK",
-    "REFERENCES",
-    "COLLATE",
-    "GENERATED",
-    "AS",
-];
 /// Maximum number of tables from which a table inherits. A hostile schema can have a cycle.
 const ANCESTORS_MAX: usize = 64;
 
@@ -45,7 +33,7 @@ impl Description {
             for span in self.syntax.statements(script).unwrap_or_default() {
                 let mut tokens = self.syntax.tokens(script, span);
                 tokens.retain(|token| token.kind != TokenKind::Comment);
-                schema.statement(script, Cursor(&tokens));
+                schema.add(script, self.syntax.parse(&tokens));
             }
         }
         for table in &mut self.tables {
@@ -71,138 +59,101 @@ struct DeclaredTable {
     is_partition: bool,
 }
 
+impl DeclaredTable {
+    fn add(&mut self, syntax: RowSyntax, script: &str, element: Element<'_>) {
+        let mut column = Column::default();
+        for clause in element.clauses() {
+            match clause.kind {
+                ClauseKind::NotNull => column.required = true,
+                ClauseKind::Default(value) => column.default = Some(script[span(value)].to_owned()),
+                ClauseKind::Primary(key) => self.keys.primary = key.columns().unwrap_or_default(),
+                ClauseKind::Unique(key) => self.keys.unique.extend(key.columns()),
+                ClauseKind::Foreign(reference) => {
+                    self.keys.foreign.extend(foreign_key(syntax, reference))
+                }
+                _ => {}
+            }
+        }
+        self.columns.extend(element.column().map(|name| Column {
+            name: name.to_owned(),
+            ..column
+        }));
+    }
+
+    /// Returns the column with a name. Adds it if the table only inherits it.
+    fn column(&mut self, name: &str) -> &mut Column {
+        let known = self.columns.iter().position(|column| column.name == name);
+        let position = known.unwrap_or_else(|| {
+            self.columns.push(Column {
+                name: name.to_owned(),
+                ..Column::default()
+            });
+            self.columns.len() - 1
+        });
+        &mut self.columns[position]
+    }
+}
+
 impl DeclaredSchema {
-    fn statement(&mut self, script: &str, mut cursor: Cursor<'_>) -> Option<()> {
-        if cursor.take("CREATE TABLE") || cursor.take("CREATE UNLOGGED TABLE") {
-            cursor.take("IF NOT EXISTS");
-            let (name, mut table) = (self.name(&mut cursor)?, DeclaredTable::default());
-            for item in Cursor(cursor.group()?).items() {
-                self.item(script, &mut table, Cursor(item));
+    fn add(&mut self, script: &str, definition: Definition<'_>) -> Option<()> {
+        let syntax = self.syntax;
+        match definition {
+            Definition::Table(declared) => {
+                let parents = declared
+                    .parents()
+                    .into_iter()
+                    .map(|name| syntax.full_name(name));
+                let mut table = DeclaredTable {
+                    parents: parents.collect(),
+                    ..DeclaredTable::default()
+                };
+                for element in declared.elements()? {
+                    table.add(syntax, script, element);
+                }
+                self.tables
+                    .insert(self.key(&syntax.full_name(declared.name)), table);
             }
-            if cursor.take("INHERITS") {
-                let parents = Cursor(cursor.group()?).items().into_iter();
-                (table.parents).extend(parents.filter_map(|item| self.name(&mut Cursor(item))));
+            Definition::Change { table, change } => self.change(script, table, change)?,
+            Definition::Index(index) if index.is_unique && index.condition.is_none() => self
+                .table(index.table)?
+                .keys
+                .unique
+                .extend(index.key.columns()),
+            Definition::Enum { name, labels } => {
+                let labels = labels.iter().map(|label| label.text.clone()).collect();
+                self.enums.insert(syntax.full_name(name), labels);
             }
-            self.tables.insert(self.key(&name), table);
-        } else if cursor.take("ALTER TABLE") {
-            cursor.take("ONLY");
-            let name = self.name(&mut cursor)?;
-            if cursor.take("ATTACH PARTITION") {
-                let key = self.key(&self.name(&mut cursor)?);
-                let partition = self.tables.get_mut(&key)?;
-                (partition.parents, partition.is_partition) = (vec![name], true);
-            } else {
-                let (key, mut table) = self.tables.remove_entry(&self.key(&name))?;
-                self.alter(script, &mut table, cursor);
-                self.tables.insert(key, table);
-            }
-        } else if cursor.take("CREATE UNIQUE INDEX") && cursor.find("ON") {
-            cursor.take("ONLY");
-            let key = self.key(&self.name(&mut cursor)?);
-            if cursor.take("USING") {
-                cursor.next();
-            }
-            let columns = names(&mut cursor).filter(|_| !cursor.find("WHERE"))?;
-            self.tables.get_mut(&key)?.keys.unique.push(columns);
-        } else if cursor.take("CREATE TYPE") {
-            let name = self.name(&mut cursor).filter(|_| cursor.take("AS ENUM"))?;
-            let labels = cursor.group()?.iter();
-            let labels = labels.filter(|token| token.kind == TokenKind::Literal);
-            (self.enums).insert(name, labels.map(|label| label.text.clone()).collect());
+            _ => {}
         }
         Some(())
     }
 
-    fn alter(&self, script: &str, table: &mut DeclaredTable, mut cursor: Cursor<'_>) -> Option<()> {
-        if cursor.take("ADD") {
-            return self.item(script, table, cursor);
-        }
-        let name = cursor.take("ALTER COLUMN").then(|| cursor.next())??;
-        let known = table.columns.iter().position(|c| c.name == name.text);
-        let mut column = known.map_or_else(|| named(name), |at| table.columns.remove(at));
-        self.clauses(script, &mut table.keys, &mut column, cursor);
-        table.columns.push(column);
-        Some(())
-    }
-
-    /// Reads the definition of a column, or constraints of a table.
-    fn item(&self, script: &str, table: &mut DeclaredTable, mut cursor: Cursor<'_>) -> Option<()> {
-        let first = cursor.0.first()?;
-        let starts = ["CONSTRAINT", "PRIMARY", "UNIQUE", "FOREIGN", "CHECK"];
-        if !starts.iter().any(|word| first.is(word)) {
-            let mut column = named(cursor.next()?);
-            self.clauses(script, &mut table.keys, &mut column, cursor);
-            table.columns.push(column);
-            return Some(());
-        }
-        // SQLite needs no comma between constraints.
-        while !cursor.0.is_empty() {
-            if cursor.take("PRIMARY KEY") {
-                table.keys.primary = names(&mut cursor)?;
-            } else if cursor.take("UNIQUE") {
-                cursor.take("NULLS NOT DISTINCT");
-                table.keys.unique.extend(names(&mut cursor));
-            } else if cursor.take("FOREIGN KEY") {
-                let columns = names(&mut cursor).filter(|_| cursor.take("REFERENCES"))?;
-                table
-                    .keys
-                    .foreign
-                    .push(self.reference(columns, &mut cursor)?);
-            } else {
-                cursor.skip();
+    fn change(&mut self, script: &str, name: Name<'_>, change: Change<'_>) -> Option<()> {
+        let syntax = self.syntax;
+        match change {
+            Change::Add(element) => self.table(name)?.add(syntax, script, element),
+            Change::Attach { partition, .. } => {
+                let partition = self.table(partition)?;
+                partition.parents = vec![syntax.full_name(name)];
+                partition.is_partition = true;
+            }
+            Change::SetDefault { column, value } => {
+                self.table(name)?.column(column).default = Some(script[span(value)].to_owned())
+            }
+            Change::SetNotNull { column } => self.table(name)?.column(column).required = true,
+            Change::AddIdentity {
+                column, is_always, ..
+            } => {
+                let when = if is_always { "always" } else { "by default" };
+                self.table(name)?.column(column).identity = Some(when.to_owned());
             }
         }
         Some(())
     }
 
-    /// Reads the clauses in the definition of a column.
-    fn clauses(
-        &self,
-        script: &str,
-        keys: &mut TableKeys,
-        column: &mut Column,
-        mut cursor: Cursor<'_>,
-    ) {
-        let own = vec![column.name.clone()];
-        while !cursor.0.is_empty() {
-            if cursor.take("NOT NULL") {
-                column.required = true;
-            } else if cursor.take("PRIMARY KEY") {
-                keys.primary.clone_from(&own);
-            } else if cursor.take("UNIQUE") {
-                keys.unique.push(own.clone());
-            } else if cursor.take("REFERENCES") {
-                keys.foreign
-                    .extend(self.reference(own.clone(), &mut cursor));
-            } else if cursor.take("GENERATED ALWAYS AS IDENTITY") {
-                column.identity = Some("always".to_owned());
-            } else if cursor.take("GENERATED BY DEFAULT AS IDENTITY") {
-                column.identity = Some("by default".to_owned());
-            } else if cursor.take("ON DELETE SET") || cursor.take("ON UPDATE SET") {
-                cursor.next();
-            } else if cursor.take("DEFAULT") {
-                column.default = expression(script, &mut cursor);
-            } else {
-                cursor.skip();
-            }
-        }
-    }
-
-    fn reference(&self, columns: Vec<String>, cursor: &mut Cursor<'_>) -> Option<ForeignKey> {
-        Some(ForeignKey {
-            columns,
-            table: self.name(cursor)?,
-            references: names(cursor).unwrap_or_default(),
-        })
-    }
-
-    /// Reads the name of a table or a type, and returns it as a manifest writes it.
-    fn name(&self, cursor: &mut Cursor<'_>) -> Option<String> {
-        let first = cursor.next()?.text.clone();
-        if !cursor.take(".") {
-            return Some(first);
-        }
-        Some(self.syntax.table_name(first, cursor.next()?.text.clone()))
+    fn table(&mut self, name: Name<'_>) -> Option<&mut DeclaredTable> {
+        let key = self.key(&self.syntax.full_name(name));
+        self.tables.get_mut(&key)
     }
 
     /// Returns a text that is equal for all spellings of a name.
@@ -229,8 +180,8 @@ impl DeclaredSchema {
             let (key, tokens) = (self.key(&column.name), &column.native_type);
             let tokens = self.syntax.tokens(tokens, 0..tokens.len());
             let mut of_type = Cursor(&tokens);
-            let type_name = self.name(&mut of_type).filter(|_| of_type.0.is_empty());
-            let labels = type_name.and_then(|name| self.enums.get(&name));
+            let type_name = Name::read(&mut of_type).filter(|_| of_type.0.is_empty());
+            let labels = type_name.and_then(|name| self.enums.get(&self.syntax.full_name(name)));
             column.labels = labels.cloned().unwrap_or_default();
             let all = family.iter().flat_map(|table| &table.columns);
             for declared in all.filter(|declared| self.key(&declared.name) == key) {
@@ -254,43 +205,13 @@ impl DeclaredSchema {
     }
 }
 
-fn named(name: &Token) -> Column {
-    Column {
-        name: name.text.clone(),
-        ..Column::default()
-    }
-}
-
-/// Reads names of columns in parentheses. Returns `None` if an expression is among them.
-fn names(cursor: &mut Cursor<'_>) -> Option<Vec<String>> {
-    let name = |item: &[Token]| match item {
-        [word, column] if word.text == "PERIOD" && !column.is("ASC") && !column.is("DESC") => {
-            Some(column.text.clone())
-        }
-        [first, rest @ ..] if first.kind != TokenKind::Symbol => {
-            // A collation, a class of operators or an order can follow.
-            let is_option = |token: &Token| token.kind != TokenKind::Symbol || token.is(".");
-            rest.iter().all(is_option).then(|| first.text.clone())
-        }
-        _ => None,
-    };
-    Cursor(cursor.group()?)
-        .items()
-        .into_iter()
-        .map(name)
-        .collect()
-}
-
-/// Reads the text of a default value.
-fn expression(script: &str, cursor: &mut Cursor<'_>) -> Option<String> {
-    let start = cursor.0.first()?.span.start;
-    let mut end = cursor.skip().last()?.span.end;
-    let has_ended = |cursor: &Cursor<'_>| {
-        let mut ends = CLAUSES.iter().chain(&[";"]);
-        cursor.0.is_empty() || ends.any(|words| { *cursor }.take(words))
-    };
-    while !has_ended(cursor) {
-        end = cursor.skip().last()?.span.end;
-    }
-    Some(script[start..end].to_owned())
+fn foreign_key(syntax: RowSyntax, reference: Reference<'_>) -> Option<ForeignKey> {
+    Some(ForeignKey {
+        columns: reference.key.columns()?,
+        table: syntax.full_name(reference.table),
+        references: reference
+            .target
+            .and_then(|key| key.columns())
+            .unwrap_or_default(),
+    })
 }

@@ -8,7 +8,7 @@ use super::{
     ColumnDetails, ColumnType, Frame, MalformedRow, RowCodec, TableDescription, Value, cell::Cells,
     decode::RowDecoder,
 };
-use crate::sql::{FirstToken, Token};
+use crate::sql::{Definition, FirstToken, Grammar, Name, Token};
 
 /// Syntax of the rows and the schema of a source.
 pub type RowSyntax = &'static dyn Syntax;
@@ -97,6 +97,21 @@ impl dyn Syntax {
         found
     }
 
+    /// Parses the tokens of one statement, which have no comments.
+    #[must_use]
+    pub fn parse<'a>(&self, tokens: &'a [Token]) -> Definition<'a> {
+        Definition::parse(self.features().grammar, tokens)
+    }
+
+    /// Returns a name as a manifest writes it.
+    #[must_use]
+    pub fn full_name(&self, name: Name<'_>) -> String {
+        match name.namespace {
+            Some(namespace) => self.table_name(namespace.to_owned(), name.own.to_owned()),
+            None => name.own.to_owned(),
+        }
+    }
+
     /// Returns the name of a column in quotes.
     #[must_use]
     pub fn quote_name(&self, name: &str) -> String {
@@ -125,6 +140,7 @@ pub struct Features {
     pub is_one_schema: bool,
     /// `CREATE TABLE` contains the indexes, labels, comments and partitions of a table, and code has a definer.
     pub has_inline_definitions: bool,
+    pub grammar: &'static Grammar,
     pub name_quote: &'static str,
     /// Names of tables that differ only in case are equal.
     pub ignores_case: bool,

@@ -1,8 +1,19 @@
-//! Splits the SQL of a schema into tokens.
+//! Tokens of SQL, and the only parser of the statements that define tables.
+//!
+//! Each result borrows its tokens, and so keeps its place in the source.
 
+mod definition;
+mod element;
+mod key;
 pub mod lexer;
 
 use std::ops::Range;
+
+pub use self::{
+    definition::{Change, Definition, Index, Name, Sequence, Table},
+    element::{Clause, ClauseKind, Element, ElementKind, Grammar},
+    key::{Action, Key, Part, Reference, ReferenceRules},
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TokenKind {
@@ -35,8 +46,23 @@ impl Token {
     /// Returns true if the token can be this name.
     #[must_use]
     pub fn names(&self, name: &str) -> bool {
+        self.is_name() && self.text.eq_ignore_ascii_case(name)
+    }
+
+    #[must_use]
+    pub fn is_name(&self) -> bool {
         matches!(self.kind, TokenKind::Word | TokenKind::QuotedName)
-            && self.text.eq_ignore_ascii_case(name)
+    }
+
+    #[must_use]
+    pub fn is_literal(&self) -> bool {
+        self.kind == TokenKind::Literal
+    }
+
+    /// Returns true if the token is one of these keywords or symbols.
+    #[must_use]
+    pub fn is_any(&self, words: &[&str]) -> bool {
+        words.iter().any(|word| self.is(word))
     }
 }
 
@@ -55,6 +81,15 @@ impl<'a> Cursor<'a> {
 
     /// Skips keywords or symbols, which spaces separate, if they come next.
     pub fn take(&mut self, words: &str) -> bool {
+        // Parsers try long lists of keywords, and most differ in their first letter.
+        let initial = |text: &str| text.bytes().next().map(|byte| byte.to_ascii_lowercase());
+        if self
+            .0
+            .first()
+            .is_none_or(|first| initial(&first.text) != initial(words))
+        {
+            return false;
+        }
         let mut after = *self;
         let is_next = words
             .split(' ')
@@ -63,6 +98,17 @@ impl<'a> Cursor<'a> {
             *self = after;
         }
         is_next
+    }
+
+    /// Skips the first of some phrases that comes next.
+    pub fn take_any(&mut self, phrases: &[&str]) -> bool {
+        phrases.iter().any(|words| self.take(words))
+    }
+
+    /// Returns the tokens that were read since an earlier state.
+    #[must_use]
+    pub fn since(self, start: Self) -> &'a [Token] {
+        &start.0[..start.0.len() - self.0.len()]
     }
 
     /// Skips to the end of the next occurrence of keywords outside of parentheses.
@@ -98,12 +144,7 @@ impl<'a> Cursor<'a> {
 
     /// Reads a name that can have a schema. Leaves out the schema `public`.
     pub fn name(&mut self) -> Option<String> {
-        let first = &self.next()?.text;
-        Some(match self.take(".") {
-            true if first == "public" => self.next()?.text.clone(),
-            true => format!("{first}.{}", self.next()?.text),
-            false => first.clone(),
-        })
+        Name::read(self).map(Name::plain)
     }
 
     /// Splits the rest at commas outside of parentheses.
@@ -125,4 +166,11 @@ pub type FirstToken = (Option<TokenKind>, String, usize);
 #[must_use]
 pub fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
+}
+
+/// Returns the part of a text from the first of some tokens to the last.
+#[must_use]
+pub fn span(tokens: &[Token]) -> Range<usize> {
+    let ends = tokens.first().zip(tokens.last());
+    ends.map_or(0..0, |(first, last)| first.span.start..last.span.end)
 }

@@ -13,7 +13,7 @@ use tables::{
         cell::Cells,
         decode::{RowDecoder, size_without},
     },
-    sql::{FirstToken, Token, lexer::common_token},
+    sql::{FirstToken, Grammar, Token, lexer::common_token},
 };
 
 use crate::evaluator::InMemory;
@@ -30,6 +30,7 @@ impl Syntax for Objects {
             has_schemas: false,
             is_one_schema: false,
             has_inline_definitions: false,
+            grammar: &Grammar::STANDARD,
             name_quote: "\"",
             ignores_case: true,
             is_strict: false,

@@ -5,13 +5,13 @@ use std::collections::HashMap;
 use protocol::manifest::Column;
 use tables::{
     rows::TableDescription,
-    sql::{Cursor, TokenKind},
+    sql::{Cursor, ElementKind, TokenKind},
 };
 
 use super::{constants, objects::without_database, show_as_stored, unknown_syntax};
 use crate::mysql::{
     client::Client,
-    definition::{Definition, ItemKind, word_after},
+    definition::{Definition, word_after},
     failure::Failure,
     lexer::{rewrite, with_comments},
     literal::{self, quote},
@@ -65,7 +65,7 @@ impl Table {
         for item in definition
             .items
             .iter_mut()
-            .filter(|item| item.kind == ItemKind::Column)
+            .filter(|item| item.kind == ElementKind::Column)
         {
             item.sql = without_database(&item.sql, database);
             // MySQL prints the collation of the table for each column, and would then take it for the column's own.

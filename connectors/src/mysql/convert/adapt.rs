@@ -1,9 +1,8 @@
 //! Changes a neutral schema where MySQL or MariaDB would refuse it, and lists each difference.
 
 use tables::{
-    convert::{
-        Action, Check, Constant, Expression, ForeignKey, Formula, Function, LeftOut, Schema, Table,
-    },
+    convert::{Check, Constant, Expression, ForeignKey, Formula, Function, LeftOut, Schema, Table},
+    sql::Action,
     values::{DecimalSize, Type},
 };
 

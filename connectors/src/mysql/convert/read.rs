@@ -6,12 +6,12 @@ use snapshot::source::SourceError;
 use tables::{
     convert::{
         Identity, LeftOut, Schema, SchemaReader,
-        draft::{Constraint, Draft, DraftColumn, DraftName, DraftTable, Rule, Term},
+        draft::{Constraint, Draft, DraftColumn, DraftName, DraftTable, Rule},
         parse::SourceDialect,
         statement::Statement,
     },
     database::Database,
-    sql::Cursor,
+    sql::{Cursor, Element, ElementKind, span},
 };
 
 use super::{
@@ -20,8 +20,8 @@ use super::{
 };
 use crate::mysql::{
     column::Kind,
-    definition::{Definition, Item, ItemKind},
-    lexer::{span, tokens},
+    definition::{Definition, GRAMMAR, Item},
+    lexer::tokens,
     literal::quote,
     object::{Context, Object},
     script,
@@ -204,28 +204,32 @@ impl Script {
         }
         (self.items).insert(
             table.name.clone(),
-            table.all(ItemKind::Column).cloned().collect(),
+            table.all(ElementKind::Column).cloned().collect(),
         );
     }
 
     /// Returns `None` for an item that has no neutral form.
     fn item(&mut self, at: usize, item: &Item, sql: &str) -> Option<()> {
         match item.kind {
-            ItemKind::Column => self.column(at, item, sql),
-            ItemKind::Check if item.has("NOT ENFORCED") => return None,
-            ItemKind::Check | ItemKind::Foreign => self.constraint(at, &item.to_string()),
-            ItemKind::Primary | ItemKind::Unique | ItemKind::Index => self.index(at, item, sql)?,
-            ItemKind::SpecialIndex | ItemKind::Period => return None,
+            ElementKind::Column => self.column(at, item, sql),
+            ElementKind::Check if item.has("NOT ENFORCED") => return None,
+            ElementKind::Check | ElementKind::Foreign => self.constraint(at, &item.to_string()),
+            ElementKind::Primary | ElementKind::Unique | ElementKind::Index => {
+                self.index(at, item, sql)?
+            }
+            ElementKind::SpecialIndex | ElementKind::Other => return None,
         }
         Some(())
     }
 
     fn constraint(&mut self, at: usize, sql: &str) {
-        Statement {
-            syntax: SYNTAX,
-            sql,
+        if let Some(element) = Element::parse(&GRAMMAR, &tokens(sql)) {
+            Statement {
+                syntax: SYNTAX,
+                sql,
+            }
+            .add(&mut self.draft, at, element);
         }
-        .add(&mut self.draft, at, Cursor(&tokens(sql)));
     }
 
     fn column(&mut self, at: usize, item: &Item, sql: &str) {
@@ -259,26 +263,17 @@ impl Script {
 
     fn index(&mut self, at: usize, item: &Item, sql: &str) -> Option<()> {
         let tokens = tokens(&item.sql);
-        let start = tokens.iter().position(|token| token.is("("))?;
-        let name = tokens[..start]
-            .last()
-            .filter(|last| !last.is("KEY"))
-            .map(|name| name.text.clone());
-        let (mut terms, mut has_prefix) = (Vec::new(), false);
-        for part in Cursor(Cursor(&tokens[start..]).group()?).items() {
-            let mut cursor = Cursor(part);
-            let mut term = match cursor.skip() {
-                [column] => Term::column(&column.text),
-                expression => Term {
-                    text: item.sql[span(expression)].to_owned(),
-                    ..Term::default()
-                },
-            };
-            has_prefix |= cursor.group().is_some();
-            term.is_descending = cursor.take("DESC");
-            terms.push(cursor.0.is_empty().then_some(term)?);
+        let key = Element::parse(&GRAMMAR, &tokens)?
+            .key()
+            .filter(|key| !key.is_temporal())?;
+        let name = key.name.map(str::to_owned);
+        let terms = Statement {
+            syntax: SYNTAX,
+            sql: &item.sql,
         }
-        if has_prefix && item.kind != ItemKind::Index {
+        .terms(&key);
+        let has_prefix = key.parts.iter().any(|part| part.prefix.is_some());
+        if has_prefix && item.kind != ElementKind::Index {
             let (name, reason) = (
                 name.as_deref().unwrap_or("PRIMARY"),
                 "the key arrives, and compares whole values",
@@ -287,8 +282,8 @@ impl Script {
                 .leave_out(at, LeftOut::new("prefix of key", name, reason, sql));
         }
         let rule = match item.kind {
-            ItemKind::Primary => Rule::Primary(terms),
-            ItemKind::Unique => Rule::Unique(terms),
+            ElementKind::Primary => Rule::Primary(terms),
+            ElementKind::Unique => Rule::Unique(terms),
             _ => Rule::Index {
                 is_unique: false,
                 terms,

@@ -7,6 +7,7 @@ use tables::{
         layout::{Layout, PlacedColumn},
     },
     rows::TableDescription,
+    sql::ElementKind,
     values::Type,
 };
 
@@ -17,11 +18,7 @@ use super::{
     write_expression::{Dialect, NAME_LEN_MAX},
     write_indexes::Indexes,
 };
-use crate::mysql::{
-    definition::{Definition, ItemKind},
-    literal::quote,
-    script::PREAMBLE,
-};
+use crate::mysql::{definition::Definition, literal::quote, script::PREAMBLE};
 
 /// With this collation, texts that differ in the source stay different: by case, by accents, and by spaces at their end.
 const OPTIONS: &str =
@@ -75,7 +72,7 @@ impl SchemaWriter for Writer {
 
 /// Returns true for a converted column whose source ignores spaces at the end. Only exported columns name their collation.
 pub(in crate::mysql) fn is_padded(table: &Definition, column: &manifest::Column) -> bool {
-    let mut items = table.all(ItemKind::Column);
+    let mut items = table.all(ElementKind::Column);
     column.collation.is_none()
         && items
             .any(|item| item.name.as_ref() == Some(&column.name) && item.has(PADDED.trim_start()))

@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use crate::mysql::definition::{Definition, ItemKind};
+use tables::sql::ElementKind;
+
+use crate::mysql::definition::Definition;
 
 /// Number of characters of a name that leave room for a number.
 const STEM_LEN_MAX: usize = 56;
@@ -22,7 +24,7 @@ impl CheckNames {
         let checks = table
             .items
             .iter_mut()
-            .filter(|item| item.kind == ItemKind::Check);
+            .filter(|item| item.kind == ElementKind::Check);
         for name in checks.filter_map(|item| item.name.as_mut()) {
             let key = (table.name.clone(), name.clone());
             let new = self

@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use tables::sql::{Cursor, Token, TokenKind};
+use tables::sql::{Cursor, ElementKind, Token, TokenKind, span};
 
 use super::check_names::CheckNames;
 use crate::mysql::{
     client::Client,
     column::Kind,
-    definition::{Definition, Item, ItemKind, clause, word_after},
+    definition::{Definition, Item, clause, word_after},
     failure::Failure,
-    lexer::{rewrite, span},
+    lexer::rewrite,
     literal::string,
     object::Object,
     script::SETTINGS,
@@ -56,7 +56,7 @@ impl Dialect {
                 && !item.has("CHARACTER SET")
                 && !item.has("COLLATE")
         };
-        let is_used = table.all(ItemKind::Column).any(has_default);
+        let is_used = table.all(ElementKind::Column).any(has_default);
         table.options = self.collations(client, &table.options, is_used)?;
         for item in &mut table.items {
             item.sql = self.collations(client, &item.sql, true)?;
@@ -221,27 +221,27 @@ impl Dialect {
                     (1, "")
                 }
                 // This is the default, but `ALTER TABLE` would turn it into NO ACTION.
-                ItemKind::Foreign
+                ElementKind::Foreign
                     if is_next("ON DELETE RESTRICT") || is_next("ON UPDATE RESTRICT") =>
                 {
                     (3, "")
                 }
-                ItemKind::Column if before.is_empty() && is_next("geomcollection") => {
+                ElementKind::Column if before.is_empty() && is_next("geomcollection") => {
                     (1, "geometrycollection")
                 }
-                ItemKind::Column if is_next("SRID") && rest.len() > 1 && !is_next("SRID (") => {
+                ElementKind::Column if is_next("SRID") && rest.len() > 1 && !is_next("SRID (") => {
                     self.warnings
                         .insert(format!("MariaDB does not limit {column} to one SRID, and its functions put longitude before latitude"));
                     (2, "")
                 }
-                ItemKind::Column if is_computed && is_next("NOT NULL") => {
+                ElementKind::Column if is_computed && is_next("NOT NULL") => {
                     self.warnings.insert(format!(
                         "MariaDB allows NULL in the generated column {column}"
                     ));
                     (2, "")
                 }
-                ItemKind::Column if is_computed && is_next("NULL") => (1, ""),
-                kind if kind != ItemKind::Column && is_next("INVISIBLE") => (1, "IGNORED"),
+                ElementKind::Column if is_computed && is_next("NULL") => (1, ""),
+                kind if kind != ElementKind::Column && is_next("INVISIBLE") => (1, "IGNORED"),
                 _ => return None,
             };
             Some((count, text.to_owned()))
@@ -251,7 +251,7 @@ impl Dialect {
     fn for_mysql(&mut self, table: &str, item: &Item) -> String {
         let column = format!("{table}.{}", item.name.as_deref().unwrap_or_default());
         rewrite(&item.sql, |before, rest| match before.last() {
-            _ if item.kind != ItemKind::Column => {
+            _ if item.kind != ElementKind::Column => {
                 rest[0].is("IGNORED").then(|| (1, "INVISIBLE".to_owned()))
             }
             None => {

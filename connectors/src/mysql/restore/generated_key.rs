@@ -2,11 +2,9 @@
 //!
 //! An import never lifts `sql_require_primary_key`, even if its account may: the replicas of such a server need the keys.
 
-use crate::mysql::{
-    client::Client,
-    definition::{Definition, ItemKind},
-    failure::Failure,
-};
+use tables::sql::ElementKind;
+
+use crate::mysql::{client::Client, definition::Definition, failure::Failure};
 
 const COLUMN: &str = "my_row_id";
 /// Errors for a table that has partitions, a column of that name, or another counter.
@@ -19,7 +17,7 @@ pub(super) fn warning(
     path: &str,
 ) -> Result<Option<String>, Failure> {
     let mut names = table
-        .all(ItemKind::Column)
+        .all(ElementKind::Column)
         .filter_map(|column| column.name.as_ref());
     if has_key(table) || names.any(|name| name.eq_ignore_ascii_case(COLUMN)) {
         return Ok(None);
@@ -49,5 +47,5 @@ pub(super) fn explain(client: &mut Client, table: &Definition, failure: Failure)
 }
 
 fn has_key(table: &Definition) -> bool {
-    table.all(ItemKind::Primary).next().is_some()
+    table.all(ElementKind::Primary).next().is_some()
 }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use tables::sql::{Cursor, Token, TokenKind};
+use tables::sql::{Cursor, Token, TokenKind, span};
 
 use crate::mysql::{
     client::Client,
     failure::Failure,
-    lexer::{rewrite, span, tokens},
+    lexer::{rewrite, tokens},
     literal::{quote, string},
     object::{Object, ObjectKind},
     old_collation::NAME,

@@ -4,11 +4,11 @@ use std::{collections::BTreeMap, io::Read};
 
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, TargetError};
-use tables::sql::{Cursor, Token};
+use tables::sql::{Cursor, Token, span};
 
 use crate::mysql::{
     definition::{Definition, word_after},
-    lexer::{span, tokens},
+    lexer::tokens,
     object::{Context, Object, ObjectKind},
     old_collation::OldCollation,
     script,

@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use tables::sql::Token;
+use tables::sql::{ElementKind, Token, span};
 
 use super::stage::Stage;
 use crate::mysql::{
     client::Client,
     column::Kind,
-    definition::{Definition, Item, ItemKind, clause},
+    definition::{Definition, Item, clause},
     failure::Failure,
-    lexer::{rewrite, span},
+    lexer::rewrite,
     literal::quote,
 };
 
@@ -53,20 +53,23 @@ impl Tables {
             name: stage.name(&table.name),
             ..table.clone()
         };
-        staged.items.retain(|item| item.kind != ItemKind::Foreign);
+        staged
+            .items
+            .retain(|item| item.kind != ElementKind::Foreign);
         for item in &mut staged.items {
             match item.kind {
                 // In MariaDB, each table has its own names for checks.
-                ItemKind::Check if !self.is_mariadb => {
+                ElementKind::Check if !self.is_mariadb => {
                     item.name = self.constraint_name(stage, &table.name, item)
                 }
-                ItemKind::Column => self.defer_sequence(&table.name, item),
+                ElementKind::Column => self.defer_sequence(&table.name, item),
                 _ => {}
             }
         }
         let defers = is_large && can_defer_indexes(table);
-        let is_deferred =
-            |item: &mut Item| defers && matches!(item.kind, ItemKind::Unique | ItemKind::Index);
+        let is_deferred = |item: &mut Item| {
+            defers && matches!(item.kind, ElementKind::Unique | ElementKind::Index)
+        };
         let indexes = Vec::from_iter(
             staged
                 .items
@@ -84,7 +87,7 @@ impl Tables {
         new: &BTreeSet<String>,
     ) -> Vec<String> {
         let mut clauses = Vec::new();
-        for item in table.all(ItemKind::Foreign) {
+        for item in table.all(ElementKind::Foreign) {
             let Some(parent) = item
                 .foreign_key()
                 .map(|key| key.table)
@@ -120,7 +123,7 @@ impl Tables {
             );
         }
         let temporary = stage.temporary(&format!("{name} {}", fastrand::u64(..)));
-        let kind = if item.kind == ItemKind::Check {
+        let kind = if item.kind == ElementKind::Check {
             "CHECK"
         } else {
             "FOREIGN KEY"
@@ -164,13 +167,13 @@ pub(super) fn exact_defaults(table: &Definition) -> Option<String> {
     };
     alter(
         &table.name,
-        &Vec::from_iter(table.all(ItemKind::Column).filter_map(clause)),
+        &Vec::from_iter(table.all(ElementKind::Column).filter_map(clause)),
     )
 }
 
 /// Returns true if the primary key decides the order of the rows, so that they can arrive in any order.
 pub(super) fn is_ordered_by_key(table: &Definition) -> bool {
-    table.has_transactions() && table.all(ItemKind::Primary).next().is_some()
+    table.has_transactions() && table.all(ElementKind::Primary).next().is_some()
 }
 
 pub(super) fn alter(table: &str, clauses: &[String]) -> Option<String> {
@@ -181,12 +184,12 @@ pub(super) fn alter(table: &str, clauses: &[String]) -> Option<String> {
 fn can_defer_indexes(table: &Definition) -> bool {
     let primary = table.keys().primary;
     let mut counters = table
-        .all(ItemKind::Column)
+        .all(ElementKind::Column)
         .filter(|column| column.has("AUTO_INCREMENT"));
     is_ordered_by_key(table)
         && counters.all(|column| column.name.as_ref() == primary.first())
         && table
-            .all(ItemKind::SpecialIndex)
+            .all(ElementKind::SpecialIndex)
             .all(|index| index.has("FULLTEXT"))
 }
 

@@ -5,13 +5,13 @@ use std::{collections::HashMap, ops::ControlFlow};
 use snapshot::source::SourceError;
 use tables::{
     database::{Database, Description, LineVisitor, Scan, Term, Test, lookup},
-    sql::TokenKind,
+    sql::{ElementKind, TokenKind},
 };
 
 use super::{Transaction, size_bytes};
 use crate::mysql::{
     column::Kind,
-    definition::{Definition, ItemKind},
+    definition::Definition,
     failure::{Failure, failed},
     lexer::{tokens, with_comments},
     literal::{quote, quote_all},
@@ -106,7 +106,7 @@ impl Database for Transaction {
 
 /// Returns the columns of the primary key, if their order is that of the stored rows.
 fn stored_key(table: &Definition) -> Option<String> {
-    let key = table.all(ItemKind::Primary).next()?;
+    let key = table.all(ElementKind::Primary).next()?;
     let parts = tokens(&key.sql);
     let is_plain = parts.iter().filter(|t| t.is("(") || t.is("DESC")).count() == 1;
     let columns = key.key_columns()?;

@@ -12,12 +12,12 @@ use snapshot::source::SourceError;
 use tables::{
     database::{Database, Description, Edit, EditableDatabase, LineVisitor, Scan},
     rows::{RowCodec, Value},
+    sql::ElementKind,
 };
 
 use super::{Transaction, chosen::Chosen, connect, stable::Stable};
 use crate::mysql::{
     catalog::Table,
-    definition::ItemKind,
     failure::{Failure, failed},
     literal::quote,
     syntax::SYNTAX,
@@ -216,7 +216,7 @@ fn action(
     };
     // An assignment keeps the server from setting the current time, so the row equals that in a restore.
     let stamps = definition
-        .all(ItemKind::Column)
+        .all(ElementKind::Column)
         .filter(|item| item.has("ON UPDATE"));
     let stamps = stamps.filter_map(|item| item.name.as_ref());
     let mut assignments = BTreeMap::from_iter(stamps.map(|name| (name, quote(name))));

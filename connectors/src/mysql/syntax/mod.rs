@@ -20,6 +20,7 @@ use tables::{
 };
 
 use super::{
+    definition::GRAMMAR,
     literal::{self, Field},
     script, table,
 };
@@ -36,6 +37,7 @@ impl Syntax for Inserts {
             has_schemas: false,
             is_one_schema: true,
             has_inline_definitions: true,
+            grammar: &GRAMMAR,
             name_quote: "`",
             ignores_case: false,
             is_strict: true,

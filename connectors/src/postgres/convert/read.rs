@@ -11,7 +11,7 @@ use tables::{
         statement::Statement,
     },
     database::{Database, LARGE_OBJECTS},
-    sql::{Cursor, Token, TokenKind},
+    sql::{self, Change, Cursor, Definition, Name, Token, TokenKind},
     values::Type,
 };
 
@@ -98,26 +98,47 @@ impl Script {
     }
 
     /// Returns `None` for a statement that is not converted.
-    fn statement(&mut self, statement: Statement<'_>, mut cursor: Cursor<'_>) -> Option<()> {
-        let silent = ["SET", "SELECT pg_catalog . set_config", "CREATE SCHEMA"];
-        if silent.iter().any(|words| cursor.take(words)) {
-            Some(())
-        } else if cursor.take("COMMENT ON") {
+    fn statement(&mut self, statement: Statement<'_>, cursor: Cursor<'_>) -> Option<()> {
+        match SYNTAX.parse(cursor.0) {
+            Definition::Table(table) => read_tables::create(&mut self.draft, statement, table)?,
+            Definition::Change { table, change } => {
+                self.alter_table(statement, self.draft.named(table)?, change)?
+            }
+            Definition::Index(index) => statement.create_index(&mut self.draft, &index)?,
+            Definition::Sequence(sequence) => {
+                self.sequence(statement, sequence);
+            }
+            Definition::SequenceOwner { sequence, .. } => self
+                .sequences
+                .get_mut(&SYNTAX.full_name(sequence))?
+                .add(statement),
+            Definition::Enum { name, labels } => {
+                let name = statement.text(name.tokens);
+                let labels = labels.iter().map(|label| label.text.clone()).collect();
+                self.types
+                    .push(LeftOut::new("type", name, UNUSED, statement.sql));
+                self.dialect.enums.insert(name.to_owned(), labels);
+            }
+            Definition::Domain { name, base } => {
+                let name = statement.text(name.tokens);
+                let mut domain = statement.element(base, statement.sql);
+                self.draft.left_out.append(&mut domain.left_out);
+                self.types
+                    .push(LeftOut::new("domain", name, UNUSED, statement.sql));
+                self.dialect.domains.insert(name.to_owned(), domain);
+            }
+            Definition::Range { .. } | Definition::Opaque => self.setting(statement, cursor)?,
+        }
+        Some(())
+    }
+
+    /// Reads a statement that defines nothing in the target. Returns `None` if it must be listed.
+    fn setting(&mut self, statement: Statement<'_>, mut cursor: Cursor<'_>) -> Option<()> {
+        if cursor.take("COMMENT ON") {
             self.comments.push(statement.sql.to_owned());
             Some(())
-        } else if cursor.take("CREATE TABLE") || cursor.take("CREATE UNLOGGED TABLE") {
-            read_tables::create(&mut self.draft, statement, cursor)
-        } else if cursor.take("ALTER TABLE") {
-            cursor.take("ONLY");
-            let table = self.draft.find(&statement.name(&mut cursor)?.full)?;
-            self.alter_table(statement, table, cursor)
         } else if cursor.take("ALTER INDEX") {
             cursor.find("ATTACH PARTITION").then_some(())
-        } else if cursor.take("CREATE SEQUENCE") || cursor.take("CREATE UNLOGGED SEQUENCE") {
-            self.sequence(statement, cursor).map(drop)
-        } else if cursor.take("ALTER SEQUENCE") {
-            let sequence = self.sequences.get_mut(&statement.name(&mut cursor)?.full)?;
-            cursor.take("OWNED BY").then(|| sequence.add(statement))
         } else if cursor.take("SELECT pg_catalog . setval (") {
             let sequence = self
                 .sequences
@@ -131,31 +152,9 @@ impl Script {
             sequence.identity.next = i128::from(last) + i128::from(step);
             sequence.add(statement);
             Some(())
-        } else if cursor.take("CREATE TYPE") {
-            let name = statement
-                .name(&mut cursor)
-                .filter(|_| cursor.take("AS ENUM"))?;
-            let labels = cursor
-                .group()?
-                .iter()
-                .filter(|t| t.kind == TokenKind::Literal);
-            let labels = labels.map(|label| label.text.clone()).collect();
-            self.types
-                .push(LeftOut::new("type", &name.sql, UNUSED, statement.sql));
-            self.dialect.enums.insert(name.sql, labels);
-            Some(())
-        } else if cursor.take("CREATE DOMAIN") {
-            let name = statement.name(&mut cursor).filter(|_| cursor.take("AS"))?;
-            let mut domain = statement.column(String::new(), cursor, statement.sql);
-            self.draft.left_out.append(&mut domain.left_out);
-            self.types
-                .push(LeftOut::new("domain", &name.sql, UNUSED, statement.sql));
-            self.dialect.domains.insert(name.sql, domain);
-            Some(())
         } else {
-            cursor
-                .take("CREATE")
-                .then(|| statement.create_index(&mut self.draft, cursor))?
+            let silent = ["SET", "SELECT pg_catalog . set_config", "CREATE SCHEMA"];
+            cursor.take_any(&silent).then_some(())
         }
     }
 
@@ -163,43 +162,41 @@ impl Script {
         &mut self,
         statement: Statement<'_>,
         table: usize,
-        mut cursor: Cursor<'_>,
+        change: Change<'_>,
     ) -> Option<()> {
-        if cursor.take("ADD") {
-            statement.add(&mut self.draft, table, cursor);
-        } else if cursor.take("ATTACH PARTITION") {
-            let partition = self.draft.find(&statement.name(&mut cursor)?.full)?;
-            (self.partitions).push((partition, table, statement.sql.to_owned()));
-        } else {
-            let name = cursor.take("ALTER COLUMN").then(|| cursor.next())??;
-            let position = self.draft.tables[table].position(SYNTAX, &name.text)?;
-            let column = &mut self.draft.tables[table].columns[position];
-            if cursor.take("SET DEFAULT") {
-                column.default = Some(statement.text(cursor.0).to_owned());
-            } else if cursor.take("SET NOT NULL") {
-                column.required = true;
-            } else {
-                let is_always = cursor.take("ADD GENERATED ALWAYS");
-                cursor.find("AS IDENTITY ( SEQUENCE NAME").then_some(())?;
-                let sequence = self.sequence(statement, cursor)?;
-                (sequence.identity.is_always, sequence.owner) =
-                    (is_always, Some((table, position)));
+        let declared = &mut self.draft.tables[table];
+        match change {
+            Change::Add(element) => statement.add(&mut self.draft, table, element),
+            Change::Attach { partition, .. } => {
+                let partition = self.draft.named(partition)?;
+                self.partitions
+                    .push((partition, table, statement.sql.to_owned()));
+            }
+            Change::SetDefault { column, value } => {
+                let position = declared.position(SYNTAX, column)?;
+                declared.columns[position].default = Some(statement.text(value).to_owned());
+            }
+            Change::SetNotNull { column } => {
+                let position = declared.position(SYNTAX, column)?;
+                declared.columns[position].required = true;
+            }
+            Change::AddIdentity {
+                column,
+                is_always,
+                sequence,
+            } => {
+                let position = declared.position(SYNTAX, column)?;
+                let sequence = self.sequence(statement, sequence?);
+                sequence.identity.is_always = is_always;
+                sequence.owner = Some((table, position));
             }
         }
         Some(())
     }
 
-    /// Reads the name and the options of a sequence.
-    fn sequence(
-        &mut self,
-        statement: Statement<'_>,
-        mut cursor: Cursor<'_>,
-    ) -> Option<&mut Sequence> {
-        let name = statement.name(&mut cursor)?.full;
-        let option = |words: &str| {
-            let mut rest = cursor;
-            rest.find(words).then(|| number(&mut rest)).flatten()
-        };
+    fn sequence(&mut self, statement: Statement<'_>, declared: sql::Sequence<'_>) -> &mut Sequence {
+        let name = SYNTAX.full_name(declared.name);
+        let option = |words: &str| declared.number(words).map(|(number, _)| number);
         let identity = Identity {
             next: option("START WITH").unwrap_or(1).into(),
             step: option("INCREMENT BY").unwrap_or(1),
@@ -210,7 +207,7 @@ impl Script {
             identity,
             owner: None,
         };
-        Some(self.sequences.entry(name).or_insert(sequence))
+        self.sequences.entry(name).or_insert(sequence)
     }
 
     /// Lists a statement. `pg_dump` writes keywords in upper case, and names in lower case or in quotes.
@@ -240,14 +237,14 @@ impl Script {
         {
             while cursor.next().is_some() && cursor.take(".") {}
         }
-        let name = statement.since(start, cursor);
+        let name = statement.text(cursor.since(start));
         let mut object = LeftOut::new(&kind, name, NOT_CONVERTED, statement.sql);
         if kind == "do" {
             object.kind = "role".to_owned();
         } else if is_change && cursor.find("ROW LEVEL SECURITY") {
             let reason = "each user of the target can read and change all rows";
             object = LeftOut::new("row-level security", "", reason, statement.sql);
-            object.table = statement.name(&mut { start }).map(|table| table.full);
+            object.table = Name::read(&mut { start }).map(|table| SYNTAX.full_name(table));
         } else if is_change {
             let kind = kind.trim_end_matches(" only");
             let mut earlier = self.draft.left_out.iter_mut();
@@ -258,7 +255,7 @@ impl Script {
             object.kind = format!("setting of {kind}");
         } else if ["trigger", "constraint trigger", "policy"].contains(&&*kind) && cursor.find("ON")
         {
-            object.table = statement.name(&mut cursor).map(|table| table.full);
+            object.table = Name::read(&mut cursor).map(|table| SYNTAX.full_name(table));
         }
         self.draft.left_out.push(object);
     }
@@ -344,7 +341,7 @@ fn name_in(sql: &str) -> Option<DraftName> {
         syntax: SYNTAX,
         sql,
     };
-    statement.name(&mut Cursor(&significant(SYNTAX, sql)))
+    Name::read(&mut Cursor(&significant(SYNTAX, sql))).map(|name| statement.name(name))
 }
 
 /// Returns the sequence of a default that only takes its next value.

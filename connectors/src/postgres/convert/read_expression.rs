@@ -8,7 +8,7 @@ use tables::{
         Clock, Constant, Converter, Expression, Function, Operator, Wildcard,
         draft::{Constraint, DraftColumn, Rule},
         parse::{PatternSyntax, SourceDialect},
-        statement::Definition,
+        statement::DraftElement,
     },
     rows::{self, RowSyntax},
     sql::Cursor,
@@ -35,7 +35,7 @@ const UUID_FUNCTIONS: [&str; 6] = [
 #[derive(Default)]
 pub(super) struct Dialect {
     pub(super) enums: HashMap<String, Vec<String>>,
-    pub(super) domains: HashMap<String, Definition>,
+    pub(super) domains: HashMap<String, DraftElement>,
 }
 
 impl Dialect {

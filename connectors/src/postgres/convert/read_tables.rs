@@ -8,22 +8,26 @@ use tables::{
         draft::{Constraint, Draft, DraftColumn, Role, Rule},
         statement::Statement,
     },
-    sql::Cursor,
+    sql::Table,
 };
 
 /// Maximum number of levels of partitions. A hostile schema can have a cycle.
 const LEVELS_MAX: usize = 64;
 
-/// Reads what follows `CREATE TABLE`.
+/// Adds a table with all that it inherits.
 pub(super) fn create(
     draft: &mut Draft,
     statement: Statement<'_>,
-    mut cursor: Cursor<'_>,
+    declared: Table<'_>,
 ) -> Option<()> {
-    let table = statement.create_table(draft, &mut cursor)?;
-    if cursor.take("INHERITS") {
-        let items = Cursor(cursor.group()?).items().into_iter();
-        let parents = Vec::from_iter(items.filter_map(|item| statement.name(&mut Cursor(item))));
+    let table = statement.create_table(draft, declared)?;
+    let parents = Vec::from_iter(
+        declared
+            .parents()
+            .into_iter()
+            .map(|name| statement.name(name)),
+    );
+    if !parents.is_empty() {
         inherit(
             draft,
             table,

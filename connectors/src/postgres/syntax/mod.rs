@@ -14,7 +14,7 @@ use tables::{
         SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, cell::Cells,
         decode::RowDecoder, tab_separated,
     },
-    sql::{FirstToken, Token, TokenKind, lexer::common_token},
+    sql::{FirstToken, Grammar, Token, TokenKind, lexer::common_token},
 };
 
 use super::{
@@ -35,6 +35,7 @@ impl Syntax for CopySyntax {
             has_schemas: true,
             is_one_schema: false,
             has_inline_definitions: false,
+            grammar: &Grammar::STANDARD,
             name_quote: "\"",
             ignores_case: false,
             is_strict: true,

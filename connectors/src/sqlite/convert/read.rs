@@ -12,7 +12,7 @@ use tables::{
     },
     database::{Database, Scan},
     rows::{RowCodec, TableDescription},
-    sql::Cursor,
+    sql::{Cursor, Definition, Name},
 };
 
 use super::{
@@ -136,20 +136,20 @@ impl Script {
         let Some((kind, name)) = parse_create(sql).filter(|_| cursor.take("CREATE")) else {
             return;
         };
-        if cursor.take("TABLE") {
-            if let Some(table) = statement.create_table(&mut self.draft, &mut cursor) {
-                return self
-                    .with_rowid
-                    .extend((!cursor.find("WITHOUT ROWID")).then_some(table));
-            }
-        } else if statement.create_index(&mut self.draft, cursor).is_some() {
+        let converted = match syntax.parse(&tokens) {
+            Definition::Table(table) => statement.create_table(&mut self.draft, table).map(|at| {
+                let has_rowid = !Cursor(table.options).find("WITHOUT ROWID");
+                self.with_rowid.extend(has_rowid.then_some(at));
+            }),
+            Definition::Index(index) => statement.create_index(&mut self.draft, &index),
+            _ => None,
+        };
+        if converted.is_some() {
             return;
         }
         let mut object = LeftOut::new(&kind.to_ascii_lowercase(), name, NOT_CONVERTED, sql);
         if kind == "TRIGGER" && cursor.find("ON") {
-            let table = statement
-                .name(&mut cursor)
-                .and_then(|name| self.draft.find(&name.full));
+            let table = Name::read(&mut cursor).and_then(|name| self.draft.named(name));
             object.table = table.map(|table| self.draft.tables[table].name.full.clone());
         }
         self.draft.left_out.push(object);

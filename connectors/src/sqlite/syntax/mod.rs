@@ -13,7 +13,7 @@ use tables::{
         SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, cell::Cells,
         decode::RowDecoder,
     },
-    sql::{FirstToken, Token, lexer::common_token},
+    sql::{FirstToken, Grammar, Token, lexer::common_token},
 };
 
 use super::{Encoding, collation, restore, script, table::Table};
@@ -38,6 +38,7 @@ impl Syntax for Statements {
             has_schemas: false,
             is_one_schema: false,
             has_inline_definitions: false,
+            grammar: &Grammar::STANDARD,
             name_quote: "\"",
             ignores_case: true,
             is_strict: false,

@@ -8,9 +8,8 @@ use jiff::Timestamp;
 use protocol::manifest::SnapshotMeta;
 use snapshot::{
     blocks::Blocks, erased::TableChanges, keys::Identities, open::OpenSnapshot, progress::Progress,
-    source::SourceError,
 };
-use tables::database::{Database, Engines};
+use tables::database::Engines;
 
 use super::{
     list::{ErasureList, future_warning},

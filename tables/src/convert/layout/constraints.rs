@@ -3,9 +3,12 @@
 use protocol::manifest::{self, TableKeys};
 
 use super::{Layout, NO_EQUIVALENT, PlacedKey, PlacedReference, PlacedTable, TargetDialect};
-use crate::convert::{
-    Action, ForeignKey, LeftOut, Table,
-    names::{NameRules, Names},
+use crate::{
+    convert::{
+        ForeignKey, LeftOut, Table,
+        names::{NameRules, Names},
+    },
+    sql::Action,
 };
 
 impl Layout<'_> {

@@ -1,13 +1,16 @@
 //! Reserves numbers of `AUTO_INCREMENT` columns, and of the sequences of MariaDB.
 
 use protocol::manifest::Column;
-use tables::{database::Intent, sql::Cursor};
+use tables::{
+    database::Intent,
+    sql::{Cursor, span},
+};
 
 use super::{Rewriter, unchanged};
 use crate::mysql::{
     catalog::tables::definition,
     failure::{Failure, code},
-    lexer::{span, tokens},
+    lexer::tokens,
     literal::quote,
 };
 
