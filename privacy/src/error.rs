@@ -7,6 +7,7 @@ use std::{
 };
 
 use snapshot::{home::HomeError, keys::RecipientSealError, source::SourceError, writing::Stopped};
+use tables::schema::MalformedSchema;
 
 #[derive(Debug, thiserror::Error)]
 pub enum PrivacyError {
@@ -179,4 +180,10 @@ fn list(items: &[impl fmt::Display]) -> String {
 /// Replaces control characters, which names and keys can contain.
 pub(crate) fn printable(text: &str) -> String {
     text.replace(char::is_control, "\u{fffd}")
+}
+
+impl From<MalformedSchema> for PrivacyError {
+    fn from(error: MalformedSchema) -> Self {
+        Problem::new(error.to_string(), "export the database again").into()
+    }
 }

@@ -9,5 +9,6 @@ pub mod file_names;
 pub mod json;
 pub mod pattern;
 pub mod rows;
+pub mod schema;
 pub mod sql;
 pub mod values;

@@ -2,19 +2,19 @@
 
 use std::borrow::Cow;
 
-use tables::{rows::Value, sql::Token};
+use tables::{
+    rows::Value,
+    schema::{Constraint, ConstraintKind, Fragment, Usage},
+};
 
 use super::{
     check::{Check, Test, conflict},
     columns::ColumnRules,
-    expression::can_fail,
     unique::Unique,
 };
 use crate::{
     Problem,
-    schema::{
-        ColumnType, Condition, Constraint, ConstraintKind, Cursor, Domain, Evaluator, Schema, Table,
-    },
+    schema::{ColumnType, Condition, Domain, Evaluator, Schema, Table},
     transform::{Context, Keys, Transformer},
 };
 
@@ -70,20 +70,16 @@ impl RuledTable<'_> {
                 (element, Owner::ElementType(position)),
             ] {
                 let names = domain.into_iter().flat_map(|domain| &domain.named);
-                let of_type = names.filter_map(|name| schema.declarations.constraints.get(name));
+                let of_type = names.filter_map(|name| schema.declared.constraints.get(name));
                 constraints.extend(of_type.flatten().map(|constraint| (constraint, owner)));
             }
         }
         let keys = &table.description.keys;
         for names in keys.unique.iter().chain([&keys.primary]) {
-            let quoted: Vec<String> = names
-                .iter()
-                .map(|name| schema.syntax.quote_name(name))
-                .collect();
             results.push(self.check_unique(Unique {
                 name: &format!("({})", names.join(", ")),
-                expression: &schema.tokens(&quoted.join(",")),
-                condition: &[],
+                expression: &Fragment::of_columns(schema.syntax, names),
+                condition: &Fragment::default(),
                 is_own: true,
             }));
         }
@@ -111,7 +107,7 @@ impl RuledTable<'_> {
             })
     }
 
-    pub(super) fn changed(self, expression: &[Token]) -> Vec<usize> {
+    pub(super) fn changed(self, expression: &Fragment) -> Vec<usize> {
         let mut columns = self.schema.mentioned(self.table, expression);
         columns.retain(|&column| !self.columns[column].is_kept());
         columns
@@ -169,7 +165,7 @@ impl RuledTable<'_> {
             }
             ConstraintKind::Exclusion => {
                 let mut changed = self.changed(expression).into_iter();
-                self.unsafe_column(expression, &["WITH ="], Transformer::is_unique)
+                self.unsafe_column(expression, Usage::Equality, Transformer::is_unique)
                     .or(changed.find(|&column| self.columns[column].has_branches()))
             }
             ConstraintKind::Partitioning => match self.changed(expression).first() {
@@ -186,24 +182,16 @@ impl RuledTable<'_> {
         refused.map_or(Ok(None), |column| Err(cannot_tell(column)))
     }
 
-    /// Returns a changed column that the expression uses in another way than before these words, or whose rule is not accepted.
+    /// Returns a changed column that the expression uses in another way, or whose rule is not accepted.
     pub(super) fn unsafe_column(
         self,
-        expression: &[Token],
-        words: &[&str],
+        expression: &Fragment,
+        usage: Usage,
         accepts: fn(&Transformer) -> bool,
     ) -> Option<usize> {
-        let is_followed = |at: usize| {
-            words
-                .iter()
-                .any(|words| Cursor(&expression[at + 1..]).take(words))
-        };
         self.changed(expression).into_iter().find(|&column| {
             let name = &self.table.columns[column].name;
-            let mut uses = (0..expression.len())
-                .filter(|&at| expression[at].names(name))
-                .peekable();
-            let is_simple = uses.peek().is_some() && uses.all(is_followed);
+            let is_simple = expression.uses_only(name, usage);
             !(is_simple && self.columns[column].transformers().all(accepts))
         })
     }
@@ -211,7 +199,7 @@ impl RuledTable<'_> {
     fn breaks_computation(
         self,
         column: usize,
-        expression: &[Token],
+        expression: &Fragment,
         is_required: bool,
         has_length: bool,
     ) -> bool {
@@ -230,7 +218,7 @@ impl RuledTable<'_> {
                 false => {
                     (has_length && !keeps_length)
                         || (is_required && is_json)
-                        || can_fail(expression, domain.is_text(), is_json)
+                        || expression.can_fail(domain.is_text(), is_json)
                 }
             }
         })
@@ -239,7 +227,7 @@ impl RuledTable<'_> {
     fn compile(
         self,
         name: &str,
-        expression: &[Token],
+        expression: &Fragment,
         owner: Owner,
     ) -> Result<Option<Check>, Problem> {
         let value = match owner {

@@ -10,7 +10,6 @@ mod batched;
 mod check;
 pub(crate) mod columns;
 pub(crate) mod constraints;
-mod expression;
 pub(crate) mod layout;
 pub(crate) mod mask;
 mod named;

@@ -5,6 +5,8 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
 };
 
+use tables::schema::Constraint;
+
 use super::{
     columns::ColumnRules,
     layout,
@@ -15,7 +17,7 @@ use crate::{
     anonymity::Goal,
     map::{ResolvedMap, Role},
     rules::Rules,
-    schema::{Constraint, Schema, Table},
+    schema::{Schema, Table},
     spelling::letters::composed,
     transform::{Rule, Transformer},
 };
@@ -141,7 +143,7 @@ pub(super) fn expand(
     let defaults = layout::defaults(schema);
     let known = defaults.keys().map(|name| {
         let with_schema = match name.rsplit_once('.') {
-            Some((table, column)) if !schema.declarations.domains.contains_key(name) => {
+            Some((table, column)) if !schema.declared.domains.contains_key(name) => {
                 format!("{}.{column}", qualified(syntax, table))
             }
             _ => qualified(syntax, name),
@@ -150,7 +152,7 @@ pub(super) fn expand(
     });
     let (kind, known) = ("default with data", known.collect());
     rules.defaults = patterns::expand(syntax, kind, &rules.defaults, &known, problems);
-    let known = schema.declarations.enums.keys();
+    let known = schema.declared.enums.keys();
     let known = known.map(|name| (name.as_str(), qualified(syntax, name)));
     let (kind, known) = ("enumerated type", known.collect());
     rules.enums = patterns::expand(syntax, kind, &rules.enums, &known, problems);
@@ -216,7 +218,7 @@ pub(super) fn dropped_constraints<'s>(
     problems: &mut Vec<Problem>,
 ) -> Vec<&'s Constraint> {
     let removable = || {
-        let owners = schema.declarations.constraints.iter();
+        let owners = schema.declared.constraints.iter();
         let all = owners.flat_map(|(owner, all)| all.iter().map(move |one| (owner, one)));
         all.filter(|(_, constraint)| constraint.removal.is_some())
     };

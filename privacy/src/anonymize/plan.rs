@@ -1,9 +1,12 @@
 //! Checks rules against a database before any row is read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use snapshot::progress::Progress;
-use tables::database::{Database, Scan};
+use tables::{
+    database::{Database, Scan},
+    schema::Constraint,
+};
 
 use super::{
     check::Check,
@@ -21,7 +24,7 @@ use crate::{
     map::{ResolvedMap, Role},
     model::Model,
     rules::{Choice, Rules},
-    schema::{Constraint, Schema, Table},
+    schema::{Schema, Table},
     subset::{Request, scope::exclude_other_schemas},
     tenant::conceal::Concealment,
     transform::Transformer,
@@ -242,9 +245,8 @@ pub(super) fn compile(
         .syntax
         .objects()
         .map(|objects| (objects, Vectors::new(schema, objects)));
-    let start = |constraint: &Constraint| Some(constraint.removal.as_ref()?.span.start);
-    let dropped: BTreeSet<_> = dropped.into_iter().map(start).collect();
-    let is_dropped = |constraint: &Constraint| dropped.contains(&start(constraint));
+    let dropped: HashSet<_> = dropped.into_iter().map(|one| &one.removal).collect();
+    let is_dropped = |constraint: &Constraint| dropped.contains(&constraint.removal);
     let (mut tables, mut sequences, mut rebuilds) = (
         Vec::new(),
         concealment.sequences.to_sql(schema.syntax),
@@ -270,8 +272,8 @@ pub(super) fn compile(
     }
     PrivacyError::check([problems, layout.problems].concat())?;
     let [before, after] = schema
-        .script
-        .edited([&concealment.edits[..], &layout.edits].concat());
+        .declared
+        .edited([&concealment.edits[..], &layout.editor.into_edits()].concat());
     Ok(Compiled {
         tables,
         scripts: [before, after + &sequences],

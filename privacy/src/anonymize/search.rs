@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, io::Read};
 
-use tables::{database::Scan, rows::RowSyntax, sql::TokenKind};
+use tables::{database::Scan, rows::RowSyntax, schema::Statement};
 
 use super::{
     batch::{self, Batch},
@@ -14,7 +14,7 @@ use crate::{
     input::{Input, Row},
     json::{Json, Step},
     leak::{Collector, Filter, Ignored, LeakCheck, Place, Searcher},
-    schema::{Array, ColumnType, Domain, Schema, Statement, Table, hstore},
+    schema::{Array, ColumnType, Domain, Schema, Table, hstore},
     transform::{JsonRules, Keys, Rule, Transformer},
 };
 
@@ -237,34 +237,26 @@ impl Search {
             .check
             .place("names of the source, its tables and its columns".to_owned());
         names.for_each(|name| searcher.search_name(name, place));
-        let own = syntax.features().own_statements;
         for statement in Statement::read_all(syntax, before, 0..before.len())?
             .chain(Statement::read_all(syntax, after, 0..after.len())?)
-            .filter(|statement| !own.iter().any(|words| statement.starts_with(words)))
+            .filter(|statement| !statement.is_of_export(syntax))
         {
-            let start = statement.tokens.iter().take_while(|token| {
-                token.kind != TokenKind::Literal
-                    && !["(", "AS", "IS", ";"].iter().any(|word| token.is(word))
-            });
-            let start: Vec<&str> = start
-                .take(8)
-                .map(|token| {
-                    if self.filter.spans(&token.text).is_empty() {
-                        token.text.as_str()
-                    } else {
-                        "…"
-                    }
-                })
-                .collect();
+            let shown = |word| {
+                if self.filter.spans(word).is_empty() {
+                    word
+                } else {
+                    "…"
+                }
+            };
+            let start: Vec<&str> = statement.heading().take(8).map(shown).collect();
             let place = self
                 .check
                 .place(format!("schema, {}", start.join(" ").replace(" . ", ".")));
-            for token in statement.tokens.iter().chain(&statement.comments) {
-                match token.kind {
-                    TokenKind::Literal | TokenKind::Comment => {
-                        searcher.search(&token.text, place, 0)
-                    }
-                    _ => searcher.search_name(&token.text, place),
+            for content in statement.contents() {
+                if content.is_free_text {
+                    searcher.search(content.text, place, 0);
+                } else {
+                    searcher.search_name(content.text, place);
                 }
             }
         }

@@ -1,15 +1,14 @@
 //! Decides if unique keys stay unique: by the properties of the rules, or else by a test of the new rows.
 
-use tables::sql::Token;
+use tables::schema::{Fragment, Usage};
 
 use super::{
     check::{Check, Test, UniqueKey, conflict},
     constraints::RuledTable,
-    expression::keeps_differences,
 };
 use crate::{
     Problem,
-    schema::{Condition, Cursor},
+    schema::Condition,
     transform::{Rule, Transformer},
 };
 
@@ -17,9 +16,9 @@ use crate::{
 #[derive(Clone, Copy)]
 pub(super) struct Unique<'a> {
     pub(super) name: &'a str,
-    pub(super) expression: &'a [Token],
+    pub(super) expression: &'a Fragment,
     /// Condition of a partial index, or nothing.
-    pub(super) condition: &'a [Token],
+    pub(super) condition: &'a Fragment,
     /// False for the index of a materialised view, whose rows are not those of the table.
     pub(super) is_own: bool,
 }
@@ -36,11 +35,10 @@ impl RuledTable<'_> {
             return Ok(None);
         }
         let generated = self.schema.generated(table);
-        let generated =
-            generated.filter(|column| expression.iter().any(|token| token.names(&column.name)));
-        let mut parts = Cursor(expression).items();
-        parts.extend(generated.filter_map(|column| column.expression()));
-        let blurring = || parts.iter().filter(|part| !keeps_differences(part));
+        let generated = generated.filter(|column| expression.mentions(&column.name));
+        let mut parts = expression.parts();
+        parts.extend(generated.filter_map(|column| column.expression.clone()));
+        let blurring = || parts.iter().filter(|part| !part.keeps_differences());
         let blurred: Vec<usize> = blurring().flat_map(|part| self.changed(part)).collect();
         let can_test = unique.is_own && blurring().next().is_none();
         let is_unsafe = |column: &&usize| {
@@ -51,8 +49,7 @@ impl RuledTable<'_> {
             return Err(Problem::new("the column is in a unique key, but its rule can give different values the same result", hint).in_column(table, column));
         }
         // Other rows can meet the condition now.
-        let words = ["IS NULL", "IS NOT NULL"];
-        let moving = self.unsafe_column(unique.condition, &words, Transformer::keeps_null);
+        let moving = self.unsafe_column(unique.condition, Usage::NullTest, Transformer::keeps_null);
         // A new value can equal one that stays.
         let mixed = (key.iter().copied()).find(|&column| self.columns[column].has_branches());
         let Some(column) = moving.or(mixed.filter(|_| can_test)) else {
@@ -78,14 +75,14 @@ impl RuledTable<'_> {
 
     /// Returns the checks for the changed keys in which only the start of a value counts. No rule keeps that start unique.
     pub(super) fn prefix_checks(self) -> impl Iterator<Item = Check> {
-        let indexes = self.schema.declarations.indexes.get(self.table.own_name());
+        let indexes = self.schema.declared.indexes.get(self.table.own_name());
         let unique = indexes
             .into_iter()
             .flatten()
             .filter(|index| index.is_unique);
         unique.filter_map(move |index| {
             let mut key = UniqueKey::default();
-            for (name, len) in index.columns()? {
+            for (name, len) in index.columns.as_ref()? {
                 let column = self.table.column(name).ok()?;
                 key.columns.push((column, false));
                 key.prefixes.extend(len.map(|len| (column, len)));
@@ -102,16 +99,11 @@ impl RuledTable<'_> {
     }
 
     /// Returns `None` if only the database can evaluate the condition of the index.
-    fn key_test(self, unique: Unique<'_>, key: &[usize], parts: &[&[Token]]) -> Option<UniqueKey> {
+    fn key_test(self, unique: Unique<'_>, key: &[usize], parts: &[Fragment]) -> Option<UniqueKey> {
         let (schema, table) = (self.schema, self.table);
-        let condition = match unique.condition {
-            [] => None,
-            [tokens @ .., end] if end.is(";") => Some(tokens),
-            tokens => Some(tokens),
-        };
-        let condition = condition.map(|tokens| Condition::new(schema, table, tokens, None));
-        let folds = |token: &Token| ["lower", "upper", "nocase"].iter().any(|f| token.names(f));
-        let folding = parts.iter().filter(|part| part.iter().any(folds));
+        let condition = (!unique.condition.is_empty())
+            .then(|| Condition::new(schema, table, unique.condition, None));
+        let folding = parts.iter().filter(|part| part.ignores_case());
         let folded: Vec<usize> = folding
             .flat_map(|part| schema.mentioned(table, part))
             .collect();
@@ -129,7 +121,7 @@ impl RuledTable<'_> {
         self,
         column: usize,
         key: &[usize],
-        expression: &[Token],
+        expression: &Fragment,
         can_test: bool,
     ) -> bool {
         let rules = &self.columns[column];
@@ -150,7 +142,7 @@ impl RuledTable<'_> {
     }
 
     /// Returns true if the key counts no row of the copy, because of this column.
-    fn is_gone(self, column: usize, expression: &[Token]) -> bool {
+    fn is_gone(self, column: usize, expression: &Fragment) -> bool {
         let rules = &self.columns[column];
         let is_null = |rule: &Rule| rule.transformer == Transformer::Null {} && !rule.keeps_empty;
         rules.is_dropped()
@@ -159,8 +151,8 @@ impl RuledTable<'_> {
                 && !self.has_equal_nulls(column, expression))
     }
 
-    fn has_equal_nulls(self, column: usize, expression: &[Token]) -> bool {
-        (expression.iter()).any(|token| token.is("coalesce") || token.is("ifnull"))
+    fn has_equal_nulls(self, column: usize, expression: &Fragment) -> bool {
+        expression.replaces_null()
             || (self.schema).may_have_equal_nulls(&self.table.columns[column].name)
     }
 }

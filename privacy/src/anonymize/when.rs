@@ -2,7 +2,11 @@
 
 use std::{cell::RefCell, collections::BTreeMap};
 
-use tables::rows::{RowSyntax, Value};
+use tables::{
+    rows::{RowSyntax, Value},
+    schema::Fragment,
+    values::truth,
+};
 
 use super::columns::ColumnRules;
 use crate::{
@@ -10,7 +14,7 @@ use crate::{
     input::{Input, Row},
     map::Role,
     model::names::short_name,
-    schema::{ColumnType, Condition, Domain, Evaluator, Schema, Table, truth},
+    schema::{ColumnType, Condition, Domain, Evaluator, Schema, Table},
     toml_file::Scalar,
     transform::{Criterion, Rule},
 };
@@ -149,7 +153,8 @@ impl Test {
         let named = match criterion {
             Criterion::Values(named) => named,
             Criterion::Sql(sql) => {
-                let condition = Condition::new(schema, table, &schema.tokens(sql), None);
+                let condition =
+                    Condition::new(schema, table, &Fragment::parse(schema.syntax, sql), None);
                 return Ok(Self::Sql(schema.syntax, condition.map_err(unusable)?));
             }
         };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tables::sql::TokenKind;
+use tables::schema::ConstraintKind;
 
 use super::{
     standing::Standing,
@@ -13,7 +13,7 @@ use super::{
 use crate::{
     detect::{Kind, column::Category, column_name::ColumnName, form::Form},
     model::{Model, Reasoned, SecretKind, TableKind, names, secrets},
-    schema::{ColumnType, ConstraintKind, Schema, Table},
+    schema::{ColumnType, Schema, Table},
 };
 
 pub(super) struct TableFacts<'a> {
@@ -27,17 +27,13 @@ pub(super) struct TableFacts<'a> {
 impl<'a> TableFacts<'a> {
     pub(super) fn new(schema: &'a Schema, model: &'a Model<'a>, table: &'a Table) -> Self {
         let checks = schema.constraints(table).filter(|constraint| {
-            let mut tokens = constraint.expression.iter();
-            matches!(constraint.kind, ConstraintKind::Check)
-                && tokens.any(|token| token.is("IN") || token.is("ANY"))
+            matches!(constraint.kind, ConstraintKind::Check) && constraint.expression.has_list()
         });
         let listed = checks.filter_map(|check| {
             let [column] = schema.mentioned(table, &check.expression)[..] else {
                 return None;
             };
-            let literals =
-                (check.expression.iter()).filter(|token| token.kind == TokenKind::Literal);
-            Some((column, literals.map(|token| token.text.as_str()).collect()))
+            Some((column, check.expression.texts().collect()))
         });
         Self {
             model,
@@ -129,7 +125,7 @@ fn rows(schema: &Schema, model: &Model<'_>, table: &Table) -> Rows {
         ends_with(&own, words::WRITTEN)
             || keys.any(|key| {
                 schema
-                    .named(&schema.plain_name(&key.table))
+                    .named(&schema.syntax.plain_name(&key.table))
                     .iter()
                     .any(has_owners)
             })

@@ -32,7 +32,7 @@ use tables::database::Database;
 use self::{cache::Cached, choice::Choice, facts::TableFacts, keys::KeyColumns, units::Unit};
 use crate::{
     PrivacyError,
-    anonymize::{columns::ColumnId, layout},
+    anonymize::columns::ColumnId,
     detect,
     input::Input,
     map::{DeclaredReference, Map, Role},
@@ -77,7 +77,7 @@ pub fn draft(
     let parts = [
         ("files", has_files),
         ("large-objects", database.description().has_large_objects),
-        ("comments", !layout::comments(&schema).is_empty()),
+        ("comments", !schema.declared.drop_comments().is_empty()),
     ];
     let mut input = Input::new(Box::new(Cached::new(database)), progress);
     let model = Model::read(&mut input, &schema, map)?;

@@ -1,8 +1,8 @@
 //! Proposes rules for the texts in the schema: defaults, and the labels of enumerated types.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::collections::BTreeSet;
 
-use tables::sql::TokenKind;
+use tables::schema::Edit;
 
 use super::{Drafter, leaks::Findings};
 use crate::{
@@ -34,21 +34,12 @@ impl Drafter<'_> {
                 );
             }
         }
-        for (name, edits) in layout::defaults(schema) {
-            let is_personal = edits.iter().any(|edit| {
-                let tokens = schema.syntax.tokens(&schema.script.text, edit.span.clone());
-                let mut texts = tokens
-                    .iter()
-                    .filter(|token| token.kind == TokenKind::Literal)
-                    .map(|token| token.text.trim());
-                // A function makes a new value for each row, as in `encode(gen_random_bytes(16), 'hex')`.
-                let is_computed = tokens
-                    .iter()
-                    .find(|token| !token.is("DEFAULT"))
-                    .is_some_and(|first| first.kind == TokenKind::Word)
-                    && tokens.iter().any(|token| token.is("("));
-                (personal.contains(&name) && !is_computed)
-                    || !detect::find(&schema.script.text[edit.span.clone()]).is_empty()
+        for (name, defaults) in layout::defaults(schema) {
+            let is_personal = defaults.iter().any(|default| {
+                let mut texts = default.value.texts().map(str::trim);
+                // A function makes a new value for each row.
+                (personal.contains(&name) && !default.value.is_call())
+                    || !detect::find(schema.declared.replaced_by(&default.removal)).is_empty()
                     || texts.any(|text| !text.is_empty() && Form::of(text).identifies())
             });
             let rule = match is_personal {
@@ -57,7 +48,7 @@ impl Drafter<'_> {
             };
             self.defaults.insert(name, rule);
         }
-        for (name, labels) in &schema.declarations.enums {
+        for (name, labels) in &schema.declared.enums {
             let labels: Vec<String> = labels.iter().map(|label| label.text.clone()).collect();
             let rule = match classify("", &Domain::default(), &labels) {
                 // Colours and trades are last names too.
@@ -75,8 +66,8 @@ impl Drafter<'_> {
     /// Removes the defaults, labels and constraints with identifiers. Returns true if it changed a rule.
     pub(super) fn clean_schema(&mut self, findings: &Findings<'_>) -> bool {
         let (schema, mut has_changed) = (self.schema, false);
-        let is_tainted = |span: &Range<usize>| {
-            let hits = findings.hits(&schema.script.text[span.clone()]);
+        let is_tainted = |edit: &Edit| {
+            let hits = findings.hits(schema.declared.replaced_by(edit));
             // Programmers write their words without capitals.
             !hits.iter().all(|hit| {
                 hit.is_harmless()
@@ -84,15 +75,15 @@ impl Drafter<'_> {
             })
         };
         let reason = || "it contains an identifier".to_owned();
-        for (name, edits) in layout::defaults(schema) {
-            if edits.iter().any(|edit| is_tainted(&edit.span)) {
+        for (name, defaults) in layout::defaults(schema) {
+            if defaults.iter().any(|default| is_tainted(&default.removal)) {
                 has_changed |= self
                     .defaults
                     .insert(name, ("drop", reason()))
                     .is_some_and(|(old, _)| old == "keep");
             }
         }
-        for (name, labels) in &schema.declarations.enums {
+        for (name, labels) in &schema.declared.enums {
             if self.enums[name].1 == HARMLESS
                 && labels
                     .iter()
@@ -103,10 +94,10 @@ impl Drafter<'_> {
                 has_changed = true;
             }
         }
-        let constraints = schema.declarations.constraints.values().flatten();
+        let constraints = schema.declared.constraints.values().flatten();
         for constraint in constraints {
             let hits = (constraint.removal.iter())
-                .flat_map(|edit| findings.hits(&schema.script.text[edit.span.clone()]));
+                .flat_map(|edit| findings.hits(schema.declared.replaced_by(edit)));
             if !hits.into_iter().all(|hit| hit.is_technical()) {
                 has_changed |= self.dropped.insert(constraint.name.clone());
             }

@@ -303,7 +303,7 @@ impl Reference {
         table: &Table,
         foreign: &ForeignKey,
     ) -> Result<Option<Self>, Problem> {
-        let parents = schema.named(&schema.plain_name(&foreign.table));
+        let parents = schema.named(&schema.syntax.plain_name(&foreign.table));
         if parents.is_empty() {
             return Ok(None);
         }

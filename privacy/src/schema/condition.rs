@@ -2,10 +2,10 @@
 
 use tables::{
     rows::{Input, RowSyntax, Value},
-    sql::{Token, TokenKind},
+    schema::Fragment,
 };
 
-use super::{ColumnType, Schema, Table, truth};
+use super::{ColumnType, Schema, Table};
 
 /// Condition on the values of one row.
 #[derive(Clone, Debug)]
@@ -24,7 +24,7 @@ impl Condition {
     pub(crate) fn new(
         schema: &Schema,
         table: &Table,
-        expression: &[Token],
+        expression: &Fragment,
         value: Option<usize>,
     ) -> Result<Self, String> {
         let columns = value.map_or_else(
@@ -35,12 +35,6 @@ impl Condition {
             .iter()
             .map(|&column| table.columns[column].domain.kind.clone())
             .collect();
-        if expression
-            .iter()
-            .any(|token| token.is("select") || token.is("values"))
-        {
-            return Err("it contains a query".to_owned());
-        }
         let input = |&column: &usize| {
             let super::Column { name, domain, .. } = &table.columns[column];
             Input {
@@ -50,9 +44,9 @@ impl Condition {
                 ignores_padding: domain.ignores_padding,
             }
         };
-        let query = schema.syntax.evaluator().compile(
+        let query = expression.compile(
+            schema.syntax,
             table.name().rsplit('.').next().unwrap_or_default(),
-            &with_numeric_truths(table, expression),
             &Vec::from_iter(columns.iter().map(input)),
         )?;
         Ok(Self {
@@ -79,25 +73,4 @@ impl Evaluator {
         self.0
             .evaluate(&condition.query, &mut values.zip(&condition.types))
     }
-}
-
-/// Replaces the literal in comparisons such as `is_staff = 't'`. The evaluator passes truth values as numbers.
-fn with_numeric_truths(table: &Table, expression: &[Token]) -> Vec<Token> {
-    let is_boolean = |token: &Token| {
-        let mut columns = table.columns.iter();
-        columns.any(|column| column.domain.kind == ColumnType::Boolean && token.names(&column.name))
-    };
-    let is_operand = |token: &&Token| !["=", "<", ">", "!"].iter().any(|sign| token.is(sign));
-    let mut tokens = expression.to_vec();
-    for (at, token) in tokens.iter_mut().enumerate() {
-        if token.kind == TokenKind::Literal
-            && let Some(value) = truth(&token.text)
-            && let before = expression[..at].iter().rfind(is_operand)
-            && let after = expression[at + 1..].iter().find(is_operand)
-            && before.into_iter().chain(after).any(is_boolean)
-        {
-            (token.kind, token.text) = (TokenKind::Word, u8::from(value).to_string());
-        }
-    }
-    tokens
 }

@@ -2,7 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::{Cursor, Schema, Statement};
+use tables::schema::{Object, Statement};
+
+use super::Schema;
 
 #[derive(Debug, Default)]
 pub(super) struct Lookup {
@@ -26,23 +28,21 @@ impl Lookup {
                 }
             }
         }
-        for statement in &schema.script.statements {
+        for statement in schema.declared.statements() {
             lookup.add_statement(schema, statement);
         }
         lookup
     }
 
     fn add_statement(&mut self, schema: &Schema, statement: &Statement) {
-        let mut cursor = Cursor(&statement.tokens);
-        if cursor.take("CREATE MATERIALIZED VIEW")
-            && let Some(view) = cursor.name()
-            && schema.declarations.constraints.contains_key(&view)
+        if let Some(view) = statement.created(Object::MaterializedView)
+            && schema.declared.constraints.contains_key(&view)
         {
             for name in statement.names() {
                 self.views.entry(name).or_default().push(view.clone());
             }
         }
-        if Cursor(&statement.tokens).find("NULLS NOT DISTINCT") {
+        if statement.has_equal_nulls() {
             self.with_equal_nulls.extend(statement.names());
         }
     }

@@ -1,38 +1,28 @@
-//! Tables, columns and constraints of a database, in one form for all engines.
+//! Tables and columns as the rules name them, each column with the values that it accepts.
 //!
-//! The manifest of a snapshot has columns and keys. Everything else is read from the SQL of the schema, so that a snapshot
-//! gives the same result as the live database.
+//! This joins the columns and keys in a manifest with the [`tables::schema::Schema`] of its SQL.
 
-mod clause;
 mod collation;
 mod condition;
-mod constraint;
-mod declarations;
 pub mod hstore;
-pub(crate) mod inline;
 mod lookup;
 mod period;
-mod removals;
-mod script;
 mod types;
 
 use std::collections::BTreeSet;
 
 pub(crate) use condition::{Condition, Evaluator};
-pub(crate) use constraint::{Constraint, ConstraintKind};
-pub(crate) use declarations::{ColumnDefinition, Declarations};
 pub(crate) use lookup::by_table;
 pub use period::Timeline;
-pub(crate) use script::{Cursor, Edit, Script, Statement};
 pub use tables::rows::Array;
 pub(crate) use tables::rows::ColumnType;
-pub(crate) use types::{Domain, is_uuid, starts_with_date, truth};
+pub(crate) use types::{Domain, is_uuid, starts_with_date};
 
 use tables::{
     database::Description,
     pattern::TablePattern,
     rows::{RowCodec, RowSyntax, TableDescription},
-    sql::Token,
+    schema::{ColumnDefinition, Constraint, Edit, Fragment},
 };
 
 use self::lookup::Lookup;
@@ -50,8 +40,8 @@ pub struct Schema {
     /// Name of the database, if it is a single schema.
     pub(crate) name: Option<String>,
     pub(crate) tables: Vec<Table>,
-    pub(crate) script: Script,
-    pub(crate) declarations: Declarations,
+    /// All that the SQL says.
+    pub(crate) declared: tables::schema::Schema,
     lookup: Lookup,
 }
 
@@ -93,14 +83,11 @@ impl Schema {
     /// # Errors
     /// The SQL is malformed.
     pub fn read(database: &Description) -> Result<Self, PrivacyError> {
-        let script = Script::parse(database)?;
-        let declarations = Declarations::read(&script);
         let mut schema = Self {
             syntax: database.syntax,
             name: (database.syntax.features().is_one_schema).then(|| database.source.name.clone()),
             tables: Vec::new(),
-            script,
-            declarations,
+            declared: tables::schema::Schema::read(database)?,
             lookup: Lookup::default(),
         };
         schema.tables = database
@@ -114,32 +101,25 @@ impl Schema {
     }
 
     fn describe(&self, index: usize, table: &TableDescription) -> Table {
-        let name = self.plain_name(&table.name);
-        let mut names = self.declarations.with_partitioned(&name);
+        let name = self.syntax.plain_name(&table.name);
+        let mut names = self.declared.with_partitioned(&name);
         // A changed value can belong to another partition. The hash of an enum even differs between databases.
         let hashed = names
             .iter()
-            .filter_map(|name| self.declarations.hash_partitioned.get(name))
+            .filter_map(|name| self.declared.hash_partitioned.get(name))
             .next_back();
         let entrance = hashed.unwrap_or(&table.name).clone();
         let owner = name.rsplit_once('_').filter(|(owner, ending)| {
-            SHADOW_ENDINGS.contains(ending) && self.declarations.virtual_tables.contains_key(*owner)
+            SHADOW_ENDINGS.contains(ending) && self.declared.is_virtual(owner)
         });
         names.extend(owner.map(|(owner, _)| owner.to_owned()));
         let features = self.syntax.features();
         let column = |(position, column): (usize, &protocol::manifest::Column)| {
-            let definition = self.declarations.column(&name, &column.name);
+            let definition = self.declared.column(&name, &column.name);
             let mut domain = Domain::of(&name, column, self);
             domain.is_required |= table.keys.primary.contains(&column.name);
-            let has_collation = |name| {
-                definition.is_some_and(|found| {
-                    let mut cursor = Cursor(&found.tokens);
-                    cursor.find("COLLATE")
-                        && cursor
-                            .next()
-                            .is_some_and(|token| token.text.eq_ignore_ascii_case(name))
-                })
-            };
+            let collation = definition.and_then(|found| found.collation.as_deref());
+            let has_collation = |name| collation.is_some_and(|own| own.eq_ignore_ascii_case(name));
             domain.ignores_case |= features.caseless_collation.is_some_and(has_collation);
             domain.ignores_padding |= features.unpadded_collation.is_some_and(has_collation);
             let is_rowid = position == 0
@@ -156,7 +136,7 @@ impl Schema {
         let position = |name: &String| columns.iter().position(|column| column.name == *name);
         let temporal_keys = (names
             .iter()
-            .filter_map(|name| self.declarations.temporal_keys.get(name)))
+            .filter_map(|name| self.declared.temporal_keys.get(name)))
         .flatten()
         .filter_map(|key| key.iter().map(position).collect())
         .collect();
@@ -179,7 +159,7 @@ impl Schema {
 
     fn generated_positions(&self, table: &str, stored: &[Column]) -> Vec<usize> {
         let stored: BTreeSet<&str> = stored.iter().map(|column| &*column.name).collect();
-        let definitions = self.declarations.columns.get(table).into_iter().flatten();
+        let definitions = self.declared.columns.get(table).into_iter().flatten();
         let generated = definitions
             .enumerate()
             .filter(|(_, column)| !stored.contains(&*column.name));
@@ -188,21 +168,24 @@ impl Schema {
 
     /// Frees the statements and their declarations, which take most of the memory. Only the tables are usable afterwards.
     pub(crate) fn forget_sql(&mut self) {
-        self.script.clear();
-        self.declarations = Declarations::default();
+        self.declared = tables::schema::Schema::empty(self.syntax);
         self.lookup.views.clear();
     }
 
-    /// Converts the name of a table in a manifest.
-    pub(crate) fn plain_name(&self, name: &str) -> String {
-        match self.syntax.features().has_schemas {
-            true => Cursor(&self.tokens(name)).name().unwrap_or_default(),
-            false => name.to_owned(),
-        }
+    /// Returns the edits that remove what no changed copy may contain.
+    pub(crate) fn common_edits(&self) -> Vec<Edit> {
+        let shadows = self.tables.iter().filter(|table| table.is_shadow);
+        let mut edits = self
+            .declared
+            .drop_tables(&shadows.flat_map(|table| &table.names).collect());
+        edits.extend(self.declared.drop_accounts());
+        edits.extend(self.declared.drop_second_texts());
+        edits
     }
 
-    pub(crate) fn tokens(&self, sql: &str) -> Vec<Token> {
-        self.syntax.tokens(sql, 0..sql.len())
+    pub(crate) fn definition(&self, table: &Table, column: usize) -> Option<&ColumnDefinition> {
+        self.declared
+            .column(table.own_name(), &table.columns[column].name)
     }
 
     /// Returns the table with a name, or all its partitions.
@@ -273,10 +256,10 @@ impl Schema {
 
     /// Returns the constraints of a table, with the inherited ones.
     pub(crate) fn constraints<'a>(&'a self, table: &Table) -> impl Iterator<Item = &'a Constraint> {
-        let names = self.declarations.with_ancestors(table.own_name());
+        let names = self.declared.with_ancestors(table.own_name());
         names
             .into_iter()
-            .filter_map(|name| self.declarations.constraints.get(&name))
+            .filter_map(|name| self.declared.constraints.get(&name))
             .flatten()
     }
 
@@ -288,7 +271,7 @@ impl Schema {
         let name = table.name().rsplit('.').next().unwrap_or_default();
         let views = self.lookup.views.get(&name.to_ascii_lowercase());
         let views = views.into_iter().flatten();
-        views.flat_map(|view| &self.declarations.constraints[view])
+        views.flat_map(|view| &self.declared.constraints[view])
     }
 
     /// Returns true if a column with this name may be in a key with `NULLS NOT DISTINCT`.
@@ -303,26 +286,24 @@ impl Schema {
         &'a self,
         table: &'a Table,
     ) -> impl Iterator<Item = &'a ColumnDefinition> {
-        let definitions = self.declarations.columns.get(table.own_name());
+        let definitions = self.declared.columns.get(table.own_name());
         (table.generated.iter()).filter_map(move |&position| definitions?.get(position))
     }
 
     /// Returns the columns that an expression depends on, also through generated columns.
-    pub(crate) fn mentioned(&self, table: &Table, expression: &[Token]) -> Vec<usize> {
-        let mut tokens = script::operands(expression);
-        let mut generated: Vec<_> = self.generated(table).collect();
+    pub(crate) fn mentioned(&self, table: &Table, expression: &Fragment) -> Vec<usize> {
+        let has =
+            |names: &[&str], name: &str| names.iter().any(|one| one.eq_ignore_ascii_case(name));
+        let mut names = Vec::from_iter(expression.operands());
+        let mut generated = Vec::from_iter(self.generated(table));
         while let Some(used) = generated
             .iter()
-            .position(|column| tokens.iter().any(|token| token.names(&column.name)))
+            .position(|column| has(&names, &column.name))
         {
-            tokens.extend(script::operands(&generated.swap_remove(used).tokens));
+            names.extend(generated.swap_remove(used).body.operands());
         }
         (0..table.columns.len())
-            .filter(|&column| {
-                tokens
-                    .iter()
-                    .any(|token| token.names(&table.columns[column].name))
-            })
+            .filter(|&column| has(&names, &table.columns[column].name))
             .collect()
     }
 }

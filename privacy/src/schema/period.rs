@@ -94,7 +94,11 @@ impl Timeline {
 impl Schema {
     /// Returns true if a [`Timeline`] orders the ranges of a type as the server does.
     pub(crate) fn can_order(&self, domain: &Domain) -> bool {
-        if let Some(bound) = self.declarations.ranges.get(&self.plain_name(&domain.sql)) {
+        if let Some(bound) = self
+            .declared
+            .ranges
+            .get(&self.syntax.plain_name(&domain.sql))
+        {
             return ORDERED.contains(&bound.as_str());
         }
         let start = domain.sql.strip_suffix("range").unwrap_or_default();

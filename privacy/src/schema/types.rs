@@ -42,7 +42,7 @@ impl Domain {
             return domain;
         };
         let name = format!("{table}.{}", column.name);
-        if let Some(labels) = schema.declarations.enums.get(&name) {
+        if let Some(labels) = schema.declared.enums.get(&name) {
             let labels = labels.iter().map(|label| label.text.clone()).collect();
             domain.kind = ColumnType::Enum { name, labels };
             // Labels can be personal data, which no message or report may have.
@@ -66,25 +66,25 @@ impl Domain {
         };
         while domain.named.len() < NESTING_MAX
             && !domain.sql.ends_with(']')
-            && let Some((name, (base, is_required))) = schema
-                .declarations
+            && let Some((name, declared)) = schema
+                .declared
                 .domains
-                .get_key_value(&schema.plain_name(&domain.sql))
+                .get_key_value(&schema.syntax.plain_name(&domain.sql))
         {
             domain.named.push(name.clone());
-            domain.sql.clone_from(base);
-            domain.is_required |= is_required;
+            domain.sql.clone_from(&declared.base);
+            domain.is_required |= declared.is_required;
         }
         let inside = domain.sql.split(['(', ')']).nth(1).unwrap_or_default();
         let numbers: Vec<i32> = inside
             .split(',')
             .filter_map(|number| number.trim().parse().ok())
             .collect();
-        let name = schema.plain_name(&domain.sql);
+        let name = schema.syntax.plain_name(&domain.sql);
         let is_named = schema.syntax.features().has_schemas
             && domain.sql.contains('.')
             && !domain.sql.ends_with(']');
-        domain.kind = match schema.declarations.enums.get(&name).filter(|_| is_named) {
+        domain.kind = match schema.declared.enums.get(&name).filter(|_| is_named) {
             Some(labels) => ColumnType::Enum {
                 name,
                 labels: labels.iter().map(|label| label.text.clone()).collect(),
@@ -349,13 +349,6 @@ impl Domain {
             },
         })
     }
-}
-
-/// Reads a truth value as the engines and the frameworks write it.
-pub(crate) fn truth(text: &str) -> Option<bool> {
-    let is_one_of = |words: [&str; 3]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
-    let is_true = is_one_of(["t", "true", "1"]);
-    (is_true || is_one_of(["f", "false", "0"])).then_some(is_true)
 }
 
 pub(crate) fn is_uuid(text: &str) -> bool {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tables::values::truth;
+
 use super::{
     map::{SubjectMap, TableRule},
     person::{self, Digest},
@@ -11,7 +13,7 @@ use crate::{
     PrivacyError,
     input::{Input, Row},
     map::{Key, Reference},
-    schema::{Schema, truth},
+    schema::Schema,
 };
 
 /// A table with `names-owner`, and its reference to the persons.

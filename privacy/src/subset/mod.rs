@@ -32,14 +32,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::manifest::SourceWarning;
 use serde::Serialize;
-use tables::database::Scan;
+use tables::{database::Scan, schema::ConstraintKind};
 
 use self::{graph::Graph, ownership::Owners, paths::Path, settled::Extent};
 use crate::{
     PrivacyError,
     input::{Input, Row},
     map::{Reference, ResolvedMap},
-    schema::{ConstraintKind, Schema, Table},
+    schema::{Schema, Table},
 };
 pub use request::{Filter, ForeignRows, Request, Tenant};
 pub(crate) use row_set::RowSet;

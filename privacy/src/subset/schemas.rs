@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::database::Scan;
+use tables::{database::Scan, schema::Object};
 
 use super::{
     Tenant,
@@ -12,7 +12,7 @@ use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
     model::{Model, TableKind, names::short_name},
-    schema::{ColumnType, Cursor, Schema, Table},
+    schema::{ColumnType, Schema, Table},
 };
 
 /// Number of rows without a schema that a table of tenants may have, unless the name of its column says what it holds.
@@ -39,18 +39,18 @@ pub(crate) struct Registry {
 
 impl<'a> Schemas<'a> {
     pub(crate) fn new(schema: &'a Schema, model: &Model<'_>) -> Self {
-        let of_table = |table: &Table| match &schema.tokens(&table.description.name)[..] {
-            [name, dot, _] if schema.syntax.features().has_schemas && dot.is(".") => {
-                name.text.clone()
-            }
-            _ => schema.name.as_deref().unwrap_or("public").to_owned(),
+        let of_table = |table: &Table| {
+            let named = schema.syntax.namespace(&table.description.name);
+            named.unwrap_or_else(|| schema.name.as_deref().unwrap_or("public").to_owned())
         };
         let of_tables: Vec<String> = schema.tables.iter().map(of_table).collect();
         let mut tables = BTreeMap::<String, BTreeSet<&str>>::new();
-        for statement in &schema.script.statements {
-            let mut cursor = Cursor(&statement.tokens);
-            let name = cursor.take("CREATE SCHEMA").then(|| cursor.next());
-            tables.extend((name.flatten()).map(|name| (name.text.clone(), BTreeSet::new())));
+        for statement in schema.declared.statements() {
+            tables.extend(
+                statement
+                    .created(Object::Namespace)
+                    .map(|name| (name, BTreeSet::new())),
+            );
         }
         for (table, name) in schema.tables.iter().zip(&of_tables) {
             let names = tables.entry(name.clone()).or_default();
@@ -63,7 +63,8 @@ impl<'a> Schemas<'a> {
         let mut linked = BTreeMap::<String, BTreeSet<&str>>::new();
         for (table, home) in schema.tables.iter().zip(&of_tables) {
             let keys = table.description.keys.foreign.iter();
-            let mut parents = keys.flat_map(|key| schema.named(&schema.plain_name(&key.table)));
+            let mut parents =
+                keys.flat_map(|key| schema.named(&schema.syntax.plain_name(&key.table)));
             if parents.any(|parent| {
                 of_tables[parent.index] != *home
                     && (keyed.contains(&parent.index) || model.is(parent, TableKind::Tenants))
@@ -138,19 +139,10 @@ format!("the source is the database {name}, but that of the tenant is {own}"),
         });
         let mut twins: BTreeSet<String> = twins.map(|(name, _)| name.clone()).collect();
         // A schema with the history of the tables looks the same, and triggers write to it.
-        for statement in &self.schema.script.statements {
-            let mut cursor = Cursor(&statement.tokens);
-            if cursor.take("CREATE FUNCTION")
-                && let Some(home) = cursor.next()
-                && !twins.contains(&home.text)
-                && cursor.find("RETURNS trigger")
-            {
-                let text = &self.schema.script.text[statement.span.clone()];
-                let starts = text.split('.').rev().skip(1);
-                let is_part = |letter: char| letter.is_alphanumeric() || letter == '_';
-                for start in starts {
-                    let name = start.rsplit(|letter| !is_part(letter)).next();
-                    twins.remove(name.unwrap_or_default());
+        for (home, used) in self.schema.declared.trigger_functions() {
+            if !twins.contains(home) {
+                for name in used {
+                    twins.remove(name);
                 }
             }
         }

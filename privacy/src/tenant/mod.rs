@@ -101,7 +101,7 @@ impl<'a> TenantSource<'a> {
         let blanks = Blanks::new(&mut input, &schema, &model, &request.map, &mut subset)?;
         concealment.remove_keys(&mut schema);
         let edits = [schema.common_edits(), concealment.edits].concat();
-        let scripts = schema.script.edited(edits);
+        let scripts = schema.declared.edited(edits);
         schema.forget_sql();
         let mut source = Self {
             input,

@@ -16,6 +16,7 @@ pub use array::{Array, read_quoted, write_quoted};
 pub use row::{Frame, MalformedRow, RowCodec, Value, ValueKind};
 pub use syntax::{
     Evaluator, Features, Input, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TextVector,
+    VectorSources, VectorTrigger,
 };
 pub use types::{ColumnDetails, ColumnType, Folding};
 

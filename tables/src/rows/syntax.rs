@@ -1,6 +1,6 @@
 //! Questions about the rows and the SQL of an engine. No answer has a default: a wrong one could leave rows in a copy.
 
-use std::{fmt::Debug, ops::Range};
+use std::{collections::HashMap, fmt::Debug, ops::Range};
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 
@@ -8,7 +8,7 @@ use super::{
     ColumnDetails, ColumnType, Frame, MalformedRow, RowCodec, TableDescription, Value, cell::Cells,
     decode::RowDecoder,
 };
-use crate::sql::{Definition, FirstToken, Grammar, Name, Token};
+use crate::sql::{Cursor, Definition, FirstToken, Grammar, Name, Token};
 
 /// Syntax of the rows and the schema of a source.
 pub type RowSyntax = &'static dyn Syntax;
@@ -112,6 +112,29 @@ impl dyn Syntax {
         }
     }
 
+    /// Returns a name from a manifest without quotes, and without the namespace `public`.
+    #[must_use]
+    pub fn plain_name(&self, name: &str) -> String {
+        if !self.features().has_schemas {
+            return name.to_owned();
+        }
+        Cursor(&self.tokens(name, 0..name.len()))
+            .name()
+            .unwrap_or_default()
+    }
+
+    /// Returns the namespace in a name from a manifest.
+    #[must_use]
+    pub fn namespace(&self, name: &str) -> Option<String> {
+        let tokens = self
+            .features()
+            .has_schemas
+            .then(|| self.tokens(name, 0..name.len()))?;
+        Name::read(&mut Cursor(&tokens))?
+            .namespace
+            .map(str::to_owned)
+    }
+
     /// Returns the name of a column in quotes.
     #[must_use]
     pub fn quote_name(&self, name: &str) -> String {
@@ -213,6 +236,9 @@ pub trait SchemaObjects: Sync {
     /// Returns the constant for a configuration for text search.
     fn search_config(&self, name: &str) -> String;
 
+    /// Adds what a statement of a script says about vectors.
+    fn read_vector_source(&self, script: &str, statement: &[Token], found: &mut VectorSources);
+
     /// Returns the statement that fills the empty values of a vector.
     fn fill_vector(&self, vector: &TextVector<'_>) -> String;
 }
@@ -228,4 +254,21 @@ pub struct TextVector<'a> {
     pub from: Vec<String>,
     /// Number of characters that count.
     pub len_max: Option<usize>,
+}
+
+/// Objects of a schema from which the engine computes vectors for text search.
+#[derive(Debug, Default)]
+pub struct VectorSources {
+    /// Triggers by their table and their column.
+    pub triggers: HashMap<(String, String), VectorTrigger>,
+    /// Name in SQL of each configuration that the schema creates.
+    pub configs: HashMap<String, String>,
+}
+
+#[derive(Debug)]
+pub struct VectorTrigger {
+    /// Expression for the configuration.
+    pub config: String,
+    /// Names of the columns with the text.
+    pub from: Vec<String>,
 }

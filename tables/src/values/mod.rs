@@ -7,10 +7,13 @@ pub mod time;
 mod types;
 mod value;
 
-pub use self::cast::{is_json, whole};
 pub use self::{
     cast::{CastBuffer, cast},
     loss::LossKind,
     types::{DecimalSize, Type},
     value::Value,
+};
+pub use self::{
+    cast::{is_json, whole},
+    value::truth,
 };

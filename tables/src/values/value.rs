@@ -100,3 +100,10 @@ impl<'a> Value<'a> {
         str::from_utf8(bytes).map_or(Self::MalformedText(bytes), Self::Text)
     }
 }
+
+/// Reads a truth value as the engines and the frameworks write it.
+pub fn truth(text: &str) -> Option<bool> {
+    let is_one_of = |words: [&str; 3]| words.iter().any(|word| word.eq_ignore_ascii_case(text));
+    let is_true = is_one_of(["t", "true", "1"]);
+    (is_true || is_one_of(["f", "false", "0"])).then_some(is_true)
+}

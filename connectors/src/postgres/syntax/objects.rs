@@ -2,9 +2,11 @@
 
 use protocol::manifest::Column;
 use tables::{
-    rows::{SchemaObjects, SequenceSyntax, TextVector},
-    sql::literal,
+    rows::{SchemaObjects, SequenceSyntax, TextVector, VectorSources, VectorTrigger},
+    sql::{Cursor, Name, Token, TokenKind, literal, span},
 };
+
+use super::SYNTAX;
 
 pub(super) const SET_SEQUENCE: &str = "SELECT pg_catalog . setval";
 /// Configurations for text search that come with PostgreSQL.
@@ -64,6 +66,19 @@ impl SchemaObjects for Objects {
         format!("{}::pg_catalog.regconfig", literal(name))
     }
 
+    fn read_vector_source(&self, script: &str, statement: &[Token], found: &mut VectorSources) {
+        let mut cursor = Cursor(statement);
+        if cursor.take("CREATE TRIGGER") {
+            found.triggers.extend(read_trigger(cursor));
+        } else if cursor.take("CREATE TEXT SEARCH CONFIGURATION")
+            && let Some(name) = Name::read(&mut cursor)
+        {
+            found
+                .configs
+                .insert(name.plain(), script[span(name.tokens)].to_owned());
+        }
+    }
+
     fn fill_vector(&self, vector: &TextVector<'_>) -> String {
         let TextVector { table, column, .. } = vector;
         let mut text = format!("pg_catalog.concat_ws(' ', {})", vector.from.join(", "));
@@ -78,4 +93,26 @@ impl SchemaObjects for Objects {
         // An import refuses UPDATE outside of a block.
         format!("DO {};\n", literal(&update))
     }
+}
+
+fn read_trigger(mut cursor: Cursor<'_>) -> Option<((String, String), VectorTrigger)> {
+    cursor.find("ON");
+    let table = cursor.name()?;
+    cursor.find("EXECUTE");
+    cursor.next();
+    let function = cursor.name()?;
+    let arguments = cursor.group()?.iter();
+    let mut arguments = arguments
+        .filter(|token| token.kind == TokenKind::Literal)
+        .map(|token| token.text.clone());
+    let (column, config) = (arguments.next()?, arguments.next()?);
+    let config = match Objects.without_catalog(&function) {
+        "tsvector_update_trigger" => Objects.search_config(&config),
+        "tsvector_update_trigger_column" => {
+            format!("COALESCE({}, 'simple')", SYNTAX.quote_name(&config))
+        }
+        _ => return None,
+    };
+    let from = arguments.collect();
+    Some(((table, column), VectorTrigger { config, from }))
 }

@@ -1,18 +1,14 @@
 //! Computes the schema of the copy: its comments, defaults, enum labels, constraints and columns.
 
 mod copy;
-mod inline;
 mod table;
 mod vectors;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::Range,
-};
+use std::collections::BTreeMap;
 
 use tables::{
     rows::SchemaObjects,
-    sql::{TokenKind, literal},
+    schema::{Constraint, DefaultValue, Editor},
 };
 
 pub(super) use self::{copy::plan_table, vectors::Vectors};
@@ -20,20 +16,14 @@ use super::columns::ColumnRules;
 use crate::{
     Problem,
     rules::{Choice, Labels, Rules},
-    schema::{
-        Array, ColumnType, Constraint, Cursor, Domain, Edit, Schema, Statement, Table,
-        inline::comment_clauses,
-    },
+    schema::{Array, ColumnType, Domain, Schema, Table},
     transform::Transformer,
 };
 
 /// Changes to the schema.
 pub(super) struct Layout<'a> {
     schema: &'a Schema,
-    pub(super) edits: Vec<Edit>,
-    /// Start and end of the first `sorted_len` edits.
-    sorted: BTreeSet<(usize, usize)>,
-    sorted_len: usize,
+    pub(super) editor: Editor<'a>,
     pub(super) problems: Vec<Problem>,
 }
 
@@ -67,32 +57,12 @@ pub(super) fn numbered_array(text: &str, labels: &[String]) -> Option<String> {
     new.ok()
 }
 
-/// Returns the edits that remove all comments.
-pub(crate) fn comments(schema: &Schema) -> Vec<Edit> {
-    let mut edits = Vec::new();
-    for statement in &schema.script.statements {
-        if statement.starts_with("COMMENT") && !statement.starts_with("COMMENT ON EXTENSION") {
-            edits.push(Edit::remove(statement.span.clone()));
-        }
-        if schema.syntax.features().has_inline_definitions {
-            edits.extend(comment_clauses(statement).into_iter().map(Edit::remove));
-        }
-        edits.extend(
-            statement
-                .comments
-                .iter()
-                .map(|comment| Edit::new(comment.span.clone(), "/**/")),
-        );
-    }
-    edits
-}
-
-/// Returns the edits that remove each default that may hold data, by the name of its column or domain.
-pub(crate) fn defaults(schema: &Schema) -> BTreeMap<String, Vec<Edit>> {
-    let mut edits = BTreeMap::<String, Vec<Edit>>::new();
-    for default in &schema.declarations.defaults {
+/// Returns the defaults that may hold data, by the name of their column or domain.
+pub(crate) fn defaults(schema: &Schema) -> BTreeMap<String, Vec<&DefaultValue>> {
+    let mut defaults = BTreeMap::<String, Vec<&DefaultValue>>::new();
+    for default in &schema.declared.defaults {
         let owner = schema
-            .declarations
+            .declared
             .with_partitioned(&default.owner)
             .pop()
             .unwrap_or_default();
@@ -100,15 +70,9 @@ pub(crate) fn defaults(schema: &Schema) -> BTreeMap<String, Vec<Edit>> {
             .column
             .as_ref()
             .map_or_else(|| owner.clone(), |column| format!("{owner}.{column}"));
-        edits.entry(name).or_default().push(
-            match schema.syntax.features().has_inline_definitions {
-                // These engines refuse the default NULL in a column that refuses NULL.
-                true => Edit::remove(default.keyword.start..default.span.end),
-                false => Edit::new(default.span.clone(), " NULL "),
-            },
-        );
+        defaults.entry(name).or_default().push(default);
     }
-    edits
+    defaults
 }
 
 pub(super) fn no_rule(what: &str, line: &str) -> Problem {
@@ -122,13 +86,12 @@ impl<'a> Layout<'a> {
     pub(super) fn new(schema: &'a Schema, rules: &Rules, dropped: &[&Constraint]) -> Self {
         let mut layout = Self {
             schema,
-            edits: schema.common_edits(),
-            sorted: BTreeSet::new(),
-            sorted_len: 0,
+            editor: Editor::new(&schema.declared),
             problems: Vec::new(),
         };
-        match (rules.comments, comments(schema)) {
-            (Some(Choice::Drop), edits) => layout.edits.extend(edits),
+        layout.editor.apply(schema.common_edits());
+        match (rules.comments, schema.declared.drop_comments()) {
+            (Some(Choice::Drop), edits) => layout.editor.apply(edits),
             (None, edits) if !edits.is_empty() => layout.problems.push(no_rule(
                 "the comments in the schema",
                 "`comments = \"drop\"` or `\"keep\"` at the top of the rules",
@@ -137,9 +100,11 @@ impl<'a> Layout<'a> {
         }
         let defaults = defaults(schema);
         layout.refuse_unknown("default with data in", &rules.defaults, &defaults);
-        for (name, edits) in defaults {
+        for (name, values) in defaults {
             match rules.defaults.get(&name) {
-                Some(Choice::Drop) => layout.edits.extend(edits),
+                Some(Choice::Drop) => layout
+                    .editor
+                    .apply(values.iter().map(|value| value.removal.clone())),
                 Some(Choice::Keep) => {}
                 None => layout.problems.push(no_rule(
                     &format!("the default of {name}"),
@@ -147,13 +112,10 @@ impl<'a> Layout<'a> {
                 )),
             }
         }
-        layout.refuse_unknown("enumerated type", &rules.enums, &schema.declarations.enums);
-        for name in schema.declarations.enums.keys() {
+        layout.refuse_unknown("enumerated type", &rules.enums, &schema.declared.enums);
+        for name in schema.declared.enums.keys() {
             match rules.enums.get(name) {
-                Some(Labels::Number) if schema.syntax.features().has_inline_definitions => {
-                    layout.number_column_labels(name, dropped)
-                }
-                Some(Labels::Number) => layout.number_labels(name),
+                Some(Labels::Number) => layout.number_labels(name, dropped),
                 Some(Labels::Keep) => {}
                 None => layout.problems.push(no_rule(
                     &format!("the labels of the type {name}"),
@@ -161,10 +123,7 @@ impl<'a> Layout<'a> {
                 )),
             }
         }
-        let removals = dropped.iter().filter_map(|one| one.removal.clone());
-        layout.edits.extend(removals);
-        let names: BTreeSet<&String> = dropped.iter().map(|one| &one.name).collect();
-        (names.into_iter()).for_each(|name| layout.remove_statements_about(name));
+        layout.editor.drop_constraints(dropped);
         layout
     }
 
@@ -180,88 +139,51 @@ impl<'a> Layout<'a> {
         );
     }
 
-    /// Removes the comments on an index or a constraint, and its attachments to those of partitions.
-    fn remove_statements_about(&mut self, name: &str) {
-        let is_about = |statement: &&Statement| {
-            ["COMMENT ON CONSTRAINT", "COMMENT ON INDEX", "ALTER INDEX"]
-                .iter()
-                .any(|words| statement.starts_with(words))
-        };
-        self.edits.extend(
-            self.schema
-                .script
-                .mentioning(name)
-                .filter(is_about)
-                .map(|statement| Edit::remove(statement.span.clone())),
-        );
-    }
-
-    /// Returns true if an edit replaces the byte at a position in a statement.
-    fn is_edited(&mut self, statement: &Range<usize>, position: usize) -> bool {
-        let new = self.edits[self.sorted_len..].iter();
-        self.sorted
-            .extend(new.map(|edit| (edit.span.start, edit.span.end)));
-        self.sorted_len = self.edits.len();
-        let mut earlier = self
-            .sorted
-            .range((statement.start, 0)..=(position, usize::MAX));
-        earlier.any(|(_, end)| position < *end)
-    }
-
-    fn number_labels(&mut self, name: &str) {
-        let schema = self.schema;
-        let tokens = &schema.declarations.enums[name];
-        let labels: Vec<String> = tokens.iter().map(|label| label.text.clone()).collect();
+    fn number_labels(&mut self, name: &str, dropped: &[&Constraint]) {
+        let labels = &self.schema.declared.enums[name];
         let numbered = |text: &str| {
             labels
                 .iter()
-                .position(|own| own == text)
+                .position(|label| label.text == text)
                 .map(numbered_label)
         };
-        let mut literals: Vec<_> =
-            (tokens.iter().map(|token| (token, numbered(&token.text)))).collect();
-        let is_bound = |statement: &&Statement| {
-            statement.starts_with("ALTER TABLE")
-                && (statement.tokens.iter())
-                    .any(|token| token.kind == TokenKind::Literal && labels.contains(&token.text))
+        let (is_renamed, obstacle) = if self.schema.syntax.features().has_inline_definitions {
+            (
+                self.number_column_labels(name, dropped),
+                "an expression or a view uses them",
+            )
+        } else {
+            (
+                self.editor.rename_labels(name, &numbered),
+                "other types or partitions use them",
+            )
         };
-        let mut is_fixed = schema
-            .script
-            .mentioning("partition")
-            .any(|one| is_bound(&one));
-        for statement in schema.script.mentioning(name) {
-            for (at, token) in statement.tokens.iter().enumerate() {
-                let mut rest = Cursor(&statement.tokens[at + 1..]);
-                if token.kind == TokenKind::Literal {
-                    if rest.take(": :") && rest.name().is_some_and(|found| found == name) {
-                        literals.push(match rest.take("[ ]") {
-                            true => (token, numbered_array(&token.text, &labels)),
-                            false => (token, numbered(&token.text)),
-                        });
-                    }
-                    continue;
-                }
-                let mut rest = Cursor(&statement.tokens[at..]);
-                is_fixed |= rest.name().is_some_and(|found| found == name)
-                    && ((statement.starts_with("CREATE TYPE") && at > 4)
-                        || (statement.starts_with("CREATE DOMAIN") && rest.take("[ ]")));
-            }
-        }
-        if is_fixed {
-            return self.problems.push(
-                Problem::new(
-                    format!(
-                        "cannot rename the labels of {name}: other types or partitions use them"
-                    ),
-                    "keep these labels",
-                )
-                .about(|origin| origin.enumeration = Some(name.to_owned())),
+        if !is_renamed {
+            let what = format!("cannot rename the labels of {name}: {obstacle}");
+            self.problems.push(
+                Problem::new(what, "keep these labels")
+                    .about(|origin| origin.enumeration = Some(name.to_owned())),
             );
         }
-        let literals = literals.into_iter();
-        self.edits.extend(
-            literals.filter_map(|(token, new)| Some(Edit::new(token.span.clone(), literal(&new?)))),
-        );
+    }
+
+    /// Numbers the labels of the column `TABLE.COLUMN`. Returns false if other parts of the schema need them.
+    fn number_column_labels(&mut self, name: &str, dropped: &[&Constraint]) -> bool {
+        let schema = self.schema;
+        let Some((table, position)) = schema.columns_named(name).pop() else {
+            return false;
+        };
+        let column = &table.columns[position];
+        let needs_label = |one: &Constraint| {
+            one.expression.mentions(&column.name)
+                && one.expression.has_label(&schema.declared.enums[name])
+                && !dropped.iter().any(|other| std::ptr::eq(one, *other))
+        };
+        let numbered = |text: &str| numbered_value(text, &column.domain);
+        !schema.constraints(table).any(needs_label)
+            && self
+                .editor
+                .rename_column_labels(table.own_name(), &column.name, &numbered)
     }
 }
 

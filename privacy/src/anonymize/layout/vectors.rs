@@ -1,16 +1,11 @@
 //! Writes the SQL for the rule `rebuild`. Only the server has the dictionaries, so it computes the vectors during a restore.
 
-use std::collections::HashMap;
-
-use tables::{
-    rows::{SchemaObjects, TextVector},
-    sql::TokenKind,
-};
+use tables::rows::{RowSyntax, SchemaObjects, TextVector, VectorSources};
 
 use crate::{
     Problem,
     anonymize::columns::ColumnRules,
-    schema::{ColumnType, Cursor, Schema, Table},
+    schema::{ColumnType, Schema, Table},
     transform::{Rebuild, Transformer},
 };
 
@@ -21,37 +16,15 @@ const GUESSED_LEN_MAX: usize = 150_000;
 pub(crate) struct Vectors<'a> {
     schema: &'a Schema,
     objects: &'a dyn SchemaObjects,
-    /// Arguments of each `tsvector_update_trigger`, by its table and its column.
-    triggers: HashMap<(String, String), Trigger>,
-    /// Name in SQL of each configuration that the schema creates.
-    configs: HashMap<String, &'a str>,
-}
-
-struct Trigger {
-    /// Expression for the configuration.
-    config: String,
-    from: Vec<String>,
+    sources: VectorSources,
 }
 
 impl<'a> Vectors<'a> {
     pub(crate) fn new(schema: &'a Schema, objects: &'a dyn SchemaObjects) -> Self {
-        let (mut triggers, mut configs) = (HashMap::new(), HashMap::new());
-        for statement in &schema.script.statements {
-            let mut cursor = Cursor(&statement.tokens);
-            if cursor.take("CREATE TRIGGER") {
-                triggers.extend(read_trigger(objects, cursor));
-            } else if cursor.take("CREATE TEXT SEARCH CONFIGURATION")
-                && let [first, _, last, ..] = cursor.0
-            {
-                let sql = &schema.script.text[first.span.start..last.span.end];
-                configs.extend(cursor.name().map(|name| (name, sql)));
-            }
-        }
         Self {
             schema,
             objects,
-            triggers,
-            configs,
+            sources: schema.declared.vector_sources(),
         }
     }
 
@@ -96,7 +69,8 @@ impl<'a> Vectors<'a> {
     ) -> Result<Option<String>, Problem> {
         let name = &table.columns[column].name;
         let mut owners = table.names.iter();
-        let trigger = owners.find_map(|owner| self.triggers.get(&(owner.clone(), name.clone())));
+        let trigger =
+            owners.find_map(|owner| self.sources.triggers.get(&(owner.clone(), name.clone())));
         let config = match &rebuild.config {
             Some(config) => Some(self.config(config)?),
             None => trigger.map(|trigger| trigger.config.clone()),
@@ -107,13 +81,13 @@ impl<'a> Vectors<'a> {
             Some(names) => (names.iter())
                 .map(|name| self.source(table, rules, name))
                 .collect::<Result<_, _>>()?,
-            None => text_columns(table, rules),
+            None => text_columns(self.schema.syntax, table, rules),
         };
         let vector = TextVector {
             table: &table.entrance,
             // Rows of a table that is partitioned by a hash can move to other partitions.
             has_partitions: table.entrance != table.description.name,
-            column: &quote(name),
+            column: &self.schema.syntax.quote_name(name),
             config,
             from,
             len_max: named.is_none().then_some(GUESSED_LEN_MAX),
@@ -124,7 +98,7 @@ impl<'a> Vectors<'a> {
     /// Returns the name in SQL of a column that `from` names.
     fn source(&self, table: &Table, rules: &[ColumnRules], name: &str) -> Result<String, Problem> {
         if (self.schema.generated(table)).any(|generated| generated.name == name) {
-            return Ok(quote(name));
+            return Ok(self.schema.syntax.quote_name(name));
         }
         let column = table.column(name)?;
         match rules[column].is_dropped() {
@@ -132,7 +106,7 @@ impl<'a> Vectors<'a> {
                 format!("cannot rebuild the vector from {name}, which is dropped"),
                 "name other columns in `from`",
             )),
-            false => Ok(quote(&table.columns[column].name)),
+            false => Ok(self.schema.syntax.quote_name(&table.columns[column].name)),
         }
     }
 
@@ -142,15 +116,17 @@ impl<'a> Vectors<'a> {
             self.objects.search_configs(),
         );
         let declared = self
+            .sources
             .configs
             .get(name.strip_prefix("public.").unwrap_or(name));
         let sql = match declared {
-            Some(sql) => sql,
+            Some(sql) => sql.as_str(),
             None if built_in.split(' ').any(|known| known == plain) => plain,
             // Extensions create theirs without a statement in the schema.
             None if plain.contains('.') => plain,
             None => {
-                let known = (built_in.split(' ')).chain(self.configs.keys().map(String::as_str));
+                let known =
+                    (built_in.split(' ')).chain(self.sources.configs.keys().map(String::as_str));
                 return Err(Problem::unknown(
                     "configuration for text search",
                     name,
@@ -162,40 +138,15 @@ impl<'a> Vectors<'a> {
     }
 }
 
-fn read_trigger(
-    objects: &dyn SchemaObjects,
-    mut cursor: Cursor<'_>,
-) -> Option<((String, String), Trigger)> {
-    cursor.find("ON");
-    let table = cursor.name()?;
-    cursor.find("EXECUTE");
-    cursor.next();
-    let function = cursor.name()?;
-    let arguments = cursor.group()?.iter();
-    let mut arguments = arguments
-        .filter(|token| token.kind == TokenKind::Literal)
-        .map(|token| token.text.clone());
-    let (column, config) = (arguments.next()?, arguments.next()?);
-    let config = match objects.without_catalog(&function) {
-        "tsvector_update_trigger" => objects.search_config(&config),
-        "tsvector_update_trigger_column" => format!("COALESCE({}, 'simple')", quote(&config)),
-        _ => return None,
-    };
-    let from = arguments.collect();
-    Some(((table, column), Trigger { config, from }))
-}
-
 /// Returns the names in SQL of the columns of the copy with text, or with arrays of it.
-fn text_columns(table: &Table, rules: &[ColumnRules]) -> Vec<String> {
+fn text_columns(syntax: RowSyntax, table: &Table, rules: &[ColumnRules]) -> Vec<String> {
     let is_password = |transformer: &Transformer| matches!(transformer, Transformer::Password(_));
     let columns = table.columns.iter().zip(rules).filter(|(column, rules)| {
         column.domain.innermost().kind == ColumnType::Text
             && !rules.is_dropped()
             && !rules.transformers().any(is_password)
     });
-    columns.map(|(column, _)| quote(&column.name)).collect()
-}
-
-fn quote(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
+    columns
+        .map(|(column, _)| syntax.quote_name(&column.name))
+        .collect()
 }

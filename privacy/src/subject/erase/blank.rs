@@ -1,11 +1,14 @@
 //! Chooses the columns of a row that an erasure overwrites, and their new values.
 
-use tables::rows::{Value, ValueKind};
+use tables::{
+    rows::{Value, ValueKind},
+    schema::ConstraintKind,
+};
 
 use crate::{
     detect::column::{Category, classify},
     map::Reference,
-    schema::{ColumnType, ConstraintKind, Domain, Schema, Table},
+    schema::{ColumnType, Domain, Schema, Table},
     subject::{
         files::TablePattern,
         map::{TableRule, reference_count},

@@ -2,13 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use tables::database::Edit;
+use tables::{database::Edit, schema::Statement};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
     PrivacyError,
     input::Row,
-    schema::Cursor,
     subject::{
         StoredMap, failure,
         map::unclassified,
@@ -38,13 +37,12 @@ impl Bystanders {
                 .warnings
                 .is_empty();
         let has_triggers = may_hide
-            || search.schema.script.statements.iter().any(|statement| {
-                let start = &statement.tokens[..statement.tokens.len().min(4)];
-                Cursor(start).take("CREATE")
-                    && start
-                        .iter()
-                        .any(|token| token.is("trigger") || token.is("rule"))
-            });
+            || search
+                .schema
+                .declared
+                .statements()
+                .iter()
+                .any(Statement::may_create_trigger);
         let (mut tables, unclassified) = (Vec::new(), unclassified(&stored.map, &search.schema));
         for table in search
             .schema

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::rows::Value;
+use tables::{rows::Value, schema::ConstraintKind};
 
 use super::plan::Plan;
 use crate::{
     PrivacyError,
     input::Row,
-    schema::{Condition, ConstraintKind, Evaluator, Schema, Table},
+    schema::{Condition, Evaluator, Schema, Table},
     subject::{
         map::TableRule,
         search::{Search, all_columns},
@@ -71,7 +71,7 @@ fn checks(schema: &Schema, table: &Table) -> Vec<Check> {
                 .domain
                 .named
                 .iter()
-                .filter_map(|name| schema.declarations.constraints.get(name));
+                .filter_map(|name| schema.declared.constraints.get(name));
             constraints
                 .flatten()
                 .map(move |constraint| (constraint, Some(position)))

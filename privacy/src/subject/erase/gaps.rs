@@ -2,9 +2,11 @@
 
 use std::{collections::BTreeSet, fmt::Display, path::Path};
 
+use tables::schema::Statement;
+
 use crate::{
     Problem,
-    schema::{Cursor, Schema},
+    schema::Schema,
     subject::{StoredMap, found::Found, search::Search},
 };
 
@@ -69,11 +71,10 @@ pub(super) fn of_rows(
 
 /// Returns a reason for each of some tables in which the database keeps the old versions of rows.
 pub(super) fn of_histories(schema: &Schema, changed: &BTreeSet<String>) -> Vec<Problem> {
-    let versioned = schema.script.statements.iter().filter_map(|statement| {
-        let mut cursor = Cursor(&statement.tokens);
-        let name = cursor.take("CREATE TABLE").then(|| cursor.name())??;
-        (changed.contains(&name) && cursor.find("WITH SYSTEM VERSIONING")).then_some(name)
-    });
+    let statements = schema.declared.statements().iter();
+    let versioned = statements
+        .filter_map(Statement::versioned_table)
+        .filter(|name| changed.contains(name));
     let gap = |table| {
         Problem::new(
             format!("the history of the versioned table {table} still has the rows of the person"),

@@ -17,7 +17,6 @@ mod recognise;
 mod restore;
 mod step;
 mod transaction;
-mod views;
 
 use std::{collections::BTreeSet, path::PathBuf};
 
@@ -193,7 +192,10 @@ impl<'a> PlannedErasure<'a> {
             self.plans.push(DatabasePlan {
                 database: stored.database.clone(),
                 steps: survey.plan.steps,
-                views: views::stale(&search.schema, changed)
+                views: search
+                    .schema
+                    .declared
+                    .stale_views(changed)
                     .into_iter()
                     .map(|view| view.name)
                     .collect(),

@@ -3,17 +3,15 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use snapshot::{clock, progress::Progress};
-use tables::database::{Edit, EditableDatabase};
-
-use super::{
-    Action, Step,
-    bystanders::Bystanders,
-    earlier::Pending,
-    plan::Plan,
-    views::{self, View},
+use tables::{
+    database::{Edit, EditableDatabase},
+    schema::View,
 };
+
+use super::{Action, Step, bystanders::Bystanders, earlier::Pending, plan::Plan};
 use crate::{
     PrivacyError, Problem,
+    schema::Schema,
     subject::{
         StoredMap, TenantName, TenantScope, failure,
         files::Files,
@@ -94,7 +92,7 @@ impl Survey {
     pub(super) fn changed_tables(&self, search: &Search<'_>) -> BTreeSet<String> {
         let tables = self.plan.edits.iter().filter(|(_, rows)| !rows.is_empty());
         tables
-            .flat_map(|(table, _)| views::names_of(&search.schema, *table))
+            .flat_map(|(table, _)| names_of(&search.schema, *table))
             .collect()
     }
 
@@ -163,7 +161,7 @@ impl Task<'_> {
                 .first()
                 .map(|edit| search.schema.tables[edit.table].name())
             else {
-                let views = views::stale(&search.schema, tables);
+                let views = search.schema.declared.stale_views(tables);
                 return Ok(Changed { views, ..result });
             };
             if round == ROUNDS_MAX {
@@ -252,4 +250,23 @@ fn edits(plan: &Plan) -> Vec<Edit> {
         }
     }
     edits
+}
+
+/// Returns the names under which a query reads the rows of a table.
+fn names_of(schema: &Schema, table: usize) -> BTreeSet<String> {
+    let (mut pending, mut names) = (schema.tables[table].names.clone(), BTreeSet::new());
+    while let Some(name) = pending.pop() {
+        if names.insert(name.clone()) {
+            pending.extend(
+                schema
+                    .declared
+                    .inherits
+                    .get(&name)
+                    .into_iter()
+                    .flatten()
+                    .cloned(),
+            );
+        }
+    }
+    names
 }

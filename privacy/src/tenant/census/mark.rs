@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use tables::schema::ColumnDefinition;
 
 use super::{
     creation::{self, Creation},
@@ -11,7 +12,7 @@ use super::{
 use crate::{
     PrivacyError,
     input::Row,
-    schema::{ColumnType, Cursor, Schema, Table, is_uuid},
+    schema::{ColumnType, Schema, Table, is_uuid},
     subset::columns::is_unique,
 };
 
@@ -261,7 +262,9 @@ impl MarkColumns {
                         .domain
                         .sql
                         .eq_ignore_ascii_case("integer")
-                    && !declares(schema, table, key, "AUTOINCREMENT") =>
+                    && !schema
+                        .definition(table, key)
+                        .is_some_and(ColumnDefinition::never_reuses_keys) =>
             {
                 "a primary key that can be used again".to_owned()
             }
@@ -330,14 +333,11 @@ pub(crate) fn creation_columns(schema: &Schema, table: &Table) -> Vec<usize> {
         let found = &table.columns[*column];
         creation::is_name(&found.name)
             && found.domain.kind != ColumnType::Boolean
-            && !declares(schema, table, *column, "ON UPDATE")
+            && !schema
+                .definition(table, *column)
+                .is_some_and(ColumnDefinition::changes_on_update)
     };
     (0..table.columns.len()).filter(is_creation).collect()
-}
-
-pub(crate) fn declares(schema: &Schema, table: &Table, column: usize, words: &str) -> bool {
-    let definition = (schema.declarations).column(table.own_name(), &table.columns[column].name);
-    definition.is_some_and(|found| Cursor(&found.tokens).find(words))
 }
 
 /// Iterates over the values that two maps have for the same key.

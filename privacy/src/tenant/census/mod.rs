@@ -13,10 +13,7 @@ use std::{
 use snapshot::{clock::now_ms, progress::Progress};
 use tables::database::Database;
 
-pub(super) use self::{
-    creation::Creation,
-    mark::{creation_columns, declares},
-};
+pub(super) use self::{creation::Creation, mark::creation_columns};
 use self::{likeness::Commonplaces, mark::MarkColumns};
 pub use self::{likeness::Likeness, mark::RowMark};
 use super::EachTenant;

@@ -1,9 +1,7 @@
 //! Removes from the schema of a copy what would tell a tenant of the others: their schemas and partitions, and global counts.
 
-mod comparisons;
 mod defaults;
 mod inline;
-mod mentions;
 mod partitions;
 mod sequences;
 mod statements;
@@ -11,12 +9,14 @@ mod unused;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::schema::Edit;
+
 pub(crate) use self::sequences::Sequences;
 use crate::{
-    PrivacyError,
+    PrivacyError, Problem,
     input::Input,
     model::Model,
-    schema::{Edit, Schema},
+    schema::Schema,
     subset::{
         Subset,
         schemas::{Schemas, says_schema},
@@ -60,6 +60,13 @@ impl Concealment {
         if schema.syntax.sequences().is_none() || has_database || !subset.scope.is_limited() {
             return Ok(Self::default());
         }
+        let unread = schema.declared.unread_tables.iter().map(|table| {
+            Problem::new(
+                format!("cannot hide other tenants: the definition of {table} has an unknown form"),
+                "restore the snapshot to a database, and export the tenant from there",
+            )
+        });
+        PrivacyError::check(unread.collect())?;
         let mut hidden = Hidden {
             schemas: other_schemas(input, schema, subset, model)?,
             ..Hidden::default()
@@ -77,9 +84,9 @@ impl Concealment {
         };
         let removal = statements::remove(schema, &subset.scope, &hidden)?;
         subset.cautions.extend(removal.cautions);
-        let statements = schema.script.statements.iter().zip(&removal.is_removed);
+        let statements = schema.declared.statements().iter().zip(&removal.is_removed);
         let removed = statements.filter(|(_, is_removed)| **is_removed);
-        edits.extend(removed.map(|(statement, _)| Edit::remove(statement.span.clone())));
+        edits.extend(removed.map(|(statement, _)| statement.removal()));
         let sequences = Sequences::new(schema, subset, &removal.is_removed, &mut edits);
         for table in &schema.tables {
             if hidden.schemas.contains(&subset.scope.schemas[table.index])
@@ -100,7 +107,7 @@ impl Concealment {
         for table in 0..schema.tables.len() {
             let mut keys = std::mem::take(&mut schema.tables[table].description.keys.foreign);
             keys.retain(|key| {
-                let name = schema.plain_name(&key.table);
+                let name = schema.syntax.plain_name(&key.table);
                 let home = name.split_once('.').map_or("public", |(home, _)| home);
                 !self.hidden.tables.contains(&name) && !self.hidden.schemas.contains(home)
             });

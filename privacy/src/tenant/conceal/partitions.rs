@@ -5,14 +5,14 @@ use std::{
     collections::{HashMap, HashSet, hash_map::Entry},
 };
 
-use tables::sql::Token;
+use tables::schema::{Attachment, Bound, ConstraintKind, Edit, End};
 
-use super::{Hidden, comparisons::compared_values};
+use super::Hidden;
 use crate::{
     PrivacyError,
     input::Input,
     map::Reference,
-    schema::{ConstraintKind, Cursor, Edit, Schema, Statement, Table},
+    schema::{Schema, Table},
     subset::{Subset, columns::is_unique},
 };
 
@@ -23,17 +23,14 @@ pub(super) fn hide(
     subset: &Subset,
     hidden: &mut Hidden,
 ) -> Result<Vec<Edit>, PrivacyError> {
-    let statements = &schema.script.statements;
-    let keys: HashMap<String, &str> = statements.iter().filter_map(partition_key).collect();
+    let keys = schema.declared.partition_keys();
     let mut judge = Judge::new(schema, subset, hidden);
     let mut edits = Vec::new();
-    let attachments: Vec<Attachment<'_>> =
-        statements.iter().filter_map(Attachment::parse).collect();
     for Attachment {
         table,
         partition,
         bound,
-    } in &attachments
+    } in &schema.declared.attachments
     {
         let leaves = schema.named(partition);
         let (Some(leaf), Some(key)) = (schema.named(table).first().copied(), keys.get(table))
@@ -41,50 +38,42 @@ pub(super) fn hide(
             continue;
         };
         let leaf = leaves.first().copied().unwrap_or(leaf);
-        let (Ok(column), mut bound) = (leaf.column(key), *bound) else {
+        let Ok(column) = leaf.column(key) else {
             continue;
         };
         let is_empty = leaves.iter().all(|leaf| subset.count(leaf) == 0);
-        let is_foreign = if bound.take("IN") {
-            let (items, mut own) = (
-                Cursor(bound.group().unwrap_or_default()).items(),
-                Vec::new(),
-            );
-            for item in &items {
-                if item.iter().any(|token| token.is("NULL"))
-                    || !judge.is_foreign(input, leaf, column, &text(item))?
-                {
-                    own.extend(span(item).map(|span| &schema.script.text[span]));
+        let is_foreign = if let Bound::List(items) = bound {
+            let mut own = Vec::new();
+            for item in items {
+                match &item.text {
+                    Some(text) if judge.is_foreign(input, leaf, column, text)? => {}
+                    _ => own.push(item),
                 }
             }
             let is_exact = is_empty
                 || (judge.own_value(leaf, column).is_some()
                     && !leaves.iter().any(|leaf| subset.has_unowned_rows(leaf)));
             if !own.is_empty() && own.len() < items.len() && is_exact {
-                let ends = span(items[0]).zip(items.last().and_then(|last| span(last)));
-                edits.extend(
-                    ends.map(|(first, last)| Edit::new(first.start..last.end, own.join(", "))),
-                );
+                edits.extend(schema.declared.narrow(items, &own));
             }
             own.is_empty()
         } else {
-            (judge.own_value(leaf, column))
-                .is_some_and(|value| is_outside(value, bound) == Some(true))
+            (judge.own_value(leaf, column)).is_some_and(|value| is_outside(value, bound))
         };
         if is_foreign && is_empty {
             hidden.tables.insert(partition.clone());
         }
     }
     for table in schema.user_tables() {
-        if schema.declarations.inherits.contains_key(table.own_name())
+        if schema.declared.inherits.contains_key(table.own_name())
             && subset.count(table) == 0
             && judge.checks_other_tenant(table)
         {
             hidden.tables.insert(table.own_name().to_owned());
         }
     }
-    for Attachment { partition, .. } in &attachments {
-        let above = schema.declarations.with_partitioned(partition);
+    for Attachment { partition, .. } in &schema.declared.attachments {
+        let above = schema.declared.with_partitioned(partition);
         if above.iter().any(|name| hidden.tables.contains(name)) {
             hidden.tables.insert(partition.clone());
         }
@@ -94,8 +83,7 @@ pub(super) fn hide(
 
 /// Returns a caution for the empty partitions that stay because an expression computes their key from the tenant column.
 pub(super) fn doubt(schema: &Schema, subset: &Subset, hidden: &Hidden) -> Option<String> {
-    let statements = schema.script.statements.iter();
-    let keys: HashMap<String, &str> = statements.filter_map(partition_key).collect();
+    let keys = schema.declared.partition_keys();
     let is_unclear = |table: &&Table| {
         let column = subset.scope.columns.by_table[table.index];
         !hidden.tables.contains(table.own_name())
@@ -120,71 +108,25 @@ pub(super) fn doubt(schema: &Schema, subset: &Subset, hidden: &Hidden) -> Option
     })
 }
 
-/// Statement that makes a table a partition.
-struct Attachment<'a> {
-    table: String,
-    partition: String,
-    /// Tokens after `FOR VALUES`.
-    bound: Cursor<'a>,
-}
-
-impl<'a> Attachment<'a> {
-    fn parse(statement: &'a Statement) -> Option<Self> {
-        let mut cursor = Cursor(&statement.tokens);
-        let table = cursor.take("ALTER TABLE ONLY").then(|| cursor.name())??;
-        let partition = cursor.take("ATTACH PARTITION").then(|| cursor.name())??;
-        cursor.take("FOR VALUES");
-        Some(Self {
-            table,
-            partition,
-            bound: cursor,
-        })
-    }
-}
-
-/// Returns the name of a partitioned table, and the first column of its key.
-fn partition_key(statement: &Statement) -> Option<(String, &str)> {
-    let mut cursor = Cursor(&statement.tokens);
-    let table = cursor.take("CREATE TABLE").then(|| cursor.name())??;
-    let method = cursor.find("PARTITION BY").then(|| cursor.next())??;
-    let mut key = Cursor(cursor.group()?);
-    // As text, values have another order, but they stay distinct.
-    if method.is("LIST") && key.take("( (") {
-        let column = key.next()?;
-        let is_cast = key.take(") : : text )") || key.take(") : : character varying )");
-        return is_cast.then_some((table, column.text.as_str()));
-    }
-    Some((table, &key.0.first()?.text))
-}
-
-fn text(tokens: &[Token]) -> String {
-    tokens.iter().map(|token| token.text.as_str()).collect()
-}
-
-fn span(tokens: &[Token]) -> Option<std::ops::Range<usize>> {
-    Some(tokens.first()?.span.start..tokens.last()?.span.end)
-}
-
-/// Returns true if no row in the range `FROM (…) TO (…)` has a value in the first column of the key.
-fn is_outside(value: &str, mut bound: Cursor<'_>) -> Option<bool> {
-    let [from, to] = ["FROM", "TO"].map(|word| bound.take(word).then(|| bound.group()).flatten());
-    let (from, to) = (Cursor(from?).items(), Cursor(to?).items());
-    let compare = |end: &[Token]| match (end, value.parse::<i128>(), text(end).parse::<i128>()) {
-        ([word], ..) if word.is("MINVALUE") => Ordering::Greater,
-        ([word], ..) if word.is("MAXVALUE") => Ordering::Less,
-        (_, Ok(value), Ok(end)) => value.cmp(&end),
-        _ => value.cmp(&text(end)),
+/// Returns true if the bound is a range, and no row in it has a value in the first column of the key.
+fn is_outside(value: &str, bound: &Bound) -> bool {
+    let Bound::Range {
+        from,
+        to,
+        includes_end,
+    } = bound
+    else {
+        return false;
     };
-    let includes_end = to
-        .get(1)
-        .is_some_and(|next| !next.iter().any(|word| word.is("MINVALUE")));
-    Some(
-        compare(from.first()?).is_lt()
-            || match compare(to.first()?) {
-                Ordering::Equal => !includes_end,
-                order => order.is_gt(),
-            },
-    )
+    let compare = |end: &End| match end {
+        End::Lowest => Ordering::Greater,
+        End::Highest => Ordering::Less,
+        End::Value(end) => match (value.parse::<i128>(), end.parse::<i128>()) {
+            (Ok(value), Ok(end)) => value.cmp(&end),
+            _ => value.cmp(end),
+        },
+    };
+    compare(from).is_lt() || compare(to).is_gt() || (compare(to).is_eq() && !includes_end)
 }
 
 /// Tells the values of the tenant from those of others.
@@ -306,7 +248,7 @@ impl<'a> Judge<'a> {
         let checks = self.schema.constraints(table);
         let checks = checks.filter(|constraint| matches!(constraint.kind, ConstraintKind::Check));
         let is_own = |value: &&str| column.domain.canonical(value) == column.domain.canonical(own);
-        (checks.map(|check| compared_values(&check.expression, &|name| name == column.name)))
+        (checks.map(|check| check.expression.limits(&|name| name == column.name)))
             .any(|values| !values.is_empty() && !values.iter().any(is_own))
     }
 }

@@ -2,35 +2,27 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use tables::sql::{Token, TokenKind};
+use tables::schema::{Content, Mentions, Object, Statement};
 
-use super::{
-    Hidden,
-    comparisons::{compared_values, constants},
-    mentions::{Mentions, is_name, words},
-};
-use crate::{
-    PrivacyError, Problem,
-    schema::{Cursor, Schema, Statement},
-    subset::Scope,
-};
+use super::Hidden;
+use crate::{PrivacyError, Problem, schema::Schema, subset::Scope};
 
 /// Minimum length of a name that means a tenant wherever it appears. Shorter ones can be aliases.
 const DISTINCT_LEN_MIN: usize = 4;
 /// Maximum number of words in the name of a schema or a partition that is found inside other names and texts.
 const WORDS_MAX: usize = 6;
-/// Starts of the statements whose objects the application can do without.
-const DISPENSABLE: [&str; 10] = [
-    "CREATE VIEW",
-    "CREATE MATERIALIZED VIEW",
-    "CREATE FUNCTION",
-    "CREATE PROCEDURE",
-    "CREATE EVENT",
-    "CREATE TYPE",
-    "CREATE DOMAIN",
-    "CREATE SEQUENCE",
-    "CREATE INDEX",
-    "CREATE POLICY",
+/// Objects that the application can do without.
+const DISPENSABLE: [Object; 10] = [
+    Object::View,
+    Object::MaterializedView,
+    Object::Function,
+    Object::Procedure,
+    Object::Event,
+    Object::Type,
+    Object::Domain,
+    Object::Sequence,
+    Object::PlainIndex,
+    Object::Policy,
 ];
 
 pub(super) struct Removal {
@@ -61,22 +53,19 @@ pub(super) fn remove(
         if graph.is_removed[at] {
             continue;
         }
-        if hidden.lacks_partition_of(statement) {
+        if statement.reads_partitions_of(&hidden.unpartitioned) {
             graph.remove(at);
             continue;
         }
         if !mentions_any(
-            hidden
-                .remaining(statement)
-                .iter()
-                .chain(&statement.comments),
+            statement.contents_without_partitions(&hidden.unpartitioned),
             &names,
         ) && !tenant.covers_only_others(statement)
         {
             naming.extend(tenant.names_others(statement).then(|| graph.title(at)));
             continue;
         }
-        if statement.starts_with("COMMENT") || (!is_own && graph.is_dispensable(at)) {
+        if statement.is_comment() || (!is_own && graph.is_dispensable(at)) {
             graph.remove(at);
         } else {
             naming.insert(graph.title(at));
@@ -119,11 +108,8 @@ struct Dependencies<'a> {
 
 impl<'a> Dependencies<'a> {
     fn new(schema: &'a Schema, hidden: &'a Hidden) -> Self {
-        let statements = &schema.script.statements[..];
-        let read = match schema.syntax.features().has_schemas {
-            true => Mentions::of,
-            false => Mentions::without_schemas,
-        };
+        let statements = schema.declared.statements();
+        let read = |statement| schema.declared.mentions(statement);
         let mentions: Vec<Mentions> = statements.iter().map(read).collect();
         // A function can name a partition without its schema.
         let short = |name: &'a str| name.rsplit('.').next().unwrap_or(name);
@@ -143,14 +129,9 @@ impl<'a> Dependencies<'a> {
             for name in &found.defines {
                 definitions.entry(name.clone()).or_default().push(at);
             }
-            let strings =
-                (statement.tokens.iter()).filter(|token| token.kind == TokenKind::Literal);
-            let in_strings = strings
-                .flat_map(|token| words(&token.text))
-                .filter_map(|word| {
-                    (word.qualified)
-                        .or_else(|| partitions.get(&*word.text).map(|name| (*name).clone()))
-                });
+            let in_strings = statement.names_in_texts().filter_map(|word| {
+                (word.qualified).or_else(|| partitions.get(&*word.text).map(|name| (*name).clone()))
+            });
             for name in in_strings.chain(found.needs.iter().cloned()) {
                 users.entry(name).or_default().push(at);
             }
@@ -175,14 +156,8 @@ impl<'a> Dependencies<'a> {
 
     /// Marks what the remaining tables need. Fails if another tenant has one of these objects.
     fn keep_tables(&mut self) -> Result<(), PrivacyError> {
-        let defines_table = |statement: &Statement| {
-            statement.starts_with("CREATE TABLE")
-                || statement.starts_with("CREATE UNLOGGED TABLE")
-                || (statement.starts_with("ALTER TABLE")
-                    && Cursor(&statement.tokens).find("ALTER COLUMN"))
-        };
         let mut pending: Vec<usize> = (0..self.statements.len())
-            .filter(|&at| defines_table(&self.statements[at]) && !self.is_of_other(at))
+            .filter(|&at| self.statements[at].defines_columns() && !self.is_of_other(at))
             .collect();
         let (mut problems, mut seen) = (Vec::new(), HashSet::new());
         while let Some(at) = pending.pop() {
@@ -230,7 +205,7 @@ impl<'a> Dependencies<'a> {
                 }
             }
             // The sequence of a table goes with it.
-            if self.statements[at].starts_with("ALTER SEQUENCE") {
+            if self.statements[at].changes_sequence() {
                 let own = subject.as_ref().and_then(|name| self.definitions.get(name));
                 pending.extend(own.into_iter().flatten());
             }
@@ -243,12 +218,11 @@ impl<'a> Dependencies<'a> {
         let mut users = names.filter_map(|name| self.users.get(name)).flatten();
         let only_describes = |user: usize| {
             let statement = &self.statements[user];
-            (["COMMENT", "REVOKE", "REFRESH", "SELECT"].iter())
-                .any(|word| statement.starts_with(word))
-                || (statement.starts_with("CREATE")
+            statement.only_describes()
+                || (statement.is_creation()
                     && self.mentions[user].subject == self.mentions[at].subject)
         };
-        (DISPENSABLE.iter()).any(|words| self.statements[at].starts_with(words))
+        (DISPENSABLE.iter()).any(|&object| self.statements[at].creates(object))
             && !self.is_needed[at]
             && users.all(|&user| self.is_removed[user] || only_describes(user))
     }
@@ -265,14 +239,14 @@ impl<'a> Dependencies<'a> {
             .map(|name| parts(name).join("_"))
             .collect();
         let needed = self.statements.iter().zip(&self.is_needed);
-        let tokens = needed
-            .filter(|(_, is)| **is)
-            .flat_map(|(statement, _)| self.hidden.remaining(statement));
-        for token in tokens.filter(|token| is_name(token)) {
+        let contents = needed.filter(|(_, is)| **is).flat_map(|(statement, _)| {
+            statement.contents_without_partitions(&self.hidden.unpartitioned)
+        });
+        for content in contents.filter(|content| !content.is_free_text) {
             if names.is_empty() {
                 break;
             }
-            for phrase in phrases(&token.text) {
+            for phrase in phrases(content.text) {
                 names.remove(&phrase);
             }
         }
@@ -283,32 +257,19 @@ impl<'a> Dependencies<'a> {
     fn remove_roles(&mut self) {
         let kept = self.statements.iter().zip(&self.is_removed);
         let policies =
-            kept.filter(|(statement, gone)| !**gone && statement.starts_with("CREATE POLICY"));
-        let used: HashSet<&str> = (policies.flat_map(|(statement, _)| &statement.tokens))
-            .map(|token| token.text.as_str())
+            kept.filter(|(statement, gone)| !**gone && statement.creates(Object::Policy));
+        let used: HashSet<&str> = (policies.flat_map(|(statement, _)| statement.contents()))
+            .map(|content| content.text)
             .collect();
         for (statement, is_removed) in self.statements.iter().zip(&mut self.is_removed) {
-            let body = statement
-                .tokens
-                .iter()
-                .find(|token| token.kind == TokenKind::Literal);
-            let role = (body.filter(|_| statement.starts_with("DO")))
-                .and_then(|body| body.text.split_once("THEN CREATE ROLE \""))
-                .and_then(|(_, rest)| rest.rsplit_once("\"; END IF"));
-            *is_removed |=
-                role.is_some_and(|(role, _)| !used.contains(&*role.replace("\"\"", "\"")));
+            *is_removed |= statement
+                .created_role()
+                .is_some_and(|role| !used.contains(&*role));
         }
     }
 
-    /// Returns the name of the object of a statement, for messages.
     fn title(&self, at: usize) -> String {
-        let found = &self.mentions[at];
-        let name = found.defines.first().or(found.subject.as_ref());
-        match name.map_or("", String::as_str).split_once('\0') {
-            Some(("", name)) => name.to_owned(),
-            Some((table, name)) => format!("{name} on {table}"),
-            None => name.cloned().unwrap_or_default(),
-        }
+        self.mentions[at].title()
     }
 }
 
@@ -335,42 +296,30 @@ impl<'a> TenantTest<'a> {
 
     /// Returns true for a partial index, a simple view or a policy of a role that covers only the rows of other tenants.
     fn covers_only_others(&self, statement: &Statement) -> bool {
-        let count = |word: &str| {
-            statement
-                .tokens
-                .iter()
-                .filter(|token| token.is(word))
-                .count()
-        };
-        let is_view = statement.starts_with("CREATE VIEW")
-            || statement.starts_with("CREATE MATERIALIZED VIEW");
-        let is_simple_event =
-            statement.starts_with("CREATE EVENT") && count("BEGIN") + count("SELECT") == 0;
-        let mut rest = Cursor(&statement.tokens);
-        let is_limited = statement.starts_with("CREATE INDEX")
-            || (is_view && count("SELECT") == 1 && rest.find("WHERE"))
-            || (is_simple_event && rest.find("WHERE"))
-            || (statement.starts_with("CREATE POLICY") && rest.find("TO"));
-        let values = compared_values(rest.0, &|name| self.columns.contains(name));
-        is_limited
-            && !values.is_empty()
+        let values = statement.limits(&|name| self.columns.contains(name));
+        !values.is_empty()
             && !values
                 .iter()
                 .any(|value| value.eq_ignore_ascii_case(self.own))
     }
 
     fn names_others(&self, statement: &Statement) -> bool {
-        let values = constants(&statement.tokens, &|name| self.columns.contains(name));
+        let values = statement
+            .body
+            .compared_with(&|name| self.columns.contains(name));
         values
             .iter()
             .any(|value| !value.is_empty() && !value.eq_ignore_ascii_case(self.own))
     }
 }
 
-/// Returns true if a token has one of some names, alone or as a part of a name or a string.
-fn mentions_any<'t>(mut tokens: impl Iterator<Item = &'t Token>, names: &HashSet<String>) -> bool {
+/// Returns true if a statement has one of some names, alone or as a part of a name or a string.
+fn mentions_any<'t>(
+    mut contents: impl Iterator<Item = Content<'t>>,
+    names: &HashSet<String>,
+) -> bool {
     !names.is_empty()
-        && tokens.any(|token| phrases(&token.text).any(|phrase| names.contains(&phrase)))
+        && contents.any(|content| phrases(content.text).any(|phrase| names.contains(&phrase)))
 }
 
 fn parts(text: &str) -> Vec<String> {

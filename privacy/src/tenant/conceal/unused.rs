@@ -2,17 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use tables::sql::TokenKind;
+use tables::schema::Object;
 
-use super::{
-    Hidden,
-    mentions::{Mentions, words},
-};
+use super::Hidden;
 use crate::{
     PrivacyError,
     input::Input,
     model::{Model, TableKind, names::short_name},
-    schema::{Schema, Statement},
+    schema::Schema,
     subset::{Subset, schemas::Schemas},
 };
 
@@ -48,21 +45,21 @@ pub(super) fn hide(schema: &Schema, model: &Model<'_>, subset: &mut Subset, hidd
     }
     let with_tables: BTreeSet<&String> = homes.iter().collect();
     let mut uses = BTreeMap::<String, BTreeSet<String>>::new();
-    for statement in &schema.script.statements {
-        let home = Mentions::of(statement).home.unwrap_or_default();
-        if statement.starts_with("CREATE EXTENSION") {
+    for statement in schema.declared.statements() {
+        let home = schema.declared.mentions(statement).home.unwrap_or_default();
+        if statement.creates(Object::Extension) {
             doubtful.remove(home.as_str());
-        } else if statement.starts_with("CREATE")
-            && !statement.starts_with("CREATE SCHEMA")
+        } else if statement.is_creation()
+            && !statement.creates(Object::Namespace)
             && !with_tables.contains(&home)
         {
             // The application can call the functions and views of a schema without tables.
             needed.insert(home.clone());
         }
-        if statement.starts_with("CREATE") || statement.starts_with("ALTER") {
+        if statement.is_creation() || statement.is_change() {
             uses.entry(home)
                 .or_default()
-                .extend(used_schemas(statement, &doubtful));
+                .extend(statement.used_schemas(&doubtful));
         }
     }
     for reference in subset.references() {
@@ -101,28 +98,6 @@ pub(super) fn hide(schema: &Schema, model: &Model<'_>, subset: &mut Subset, hidd
     (subset.cautions).extend(lists.map(|(what, names)| format!("{what}: {}", names.join(", "))));
 }
 
-/// Returns those of some schemas that a statement names before a dot, also in a string, or has in its search path.
-fn used_schemas(statement: &Statement, schemas: &BTreeSet<&str>) -> Vec<String> {
-    let (tokens, mut found) = (&statement.tokens, Vec::new());
-    let has_path = tokens.iter().any(|token| token.is("search_path"));
-    for (at, token) in tokens.iter().enumerate() {
-        if has_path || tokens.get(at + 1).is_some_and(|next| next.is(".")) {
-            found.push(token.text.clone());
-        }
-        if token.kind == TokenKind::Literal {
-            let words = words(&token.text);
-            let pairs = words.iter().zip(words.iter().skip(1));
-            found.extend(
-                pairs
-                    .filter(|(_, next)| next.qualified.is_some())
-                    .map(|(word, _)| word.text.clone()),
-            );
-        }
-    }
-    found.retain(|name| schemas.contains(name.as_str()));
-    found
-}
-
 /// Warns of rows with a foreign key to the tenant in the schemas that only look like those of other tenants.
 pub(super) fn warn_of_lost_rows(
     input: &mut Input<'_>,
@@ -153,7 +128,7 @@ pub(super) fn warn_of_lost_rows(
                 .first()
                 .and_then(|name| table.column(name).ok());
             let Some(column) = column.filter(|_| {
-                schema.plain_name(&foreign.table) == tenants.name()
+                schema.syntax.plain_name(&foreign.table) == tenants.name()
                     && target == std::slice::from_ref(&tenants.columns[key].name)
             }) else {
                 continue;

@@ -42,7 +42,7 @@ pub(super) fn list(
     };
     // A table that inherits from another can be named after its tenant.
     let is_listed = |table: &&Table| {
-        !scope.is_of_other(table.index) && !schema.declarations.inherits.contains_key(table.name())
+        !scope.is_of_other(table.index) && !schema.declared.inherits.contains_key(table.name())
     };
     let mut tables = BTreeMap::<String, ExportableTable>::new();
     for table in schema.user_tables().filter(is_listed) {

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use tables::database::Record;
+use tables::{database::Record, schema::ColumnDefinition};
 
 use super::{
     Plan,
@@ -14,7 +14,7 @@ use super::{
 use crate::{
     PrivacyError,
     subset::paths::Path,
-    tenant::census::{Creation, creation_columns, declares},
+    tenant::census::{Creation, creation_columns},
 };
 
 /// Greater keys can be random, so their order shows nothing.
@@ -166,7 +166,9 @@ impl Plan<'_> {
             let column = group.position(&table.columns[own].name)?;
             // Only SQLite has no time zone for each session.
             let is_utc = !schema.syntax.features().is_strict
-                && declares(schema, table, own, "CURRENT_TIMESTAMP");
+                && schema
+                    .definition(table, own)
+                    .is_some_and(ColumnDefinition::takes_present_time);
             let times =
                 (self.expected[at].iter()).filter_map(|row| self.created(row, column, is_utc));
             Some(Clock {
@@ -198,8 +200,10 @@ impl Plan<'_> {
         let table = &schema.tables[group.tables[0]];
         let own = table.column(&group.columns[column]).ok()?;
         // By default, SQLite continues after the highest key that is left.
-        let only_grows =
-            schema.syntax.features().is_strict || declares(schema, table, own, "AUTOINCREMENT");
+        let only_grows = schema.syntax.features().is_strict
+            || schema
+                .definition(table, own)
+                .is_some_and(ColumnDefinition::never_reuses_keys);
         let present = identities(group, &self.present.own[at]);
         let rows = (self.expected[at].iter())
             .filter(|row| only_grows || present.contains(&group.identity(&row.record)));

@@ -10,6 +10,7 @@ use snapshot::blanks;
 use tables::{
     database::{Record, fields},
     rows::{ColumnType, ValueKind},
+    schema::ConstraintKind,
 };
 
 use super::{
@@ -25,7 +26,7 @@ use crate::{
     jsonb,
     map::Map,
     model::Model,
-    schema::{Array, ConstraintKind, Domain, Schema, Table},
+    schema::{Array, Domain, Schema, Table},
     tenant::secrets::{Finding, Settings, linked_columns, may_name_secret, without_secret_members},
 };
 
@@ -361,6 +362,6 @@ fn has_check(schema: &Schema, table: &Table, column: usize) -> bool {
         ) && schema.mentioned(table, &one.expression).contains(&column)
     });
     let has_checked_type =
-        (domain.named.iter()).any(|name| schema.declarations.constraints.contains_key(name));
+        (domain.named.iter()).any(|name| schema.declared.constraints.contains_key(name));
     is_checked || has_checked_type
 }

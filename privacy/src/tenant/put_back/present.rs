@@ -281,7 +281,7 @@ fn is_withheld(table: &Table, wanted: &Wanted) -> bool {
         table.names.len() > 1
             && has(table.name())
             && wanted.origin != Origin::Part
-            && !(wanted.schema.declarations.columns).contains_key(table.own_name())
+            && !(wanted.schema.declared.columns).contains_key(table.own_name())
     };
     table.is_shadow || !(has(table.own_name()) || was_empty())
 }

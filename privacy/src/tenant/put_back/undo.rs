@@ -33,7 +33,7 @@ impl UndoSource<'_> {
     fn write(&self, mut output: Output<'_>) -> Result<(), PrivacyError> {
         let missing = || refusal("a dry run has no state to export", "leave out `--dry-run`");
         let saved = self.saved.ok_or_else(missing)?;
-        let [before, after] = self.schema.script.edited(self.schema.common_edits());
+        let [before, after] = self.schema.declared.edited(self.schema.common_edits());
         output.script(StreamKind::Before, &before)?;
         for (table, blocks) in self.schema.tables.iter().zip(&saved.tables) {
             let Some(blocks) = blocks else { continue };

@@ -2,14 +2,14 @@
 
 use tables::{
     rows::{Value, ValueKind},
-    sql::TokenKind,
+    schema::{Constraint, ConstraintKind},
 };
 
 use super::{Blank, Changes, refusal};
 use crate::{
     PrivacyError,
     input::Row,
-    schema::{ColumnType, Condition, Constraint, ConstraintKind, Evaluator, Schema, Table},
+    schema::{ColumnType, Condition, Evaluator, Schema, Table},
     sort::random_key,
 };
 
@@ -40,7 +40,7 @@ pub(super) fn constraints<'a>(
         ) && (schema.mentioned(table, &constraint.expression)).contains(&column)
     });
     let names = table.columns[column].domain.named.iter();
-    let of_types = names.filter_map(|name| schema.declarations.constraints.get(name));
+    let of_types = names.filter_map(|name| schema.declared.constraints.get(name));
     (own.map(|check| (check, None)))
         .chain(of_types.flatten().map(move |check| (check, Some(column))))
 }
@@ -66,12 +66,9 @@ impl Checks {
             checks
                 .conditions
                 .push(condition.filter(|_| matches!(kind, ConstraintKind::Check))?);
-            let texts = expression
-                .iter()
-                .filter(|token| token.kind == TokenKind::Literal);
             checks
                 .texts
-                .extend(texts.map(|token| token.text.replace(['^', '\\'], "")));
+                .extend(expression.texts().map(|text| text.replace(['^', '\\'], "")));
         }
         let has_values = matches!(
             own.domain.kind,

@@ -11,7 +11,7 @@ use protocol::manifest::{SourceMeta, SourceWarning};
 use snapshot::blanks;
 use tables::{
     rows::{Value, ValueKind},
-    sql::Token,
+    schema::{Constraint, ConstraintKind},
 };
 
 use self::checked::Checks;
@@ -25,21 +25,10 @@ use crate::{
     json::Json,
     map::{Map, Reference},
     model::{Model, SecretKind, TableKind},
-    schema::{ColumnType, Constraint, ConstraintKind, Domain, Evaluator, Schema, Table},
+    schema::{ColumnType, Domain, Evaluator, Schema, Table},
     sort::random_key,
     subset::{Subset, columns::is_unique},
 };
-
-/// Words with which a CHECK can refuse NULL. Any other one accepts it.
-const NULL_TESTS: [&str; 7] = [
-    "IS",
-    "NULL",
-    "CASE",
-    "coalesce",
-    "ifnull",
-    "typeof",
-    "num_nonnulls",
-];
 
 /// Number of the values that can replace a secret number.
 const NUMBERS: u32 = 1_000_000;
@@ -144,8 +133,7 @@ impl Blank {
             .map(|(check, _)| check)
             .collect();
         let accepts_null = |check: &&Constraint| {
-            let sees_null = |token: &Token| NULL_TESTS.iter().any(|word| token.is(word));
-            matches!(check.kind, ConstraintKind::Check) && !check.expression.iter().any(sees_null)
+            matches!(check.kind, ConstraintKind::Check) && !check.expression.can_refuse_null()
         };
         let is_password =
             (model.secret(table, column)).is_some_and(|kind| kind.value == SecretKind::Password);

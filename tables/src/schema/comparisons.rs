@@ -1,15 +1,40 @@
 //! Finds the constants that an expression in a schema compares a column with.
 
-use tables::sql::{Token, TokenKind};
+use super::{Fragment, Object, Statement};
+use crate::sql::{Cursor, Token, TokenKind};
 
-use super::mentions::is_name;
-use crate::schema::Cursor;
+impl Fragment {
+    /// Returns the values to which a condition such as `(tenant_id = 7)` limits a column, or none if it has alternatives.
+    pub fn limits(&self, is_column: &dyn Fn(&str) -> bool) -> Vec<&str> {
+        compared_values(&self.0, is_column)
+    }
 
-/// Returns the values to which an expression such as `(tenant_id = 7)` limits a column, or none if it has alternatives.
-pub(super) fn compared_values<'a>(
-    tokens: &'a [Token],
-    is_column: &dyn Fn(&str) -> bool,
-) -> Vec<&'a str> {
+    /// Returns all values that a column is tested to equal.
+    pub fn compared_with(&self, is_column: &dyn Fn(&str) -> bool) -> Vec<&str> {
+        constants(&self.0, is_column)
+    }
+}
+
+impl Statement {
+    /// Returns the values of a column to which a partial index, a simple view or event, or the policy of a role is limited.
+    pub fn limits(&self, is_column: &dyn Fn(&str) -> bool) -> Vec<&str> {
+        let count = |word: &str| self.tokens().iter().filter(|token| token.is(word)).count();
+        let is_view = self.creates(Object::View) || self.creates(Object::MaterializedView);
+        let is_simple = (is_view && count("SELECT") == 1)
+            || (self.creates(Object::Event) && count("BEGIN") + count("SELECT") == 0);
+        let mut rest = self.body.cursor();
+        if self.creates(Object::PlainIndex)
+            || (is_simple && rest.find("WHERE"))
+            || (self.creates(Object::Policy) && rest.find("TO"))
+        {
+            compared_values(rest.0, is_column)
+        } else {
+            Vec::new()
+        }
+    }
+}
+
+fn compared_values<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> bool) -> Vec<&'a str> {
     let has_alternative = (0..tokens.len()).any(|at| {
         ["OR", "XOR", "CASE", "IF (", "NOT (", "! ("]
             .iter()
@@ -22,7 +47,7 @@ pub(super) fn compared_values<'a>(
 }
 
 /// Returns the values after `=`, `IN` and `= ANY`, wherever they follow a column.
-pub(super) fn constants<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> bool) -> Vec<&'a str> {
+fn constants<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> bool) -> Vec<&'a str> {
     let values = |at: usize| -> Option<Vec<&'a str>> {
         let mut rest = Cursor(&tokens[at + 1..]);
         rest.take(") : : text");
@@ -47,7 +72,7 @@ pub(super) fn constants<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> boo
         items.split(|token| token.is(",")).map(constant).collect()
     };
     (0..tokens.len())
-        .filter(|&at| is_name(&tokens[at]) && is_column(&tokens[at].text))
+        .filter(|&at| tokens[at].is_name() && is_column(&tokens[at].text))
         .filter_map(values)
         .flatten()
         .collect()

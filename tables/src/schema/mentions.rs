@@ -1,29 +1,97 @@
-//! Names that a statement of `pg_dump` defines and uses. As in the rest of the crate, they lack the schema `public`.
+//! Names that a statement defines and uses.
 
-use tables::sql::{Token, TokenKind};
+use std::collections::BTreeSet;
 
-use crate::schema::{Cursor, Statement};
+use super::{Object, Schema, Statement, sequence_calls::sequence_of_call};
+use crate::sql::{Cursor, Token, TokenKind};
 
 /// Keywords before the name of an object that has no schema of its own.
 const LOCAL_KINDS: [&str; 5] = ["TRIGGER", "POLICY", "RULE", "CONSTRAINT", "EXTENSION"];
 
 #[derive(Debug, Default)]
-pub(super) struct Mentions {
+pub struct Mentions {
     /// Schema of the object that the statement is about.
-    pub(super) home: Option<String>,
+    pub home: Option<String>,
     /// The first name with a schema: the object, or the table that it belongs to.
-    pub(super) subject: Option<String>,
-    pub(super) defines: Vec<String>,
+    pub subject: Option<String>,
+    pub defines: Vec<String>,
     /// Objects without which the statement fails.
-    pub(super) needs: Vec<String>,
+    pub needs: Vec<String>,
+}
+
+impl Schema {
+    #[must_use]
+    pub fn mentions(&self, statement: &Statement) -> Mentions {
+        if self.syntax.features().has_schemas {
+            Mentions::of(statement)
+        } else {
+            Mentions::without_schemas(statement)
+        }
+    }
+
+    /// Iterates over the functions of triggers. Each has its namespace, and the names that come before a dot in it.
+    pub fn trigger_functions(&self) -> impl Iterator<Item = (&str, Vec<&str>)> {
+        self.statements().iter().filter_map(|statement| {
+            let mut rest = statement.after(Object::Function)?;
+            let home = rest.next().filter(|_| rest.find("RETURNS trigger"))?;
+            let starts = self.script.text[statement.span.clone()].rsplit('.').skip(1);
+            let is_gap = |letter: char| !letter.is_alphanumeric() && letter != '_';
+            Some((
+                home.text.as_str(),
+                starts
+                    .filter_map(|start| start.rsplit(is_gap).next())
+                    .collect(),
+            ))
+        })
+    }
+}
+
+impl Statement {
+    /// Iterates over the names in texts that may be SQL, such as the body of a function.
+    pub fn names_in_texts(&self) -> impl Iterator<Item = Word> {
+        self.body.texts().flat_map(words)
+    }
+
+    /// Returns those of some schemas that the statement names before a dot, also in a string, or has in its search path.
+    pub fn used_schemas(&self, schemas: &BTreeSet<&str>) -> Vec<String> {
+        let tokens = self.tokens();
+        let mut found = Vec::new();
+        let has_path = tokens.iter().any(|token| token.is("search_path"));
+        for (at, token) in tokens.iter().enumerate() {
+            if has_path || tokens.get(at + 1).is_some_and(|next| next.is(".")) {
+                found.push(token.text.clone());
+            }
+            if token.kind == TokenKind::Literal {
+                let words = words(&token.text);
+                let pairs = words.iter().zip(words.iter().skip(1));
+                found.extend(
+                    pairs
+                        .filter(|(_, next)| next.qualified.is_some())
+                        .map(|(word, _)| word.text.clone()),
+                );
+            }
+        }
+        found.retain(|name| schemas.contains(name.as_str()));
+        found
+    }
 }
 
 impl Mentions {
-    pub(super) fn of(statement: &Statement) -> Self {
-        let (tokens, mut found) = (&statement.tokens[..], Self::default());
+    /// Returns the name of the object of a statement, for messages.
+    pub fn title(&self) -> String {
+        let name = self.defines.first().or(self.subject.as_ref());
+        match name.map_or("", String::as_str).split_once('\0') {
+            Some(("", name)) => name.to_owned(),
+            Some((table, name)) => format!("{name} on {table}"),
+            None => name.cloned().unwrap_or_default(),
+        }
+    }
+
+    fn of(statement: &Statement) -> Self {
+        let (tokens, mut found) = (statement.tokens(), Self::default());
         for (at, token) in tokens.iter().enumerate() {
             match &tokens[at + 1..] {
-                [dot, name, ..] if is_name(token) && dot.is(".") => {
+                [dot, name, ..] if token.is_name() && dot.is(".") => {
                     let name = plain(&token.text, &name.text);
                     found.home.get_or_insert_with(|| token.text.clone());
                     found.subject.get_or_insert_with(|| name.clone());
@@ -45,8 +113,8 @@ impl Mentions {
     }
 
     /// Reads a statement of an engine without schemas, in which any name in a view or in code can be that of an object.
-    pub(super) fn without_schemas(statement: &Statement) -> Self {
-        let mut cursor = Cursor(&statement.tokens);
+    fn without_schemas(statement: &Statement) -> Self {
+        let mut cursor = statement.body.cursor();
         let is_definition = cursor.take("CREATE") && cursor.next().is_some();
         let subject = cursor
             .name()
@@ -72,7 +140,7 @@ impl Mentions {
         let home = self.home.as_deref().unwrap_or("public");
         let local =
             |name: &Token| format!("{}\0{}", self.subject.as_deref().unwrap_or(""), name.text);
-        let mut cursor = Cursor(&statement.tokens);
+        let mut cursor = statement.body.cursor();
         if cursor.take("CREATE") {
             for words in ["OR REPLACE", "UNIQUE", "CONSTRAINT", "EVENT"] {
                 cursor.take(words);
@@ -90,33 +158,19 @@ impl Mentions {
             let name = cursor.next()?;
             self.defines = vec![local(name), plain(home, &name.text)];
         } else {
-            for (at, token) in statement.tokens.iter().enumerate() {
-                let mut rest = Cursor(&statement.tokens[at..]);
+            for (at, token) in statement.tokens().iter().enumerate() {
+                let mut rest = Cursor(&statement.tokens()[at..]);
                 if rest.take("SEQUENCE NAME") {
                     self.defines.push(rest.name()?);
                 } else if rest.take("CLUSTER ON") || rest.take("USING INDEX") {
                     self.needs.push(plain(home, &rest.next()?.text));
                 } else if LOCAL_KINDS.iter().any(|kind| token.is(kind)) {
-                    self.needs.push(local(statement.tokens.get(at + 1)?));
+                    self.needs.push(local(statement.tokens().get(at + 1)?));
                 }
             }
         }
         Some(())
     }
-}
-
-/// Returns the token that names the sequence, if some tokens begin with a call of `nextval`.
-pub(super) fn sequence_of_call(tokens: &[Token]) -> Option<&Token> {
-    let mut cursor = Cursor(tokens);
-    let arguments = cursor.take("nextval").then(|| cursor.group())??;
-    let literal = arguments
-        .iter()
-        .find(|token| token.kind == TokenKind::Literal);
-    literal.or(arguments.last())
-}
-
-pub(super) fn is_name(token: &Token) -> bool {
-    matches!(token.kind, TokenKind::Word | TokenKind::QuotedName)
 }
 
 fn plain(schema: &str, name: &str) -> String {
@@ -132,14 +186,14 @@ fn any_in(schema: &str) -> String {
 }
 
 /// Name in a string, such as the body of a function or a comment.
-pub(super) struct Word {
-    pub(super) text: String,
+pub struct Word {
+    pub text: String,
     /// The name together with the schema before it.
-    pub(super) qualified: Option<String>,
+    pub qualified: Option<String>,
 }
 
 /// Returns the names in a text that may be SQL. Those without quotes are in lower case.
-pub(super) fn words(text: &str) -> Vec<Word> {
+fn words(text: &str) -> Vec<Word> {
     let is_part = |letter: char| letter.is_alphanumeric() || matches!(letter, '_' | '$');
     let (mut found, mut rest, mut follows_dot) = (Vec::<Word>::new(), text, false);
     while let Some(first) = rest.chars().next() {

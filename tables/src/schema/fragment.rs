@@ -1,0 +1,124 @@
+//! Expressions and other parts of statements, as their source has them.
+
+use super::Edit;
+use crate::{
+    rows::{ColumnType, Input, RowSyntax},
+    sql::{Cursor, Token, TokenKind, span},
+    values::truth,
+};
+
+/// Expression, list of expressions, or any other part of a statement. Names in it compare without regard to case.
+#[derive(Clone, Debug, Default)]
+pub struct Fragment(pub(super) Vec<Token>);
+
+impl Fragment {
+    #[must_use]
+    pub fn parse(syntax: RowSyntax, sql: &str) -> Self {
+        Self(syntax.tokens(sql, 0..sql.len()))
+    }
+
+    /// Returns the list of the columns of a key.
+    #[must_use]
+    pub fn of_columns(syntax: RowSyntax, names: &[String]) -> Self {
+        let quoted = Vec::from_iter(names.iter().map(|name| syntax.quote_name(name)));
+        Self::parse(syntax, &quoted.join(","))
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Returns true for a single name or constant.
+    #[must_use]
+    pub fn is_atom(&self) -> bool {
+        self.0.len() == 1
+    }
+
+    /// Returns the expressions of a list.
+    #[must_use]
+    pub fn parts(&self) -> Vec<Self> {
+        self.cursor().items().into_iter().map(Self::of).collect()
+    }
+
+    #[must_use]
+    pub fn mentions(&self, name: &str) -> bool {
+        self.0.iter().any(|token| token.names(name))
+    }
+
+    /// Iterates over the names that can be columns: all but those of functions and types.
+    pub fn operands(&self) -> impl Iterator<Item = &str> {
+        let has = |at: usize, symbol: &str| self.0.get(at).is_some_and(|token| token.is(symbol));
+        self.0
+            .iter()
+            .enumerate()
+            .filter(move |(at, token)| {
+                token.is_name() && !has(at + 1, "(") && !has(at.wrapping_sub(1), ":")
+            })
+            .map(|(_, token)| token.text.as_str())
+    }
+
+    /// Iterates over the constants in quotes.
+    pub fn texts(&self) -> impl Iterator<Item = &str> {
+        self.0
+            .iter()
+            .filter(|token| token.is_literal())
+            .map(|token| token.text.as_str())
+    }
+
+    /// Returns the query with which [`crate::rows::Evaluator`] tests a condition on a row of `table`.
+    ///
+    /// # Errors
+    /// Returns the reason why only the database can evaluate the condition.
+    pub fn compile(
+        &self,
+        syntax: RowSyntax,
+        table: &str,
+        inputs: &[Input<'_>],
+    ) -> Result<String, String> {
+        if self.has_any(&["select", "values"]) {
+            return Err("it contains a query".to_owned());
+        }
+        syntax
+            .evaluator()
+            .compile(table, &with_numeric_truths(inputs, &self.0), inputs)
+    }
+
+    pub(super) fn of(tokens: &[Token]) -> Self {
+        Self(tokens.to_vec())
+    }
+
+    pub(super) fn cursor(&self) -> Cursor<'_> {
+        Cursor(&self.0)
+    }
+
+    pub(super) fn has_any(&self, words: &[&str]) -> bool {
+        self.0.iter().any(|token| token.is_any(words))
+    }
+
+    /// Returns `None` for an empty fragment, which has no place.
+    pub(super) fn replacement(&self, sql: &str) -> Option<Edit> {
+        (!self.is_empty()).then(|| Edit::new(span(&self.0), sql))
+    }
+}
+
+/// Replaces the literal in comparisons such as `is_staff = 't'`. The evaluator passes truth values as numbers.
+fn with_numeric_truths(inputs: &[Input<'_>], expression: &[Token]) -> Vec<Token> {
+    let is_boolean = |token: &Token| {
+        let mut columns = inputs.iter();
+        columns.any(|column| *column.kind == ColumnType::Boolean && token.names(column.name))
+    };
+    let is_operand = |token: &&Token| !["=", "<", ">", "!"].iter().any(|sign| token.is(sign));
+    let mut tokens = expression.to_vec();
+    for (at, token) in tokens.iter_mut().enumerate() {
+        if token.kind == TokenKind::Literal
+            && let Some(value) = truth(&token.text)
+            && let before = expression[..at].iter().rfind(is_operand)
+            && let after = expression[at + 1..].iter().find(is_operand)
+            && before.into_iter().chain(after).any(is_boolean)
+        {
+            (token.kind, token.text) = (TokenKind::Word, u8::from(value).to_string());
+        }
+    }
+    tokens
+}
