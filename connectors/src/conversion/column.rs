@@ -2,11 +2,7 @@
 
 use tables::{
     convert::{Column, ValueWriter},
-    values::{
-        CastBuffer, Type, Value, cast,
-        number::{Number, parse_integer},
-        time, whole,
-    },
+    values::{CastBuffer, Decimal, Type, Value, cast, number::parse_integer, time, whole},
 };
 
 use super::{
@@ -148,9 +144,13 @@ impl ColumnSurvey {
         }
         if self.has_long_decimal == Some(false) {
             let is_long =
-                |number: Number<'_>| !number.fits_double() && number.to_integer().is_none();
-            self.has_long_decimal =
-                Some(value.as_str().and_then(Number::parse).is_some_and(is_long));
+                |number: Decimal<'_>| !number.fits_double() && number.to_integer().is_none();
+            self.has_long_decimal = Some(
+                value
+                    .as_str()
+                    .and_then(Decimal::of_text)
+                    .is_some_and(is_long),
+            );
         }
     }
 

@@ -1,6 +1,6 @@
 //! Measures decimals and JSON for a target that limits them.
 
-use tables::values::{DecimalSize, Type, Value, number::Number};
+use tables::values::{Decimal, DecimalSize, Type, Value};
 
 /// Levels of JSON, and digits of its numbers, that all engines take.
 const JSON_DEPTH_MAX: usize = 30;
@@ -10,7 +10,7 @@ const JSON_DIGITS_MAX: usize = 200;
 #[derive(Debug)]
 pub(super) struct Digits {
     limit: DecimalSize,
-    /// See [`Number::places`].
+    /// See [`Decimal::places`].
     places: [u16; 3],
     text: Vec<u8>,
 }
@@ -26,7 +26,7 @@ impl Digits {
 
     pub(super) fn add(&mut self, value: Value<'_>) {
         if matches!(value, Value::Decimal(_) | Value::Float(_) | Value::Text(_))
-            && let Some(number) = Number::parse(value.text(&mut self.text))
+            && let Some(number) = Decimal::of_text(value.text(&mut self.text))
         {
             for (most, count) in self.places.iter_mut().zip(number.places()) {
                 *most = count.max((*most).into()).try_into().unwrap_or(u16::MAX);

@@ -3,8 +3,8 @@
 use serde::de::IgnoredAny;
 
 use super::{
-    DecimalSize, Type, Value,
-    number::{Number, parse_integer},
+    Decimal, DecimalSize, Type, Value,
+    number::parse_integer,
     time::{self, Timestamp},
 };
 
@@ -66,7 +66,7 @@ fn parse<'a>(text: &'a str, kind: &Type, buffer: &'a mut String) -> Option<Value
             only_if(matches!(high_bits, 0 | -1), Value::Integer(integer))
         }
         Type::Decimal { size, .. } => only_if(is_decimal(text, *size), Value::Decimal(text)),
-        Type::Float { .. } => match Number::parse(text) {
+        Type::Float { .. } => match Decimal::of_text(text) {
             Some(number) => only_if(number.fits_double(), Value::Float(number.to_double())),
             None => only_if(is_decimal(text, None), Value::Float(text.parse().ok()?)),
         },
@@ -109,7 +109,7 @@ fn is_decimal(text: &str, size: Option<DecimalSize>) -> bool {
     match text {
         "NaN" => true,
         "Infinity" | "-Infinity" => size.is_none(),
-        _ => Number::parse(text).is_some_and(|number| number.fits(size)),
+        _ => Decimal::of_text(text).is_some_and(|number| number.fits(size)),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Values and types in a form that belongs to no engine.
 
 mod cast;
+mod decimal;
 mod loss;
 pub mod number;
 pub mod time;
@@ -9,6 +10,7 @@ mod value;
 
 pub use self::{
     cast::{CastBuffer, cast},
+    decimal::Decimal,
     loss::LossKind,
     types::{DecimalSize, Type},
     value::Value,

@@ -2,7 +2,10 @@
 
 use data_encoding::HEXLOWER;
 
-use super::number::{Number, write_float, write_integer};
+use super::{
+    Decimal,
+    number::{write_float, write_integer},
+};
 
 /// Value of one column of a row. It borrows from the row, or from a buffer of its reader.
 ///
@@ -59,7 +62,7 @@ impl<'a> Value<'a> {
     /// Appends the same text for all values of a type that are equal, and for equal integers and decimals.
     pub fn write_canonical(self, out: &mut Vec<u8>) {
         match self {
-            Self::Decimal(text) => match Number::parse(text) {
+            Self::Decimal(text) => match Decimal::of_text(text) {
                 Some(number) => number.write_canonical(out),
                 None => self.write_text(out),
             },

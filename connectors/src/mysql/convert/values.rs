@@ -3,11 +3,8 @@
 use protocol::manifest::Column;
 use tables::{
     convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
-    rows::{
-        MalformedRow, RowSyntax,
-        cell::{Decimal, decode_hex},
-    },
-    values::{DecimalSize, LossKind, Type, Value, time},
+    rows::{MalformedRow, RowSyntax, cell::decode_hex},
+    values::{Decimal, DecimalSize, LossKind, Type, Value, time},
 };
 
 use super::{read::Reader, types, write::Writer};

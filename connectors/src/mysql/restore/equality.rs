@@ -5,7 +5,7 @@ use std::{borrow::Cow, net::IpAddr};
 use serde_json::value::RawValue;
 use tables::{
     json::object::{DEPTH_MAX, Members},
-    values::{CastBuffer, Type, Value, cast, number::Number},
+    values::{CastBuffer, Decimal, Type, Value, cast},
 };
 
 use crate::mysql::{column::Kind, literal};
@@ -61,8 +61,12 @@ impl Equality {
             Self::Digits if text.contains(['e', 'E']) && !text.contains(['.', '-', '+']) => {
                 return None;
             }
-            Self::Number | Self::Digits => Number::parse(&with_zeros(text))?.write_canonical(out),
-            Self::Float => Number::parse(&shortest_float(&with_zeros(text))?)?.write_canonical(out),
+            Self::Number | Self::Digits => {
+                Decimal::of_text(&with_zeros(text))?.write_canonical(out)
+            }
+            Self::Float => {
+                Decimal::of_text(&shortest_float(&with_zeros(text))?)?.write_canonical(out)
+            }
             Self::Time | Self::Instant => {
                 let (kind, usual) = match self {
                     Self::Time => (Type::Time, usual_time(text)),
@@ -149,19 +153,19 @@ fn is_digits(text: &str) -> bool {
 fn shortest_double(text: &str) -> Option<String> {
     /// Number of digits of the longest double.
     const DIGITS_MAX: i64 = 767;
-    let number = Number::parse(text)
+    let number = Decimal::of_text(text)
         .filter(|number| text.contains(['.', 'e', 'E']) && !number.fits_double())?;
     let ([whole, scale, _], double) = (number.places(), number.to_double());
     let places = usize::try_from((whole + scale).min(DIGITS_MAX) - 1).ok()?;
     let (mut given, mut printed) = (Vec::new(), Vec::new());
     number.write_canonical(&mut given);
-    Number::parse(&format!("{double:.places$e}"))?.write_canonical(&mut printed);
+    Decimal::of_text(&format!("{double:.places$e}"))?.write_canonical(&mut printed);
     (given == printed).then(|| format!("{double:e}"))
 }
 
 /// Returns the shortest digits of the `FLOAT` that a number equals, or else the number.
 fn shortest_float(text: &str) -> Option<Cow<'_, str>> {
-    let number = Number::parse(text)?;
+    let number = Decimal::of_text(text)?;
     let float = number.to_double() as f32;
     if number.fits_double() && f64::from(float) == number.to_double() {
         return Some(format!("{float:e}").into());
@@ -191,7 +195,9 @@ fn write_json(value: &RawValue, levels_left: usize, out: &mut Vec<u8>) -> Option
         }
         b'"' => literal::put_text(&serde_json::from_str::<String>(text).ok()?, out),
         b't' | b'f' | b'n' => out.extend(text.bytes()),
-        _ => Number::parse(shortest_double(text).as_deref().unwrap_or(text))?.write_canonical(out),
+        _ => {
+            Decimal::of_text(shortest_double(text).as_deref().unwrap_or(text))?.write_canonical(out)
+        }
     }
     out.push(b';');
     Some(())

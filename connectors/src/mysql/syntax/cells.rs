@@ -2,13 +2,16 @@
 
 use data_encoding::HEXLOWER;
 use protocol::manifest::Column;
-use tables::rows::{
-    MalformedRow,
-    cell::{
-        BYTES, Cell, Cells, Decimal, PlainValue, Rewriter, Style, Unfit, decode_hex,
-        is_safe_integer, put_string, put_tagged,
+use tables::{
+    rows::{
+        MalformedRow,
+        cell::{
+            BYTES, Cell, Cells, PlainValue, Rewriter, Style, Unfit, decode_hex, is_safe_integer,
+            put_string, put_tagged,
+        },
+        decode::Value,
     },
-    decode::Value,
+    values::Decimal,
 };
 
 use super::decoder::{DATE_LEN, UTC, is_binary, to_iso};
@@ -187,9 +190,7 @@ impl Format {
     fn survives_double(self, digits: &[u8]) -> bool {
         match self.kind {
             Kind::Float | Kind::Double => true,
-            Kind::Decimal => {
-                Decimal::parse(digits).is_some_and(|number| number.survives_double(digits))
-            }
+            Kind::Decimal => Decimal::parse(digits).is_some_and(|number| number.fits_double()),
             _ => is_safe_integer(digits),
         }
     }

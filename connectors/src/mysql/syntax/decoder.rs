@@ -5,10 +5,10 @@ use std::ops::Range;
 use protocol::manifest::StreamMeta;
 use tables::{
     rows::{
-        cell::{Decimal, decode_hex},
+        cell::decode_hex,
         decode::{RowDecoder, RowError, Value, Values},
     },
-    values::is_json,
+    values::{Decimal, is_json},
 };
 
 use crate::mysql::{

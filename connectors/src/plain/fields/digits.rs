@@ -1,4 +1,6 @@
-//! Reads decimal numbers without rounding.
+//! Decimal numbers as integers of 128 bits.
+
+use tables::values::Decimal;
 
 use super::PRECISION_MAX;
 
@@ -17,48 +19,17 @@ pub(in crate::plain) struct Digits {
 impl Digits {
     /// Reads a number of JSON. Returns `None` if it has too many digits, or is a negative zero.
     pub(super) fn parse(text: &str) -> Option<Self> {
-        let (is_negative, text) = text
-            .strip_prefix('-')
-            .map_or((false, text), |rest| (true, rest));
-        let (mut unscaled, mut len, mut zeros) = (0i128, 0, 0i32);
-        let (mut fraction, mut exponent) = (None::<i32>, 0);
-        for (index, byte) in text.bytes().enumerate() {
-            match byte {
-                b'.' if fraction.is_none() => {
-                    fraction = Some(0);
-                    continue;
-                }
-                b'e' | b'E' => {
-                    exponent = text[index + 1..].parse::<i16>().ok()?.into();
-                    break;
-                }
-                b'0' if len == 0 => {}
-                b'0' => zeros = zeros.checked_add(1)?,
-                b'1'..=b'9' if zeros < PRECISION_MAX - len => {
-                    len += zeros + 1;
-                    for _ in 0..=std::mem::take(&mut zeros) {
-                        unscaled *= 10;
-                    }
-                    unscaled += i128::from(byte - b'0');
-                }
-                _ => return None,
-            }
-            if let Some(digits) = &mut fraction {
-                *digits = digits.checked_add(1)?;
-            }
-        }
+        let number = Decimal::of_text(text)?;
+        let [whole, scale, written_scale] = number.places();
         // The limit keeps sums of scales far from overflowing.
-        let written_scale = i16::try_from(fraction.unwrap_or(0).checked_sub(exponent)?).ok()?;
-        let (written_scale, zeros) = (i32::from(written_scale), i16::try_from(zeros).ok()?);
-        (len > 0 || !is_negative).then_some(Self {
-            unscaled: if is_negative { -unscaled } else { unscaled },
-            scale: if len == 0 {
-                0
-            } else {
-                written_scale - i32::from(zeros)
-            },
-            written_scale,
-            len,
+        let small = |count: i64| i16::try_from(count).ok().map(i32::from);
+        Some(Self {
+            unscaled: number
+                .unscaled()
+                .filter(|digits| *digits != 0 || !number.is_negative())?,
+            scale: small(scale)?,
+            written_scale: small(written_scale)?,
+            len: small(whole + scale).filter(|len| *len <= PRECISION_MAX)?,
         })
     }
 

@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use snapshot::target::TableFormat;
-use tables::rows::{cell::Decimal, decode::Value};
+use tables::{rows::decode::Value, values::Decimal};
 
 pub(super) use self::recorder::Recorder;
 pub(crate) use self::replay::Replay;

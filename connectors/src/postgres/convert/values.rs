@@ -9,8 +9,7 @@ use tables::{
         tab_separated::{COPY_ESCAPES, encode_copy},
     },
     values::{
-        LossKind, Type, Value, is_json,
-        number::Number,
+        Decimal, LossKind, Type, Value, is_json,
         time::{is_infinite, split_era},
     },
 };
@@ -229,7 +228,7 @@ fn write_array(text: &str, element: &Type, out: &mut Vec<u8>) -> Option<()> {
 fn write_element(text: &str, kind: &Type, out: &mut Vec<u8>) {
     match kind {
         Type::Boolean => Value::Boolean(text == "t").write_text(out),
-        _ if kind.is_number() && Number::parse(text).is_some() => {
+        _ if kind.is_number() && Decimal::of_text(text).is_some() => {
             out.extend_from_slice(text.as_bytes());
         }
         // JSON's own `null` and arrays would look like a missing element and a dimension.

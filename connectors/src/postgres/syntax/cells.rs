@@ -2,14 +2,17 @@
 
 use data_encoding::HEXLOWER;
 use protocol::manifest::Column;
-use tables::rows::{
-    MalformedRow,
-    cell::{
-        BYTES, Cell, Cells, Decimal, PlainValue, Rewriter, Style, Unfit, decode_hex,
-        is_safe_integer, needs_escapes, put_quoted, put_string, put_tagged, put_tagged_hex,
+use tables::{
+    rows::{
+        MalformedRow,
+        cell::{
+            BYTES, Cell, Cells, PlainValue, Rewriter, Style, Unfit, decode_hex, is_safe_integer,
+            needs_escapes, put_quoted, put_string, put_tagged, put_tagged_hex,
+        },
+        decode::Value,
+        tab_separated::{COPY_ESCAPES, encode_copy},
     },
-    decode::Value,
-    tab_separated::{COPY_ESCAPES, encode_copy},
+    values::Decimal,
 };
 
 /// Tag of a value of JSON as text.
@@ -95,7 +98,7 @@ impl CopyCells {
         kind.put_number(&number, &mut self.buffer);
         // In this range, the server writes the shortest digits of a double, as other programs do.
         let is_shortest = matches!(kind, Kind::Float { .. }) && number.exponent() < 15;
-        self.buffer == field && (is_shortest || number.survives_double(field))
+        self.buffer == field && (is_shortest || number.fits_double())
     }
 
     fn put_escaped(

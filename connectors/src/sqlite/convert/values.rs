@@ -6,8 +6,7 @@ use tables::{
     convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
     rows::{MalformedRow, RowSyntax, ValueKind},
     values::{
-        LossKind, Type, Value,
-        number::Number,
+        Decimal, LossKind, Type, Value,
         time::{is_infinite, split_era},
     },
 };
@@ -103,8 +102,8 @@ fn write_number(text: &str, out: &mut Vec<u8>) {
     if real::parse_short(short).is_some() {
         return out.extend_from_slice(short);
     }
-    let number = Number::parse(text);
-    let Ok(()) = match (number.and_then(Number::to_integer), number, text) {
+    let number = Decimal::of_text(text);
+    let Ok(()) = match (number.and_then(Decimal::to_integer), number, text) {
         (Some(integer), ..) => literal::put_integer(out, integer),
         (_, Some(number), _) => literal::put_real(out, number.to_double()),
         (.., "Infinity") => literal::put_real(out, f64::INFINITY),

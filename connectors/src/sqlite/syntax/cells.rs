@@ -3,13 +3,16 @@
 use std::io::Write;
 
 use protocol::manifest::Column;
-use tables::rows::{
-    MalformedRow,
-    cell::{
-        BYTES, Cell, Cells, Decimal, PlainValue, Unfit, decode_hex, is_safe_integer, put_string,
-        put_tagged, put_tagged_hex,
+use tables::{
+    rows::{
+        MalformedRow,
+        cell::{
+            BYTES, Cell, Cells, PlainValue, Unfit, decode_hex, is_safe_integer, put_string,
+            put_tagged, put_tagged_hex,
+        },
+        decode::Value,
     },
-    decode::Value,
+    values::Decimal,
 };
 
 use crate::sqlite::{Encoding, literal, real};

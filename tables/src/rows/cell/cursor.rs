@@ -1,7 +1,7 @@
 //! Parses JSON from a text that may end too early, and counts its lines.
 
-use super::{Cell, Decimal};
-use crate::json::string;
+use super::Cell;
+use crate::{json::string, values::Decimal};
 
 /// Maximum number of arrays and objects within each other.
 pub(super) const DEPTH_MAX: usize = 200;

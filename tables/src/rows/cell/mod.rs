@@ -1,14 +1,12 @@
 //! Values of rows as JSON that keeps each value exact, also after a program with doubles has reformatted it.
 
 mod cursor;
-mod decimal;
 mod nested;
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 
 pub use self::{
     cursor::{Cursor, Stop},
-    decimal::Decimal,
     nested::{Rewriter, Style},
 };
 use super::{MalformedRow, decode::Value};

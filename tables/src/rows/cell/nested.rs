@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use super::{Cell, Cursor, Decimal, Stop, cursor::DEPTH_MAX, put_string};
+use super::{Cell, Cursor, Stop, cursor::DEPTH_MAX, put_string};
+use crate::values::Decimal;
 
 /// Maximum number of levels that every common parser takes, also within a row.
 const COMMON_DEPTH_MAX: usize = 90;
@@ -105,7 +106,7 @@ impl Rewriter {
     fn number(&mut self, text: &str, style: Style) -> Result<(), Stop> {
         let text = text.as_bytes();
         let number = Decimal::parse(text).ok_or_else(|| Stop::malformed("expected a value"))?;
-        self.is_stable = self.is_stable && number.survives_double(text);
+        self.is_stable = self.is_stable && number.fits_double();
         match style {
             Style::OneLine => self.out.extend_from_slice(text),
             Style::Compact | Style::Spaced => number.put_plain(0, &mut self.out),
