@@ -14,8 +14,8 @@ use tables::{
     rows::{
         self, RowCodec, RowSyntax, TableDescription,
         cell::{Cursor, PlainValue, Stop},
-        decode::Value,
     },
+    values::Value,
 };
 
 use super::{
@@ -205,9 +205,9 @@ impl<'a> Rows<'a> {
         let (text, is_json) = match noted.unwrap_or(cell).value() {
             Some(Value::Null) => ("null", true),
             Some(Value::Text(text)) => (text, false),
-            Some(Value::Number(text) | Value::Json(text)) => (text, self.has_types),
+            Some(Value::Decimal(text) | Value::Json(text)) => (text, self.has_types),
             Some(Value::Boolean(value)) => (if value { "true" } else { "false" }, self.has_types),
-            Some(Value::Binary(_)) | None => ("", true),
+            Some(_) | None => ("", true),
         };
         if !is_json {
             (self.frame).write_value(column, Some(&rows::Value::text(text)), &mut self.out);

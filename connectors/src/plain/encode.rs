@@ -4,7 +4,7 @@ use data_encoding::HEXLOWER;
 use snapshot::target::TableFormat;
 use tables::csv::put_csv;
 
-pub(crate) use tables::rows::decode::Value;
+pub(crate) use tables::values::Value;
 
 /// Encoder for the rows of one table. It allocates nothing per row.
 #[derive(Debug)]
@@ -124,12 +124,8 @@ fn put_csv_value(out: &mut Vec<u8>, value: Value<'_>) {
     match value {
         Value::Null => {}
         Value::Text(text) | Value::Json(text) => put_csv(out, text),
-        Value::Number(number) => out.extend_from_slice(number.as_bytes()),
-        Value::Boolean(value) => out.extend_from_slice(boolean(value)),
-        Value::Binary(bytes) => {
-            out.extend_from_slice(b"\\x");
-            put_hex(out, bytes);
-        }
+        Value::Decimal(number) => out.extend_from_slice(number.as_bytes()),
+        _ => value.write_text(out),
     }
 }
 
@@ -137,7 +133,7 @@ fn put_json_value(out: &mut Vec<u8>, value: Value<'_>) {
     match value {
         Value::Null => out.extend_from_slice(b"null"),
         Value::Text(text) => put_json(out, text),
-        Value::Number(number) => out.extend_from_slice(number.as_bytes()),
+        Value::Decimal(number) => out.extend_from_slice(number.as_bytes()),
         Value::Boolean(value) => out.extend_from_slice(boolean(value)),
         Value::Json(json) => {
             let start = out.len();
@@ -154,6 +150,9 @@ fn put_json_value(out: &mut Vec<u8>, value: Value<'_>) {
             put_hex(out, bytes);
             out.push(b'"');
         }
+        Value::Integer(_) => value.write_text(out),
+        Value::Float(float) if float.is_finite() => value.write_text(out),
+        _ => put_json(out, value.text(&mut Vec::new())),
     }
 }
 
@@ -194,7 +193,7 @@ mod tests {
         let rows = [
             [Value::Null, Value::Text("")],
             [Value::Text("a,\"b\"\r\n"), Value::Text("\\.")],
-            [Value::Number("0.10"), Value::Boolean(true)],
+            [Value::Decimal("0.10"), Value::Boolean(true)],
             [Value::Json("{\"a\":\n1}"), Value::Binary(&[0, 255])],
         ];
         assert_eq!(

@@ -12,9 +12,9 @@ pub(super) const PART_LEN: usize = 64 << 10;
 /// Returns true if a value has more than one part.
 pub(super) fn is_long(value: Value<'_>) -> bool {
     match value {
-        Value::Null | Value::Boolean(_) => false,
-        Value::Text(text) | Value::Number(text) | Value::Json(text) => text.len() > PART_LEN,
+        Value::Text(text) | Value::Decimal(text) | Value::Json(text) => text.len() > PART_LEN,
         Value::Binary(bytes) => bytes.len() > PART_LEN,
+        _ => false,
     }
 }
 
@@ -22,8 +22,7 @@ pub(super) fn is_long(value: Value<'_>) -> bool {
 pub(super) fn write(value: Value<'_>, is_csv: bool, out: &mut dyn Write) -> io::Result<()> {
     let mut out = io::BufWriter::with_capacity(PART_LEN, out);
     match value {
-        Value::Null | Value::Boolean(_) => unreachable!("these values are short"),
-        Value::Number(number) => out.write_all(number.as_bytes())?,
+        Value::Decimal(number) => out.write_all(number.as_bytes())?,
         Value::Text(text) | Value::Json(text) if is_csv => write_csv(text.as_bytes(), &mut out)?,
         Value::Text(text) => serde_json::to_writer(&mut out, text)?,
         Value::Json(json) => {
@@ -39,6 +38,7 @@ pub(super) fn write(value: Value<'_>, is_csv: bool, out: &mut dyn Write) -> io::
             }
             out.write_all(if is_csv { b"" } else { b"\"" })?;
         }
+        _ => unreachable!("`is_long` is false for other values"),
     }
     out.flush()
 }
@@ -71,7 +71,7 @@ mod tests {
             "é\"\u{1},\r\n".repeat(PART_LEN / 3),
         );
         let values = [
-            Value::Number(&plain),
+            Value::Decimal(&plain),
             Value::Text(&plain),
             Value::Text(&special),
             Value::Json(&special),

@@ -21,5 +21,4 @@ mod workbook;
 pub use self::parquet::ParquetReader;
 pub use folder::{FolderTarget, only_table};
 pub use table::TableTarget;
-pub use tables::rows::decode::Value;
 pub use workbook::Workbook;

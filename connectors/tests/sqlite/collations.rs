@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use protocol::manifest::StreamKind;
 use rusqlite::{Connection, types::Value};
 use snapshot::target::{Existing, ImportOptions, StreamReport};
-use souverain_connectors::database::{Edit, open_to_edit};
+use souverain_connectors::database::open_to_edit;
+use tables::database::Edit;
 
 use crate::flow::{check, export, import, load_with_stock_client};
 

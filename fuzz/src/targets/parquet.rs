@@ -1,7 +1,8 @@
 //! Any file is refused, or read as rows with a value for each column. Numbers are written as JSON writes them.
 
 use bytes::Bytes;
-use connectors::plain::{ParquetReader, Value};
+use tables::values::Value;
+use connectors::plain::ParquetReader;
 
 /// A few bytes can describe billions of equal rows.
 const ROWS_MAX: usize = 10_000;
@@ -15,7 +16,7 @@ pub(crate) fn run(bytes: &[u8]) {
             return;
         }
         for column in 0..reader.names().len() {
-            if let Ok(Value::Number(number)) = reader.value(column) {
+            if let Ok(Value::Decimal(number)) = reader.value(column) {
                 let is_special = matches!(number, "NaN" | "Infinity" | "-Infinity");
                 assert!(is_special || number.parse::<serde_json::Number>().is_ok());
             }

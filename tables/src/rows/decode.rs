@@ -1,5 +1,7 @@
 //! Decodes the rows of snapshots into values.
 
+use crate::values::Value;
+
 /// Decoder for the rows of one table.
 pub trait RowDecoder {
     /// Returns the line after the rows.
@@ -18,20 +20,7 @@ pub enum RowError {
     NotUtf8,
 }
 
-/// Value of one column.
-#[derive(Clone, Copy, Debug)]
-pub enum Value<'a> {
-    Null,
-    Text(&'a str),
-    /// Number in the syntax of JSON, with all digits.
-    Number(&'a str),
-    Boolean(bool),
-    /// Valid JSON.
-    Json(&'a str),
-    Binary(&'a [u8]),
-}
-
-/// Receiver of the values of a row.
+/// Receiver of the values of a row. Numbers come as decimals with the digits of their source, and times as texts.
 pub trait Values {
     /// Adds the value of the next column.
     fn value(&mut self, value: Value<'_>);

@@ -8,7 +8,8 @@ use tables::{
         object::{offset_in, parse},
         string,
     },
-    rows::decode::{RowDecoder, RowError, Value, Values},
+    rows::decode::{RowDecoder, RowError, Values},
+    values::Value,
 };
 
 /// Decoder for the rows of one table.
@@ -63,6 +64,6 @@ fn value(json: &mut [u8]) -> Option<Value<'_>> {
             Value::Text(text(&inner[..len])?)
         }
         [b'[' | b'{', ..] => Value::Json(text(json)?),
-        _ => Value::Number(text(json)?),
+        _ => Value::Decimal(text(json)?),
     })
 }

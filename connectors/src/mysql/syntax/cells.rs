@@ -6,12 +6,11 @@ use tables::{
     rows::{
         MalformedRow,
         cell::{
-            BYTES, Cell, Cells, PlainValue, Rewriter, Style, Unfit, decode_hex, is_safe_integer,
-            put_string, put_tagged,
+            BYTES, Cell, Cells, NOT_PLAIN, PlainValue, Rewriter, Style, Unfit, decode_hex,
+            is_safe_integer, put_string, put_tagged,
         },
-        decode::Value,
     },
-    values::Decimal,
+    values::{Decimal, Value},
 };
 
 use super::decoder::{DATE_LEN, UTC, is_binary, to_iso};
@@ -130,14 +129,13 @@ impl Cells for InsertCells {
             PlainValue::Csv(None) | PlainValue::Exact(Value::Null) => {
                 out.extend_from_slice(b"NULL")
             }
-            PlainValue::Malformed(bytes) | PlainValue::Exact(Value::Binary(bytes)) => {
-                literal::put_binary(bytes, out)
-            }
+            PlainValue::Exact(Value::MalformedText(bytes))
+            | PlainValue::Exact(Value::Binary(bytes)) => literal::put_binary(bytes, out),
             PlainValue::Json(Cell::Boolean(truth), _)
             | PlainValue::Exact(Value::Boolean(truth)) => {
                 format.put_cell(Cell::Boolean(truth), &mut self.rewriter, out)?;
             }
-            PlainValue::Json(Cell::Number("0"), _) | PlainValue::Exact(Value::Number("0"))
+            PlainValue::Json(Cell::Number("0"), _) | PlainValue::Exact(Value::Decimal("0"))
                 if format.kind == Kind::Enum =>
             {
                 out.push(b'0');
@@ -151,9 +149,10 @@ impl Cells for InsertCells {
             PlainValue::Csv(Some(text))
             | PlainValue::Json(Cell::Text(text), _)
             | PlainValue::Json(_, text)
-            | PlainValue::Exact(Value::Text(text) | Value::Number(text) | Value::Json(text)) => {
+            | PlainValue::Exact(Value::Text(text) | Value::Decimal(text) | Value::Json(text)) => {
                 format.put_text(text, out)?
             }
+            PlainValue::Exact(_) => return Err(NOT_PLAIN),
         }
         Ok(false)
     }

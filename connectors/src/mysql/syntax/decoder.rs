@@ -6,9 +6,9 @@ use protocol::manifest::StreamMeta;
 use tables::{
     rows::{
         cell::decode_hex,
-        decode::{RowDecoder, RowError, Value, Values},
+        decode::{RowDecoder, RowError, Values},
     },
-    values::{Decimal, is_json},
+    values::{Decimal, Value, is_json},
 };
 
 use crate::mysql::{
@@ -97,9 +97,9 @@ pub(super) fn to_iso<'a>(kind: Kind, text: &'a str, buffer: &'a mut String) -> &
 
 fn number(digits: &str) -> Value<'_> {
     match digits.as_bytes() {
-        b"-0e0" => Value::Number("-0.0"),
+        b"-0e0" => Value::Decimal("-0.0"),
         // SQL allows leading zeros, and JSON does not.
         all @ [b'-' | b'0', ..] if Decimal::parse(all).is_none() => Value::Text(digits),
-        _ => Value::Number(digits),
+        _ => Value::Decimal(digits),
     }
 }

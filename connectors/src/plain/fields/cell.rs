@@ -4,7 +4,7 @@ use std::io::Write;
 
 use data_encoding::HEXLOWER;
 use serde::de::IgnoredAny;
-use tables::rows::decode::Value;
+use tables::values::Value;
 
 use super::{Kind, Typing, digits::Digits, times};
 
@@ -56,7 +56,7 @@ impl<'a> Cell<'a> {
                 (hex.len() % 2 == 0 && hex.bytes().all(is_digit)).then_some(Self::FromHex(hex))
             }
             (Kind::Json, Value::Text(text)) if typing == Typing::Json => Some(Self::Quoted(text)),
-            (Kind::Json, Value::Text(text) | Value::Number(text)) => {
+            (Kind::Json, Value::Text(text) | Value::Decimal(text)) => {
                 let parsed = serde_json::from_str::<IgnoredAny>(text);
                 parsed.ok().map(|_| Self::Bytes(text.as_bytes()))
             }
@@ -68,13 +68,10 @@ impl<'a> Cell<'a> {
     /// Returns the text that a CSV file has for a value.
     fn text(value: Value<'a>) -> Option<Self> {
         Some(match value {
-            Value::Null => return None,
-            Value::Text(text) | Value::Number(text) | Value::Json(text) => {
-                Self::Bytes(text.as_bytes())
-            }
             Value::Boolean(true) => Self::Bytes(b"true"),
             Value::Boolean(false) => Self::Bytes(b"false"),
             Value::Binary(bytes) => Self::ToHex(bytes),
+            _ => Self::Bytes(value.as_str()?.as_bytes()),
         })
     }
 }
@@ -82,7 +79,7 @@ impl<'a> Cell<'a> {
 /// Returns the digits of a number. A text counts only in its usual form: `007`, `+1` and `12E3` are codes.
 fn number(typing: Typing, value: Value<'_>) -> Option<&str> {
     match (typing, value) {
-        (_, Value::Number(text)) => Some(text),
+        (_, Value::Decimal(text)) => Some(text),
         (Typing::Text, Value::Text(text)) => {
             let is_digits =
                 |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
@@ -108,7 +105,7 @@ fn integer(text: &str, bytes: u8) -> Option<i64> {
 fn float(typing: Typing, value: Value<'_>, bytes: u8) -> Option<f64> {
     let text = match (typing, value) {
         (Typing::Strict, Value::Text(text @ ("NaN" | "Infinity" | "-Infinity"))) => text,
-        (_, Value::Number(text)) => text,
+        (_, Value::Decimal(text)) => text,
         _ => return None,
     };
     if bytes == 4 {
@@ -141,8 +138,8 @@ fn is_shortest(text: &str, float: f64) -> Option<bool> {
 fn boolean(typing: Typing, value: Value<'_>) -> Option<bool> {
     match (typing, value) {
         (_, Value::Boolean(value)) => Some(value),
-        (Typing::Loose, Value::Number("1")) | (Typing::Text, Value::Text("true")) => Some(true),
-        (Typing::Loose, Value::Number("0")) | (Typing::Text, Value::Text("false")) => Some(false),
+        (Typing::Loose, Value::Decimal("1")) | (Typing::Text, Value::Text("true")) => Some(true),
+        (Typing::Loose, Value::Decimal("0")) | (Typing::Text, Value::Text("false")) => Some(false),
         _ => None,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use tables::rows::decode::Value;
+use tables::values::Value;
 
 use super::{Field, Typing};
 use crate::plain::rows::{RowWriter, Values};
@@ -50,7 +50,7 @@ impl<'a, W: RowWriter> Examiner<'a, W> {
         if !self.is_row_kept && self.saved.is_none() {
             self.saved = Some(self.fields.clone());
         }
-        if !(self.skips_numbers && matches!(value, Value::Number(_))) {
+        if !(self.skips_numbers && matches!(value, Value::Decimal(_))) {
             self.fields[self.column].examine(value);
         }
         self.column += 1;
@@ -66,7 +66,7 @@ impl<W: RowWriter> Values for Examiner<'_, W> {
     }
 
     fn infinity(&mut self, text: &str) {
-        self.examine(Value::Number(text));
+        self.examine(Value::Decimal(text));
         self.writer.infinity(text);
     }
 

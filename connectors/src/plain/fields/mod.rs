@@ -6,10 +6,7 @@ mod examiner;
 mod times;
 
 use protocol::manifest::{Column, StreamMeta};
-use tables::{
-    rows::decode::Value,
-    values::{DecimalSize, Type},
-};
+use tables::values::{DecimalSize, Type, Value};
 
 pub(super) use self::{
     cell::Cell,

@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use snapshot::target::TableFormat;
-use tables::{rows::decode::Value, values::Decimal};
+use tables::values::{Decimal, Value};
 
 pub(super) use self::recorder::Recorder;
 pub(crate) use self::replay::Replay;
@@ -100,13 +100,13 @@ impl Ambiguity {
         match (self, value) {
             (Self::Nulls | Self::Documents, Value::Null) => true,
             (Self::Documents, Value::Json(json)) => json.trim_ascii().starts_with(['n', '"']),
-            (Self::Documents, Value::Number(_)) => false,
+            (Self::Documents, Value::Decimal(_)) => false,
             (Self::Nulls, Value::Json(json)) => json.trim_ascii() == "null",
             (Self::Nulls, _) | (_, Value::Null) => false,
             (Self::Untyped, Value::Text(text) | Value::Json(text)) => {
                 Decimal::parse(text.as_bytes()).is_some() || looks_special(text)
             }
-            (Self::Strings, Value::Text(text) | Value::Number(text)) => looks_special(text),
+            (Self::Strings, Value::Text(text) | Value::Decimal(text)) => looks_special(text),
             (Self::Json, Value::Text(text)) => serde_json::from_str::<IgnoredAny>(text).is_ok(),
             _ => true,
         }

@@ -4,7 +4,7 @@ use std::io;
 
 use protocol::manifest::StreamMeta;
 use snapshot::target::TableFormat;
-use tables::rows::decode::Value;
+use tables::values::Value;
 
 use super::{
     Ambiguity, ColumnForms, Form, Forms, RUNS_MAX, Runs,
@@ -77,7 +77,7 @@ impl Recorder {
         };
         let form = match (forms.cells, value, forms.runs.0.last()) {
             _ if is_malformed => Form::Malformed,
-            (Ambiguity::Numbers, Value::Number(text) | Value::Text(text), last) => {
+            (Ambiguity::Numbers, Value::Decimal(text) | Value::Text(text), last) => {
                 Form::Scale(match last {
                     Some((_, Form::Scale(last))) => spelling::scale(text, *last),
                     _ => spelling::scale(text, 0),
@@ -123,7 +123,7 @@ impl Values for Recording<'_> {
     }
 
     fn infinity(&mut self, text: &str) {
-        self.recorder.note(Value::Number(text), false);
+        self.recorder.note(Value::Decimal(text), false);
         self.writer.infinity(text);
     }
 

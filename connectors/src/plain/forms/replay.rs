@@ -1,8 +1,8 @@
 //! Gives the cells of a plain file the forms that were recorded for them.
 
-use tables::rows::{
-    cell::{PlainValue, decode_hex},
-    decode::Value,
+use tables::{
+    rows::cell::{PlainValue, decode_hex},
+    values::Value,
 };
 
 use super::{Ambiguity, Form, Forms, hex_digits, spelling};
@@ -76,24 +76,26 @@ impl Replay {
         let value = match (*form, cell) {
             (Form::Text, Value::Null) => Value::Json("null"),
             (Form::Text, Value::Json(text)) => Value::Text(text),
-            (Form::Malformed, Value::Binary(bytes)) => return Some(PlainValue::Malformed(bytes)),
+            (Form::Malformed, Value::Binary(bytes)) => {
+                return Some(PlainValue::Exact(Value::MalformedText(bytes)));
+            }
             (Form::Usual, Value::Text(_)) if column.cells == Ambiguity::Documents => return None,
             (Form::Usual, Value::Text(json)) if column.cells == Ambiguity::Json => {
                 Value::Json(json)
             }
             (form @ (Form::Usual | Form::Malformed), Value::Text(text) | Value::Json(text)) => {
                 let Some(digits) = hex_digits(text) else {
-                    return Some(PlainValue::Exact(Value::Number(text)));
+                    return Some(PlainValue::Exact(Value::Decimal(text)));
                 };
                 decode_hex(digits.as_bytes(), &mut self.bytes).ok()?;
                 if form == Form::Malformed {
-                    return Some(PlainValue::Malformed(&self.bytes));
+                    return Some(PlainValue::Exact(Value::MalformedText(&self.bytes)));
                 }
                 Value::Binary(&self.bytes)
             }
-            (Form::Scale(scale), Value::Number(number)) => {
+            (Form::Scale(scale), Value::Decimal(number)) => {
                 spelling::put_scaled(number, scale, &mut self.text);
-                Value::Number(&self.text)
+                Value::Decimal(&self.text)
             }
             (Form::Time(style), Value::Text(time)) => {
                 style.put(time, &mut self.text);

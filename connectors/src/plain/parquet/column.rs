@@ -9,7 +9,7 @@ use parquet::{
     errors::{ParquetError, Result},
     schema::types::Type,
 };
-use tables::rows::decode::Value;
+use tables::values::Value;
 
 use crate::plain::fields::{Cell, Field, Kind, Typing};
 

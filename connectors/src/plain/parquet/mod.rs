@@ -10,7 +10,7 @@ mod reader;
 use std::io::{self, Write};
 
 use protocol::manifest::StreamMeta;
-use tables::rows::decode::Value;
+use tables::values::Value;
 
 pub use self::reader::ParquetReader;
 use self::{column::Column, encoder::Encoder};
@@ -98,7 +98,7 @@ impl Values for ParquetRows<'_> {
     }
 
     fn infinity(&mut self, text: &str) {
-        self.value(Value::Number(text));
+        self.value(Value::Decimal(text));
     }
 }
 

@@ -18,7 +18,7 @@ use parquet::{
     file::reader::{ChunkReader, FileReader, SerializedFileReader},
     schema::types::ColumnDescriptor,
 };
-use tables::rows::decode::Value;
+use tables::values::Value;
 
 /// Number of rows that the library decodes at once.
 const BATCH_ROWS: usize = 1024;
@@ -263,7 +263,7 @@ impl Column {
         }
         Some(match self.kind {
             Kind::Date | Kind::Time(_) | Kind::Timestamp { .. } | Kind::Uuid => Value::Text(text),
-            _ => Value::Number(text),
+            _ => Value::Decimal(text),
         })
     }
 }

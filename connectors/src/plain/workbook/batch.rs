@@ -48,9 +48,13 @@ impl Batch {
         let (tag, text, bytes): (_, _, &[u8]) = match value {
             Value::Null => (Tag::Null, "", &[]),
             Value::Boolean(value) => (Tag::Boolean(value), "", &[]),
-            Value::Number(text) => (Tag::Number, text, &[]),
+            Value::Decimal(text) => (Tag::Number, text, &[]),
             Value::Text(text) | Value::Json(text) => (Tag::Text, text, &[]),
             Value::Binary(bytes) => (Tag::Text, "\\x", bytes),
+            Value::Integer(_) | Value::Float(_) => {
+                return self.push(Value::Decimal(value.text(&mut Vec::new())));
+            }
+            _ => return self.push(Value::Text(value.text(&mut Vec::new()))),
         };
         let len = text.len() + 2 * bytes.len();
         // Doubling the capacity would take twice the memory of a long row.

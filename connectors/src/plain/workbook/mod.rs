@@ -153,7 +153,7 @@ impl Workbook {
 
 fn plain_value<'a>(value: &'a rows::Value<'_>) -> Value<'a> {
     match (value.kind, &*value.text) {
-        (ValueKind::Number, number) => Value::Number(number),
+        (ValueKind::Number, number) => Value::Decimal(number),
         (ValueKind::Json, "true") => Value::Boolean(true),
         (ValueKind::Json, "false") => Value::Boolean(false),
         (_, text) => Value::Text(text),

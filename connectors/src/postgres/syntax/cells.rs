@@ -6,13 +6,12 @@ use tables::{
     rows::{
         MalformedRow,
         cell::{
-            BYTES, Cell, Cells, PlainValue, Rewriter, Style, Unfit, decode_hex, is_safe_integer,
-            needs_escapes, put_quoted, put_string, put_tagged, put_tagged_hex,
+            BYTES, Cell, Cells, NOT_PLAIN, PlainValue, Rewriter, Style, Unfit, decode_hex,
+            is_safe_integer, needs_escapes, put_quoted, put_string, put_tagged, put_tagged_hex,
         },
-        decode::Value,
         tab_separated::{COPY_ESCAPES, encode_copy},
     },
-    values::Decimal,
+    values::{Decimal, Value},
 };
 
 /// Tag of a value of JSON as text.
@@ -234,16 +233,17 @@ impl Cells for CopyCells {
             }
             (_, PlainValue::Csv(Some(text)) | PlainValue::Json(Cell::Text(text), _)) => text,
             (_, PlainValue::Json(_, json)) => json,
-            (Kind::Float { .. }, PlainValue::Exact(Value::Number(text))) => {
+            (Kind::Float { .. }, PlainValue::Exact(Value::Decimal(text))) => {
                 match Decimal::parse(text.as_bytes()) {
                     Some(number) => kind.put_number(&number, out),
                     None => encode_copy(text.as_bytes(), out),
                 }
                 return Ok(false);
             }
-            (_, PlainValue::Exact(Value::Text(text) | Value::Number(text) | Value::Json(text))) => {
-                text
-            }
+            (
+                _,
+                PlainValue::Exact(Value::Text(text) | Value::Decimal(text) | Value::Json(text)),
+            ) => text,
             (_, PlainValue::Exact(Value::Boolean(value))) => {
                 if value {
                     "true"
@@ -256,7 +256,8 @@ impl Cells for CopyCells {
                 out.extend_from_slice(HEXLOWER.encode(bytes).as_bytes());
                 return Ok(false);
             }
-            (_, PlainValue::Malformed(_)) => return Err(Unfit("valid text")),
+            (_, PlainValue::Exact(Value::MalformedText(_))) => return Err(Unfit("valid text")),
+            (_, PlainValue::Exact(_)) => return Err(NOT_PLAIN),
         };
         match (kind, text) {
             (Kind::Boolean, "true") => out.push(b't'),

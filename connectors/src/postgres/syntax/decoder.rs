@@ -2,7 +2,10 @@
 
 use protocol::manifest::StreamMeta;
 use serde::de::IgnoredAny;
-use tables::rows::decode::{RowDecoder, RowError, Value, Values};
+use tables::{
+    rows::decode::{RowDecoder, RowError, Values},
+    values::Value,
+};
 
 use crate::postgres::name::COPY_TAIL;
 
@@ -105,7 +108,7 @@ fn unescape(field: &mut [u8]) -> Result<&str, RowError> {
 fn put_value(kind: ColumnKind, text: &str, out: &mut dyn Values) {
     let value = match kind {
         // NaN and infinity are text in JSON.
-        ColumnKind::Number if is_json_number(text) => Value::Number(text),
+        ColumnKind::Number if is_json_number(text) => Value::Decimal(text),
         ColumnKind::Boolean if text == "t" => Value::Boolean(true),
         ColumnKind::Boolean if text == "f" => Value::Boolean(false),
         ColumnKind::Json if serde_json::from_str::<IgnoredAny>(text).is_ok() => Value::Json(text),

@@ -7,12 +7,11 @@ use tables::{
     rows::{
         MalformedRow,
         cell::{
-            BYTES, Cell, Cells, PlainValue, Unfit, decode_hex, is_safe_integer, put_string,
-            put_tagged, put_tagged_hex,
+            BYTES, Cell, Cells, NOT_PLAIN, PlainValue, Unfit, decode_hex, is_safe_integer,
+            put_string, put_tagged, put_tagged_hex,
         },
-        decode::Value,
     },
-    values::Decimal,
+    values::{Decimal, Value},
 };
 
 use crate::sqlite::{Encoding, literal, real};
@@ -97,11 +96,15 @@ impl LiteralCells {
         match value {
             Value::Null => out.extend_from_slice(b"NULL"),
             Value::Text(text) | Value::Json(text) => self.put_text(text, out),
-            Value::Number(text) => put_integer(text, out).or_else(|_| put_real(text, out))?,
+            Value::Decimal(text) => put_integer(text, out).or_else(|_| put_real(text, out))?,
             Value::Boolean(value) => out.push(if value { b'1' } else { b'0' }),
             Value::Binary(bytes) => {
                 let Ok(()) = literal::put_blob(out, bytes);
             }
+            Value::MalformedText(bytes) => {
+                let Ok(()) = literal::put_text(out, bytes, self.encoding);
+            }
+            _ => return Err(NOT_PLAIN),
         }
         Ok(())
     }
@@ -208,10 +211,6 @@ impl Cells for LiteralCells {
                 Ok(false)
             }
             PlainValue::Exact(value) => self.put_exact(value, out).map(|()| false),
-            PlainValue::Malformed(bytes) => {
-                let Ok(()) = literal::put_text(out, bytes, self.encoding);
-                Ok(false)
-            }
             PlainValue::Csv(None) => self.put_field(column, Cell::Null, out).map(|()| false),
             PlainValue::Json(cell, _) => self.put_field(column, cell, out).map(|()| false),
         }

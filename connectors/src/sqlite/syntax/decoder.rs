@@ -3,7 +3,10 @@
 use std::fmt::Write;
 
 use protocol::manifest::StreamMeta;
-use tables::rows::decode::{RowDecoder, RowError, Value, Values};
+use tables::{
+    rows::decode::{RowDecoder, RowError, Values},
+    values::Value,
+};
 
 use crate::sqlite::{Encoding, literal, restore::rows::RowReader, table::Table};
 
@@ -73,7 +76,7 @@ impl RowDecoder for SqliteRows {
 fn put_number(buffer: &mut String, number: std::fmt::Arguments<'_>, out: &mut dyn Values) {
     buffer.clear();
     buffer.write_fmt(number).expect("writing to a string");
-    out.value(Value::Number(buffer));
+    out.value(Value::Decimal(buffer));
 }
 
 /// Writes text. SQLite also stores malformed text, which is then written like a blob.

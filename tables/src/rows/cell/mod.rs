@@ -9,7 +9,8 @@ pub use self::{
     cursor::{Cursor, Stop},
     nested::{Rewriter, Style},
 };
-use super::{MalformedRow, decode::Value};
+use super::MalformedRow;
+use crate::values::Value;
 
 /// Value of a member of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +33,6 @@ pub enum PlainValue<'a> {
     Json(Cell<'a>, &'a str),
     /// A value whose type is known.
     Exact(Value<'a>),
-    /// Text that is not valid in its encoding.
-    Malformed(&'a [u8]),
 }
 
 impl<'a> PlainValue<'a> {
@@ -42,8 +41,8 @@ impl<'a> PlainValue<'a> {
         match self {
             Self::Csv(None) | Self::Json(Cell::Null, _) => Some(Value::Null),
             Self::Csv(Some(text)) | Self::Json(Cell::Text(text), _) => Some(Value::Text(text)),
+            Self::Json(..) | Self::Exact(Value::MalformedText(_)) => None,
             Self::Exact(value) => Some(value),
-            Self::Json(..) | Self::Malformed(_) => None,
         }
     }
 }
@@ -51,6 +50,9 @@ impl<'a> PlainValue<'a> {
 /// Error for a value that its column cannot have. It names the values that the column takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unfit(pub &'static str);
+
+/// Error for a value that no plain file gives.
+pub const NOT_PLAIN: Unfit = Unfit("a text, digits, a truth value or bytes");
 
 /// Converts between the fields of one table and JSON.
 pub trait Cells: Send {
