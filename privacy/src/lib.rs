@@ -32,6 +32,8 @@ pub mod spelling;
 pub mod subject;
 pub mod subset;
 pub mod tenant;
+#[cfg(test)]
+mod tests;
 mod toml_file;
 pub mod transform;
 

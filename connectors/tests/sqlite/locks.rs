@@ -9,11 +9,8 @@ use std::{
 };
 
 use snapshot::source::SourceError;
-use souverain_connectors::{
-    SourceOptions,
-    database::{Database, Scan},
-    open_database, open_source,
-};
+use souverain_connectors::{SourceOptions, open_database, open_source};
+use tables::database::{Database, Scan};
 
 use crate::flow::{database, read_source, try_export};
 

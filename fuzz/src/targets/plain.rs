@@ -5,7 +5,8 @@ use std::{
     ops::Range,
 };
 
-use connectors::{csv, json, plain::TableTarget};
+use connectors::{json, plain::TableTarget};
+use tables::csv;
 use protocol::{
     manifest::{Column, Engine, SourceMeta, StreamKind, StreamMeta, TableKeys},
     selection::Selection,

@@ -44,6 +44,7 @@ fn read(connector: &dyn Connector, before: &str, after: &str) -> Option<Schema> 
         before: before.to_owned(),
         after: after.to_owned(),
         tables: Vec::new(),
+        renaming_hint: None,
         has_large_objects: false,
     });
     connector.converter()?.schema().read_schema(&mut database).ok()

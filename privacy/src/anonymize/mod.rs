@@ -18,6 +18,8 @@ mod plain_line;
 mod plan;
 mod search;
 mod survey;
+#[cfg(test)]
+mod tests;
 pub(crate) mod trial;
 mod unique;
 mod when;

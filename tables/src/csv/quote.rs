@@ -1,6 +1,7 @@
 //! Writes single values of CSV.
 
 /// Writes text as a CSV value. Only NULL is empty: empty text is `""`.
+#[inline]
 pub fn put_csv(out: &mut Vec<u8>, text: &str) {
     let rest = text.as_bytes();
     let is_plain = !rest.is_empty()

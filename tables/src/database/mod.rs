@@ -3,6 +3,7 @@
 mod declared;
 mod edit;
 mod engines;
+mod in_memory;
 pub mod lookup;
 mod rewrite;
 
@@ -14,6 +15,7 @@ use snapshot::source::SourceError;
 pub use self::{
     edit::{Edit, EditableDatabase, Location},
     engines::Engines,
+    in_memory::MemoryDatabase,
     lookup::{Term, Test},
     rewrite::{
         Intent, Record, RewritableDatabase, Shape, SideEffect, TableChange, Triggers, fields,

@@ -42,6 +42,7 @@ pub fn check(size: u64) -> Result<(), TooLittleMemory> {
 }
 
 /// Appends a part of a row to a buffer. Fails with [`io::ErrorKind::OutOfMemory`] instead of aborting.
+#[inline]
 pub fn append(row: &mut Vec<u8>, part: &[u8]) -> io::Result<()> {
     if row.capacity() - row.len() < part.len() {
         reserve(row, part.len() + row.len().min(STEP_MAX))?;

@@ -116,6 +116,7 @@ impl RowCodec {
     }
 
     /// Finds the field of each column in a line with its newline.
+    #[inline]
     pub fn split(&self, line: &[u8], fields: &mut Vec<Range<usize>>) -> Result<(), MalformedRow> {
         fields.clear();
         self.syntax.split(self, line, fields).ok_or(MalformedRow)?;
@@ -159,6 +160,7 @@ impl RowCodec {
         self.syntax.encode(value, out);
     }
 
+    #[inline]
     pub fn end_row(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.frame.suffix);
     }

@@ -38,6 +38,7 @@ pub struct Token {
 impl Token {
     /// Returns true if the token is this keyword or symbol.
     #[must_use]
+    #[inline]
     pub fn is(&self, word: &str) -> bool {
         matches!(self.kind, TokenKind::Word | TokenKind::Symbol)
             && self.text.eq_ignore_ascii_case(word)
@@ -45,16 +46,19 @@ impl Token {
 
     /// Returns true if the token can be this name.
     #[must_use]
+    #[inline]
     pub fn names(&self, name: &str) -> bool {
         self.is_name() && self.text.eq_ignore_ascii_case(name)
     }
 
     #[must_use]
+    #[inline]
     pub fn is_name(&self) -> bool {
         matches!(self.kind, TokenKind::Word | TokenKind::QuotedName)
     }
 
     #[must_use]
+    #[inline]
     pub fn is_literal(&self) -> bool {
         self.kind == TokenKind::Literal
     }
@@ -75,6 +79,7 @@ impl<'a> Cursor<'a> {
         clippy::should_implement_trait,
         reason = "an iterator would hide `take`, `find` and `skip`"
     )]
+    #[inline]
     pub fn next(&mut self) -> Option<&'a Token> {
         self.0.split_off_first()
     }

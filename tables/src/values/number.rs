@@ -7,6 +7,7 @@ use super::{DecimalSize, Type};
 /// Length of nine digits, a point and six digits.
 const SHORT_LEN_MAX: usize = 16;
 
+#[inline]
 pub fn write_integer(integer: i64, out: &mut Vec<u8>) {
     let (mut digits, mut start, mut rest) = ([0; 20], 20, integer.unsigned_abs());
     while rest > 0 || start == digits.len() {
@@ -55,6 +56,7 @@ pub(crate) fn write_float(float: f64, out: &mut Vec<u8>) {
 }
 
 /// Parses an integer that is written in the only way in which it would be written again: not `007`, `+7` or `-0`.
+#[inline]
 pub fn parse_integer(text: &str) -> Option<i64> {
     match text.as_bytes() {
         [b'0'] | [b'1'..=b'9', ..] | [b'-', b'1'..=b'9', ..] => text.parse().ok(),

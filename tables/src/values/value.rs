@@ -73,6 +73,7 @@ impl<'a> Value<'a> {
     }
 
     /// Returns the text of [`Value::write_text`].
+    #[inline]
     pub fn text(self, buffer: &'a mut Vec<u8>) -> &'a str {
         self.as_str().unwrap_or_else(|| {
             buffer.clear();
@@ -83,6 +84,7 @@ impl<'a> Value<'a> {
 
     /// Returns the text of a value that is held as text.
     #[must_use]
+    #[inline]
     pub fn as_str(self) -> Option<&'a str> {
         match self {
             Self::Decimal(text)
@@ -99,6 +101,7 @@ impl<'a> Value<'a> {
     }
 
     /// Returns text, or malformed text if the bytes are not UTF-8.
+    #[inline]
     pub fn from_utf8(bytes: &'a [u8]) -> Self {
         str::from_utf8(bytes).map_or(Self::MalformedText(bytes), Self::Text)
     }

@@ -1,5 +1,6 @@
 //! Compares a division and the selection by indexes with the selection from all rows, on random schemas.
 
+mod conceal;
 mod sample;
 
 use std::collections::BTreeMap;

@@ -91,6 +91,7 @@ pub fn needs_escapes(text: &[u8]) -> bool {
 }
 
 /// Appends text as a string of JSON.
+#[inline]
 pub fn put_string(text: &str, out: &mut Vec<u8>) {
     match needs_escapes(text.as_bytes()) {
         true => serde_json::to_writer(out, text).expect("a vector takes all text"),
@@ -126,6 +127,7 @@ pub fn put_tagged_hex(tag: &str, bytes: &[u8], out: &mut Vec<u8>) {
 }
 
 /// Appends bytes as a string if they are UTF-8, and otherwise with the tag [`BYTES`].
+#[inline]
 pub fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     match std::str::from_utf8(bytes) {
         Ok(text) => put_string(text, out),

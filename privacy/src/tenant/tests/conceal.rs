@@ -1,0 +1,155 @@
+//! The schema that tenant 1 gets.
+
+use snapshot::progress::Progress;
+use tables::rows::Value;
+
+use crate::{
+    subset::Request,
+    tenant::TenantSource,
+    tests::{assert_parts, database},
+};
+
+const ORDERS: &str =
+    "CREATE TABLE public.orders (id integer NOT NULL, tenant_id integer NOT NULL);\n";
+
+/// Returns the SQL and the cautions. The first table has the rows 5 of tenant 1, and 900 of tenant 2.
+fn export(engine: &'static str, sql: &str) -> Result<(String, String), String> {
+    let mut database = database(engine, sql);
+    for row in [["5", "1"], ["900", "2"]] {
+        database.insert(0, &row.map(|text| Some(Value::text(text))));
+    }
+    let request = Request {
+        tenant: "tenant_id=1".parse().ok(),
+        ..Request::default()
+    };
+    let mut source = TenantSource::select(Box::new(database), request, &Progress::default())
+        .map_err(|error| error.to_string())?;
+    source
+        .sequences
+        .read(&mut source.input, &source.schema, &source.subset)
+        .unwrap();
+    Ok((
+        source.scripts.concat() + &source.sequences.to_sql(source.schema.syntax),
+        source.cautions().join("\n"),
+    ))
+}
+
+fn postgres(sql: &str) -> (String, String) {
+    export("postgres", &[ORDERS, sql].concat()).unwrap()
+}
+
+fn partitions(method: &str, bounds: [&str; 2]) -> String {
+    let mut sql = format!(
+        "CREATE TABLE public.events (tenant_id integer) PARTITION BY {method} (tenant_id);\n"
+    );
+    for (name, bound) in ["events_acme", "events_bolt"].into_iter().zip(bounds) {
+        sql += &format!(
+            "CREATE TABLE public.{name} (tenant_id integer);
+            ALTER TABLE ONLY public.events ATTACH PARTITION public.{name} FOR VALUES {bound};\n"
+        );
+    }
+    sql
+}
+
+#[test]
+fn lists_lose_the_values_and_partitions_of_others() {
+    let (sql, _) = postgres(&partitions("LIST", ["IN (77, 1, NULL)", "IN (2)"]));
+    assert_parts(
+        &sql,
+        &["events_acme FOR VALUES IN (1, NULL)"],
+        &["77", "bolt"],
+    );
+}
+
+#[test]
+fn range_includes_its_start_and_not_its_end() {
+    let (sql, _) = postgres(&partitions(
+        "RANGE",
+        ["FROM (1) TO (MAXVALUE)", "FROM (MINVALUE) TO (1)"],
+    ));
+    assert_parts(&sql, &["events_acme"], &["bolt"]);
+}
+
+#[test]
+fn partitions_by_a_hash_stay() {
+    let (sql, _) = postgres(&partitions(
+        "HASH",
+        [
+            "WITH (modulus 2, remainder 0)",
+            "WITH (modulus 2, remainder 1)",
+        ],
+    ));
+    assert_parts(&sql, &["events_acme", "events_bolt"], &[]);
+}
+
+#[test]
+fn objects_go_with_the_partition_that_they_need() {
+    let (sql, cautions) = postgres(
+        &(partitions("LIST", ["IN (1)", "IN (2)"])
+            + "CREATE VIEW public.inner_view AS SELECT * FROM public.events_bolt;
+        CREATE VIEW public.outer_view AS SELECT * FROM public.inner_view;
+        COMMENT ON TABLE public.orders IS 'see events_bolt';"),
+    );
+    assert_parts(&sql, &["public.orders"], &["bolt", "_view"]);
+    assert_parts(&cautions, &["inner_view, outer_view"], &[]);
+}
+
+#[test]
+fn partial_index_of_another_tenant_goes() {
+    let (sql, _) = postgres("CREATE INDEX ours ON public.orders USING btree (id) WHERE (tenant_id = 1);
+        CREATE INDEX theirs ON public.orders USING btree (id) WHERE (tenant_id = ANY (ARRAY[2, 3]));");
+    assert_parts(&sql, &["ours"], &["theirs"]);
+}
+
+#[test]
+fn sequence_continues_after_the_last_value_of_the_tenant() {
+    let create = "CREATE SEQUENCE public.s START WITH 800;";
+    let alter = "ALTER TABLE ONLY public.orders ALTER COLUMN id";
+    for (sql, last) in [
+        (
+            format!("{create} ALTER SEQUENCE public.s OWNED BY public.orders.id;"),
+            5,
+        ),
+        (
+            format!("{create} {alter} SET DEFAULT (nextval('public.s'::regclass) + 2);"),
+            3,
+        ),
+        (
+            format!(
+                "{alter} ADD GENERATED ALWAYS AS IDENTITY (SEQUENCE NAME public.s START WITH 800);"
+            ),
+            5,
+        ),
+    ] {
+        let (sql, _) = postgres(&(sql + "SELECT pg_catalog.setval('public.s', 900, true);"));
+        assert_parts(
+            &sql,
+            &["START WITH 1", &format!("('public.s', {last}, true)")],
+            &["800", "900"],
+        );
+    }
+}
+
+#[test]
+fn mysql_loses_its_counters_partitions_and_definers() {
+    let (sql, _) = export("mysql", "CREATE TABLE `orders` (`id` int NOT NULL AUTO_INCREMENT, `tenant_id` int NOT NULL)
+        PARTITION BY LIST (`tenant_id`) (PARTITION acme VALUES IN (1), PARTITION bolt VALUES IN (2));
+        ALTER TABLE `orders` AUTO_INCREMENT=901;
+        CREATE DEFINER=`admin`@`%` VIEW `all_orders` AS select `id` from `orders`;").unwrap();
+    assert_parts(
+        &sql,
+        &["NOT NULL AUTO_INCREMENT", "all_orders"],
+        &["bolt", "901", "admin"],
+    );
+}
+
+#[test]
+fn refuses_a_table_or_a_bound_in_an_unknown_form() {
+    for sql in [
+        &partitions("LIST", ["IN (1)", "NEAR (2)"]),
+        "CREATE TABLE public.events_bolt PARTITION OF public.orders FOR VALUES IN (2);",
+    ] {
+        let error = export("postgres", &[ORDERS, sql].concat()).unwrap_err();
+        assert_parts(&error, &["events_bolt has an unknown form"], &[]);
+    }
+}
