@@ -12,9 +12,15 @@ from pathlib import Path
 
 # These crates test and measure the program.
 AROUND = {"bench", "fuzz", "tests"}
-NOT_IN_CLI = {"connectors", "network", "privacy", "store"}
+# Crates that a crate must not depend on.
+BARRED = {
+    "cli": {"connectors", "network", "privacy", "store", "tables"},
+    "privacy": {"connectors", "rusqlite"},
+    "tables": {"connectors", "privacy", "rusqlite", "store", "tempfile"},
+}
+SQL_IN_RULES = re.compile(r'\b(TokenKind|first_token|nextval|AUTO_?INCREMENT)\b|\.tokens\(|"(CREATE|ALTER) ')
 ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sqlite|mysql|mariadb)(:|://)?"')
-# The folders `csv` and `json` also have the parsers of these formats, which everybody may use.
+# The folders `csv` and `json` also have readers of these formats, which everybody may use.
 ENGINE_FOLDERS = {"mysql", "postgres", "sqlite"}
 MAY_NAME_ENGINES = (
     *(f"connectors/src/{name}" for name in ("mysql/", "postgres/", "sqlite/", "csv/", "json/", "registry.rs")),
@@ -81,6 +87,28 @@ def loop(edges: dict[str, set[str]]) -> list[str]:
     return []
 
 
+def crossings(module: Module, named: set[Module], code: str) -> Iterator[str]:
+    """Yields what a module knows beyond its part in the model of a database. `module` begins with its crate.
+
+    >>> [*crossings(("connectors", "mysql"), {("crate", "mysql", "a"), ("crate", "sqlite", "b")}, "")]
+    ['imports the engine sqlite: move what they share out of its folder']
+    >>> [*crossings(("privacy", "a"), {("tables", "sql", "Cursor")}, ""), *crossings(("privacy", "a"), set(), '"nextval"')]
+    ['handles SQL: ask tables::schema instead', 'handles SQL: ask tables::schema instead']
+    >>> [*crossings(("tables", "a"), {("std", "fs", "File")}, "")]
+    ['uses files, sockets or processes: leave that to a connector']
+    """
+    crate, folder = module[:2]
+    starts = {path[:2] for path in named}
+    if crate == "connectors" and folder in {*ENGINE_FOLDERS, "csv", "json", "evaluator"}:
+        for engine in sorted(ENGINE_FOLDERS - {folder}):
+            if ("crate", engine) in starts:
+                yield f"imports the engine {engine}: move what they share out of its folder"
+    if crate == "privacy" and (("tables", "sql") in starts or SQL_IN_RULES.search(code)):
+        yield "handles SQL: ask tables::schema instead"
+    if crate == "tables" and starts & {("std", name) for name in ("env", "fs", "net", "process")}:
+        yield "uses files, sockets or processes: leave that to a connector"
+
+
 def faults(source: Path) -> Iterator[str]:
     """Yields the broken rules in the `src` of a crate."""
     modules = {entry.stem for entry in source.iterdir()}
@@ -99,6 +127,7 @@ def faults(source: Path) -> Iterator[str]:
         names_engine = ENGINE.search(code) or any(path[0] == "connectors" and ENGINE_FOLDERS & set(path[1:2]) for path in named)
         if names_engine and not file.as_posix().startswith(MAY_NAME_ENGINES):
             yield f"{file} names an engine: ask its connector instead"
+        yield from (f"{file} {fault}" for fault in crossings((source.parent.name, *module), named, code))
     if found := loop(edges):
         yield f"{source} has a loop of imports: {' uses '.join(found)}"
 
@@ -106,8 +135,9 @@ def faults(source: Path) -> Iterator[str]:
 def main() -> int:
     sources = [source for source in sorted(Path().glob("*/src")) if source.parent.name not in AROUND]
     found = [fault for source in sources for fault in faults(source)]
-    dependencies = Path("cli/Cargo.toml").read_text().split("[dependencies]")[1].split("\n[")[0]
-    found += [f"cli depends on {name}: use operations instead" for name in sorted(NOT_IN_CLI & set(re.findall(r"(?m)^\w+", dependencies)))]
+    for crate, barred in BARRED.items():
+        dependencies = Path(crate, "Cargo.toml").read_text().split("[dependencies]")[1].split("\n[")[0]
+        found += [f"{crate} must not depend on {name}" for name in sorted(barred & set(re.findall(r"(?m)^\w+", dependencies)))]
     print(*found, sep="\n")
     return int(bool(found or doctest.testmod().failed))
 
