@@ -1,6 +1,5 @@
 //! CSV: any bytes are read or refused, and a table that was read is the same when it is written as plain CSV.
 
-
 use tables::csv::{CsvOptions, Reader};
 
 type Table = Vec<Vec<Option<String>>>;

@@ -1,9 +1,9 @@
 //! Schema and rows of a database in a snapshot, as `anonymize` reads them. A zero byte separates the SQL from the rows.
 
 use privacy::{anonymize::Plan, draft::draft, rules::Rules};
-use tables::{database::{Database, Description, LineVisitor, Scan}, rows::TableDescription};
 use protocol::manifest::{Column, Engine, SourceMeta};
 use snapshot::{progress::Progress, source::SourceError};
+use tables::{database::{Database, Description, LineVisitor, Scan}, rows::TableDescription};
 
 /// Rules that change the schema.
 const RULES: &str = "comments = 'drop'\nenums.e = 'number'\n[tables.t]\na = 'drop'\nemail = 'hash'";

@@ -1,6 +1,5 @@
 //! A field of any engine, as a conversion reads, casts and writes it.
 
-
 use tables::values::{CastBuffer, DecimalSize, Type, Value, cast};
 
 pub(crate) fn run(input: &[u8]) {

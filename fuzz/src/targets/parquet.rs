@@ -1,8 +1,8 @@
 //! Any file is refused, or read as rows with a value for each column. Numbers are written as JSON writes them.
 
 use bytes::Bytes;
-use tables::values::Value;
 use connectors::plain::ParquetReader;
+use tables::values::Value;
 
 /// A few bytes can describe billions of equal rows.
 const ROWS_MAX: usize = 10_000;

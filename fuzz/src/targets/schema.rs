@@ -1,9 +1,9 @@
 //! The SQL of a source, as a conversion reads it and writes it for each engine.
 
 use connectors::{CONNECTORS, connector::Connector};
-use tables::{database::{Database, Description, LineVisitor, Scan}, convert::Schema};
 use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
+use tables::{database::{Database, Description, LineVisitor, Scan}, convert::Schema};
 
 /// Asserts that the SQL for a target declares the tables and columns of the source, and nothing else.
 pub(crate) fn run(input: &[u8]) {

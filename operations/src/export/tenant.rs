@@ -2,11 +2,7 @@
 
 use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
 
-use connectors::{
-    AllEngines, SourceOptions,
-    files::{bucket::BucketTree, source::StoredTree},
-    has_prefix, is_bucket,
-};
+use connectors::{AllEngines, SourceOptions, files::source::StoredTree, has_prefix, is_bucket};
 use privacy::{
     map::{DeclaredReference, Map},
     subject::StoredMap,

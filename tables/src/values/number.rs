@@ -2,8 +2,6 @@
 
 use std::io::Write;
 
-use super::{DecimalSize, Type};
-
 /// Length of nine digits, a point and six digits.
 const SHORT_LEN_MAX: usize = 16;
 
