@@ -105,6 +105,7 @@ fn wrong_names_and_rules_have_their_codes() {
                 "import latest --stream orders --into new.db",
                 "no-such-table",
             ),
+            ("export sqlite:shop.db --tenant id=404", "no-such-tenant"),
             ("export jsonl:bad.jsonl", "malformed-input"),
             ("anonymize sqlite:shop.db --rules bad.toml", "invalid-rules"),
             (

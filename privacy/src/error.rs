@@ -85,9 +85,16 @@ pub(crate) struct Origin {
     pub(crate) constraint: Option<String>,
     /// Name of an enumerated type.
     pub(crate) enumeration: Option<String>,
+    pub(crate) lacks_tenant: bool,
 }
 
 impl Problem {
+    /// Returns true if the database has no row of the chosen tenant.
+    #[must_use]
+    pub fn lacks_tenant(&self) -> bool {
+        self.origin.lacks_tenant
+    }
+
     pub(crate) fn new(what: impl Into<String>, hint: impl Into<String>) -> Self {
         Self {
             what: what.into(),

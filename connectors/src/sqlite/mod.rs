@@ -19,10 +19,10 @@ pub mod table;
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path, time::Duration};
 
-use crate::fault::Fault;
 use rusqlite::{Connection, ErrorCode, ffi};
 
 pub(crate) use self::connector::Sqlite;
+use crate::fault::Fault;
 
 const PREFIX: &str = "sqlite:";
 

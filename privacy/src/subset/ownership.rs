@@ -159,7 +159,7 @@ impl Subset {
                     tenant.value, tenant.column
                 ),
                 "check the value of `--tenant`, or correct an invited tenant with `souverain tenant set NAME --id VALUE`",
-            )),
+            ).about(|origin| origin.lacks_tenant = true)),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Hints for errors of selecting and masking rows.
 
-use privacy::PrivacyError;
+use privacy::{PrivacyError, Problem};
 
 use crate::{
     ErrorCode,
@@ -56,6 +56,9 @@ impl Explain for PrivacyError {
             Self::File { cause, .. } => cause.code(),
             Self::Home(error) => error.code(),
             Self::Encrypt(error) => error.code(),
+            Self::Rules(problems) if problems.iter().any(Problem::lacks_tenant) => {
+                Some(ErrorCode::NoSuchTenant)
+            }
             Self::Rules(_) | Self::NoPath(_) => Some(ErrorCode::InvalidRules),
             Self::ForeignRows { .. } => Some(ErrorCode::ForeignRows),
             Self::Leak { .. } => Some(ErrorCode::Leak),
