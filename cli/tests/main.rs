@@ -37,6 +37,7 @@ mod souverain;
 mod spreadsheets;
 mod sqlite;
 mod targets;
+mod tenant_files;
 mod text_files;
 mod transcripts;
 mod usage;

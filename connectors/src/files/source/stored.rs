@@ -1,6 +1,7 @@
 //! Copies files from a tree in a snapshot to a new snapshot.
 
 use std::{
+    collections::HashSet,
     io::{self, Read},
     ops::Range,
 };
@@ -24,7 +25,7 @@ use snapshot::{
 
 use crate::files::{
     archive::{BLOCK_SIZE, padding},
-    selection::FileRules,
+    selection::{CACHE_SIGNATURE, CACHE_TAG, FileRules, PathList},
 };
 
 /// Maximum size of the headers of one entry, in bytes.
@@ -39,6 +40,8 @@ pub struct StoredTree<'a> {
     snapshot: &'a OpenSnapshot,
     tree: &'a Stream,
     progress: Progress,
+    /// Paths that the rules leave out for their size, or as the content of a cache.
+    left_out: HashSet<Vec<u8>>,
     rules: FileRules,
     index: u32,
 }
@@ -57,6 +60,7 @@ impl<'a> StoredTree<'a> {
             tree,
             progress: progress.uncounted(),
             rules: FileRules::default(),
+            left_out: HashSet::new(),
             index: 0,
         }
     }
@@ -93,10 +97,7 @@ impl<'a> StoredTree<'a> {
             None,
             &self.progress,
             |path, entry| {
-                if path.is_empty()
-                    || !self
-                        .rules
-                        .excludes_path(path, entry.entry.kind == PathKind::Directory)
+                if path.is_empty() || !self.excludes(path, entry.entry.kind == PathKind::Directory)
                 {
                     visit(path, entry);
                 }
@@ -147,6 +148,71 @@ impl<'a> StoredTree<'a> {
         .map_err(Box::new)?)
     }
 
+    /// Returns true if a path or a directory above it is left out. Unlike a walk, a listing also has the content of such a directory.
+    fn excludes(&self, path: &[u8], is_directory: bool) -> bool {
+        let is_excluded = |path: &[u8], is_directory| {
+            self.rules.excludes_path(path, is_directory) || self.left_out.contains(path)
+        };
+        is_excluded(path, is_directory)
+            || memchr::memchr_iter(b'/', path).any(|end| is_excluded(&path[..end], true))
+    }
+
+    fn find_left_out(&self) -> Result<HashSet<Vec<u8>>, SourceError> {
+        let mut found = HashSet::new();
+        let caches = if self.rules.exclude_caches {
+            self.caches()?
+        } else {
+            HashSet::new()
+        };
+        if !caches.is_empty() || self.rules.exclude_larger_than.is_some() {
+            self.unfiltered(None).list(|path, listed| {
+                let (directory, name) = split_name(path);
+                if self.rules.excludes_size(listed.entry.size)
+                    || (caches.contains(directory) && name != CACHE_TAG.as_bytes())
+                {
+                    found.insert(path.to_owned());
+                }
+            })?;
+        }
+        Ok(found)
+    }
+
+    /// Returns the directories with a valid tag, as [`split_name`] writes them.
+    fn caches(&self) -> Result<HashSet<Vec<u8>>, SourceError> {
+        let is_tag = |entry: &PathEntry| {
+            entry.kind == PathKind::File && split_name(&entry.path).1 == CACHE_TAG.as_bytes()
+        };
+        let mut tags = Vec::new();
+        self.unfiltered(None).list(|path, listed| {
+            if is_tag(&listed.entry) {
+                tags.extend(path.iter().chain(&[0]));
+            }
+        })?;
+        let mut caches = HashSet::new();
+        self.unfiltered(Some(PathList::parse(&tags)))
+            .read_entries(|entry, _, content| {
+                let mut start = Vec::new();
+                content
+                    .take(CACHE_SIGNATURE.len() as u64)
+                    .read_to_end(&mut start)?;
+                if is_tag(entry) && start == CACHE_SIGNATURE {
+                    let path = entry.path.strip_prefix(b"./").unwrap_or(&entry.path);
+                    caches.insert(split_name(path).0.to_owned());
+                }
+                io::copy(content, &mut io::sink()).map(drop)
+            })?;
+        Ok(caches)
+    }
+
+    /// Returns the tree, or `only` some of its paths, without other rules.
+    fn unfiltered(&self, only: Option<PathList>) -> Self {
+        let rules = FileRules {
+            only,
+            ..FileRules::default()
+        };
+        Self::new(self.blocks, self.snapshot, self.tree, &self.progress).select(rules, self.index)
+    }
+
     /// Fails for a hard link to a file that is not chosen. The archive has its data under the other name.
     fn check_link(&self, entry: &PathEntry, headers: &[u8]) -> io::Result<()> {
         if entry.kind != PathKind::HardLink {
@@ -155,10 +221,7 @@ impl<'a> StoredTree<'a> {
         for link in tar::Archive::new(headers).entries()? {
             let link = link?;
             let target = link.link_name_bytes().unwrap_or_default();
-            if self
-                .rules
-                .excludes_path(target.strip_prefix(b"./").unwrap_or(&target), false)
-            {
+            if self.excludes(target.strip_prefix(b"./").unwrap_or(&target), false) {
                 let path = String::from_utf8_lossy(&entry.path);
                 return Err(io::Error::other(format!(
                     "{path:?} is a hard link to a file that is not selected; restore the files, and export them from their directory"
@@ -183,6 +246,7 @@ impl Source for StoredTree<'_> {
     }
 
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {
+        self.left_out = self.find_left_out()?;
         let mut writer = output.stream(StreamDecl {
             source: self.index,
             position: 0,
@@ -216,6 +280,11 @@ impl Source for StoredTree<'_> {
             ..self.meta().clone()
         })
     }
+}
+
+/// Splits a path after its last slash.
+fn split_name(path: &[u8]) -> (&[u8], &[u8]) {
+    path.split_at(memchr::memrchr(b'/', path).map_or(0, |slash| slash + 1))
 }
 
 fn copy_entry(
