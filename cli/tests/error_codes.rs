@@ -106,6 +106,8 @@ fn wrong_names_and_rules_have_their_codes() {
                 "no-such-table",
             ),
             ("export sqlite:shop.db --tenant id=404", "no-such-tenant"),
+            ("export env:NO_SUCH_VARIABLE", "usage"),
+            ("export sqlite:bad.toml", "malformed-input"),
             ("export jsonl:bad.jsonl", "malformed-input"),
             ("anonymize sqlite:shop.db --rules bad.toml", "invalid-rules"),
             (

@@ -10,7 +10,7 @@ const PREFIX: &str = "env:";
 
 /// Reason why a variable names no database. It never repeats the value.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum VariableError {
+pub enum VariableError {
     #[error("`env:` is not followed by the name of a variable")]
     Malformed,
     #[error("the variable {0} is not set")]

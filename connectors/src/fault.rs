@@ -14,6 +14,8 @@ pub enum Fault {
     Busy,
     DiskFull,
     Damaged,
+    /// The file has another format.
+    NoDatabaseFile,
     MissingProgram,
 }
 

@@ -98,6 +98,7 @@ pub(crate) fn fault(error: &rusqlite::Error) -> Option<Fault> {
         ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked => Some(Fault::Busy),
         ErrorCode::PermissionDenied | ErrorCode::ReadOnly => Some(Fault::PermissionDenied),
         ErrorCode::DatabaseCorrupt => Some(Fault::Damaged),
+        ErrorCode::NotADatabase => Some(Fault::NoDatabaseFile),
         ErrorCode::DiskFull => Some(Fault::DiskFull),
         _ => None,
     }

@@ -2,7 +2,7 @@
 
 use std::{error::Error, io};
 
-use connectors::fault::Fault;
+use connectors::{environment::VariableError, fault::Fault};
 use holders::copies::{RequestFault, StorageError};
 use snapshot::objects::{Failure, ObjectError};
 
@@ -27,6 +27,9 @@ pub(super) fn code_of_request(cause: &(dyn Error + 'static)) -> Option<ErrorCode
 fn own_code(error: &(dyn Error + 'static)) -> Option<ErrorCode> {
     if let Some(fault) = connectors::fault_of(error) {
         return Some(code_of_fault(fault));
+    }
+    if error.is::<VariableError>() {
+        return Some(ErrorCode::Usage);
     }
     if let Some(error) = error.downcast_ref::<crate::Error>() {
         return Some(error.code());
@@ -55,6 +58,7 @@ fn code_of_fault(fault: Fault) -> ErrorCode {
         Fault::NoSuchTable => ErrorCode::NoSuchTable,
         Fault::Busy => ErrorCode::Busy,
         Fault::DiskFull => ErrorCode::DiskFull,
+        Fault::NoDatabaseFile => ErrorCode::MalformedInput,
         Fault::Damaged => ErrorCode::Damaged,
         Fault::MissingProgram => ErrorCode::MissingProgram,
     }
