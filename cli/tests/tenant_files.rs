@@ -12,6 +12,7 @@ fn exclusions_apply_to_a_snapshot_as_to_its_directory() {
     );
     let files = [
         ("1/kept", "a", true),
+        ("1/drafts/letter", "a", false),
         ("1/private/deep/letter", "a", false),
         ("1/large", &"a".repeat(2000), false),
         (
@@ -26,12 +27,19 @@ fn exclusions_apply_to_a_snapshot_as_to_its_directory() {
     for (path, content, _) in files {
         sandbox.write(&format!("up/{path}"), content);
     }
+    std::fs::copy(
+        sandbox.path("up/1/cache/CACHEDIR.TAG"),
+        sandbox.path("up/CACHEDIR.TAG"),
+    )
+    .unwrap();
+    std::fs::hard_link(sandbox.path("up/1/large"), sandbox.path("up/1/link")).unwrap();
     run("export sqlite:app.db up");
     for (source, out) in [("--from latest", "stored"), ("sqlite:app.db", "live")] {
         run(&format!(
-            "export {source} --tenant tenants.id=1 --files up/{{id}}/** --exclude private/ --exclude-larger-than 1000 --exclude-caches"
+            "export {source} --tenant tenants.id=1 --files up/{{id}}/** --exclude private/ --exclude up/1/drafts --exclude-larger-than 1000 --exclude-caches"
         ));
         run(&format!("import latest --stream up --into {out}"));
+        assert!(!sandbox.path(out).join("1/link").exists());
         for (path, _, is_kept) in files {
             assert_eq!(
                 sandbox.path(out).join(path).exists(),

@@ -110,7 +110,7 @@ impl Patterns {
 
     /// Returns the patterns for a source. Those that begin with the path of the source become relative to it. `given` is this
     /// path as the user wrote it, and `root` the canonical one.
-    fn for_source(&self, given: &Path, root: &Path) -> Result<Self, PatternError> {
+    pub(super) fn for_source(&self, given: &Path, root: &Path) -> Result<Self, PatternError> {
         let lines = self.lines.iter();
         let lines = lines.map(|line| relative(line, given, root).unwrap_or_else(|| line.clone()));
         Self::compile(&self.lines, lines.collect(), self.unused.clone())

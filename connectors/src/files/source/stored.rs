@@ -1,9 +1,10 @@
 //! Copies files from a tree in a snapshot to a new snapshot.
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     io::{self, Read},
     ops::Range,
+    path::Path,
 };
 
 use protocol::{
@@ -40,10 +41,16 @@ pub struct StoredTree<'a> {
     snapshot: &'a OpenSnapshot,
     tree: &'a Stream,
     progress: Progress,
-    /// Paths that the rules leave out for their size, or as the content of a cache.
-    left_out: HashSet<Vec<u8>>,
+    left_out: HashMap<Vec<u8>, Reason>,
     rules: FileRules,
     index: u32,
+}
+
+/// Reason to leave out a path that no pattern matches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reason {
+    TooLarge,
+    InCache,
 }
 
 impl<'a> StoredTree<'a> {
@@ -60,14 +67,21 @@ impl<'a> StoredTree<'a> {
             tree,
             progress: progress.uncounted(),
             rules: FileRules::default(),
-            left_out: HashSet::new(),
+            left_out: HashMap::new(),
             index: 0,
         }
     }
 
     /// Chooses files by their paths. `index` is the position of the source in the new snapshot.
     #[must_use]
-    pub fn select(self, rules: FileRules, index: u32) -> Self {
+    pub fn select(self, mut rules: FileRules, index: u32) -> Self {
+        // A pattern can begin with the name of the tree. One that is invalid without it stays as it is.
+        let name = Path::new(self.name());
+        rules.exclude = rules
+            .exclude
+            .for_source(name, name)
+            .unwrap_or(rules.exclude);
+
         Self {
             rules,
             index,
@@ -151,14 +165,14 @@ impl<'a> StoredTree<'a> {
     /// Returns true if a path or a directory above it is left out. Unlike a walk, a listing also has the content of such a directory.
     fn excludes(&self, path: &[u8], is_directory: bool) -> bool {
         let is_excluded = |path: &[u8], is_directory| {
-            self.rules.excludes_path(path, is_directory) || self.left_out.contains(path)
+            self.rules.excludes_path(path, is_directory) || self.left_out.contains_key(path)
         };
         is_excluded(path, is_directory)
             || memchr::memchr_iter(b'/', path).any(|end| is_excluded(&path[..end], true))
     }
 
-    fn find_left_out(&self) -> Result<HashSet<Vec<u8>>, SourceError> {
-        let mut found = HashSet::new();
+    fn find_left_out(&self) -> Result<HashMap<Vec<u8>, Reason>, SourceError> {
+        let mut found = HashMap::new();
         let caches = if self.rules.exclude_caches {
             self.caches()?
         } else {
@@ -167,10 +181,10 @@ impl<'a> StoredTree<'a> {
         if !caches.is_empty() || self.rules.exclude_larger_than.is_some() {
             self.unfiltered(None).list(|path, listed| {
                 let (directory, name) = split_name(path);
-                if self.rules.excludes_size(listed.entry.size)
-                    || (caches.contains(directory) && name != CACHE_TAG.as_bytes())
-                {
-                    found.insert(path.to_owned());
+                if self.rules.excludes_size(listed.entry.size) {
+                    found.insert(path.to_owned(), Reason::TooLarge);
+                } else if caches.contains(directory) && name != CACHE_TAG.as_bytes() {
+                    found.insert(path.to_owned(), Reason::InCache);
                 }
             })?;
         }
@@ -184,7 +198,8 @@ impl<'a> StoredTree<'a> {
         };
         let mut tags = Vec::new();
         self.unfiltered(None).list(|path, listed| {
-            if is_tag(&listed.entry) {
+            // As on a disk, the source itself counts as no cache.
+            if is_tag(&listed.entry) && path.contains(&b'/') {
                 tags.extend(path.iter().chain(&[0]));
             }
         })?;
@@ -213,22 +228,27 @@ impl<'a> StoredTree<'a> {
         Self::new(self.blocks, self.snapshot, self.tree, &self.progress).select(rules, self.index)
     }
 
-    /// Fails for a hard link to a file that is not chosen. The archive has its data under the other name.
-    fn check_link(&self, entry: &PathEntry, headers: &[u8]) -> io::Result<()> {
+    /// Returns false for a hard link to a file that is too large. Fails for one to any other file that is not chosen.
+    /// The archive has its data under the other name.
+    fn check_link(&self, entry: &PathEntry, headers: &[u8]) -> io::Result<bool> {
         if entry.kind != PathKind::HardLink {
-            return Ok(());
+            return Ok(true);
         }
         for link in tar::Archive::new(headers).entries()? {
             let link = link?;
             let target = link.link_name_bytes().unwrap_or_default();
-            if self.excludes(target.strip_prefix(b"./").unwrap_or(&target), false) {
+            let target = target.strip_prefix(b"./").unwrap_or(&target);
+            if self.left_out.get(target) == Some(&Reason::TooLarge) {
+                return Ok(false);
+            }
+            if self.excludes(target, false) {
                 let path = String::from_utf8_lossy(&entry.path);
                 return Err(io::Error::other(format!(
                     "{path:?} is a hard link to a file that is not selected; restore the files, and export them from their directory"
                 )));
             }
         }
-        Ok(())
+        Ok(true)
     }
 }
 
@@ -258,8 +278,12 @@ impl Source for StoredTree<'_> {
         });
         let (mut unit_size, mut refusal) = (0, None);
         let copied = self.read_entries(|entry, headers, data| {
-            self.check_link(entry, headers)
+            let is_kept = self
+                .check_link(entry, headers)
                 .inspect_err(|error| refusal = Some(error.to_string()))?;
+            if !is_kept {
+                return io::copy(data, &mut io::sink()).map(drop);
+            }
             if unit_size >= UNIT_SIZE {
                 unit_size = 0;
                 writer.abandon_unit().map_err(io::Error::other)?;
