@@ -1,4 +1,4 @@
-//! One model of a database for all engines: its schema, its rows and their values, and the traits that read and change them.
+//! Models a database for all engines: its schema, its rows and their values, and the traits that read and change them.
 //!
 //! This crate opens no file and no connection. `connectors` implements its traits, and `privacy` uses them.
 

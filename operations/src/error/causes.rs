@@ -10,7 +10,7 @@ type Link = Box<dyn Error + Send + Sync>;
 #[derive(Clone, Default)]
 pub(super) struct Causes {
     texts: Vec<String>,
-    /// One link for each text. No link ever changes, so a panic cannot leave one half written.
+    /// Links of the chain, one for each text. No link ever changes, so a panic cannot leave one half written.
     chain: Option<Arc<AssertUnwindSafe<Link>>>,
 }
 
