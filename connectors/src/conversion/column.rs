@@ -2,7 +2,7 @@
 
 use tables::{
     convert::{Column, ValueWriter},
-    values::{CastBuffer, Decimal, Type, Value, cast, number::parse_integer, time, whole},
+    values::{CastBuffer, Decimal, TypeKind, Value, cast, number::parse_integer, time, whole},
 };
 
 use super::{
@@ -30,7 +30,7 @@ enum Class {
 }
 
 const CLASSES: [Class; 3] = [Class::Text, Class::Number, Class::Binary];
-const DECIMAL: Type = Type::Decimal {
+const DECIMAL: TypeKind = TypeKind::Decimal {
     size: None,
     is_long: false,
 };
@@ -38,10 +38,10 @@ const DECIMAL: Type = Type::Decimal {
 /// Knowledge about the values of a column so far.
 #[derive(Debug)]
 pub(super) struct ColumnSurvey {
-    declared: Type,
+    declared: TypeKind,
     storage: Storage,
     /// Types that all values fit, the best first.
-    candidates: Vec<Type>,
+    candidates: Vec<TypeKind>,
     classes: [Tally; CLASSES.len()],
     /// Number of bytes of the longest value of each class.
     longest: [usize; CLASSES.len()],
@@ -65,28 +65,39 @@ impl ColumnSurvey {
                 Vec::from_iter([declared].into_iter().chain(&column.fallback).cloned())
             }
             (Storage::Json, _) => {
-                vec![Type::Boolean, Type::BIGINT, DECIMAL, Type::TEXT, Type::Json]
+                vec![
+                    TypeKind::Boolean,
+                    TypeKind::BIGINT,
+                    DECIMAL,
+                    TypeKind::TEXT,
+                    TypeKind::Json,
+                ]
             }
             (Storage::Text, _) => {
-                let times = [Type::Date, Type::Timestamp, Type::TimestampTz];
-                [[Type::Boolean, Type::BIGINT, DECIMAL], times].concat()
+                let times = [TypeKind::Date, TypeKind::Timestamp, TypeKind::TimestampTz];
+                [[TypeKind::Boolean, TypeKind::BIGINT, DECIMAL], times].concat()
             }
-            (_, Type::Mixed) => vec![Type::BIGINT, Type::DOUBLE, DECIMAL],
-            (_, Type::Decimal { .. }) => vec![declared.clone(), DECIMAL],
-            (_, Type::Date) => vec![
-                Type::Date,
-                Type::Timestamp,
-                Type::TimestampTz,
-                Type::BIGINT,
+            (_, TypeKind::Mixed) => vec![TypeKind::BIGINT, TypeKind::DOUBLE, DECIMAL],
+            (_, TypeKind::Decimal { .. }) => vec![declared.clone(), DECIMAL],
+            (_, TypeKind::Date) => vec![
+                TypeKind::Date,
+                TypeKind::Timestamp,
+                TypeKind::TimestampTz,
+                TypeKind::BIGINT,
                 DECIMAL,
             ],
-            (_, Type::Timestamp) => vec![Type::Timestamp, Type::TimestampTz, Type::BIGINT, DECIMAL],
-            _ => vec![declared.clone(), Type::BIGINT, DECIMAL],
+            (_, TypeKind::Timestamp) => vec![
+                TypeKind::Timestamp,
+                TypeKind::TimestampTz,
+                TypeKind::BIGINT,
+                DECIMAL,
+            ],
+            _ => vec![declared.clone(), TypeKind::BIGINT, DECIMAL],
         };
-        candidates.extend((storage == Storage::Text).then_some(Type::Uuid));
+        candidates.extend((storage == Storage::Text).then_some(TypeKind::Uuid));
         candidates.dedup();
         let measures_json = candidates.iter().any(|kind| {
-            matches!(kind, Type::Json | Type::Array(_)) && writer.measures(kind, false)
+            matches!(kind, TypeKind::Json | TypeKind::Array(_)) && writer.measures(kind, false)
         });
         Self {
             declared: declared.clone(),
@@ -133,7 +144,7 @@ impl ColumnSurvey {
             self.candidates.remove(0);
         }
         if let Some(digits) = &mut self.digits
-            && self.candidates.iter().any(Type::is_number)
+            && self.candidates.iter().any(TypeKind::is_number)
         {
             digits.add(value);
         }
@@ -159,29 +170,29 @@ impl ColumnSurvey {
     }
 
     /// Returns the number of bytes of the longest value, if the column gets this type.
-    pub(super) fn longest(&self, kind: &Type) -> usize {
-        let digits = if *kind == Type::Binary { 1 } else { 2 };
+    pub(super) fn longest(&self, kind: &TypeKind) -> usize {
+        let digits = if *kind == TypeKind::Binary { 1 } else { 2 };
         let [text, number, binary] = self.longest;
         text.max(number).max(digits * binary)
     }
 
     /// Returns the type of the column, and the rows whose values keep it from having a type without a loss.
-    pub(super) fn conclude(&self) -> (Type, Tally) {
+    pub(super) fn conclude(&self) -> (TypeKind, Tally) {
         let kind = match (self.is_empty(), &self.declared) {
-            (true, Type::Mixed) => Some(&Type::TEXT),
+            (true, TypeKind::Mixed) => Some(&TypeKind::TEXT),
             (true, declared) => Some(declared),
             (false, _) => self.candidates.first(),
         };
         let Some(mut kind) = kind.cloned() else {
             return self.conclude_by_class();
         };
-        if let Type::Decimal { size, .. } = kind {
-            let measured = |is_long| Type::Decimal { size, is_long };
-            kind = (self.has_long_decimal).map_or_else(|| Type::decimal(size), measured);
+        if let TypeKind::Decimal { size, .. } = kind {
+            let measured = |is_long| TypeKind::Decimal { size, is_long };
+            kind = (self.has_long_decimal).map_or_else(|| TypeKind::decimal(size), measured);
             match self.digits.as_ref().map(Digits::size) {
-                Some(None) => kind = Type::TEXT,
+                Some(None) => kind = TypeKind::TEXT,
                 Some(size) if matches!(self.storage, Storage::Json | Storage::Text) => {
-                    kind = Type::decimal(size)
+                    kind = TypeKind::decimal(size)
                 }
                 _ => {}
             }
@@ -189,12 +200,12 @@ impl ColumnSurvey {
         (kind, Tally::default())
     }
 
-    fn conclude_by_class(&self) -> (Type, Tally) {
+    fn conclude_by_class(&self) -> (TypeKind, Tally) {
         let count = |class: &Class| self.classes[*class as usize].count;
         let declared = match &self.declared {
-            Type::Mixed => None,
-            Type::Binary => Some(Class::Binary),
-            kind if kind.is_number() || *kind == Type::Boolean => Some(Class::Number),
+            TypeKind::Mixed => None,
+            TypeKind::Binary => Some(Class::Binary),
+            kind if kind.is_number() || *kind == TypeKind::Boolean => Some(Class::Number),
             _ => Some(Class::Text),
         };
         let most_frequent = CLASSES.into_iter().rev().max_by_key(count);
@@ -204,8 +215,8 @@ impl ColumnSurvey {
             odd.add(self.classes[class as usize]);
         }
         match usual {
-            Some(Class::Binary) => (Type::Binary, odd),
-            _ => (Type::TEXT, odd),
+            Some(Class::Binary) => (TypeKind::Binary, odd),
+            _ => (TypeKind::TEXT, odd),
         }
     }
 }
@@ -214,41 +225,41 @@ impl ColumnSurvey {
 #[inline]
 fn fits(
     value: Value<'_>,
-    kind: &Type,
-    declared: &Type,
+    kind: &TypeKind,
+    declared: &TypeKind,
     storage: Storage,
     buffer: &mut CastBuffer,
 ) -> bool {
     let is_plausible = match (kind, value) {
-        (Type::Integer { bytes: 8 }, Value::Integer(_))
-        | (Type::Decimal { size: None, .. }, Value::Integer(_) | Value::Float(_))
-        | (Type::Float { .. }, Value::Float(_)) => return true,
-        (Type::Json, _) if storage == Storage::Json => return true,
+        (TypeKind::Integer { bytes: 8 }, Value::Integer(_))
+        | (TypeKind::Decimal { size: None, .. }, Value::Integer(_) | Value::Float(_))
+        | (TypeKind::Float { .. }, Value::Float(_)) => return true,
+        (TypeKind::Json, _) if storage == Storage::Json => return true,
         (_, Value::Text(text)) if storage == Storage::Text => is_spelled_as(text, kind),
-        (Type::Boolean, Value::Boolean(_))
-        | (Type::Integer { .. }, Value::Integer(_))
-        | (Type::Decimal { .. }, Value::Integer(_) | Value::Float(_) | Value::Decimal(_))
-        | (Type::Text { .. }, Value::Text(_) | Value::MalformedText(_))
-        | (Type::Binary, Value::Binary(_)) => true,
-        (Type::Integer { .. } | Type::Text { .. } | Type::Binary, _) => false,
-        (Type::Decimal { .. }, _) => matches!(declared, Type::Decimal { .. }),
-        (Type::Timestamp, _) => true,
-        (Type::TimestampTz, Value::Text(text)) => kind == declared || time::has_offset(text),
+        (TypeKind::Boolean, Value::Boolean(_))
+        | (TypeKind::Integer { .. }, Value::Integer(_))
+        | (TypeKind::Decimal { .. }, Value::Integer(_) | Value::Float(_) | Value::Decimal(_))
+        | (TypeKind::Text { .. }, Value::Text(_) | Value::MalformedText(_))
+        | (TypeKind::Binary, Value::Binary(_)) => true,
+        (TypeKind::Integer { .. } | TypeKind::Text { .. } | TypeKind::Binary, _) => false,
+        (TypeKind::Decimal { .. }, _) => matches!(declared, TypeKind::Decimal { .. }),
+        (TypeKind::Timestamp, _) => true,
+        (TypeKind::TimestampTz, Value::Text(text)) => kind == declared || time::has_offset(text),
         _ => kind == declared,
     };
     is_plausible && cast(value, kind, buffer).is_some()
 }
 
 /// Returns false for spellings that a cast accepts, but that could as well be a code or a word.
-fn is_spelled_as(text: &str, kind: &Type) -> bool {
+fn is_spelled_as(text: &str, kind: &TypeKind) -> bool {
     let has_time = || text.contains(':');
     match kind {
-        Type::Boolean => matches!(text, "true" | "false" | "True" | "False" | "TRUE" | "FALSE"),
-        Type::Decimal { .. } => text != "-0" && !text.bytes().any(|b| b.is_ascii_alphabetic()),
-        Type::Date => text.len() == "2000-01-01".len(),
-        Type::Timestamp => has_time(),
-        Type::TimestampTz => time::has_offset(text),
-        Type::Uuid => text.contains('-') && !text.bytes().any(|b| b.is_ascii_uppercase()),
+        TypeKind::Boolean => matches!(text, "true" | "false" | "True" | "False" | "TRUE" | "FALSE"),
+        TypeKind::Decimal { .. } => text != "-0" && !text.bytes().any(|b| b.is_ascii_alphabetic()),
+        TypeKind::Date => text.len() == "2000-01-01".len(),
+        TypeKind::Timestamp => has_time(),
+        TypeKind::TimestampTz => time::has_offset(text),
+        TypeKind::Uuid => text.contains('-') && !text.bytes().any(|b| b.is_ascii_uppercase()),
         _ => true,
     }
 }

@@ -8,7 +8,7 @@ use snapshot::source::SourceError;
 use tables::{
     convert::{Part, Table},
     database::Database,
-    values::{CastBuffer, Type, Value, cast, number::write_integer},
+    values::{CastBuffer, TypeKind, Value, cast, number::write_integer},
 };
 
 use super::{
@@ -64,7 +64,7 @@ impl Conversion {
                 let position = found.iter().position(|c| c.name == wanted.name)?;
                 let kind = match description.syntax.features().is_strict {
                     true => converter?.declared_type(found[position]),
-                    false => Type::Mixed,
+                    false => TypeKind::Mixed,
                 };
                 columns.push((positions.len(), kind));
                 positions.push(position);

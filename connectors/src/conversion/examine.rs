@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use snapshot::source::SourceError;
 use tables::{
     convert::{Formula, LeftOut, Schema, Table, Written},
-    values::{LossKind, Type, Value},
+    values::{LossKind, TypeKind, Value},
 };
 
 use super::{
@@ -136,7 +136,7 @@ fn examples(
         .find(|key| keys::is_stored(table, &key.columns));
     let columns = key.iter().flat_map(|key| &key.columns);
     // The user looks the row up in the source, so the values keep the form that they have there.
-    let columns = Vec::from_iter(columns.map(|column| (*column, Type::Mixed)));
+    let columns = Vec::from_iter(columns.map(|column| (*column, TypeKind::Mixed)));
     let (mut size, mut buffer) = (0, Vec::new());
     scanner.scan(table, &columns, |reader, line, row| {
         size = row + 1;

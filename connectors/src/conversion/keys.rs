@@ -10,7 +10,7 @@ use std::{
 use snapshot::source::SourceError;
 use tables::{
     convert::{Column, ForeignKey, Key, LeftOut, Schema, Table},
-    values::{LossKind, Type, Value},
+    values::{LossKind, TypeKind, Value},
 };
 
 use super::scan::{self, Findings, Scanner, Tally};
@@ -89,18 +89,18 @@ pub(super) fn have_doubtful_references(scanner: &Scanner<'_>, schema: &Schema) -
 
 /// Returns true unless the values that are equal for a strict source are stored alike.
 fn can_break(child: &Table, parent: &Table, key: &ForeignKey) -> bool {
-    let is_exact = |kind: &Type| {
+    let is_exact = |kind: &TypeKind| {
         matches!(
             kind,
-            Type::Integer { .. } | Type::Decimal { is_long: false, .. }
+            TypeKind::Integer { .. } | TypeKind::Decimal { is_long: false, .. }
         )
     };
     let is_alike = |own: &Column, other: &Column| match (&own.kind, &other.kind) {
-        (Type::Text { .. }, Type::Text { .. }) => {
+        (TypeKind::Text { .. }, TypeKind::Text { .. }) => {
             !other.ignores_case && (other.ignores_padding || !own.ignores_padding)
         }
         (own, other) if own.is_number() => is_exact(own) && is_exact(other),
-        (Type::Other | Type::Json | Type::Array(_), _) => false,
+        (TypeKind::Other | TypeKind::Json | TypeKind::Array(_), _) => false,
         (own, other) => discriminant(own) == discriminant(other),
     };
     let mut pairs = key.columns.iter().zip(&key.references);
@@ -113,10 +113,10 @@ pub(super) fn is_stored(table: &Table, columns: &[usize]) -> bool {
 }
 
 /// Returns true if different stored values cannot become the same value of this type.
-fn has_one_spelling(kind: &Type) -> bool {
+fn has_one_spelling(kind: &TypeKind) -> bool {
     matches!(
         kind,
-        Type::Integer { .. } | Type::Text { .. } | Type::Binary | Type::Date
+        TypeKind::Integer { .. } | TypeKind::Text { .. } | TypeKind::Binary | TypeKind::Date
     )
 }
 
@@ -143,7 +143,7 @@ impl Equality {
             ignores_case: has_collations && column.ignores_case,
             ignores_padding: has_collations && column.ignores_padding,
             is_spelled: !has_long_decimals
-                && matches!(column.kind, Type::Decimal { is_long: true, .. }),
+                && matches!(column.kind, TypeKind::Decimal { is_long: true, .. }),
         };
         columns.iter().map(|at| of(&table.columns[*at])).collect()
     }

@@ -1,6 +1,6 @@
 //! Measures decimals and JSON for a target that limits them.
 
-use tables::values::{Decimal, DecimalSize, Type, Value};
+use tables::values::{Decimal, DecimalSize, TypeKind, Value};
 
 /// Levels of JSON, and digits of its numbers, that all engines take.
 const JSON_DEPTH_MAX: usize = 30;
@@ -19,7 +19,7 @@ impl Digits {
     pub(super) fn new(limit: DecimalSize) -> Self {
         Self {
             limit,
-            places: [Type::BIGINT_DIGITS, 0, 0],
+            places: [TypeKind::BIGINT_DIGITS, 0, 0],
             text: Vec::new(),
         }
     }

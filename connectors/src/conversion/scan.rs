@@ -7,7 +7,7 @@ use tables::{
     convert::{Converter, Part, RowReader, Table, ValueWriter},
     database::{Database, Description, Scan},
     rows::MalformedRow,
-    values::{LossKind, Type},
+    values::{LossKind, TypeKind},
 };
 
 /// Source of a conversion, with the converters of both engines.
@@ -34,7 +34,7 @@ impl Scanner<'_> {
     pub(super) fn scan(
         &mut self,
         table: &Table,
-        columns: &[(usize, Type)],
+        columns: &[(usize, TypeKind)],
         mut visit: impl FnMut(&mut RowReader, &[u8], u64) -> Result<(), MalformedRow>,
     ) -> Result<(), SourceError> {
         let mut row = 0;
@@ -60,14 +60,17 @@ pub(super) fn reader(
     converter: &'static dyn Converter,
     description: &Description,
     part: &Part,
-    columns: &[(usize, Type)],
+    columns: &[(usize, TypeKind)],
 ) -> RowReader {
     let placed = (columns.iter()).map(|(column, kind)| (part.positions[*column], kind.clone()));
     RowReader::new(converter, description, part.table, placed.collect())
 }
 
 /// Adds the type to each index of a column.
-pub(super) fn typed(table: &Table, columns: impl IntoIterator<Item = usize>) -> Vec<(usize, Type)> {
+pub(super) fn typed(
+    table: &Table,
+    columns: impl IntoIterator<Item = usize>,
+) -> Vec<(usize, TypeKind)> {
     let with_type = |column: usize| (column, table.columns[column].kind.clone());
     columns.into_iter().map(with_type).collect()
 }

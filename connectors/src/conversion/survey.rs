@@ -6,7 +6,7 @@ use serde::Serialize;
 use snapshot::source::SourceError;
 use tables::{
     convert::{Schema, Table},
-    values::{CastBuffer, LossKind, Type},
+    values::{CastBuffer, LossKind, TypeKind},
 };
 
 use super::{
@@ -72,17 +72,17 @@ fn read(
     let (mut surveys, mut columns) = (Surveys::new(), Vec::new());
     for (index, column) in table.stored().iter().enumerate() {
         let kind = match (storage, &column.kind) {
-            _ if column.fallback.is_some() => Some(Type::Mixed),
+            _ if column.fallback.is_some() => Some(TypeKind::Mixed),
             (Storage::Strict, kind)
                 if column.needs_survey || scanner.writer.measures(kind, table.is_in_key(index)) =>
             {
                 Some(kind.clone())
             }
-            (Storage::Strict, Type::Decimal { is_long: true, .. }) if measures_decimals => {
+            (Storage::Strict, TypeKind::Decimal { is_long: true, .. }) if measures_decimals => {
                 Some(column.kind.clone())
             }
             (Storage::Strict, _) => None,
-            _ => Some(Type::Mixed),
+            _ => Some(TypeKind::Mixed),
         };
         let survey = || ColumnSurvey::new(column, storage, scanner.writer);
         surveys.push(kind.is_some().then(survey));
@@ -126,7 +126,7 @@ fn conclude(
     column.whole_digits = survey.digits.as_ref().map_or(0, Digits::whole);
     column.has_unusual_json = survey.has_unusual_json == Some(true);
     let declared = std::mem::replace(&mut column.kind, kind);
-    let is_news = declared != Type::Mixed && declared.to_string() != column.kind.to_string();
+    let is_news = declared != TypeKind::Mixed && declared.to_string() != column.kind.to_string();
     (is_news && !is_mixed).then(|| Retyped {
         table: table.source_name.clone(),
         column: column.name.clone(),
@@ -159,20 +159,19 @@ fn align_references(schema: &mut Schema, surveys: &[Surveys]) -> bool {
 
 /// Returns `None` if the types can stay, or if no type fits the values of both columns.
 fn common_type(
-    (child, references): (&Type, &ColumnSurvey),
-    (parent, keys): (&Type, &ColumnSurvey),
-) -> Option<Type> {
-    let is_long = |kind: &Type| matches!(kind, Type::Decimal { is_long: true, .. });
-    let decimal = Type::Decimal {
+    (child, references): (&TypeKind, &ColumnSurvey),
+    (parent, keys): (&TypeKind, &ColumnSurvey),
+) -> Option<TypeKind> {
+    let is_long = |kind: &TypeKind| matches!(kind, TypeKind::Decimal { is_long: true, .. });
+    let decimal = TypeKind::Decimal {
         size: None,
         is_long: is_long(child) || is_long(parent),
     };
     match (child, parent) {
-        (Type::Decimal { .. } | Type::Float { .. } | Type::Text { .. }, Type::Integer { .. })
-            if references.is_integral =>
-        {
-            Some(Type::BIGINT)
-        }
+        (
+            TypeKind::Decimal { .. } | TypeKind::Float { .. } | TypeKind::Text { .. },
+            TypeKind::Integer { .. },
+        ) if references.is_integral => Some(TypeKind::BIGINT),
         _ if is_long(child) != is_long(parent) && child.is_number() && parent.is_number() => {
             Some(decimal)
         }
@@ -180,7 +179,7 @@ fn common_type(
         _ if references.is_empty() => Some(parent.clone()),
         _ if keys.is_empty() => Some(child.clone()),
         _ if child.is_number() && parent.is_number() => Some(decimal),
-        (Type::Integer { .. }, Type::Text { .. }) => Some(Type::TEXT),
+        (TypeKind::Integer { .. }, TypeKind::Text { .. }) => Some(TypeKind::TEXT),
         _ => None,
     }
 }

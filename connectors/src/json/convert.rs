@@ -7,7 +7,7 @@ use tables::{
     database::Database,
     json::string,
     rows::{MalformedRow, RowSyntax},
-    values::{Type, Value, number::parse_integer},
+    values::{TypeKind, Value, number::parse_integer},
 };
 
 pub(crate) struct Values;
@@ -24,21 +24,21 @@ impl Converter for Values {
         self
     }
 
-    fn declared_type(&self, _: &Column) -> Type {
-        Type::Mixed
+    fn declared_type(&self, _: &Column) -> TypeKind {
+        TypeKind::Mixed
     }
 
     fn read<'a>(
         &self,
         _: RowSyntax,
         field: &'a [u8],
-        kind: &Type,
+        kind: &TypeKind,
         buffer: &'a mut Vec<u8>,
     ) -> Result<Value<'a>, MalformedRow> {
         let json = str::from_utf8(field).map_err(|_| MalformedRow)?.trim_end();
         Ok(match json.as_bytes() {
             [] | b"null" => Value::Null,
-            _ if *kind == Type::Json => Value::Json(json),
+            _ if *kind == TypeKind::Json => Value::Json(json),
             [b'{' | b'[', ..] => Value::Json(json),
             b"true" | b"false" => Value::Boolean(json == "true"),
             [b'"', text @ .., b'"'] if !text.contains(&b'\\') => Value::Text(&json[1..=text.len()]),

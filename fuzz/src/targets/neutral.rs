@@ -1,23 +1,23 @@
 //! A field of any engine, as a conversion reads, casts and writes it.
 
-use tables::values::{CastBuffer, DecimalSize, Type, Value, cast};
+use tables::values::{CastBuffer, DecimalSize, TypeKind, Value, cast};
 
 pub(crate) fn run(input: &[u8]) {
     let kinds = [
-        Type::Boolean,
-        Type::Integer { bytes: 2 },
-        Type::decimal(None),
-        Type::decimal(DecimalSize::new(10, 2)),
-        Type::DOUBLE,
-        Type::TEXT,
-        Type::Binary,
-        Type::Date,
-        Type::Time,
-        Type::Timestamp,
-        Type::TimestampTz,
-        Type::Uuid,
-        Type::Json,
-        Type::Array(Box::new(Type::Json)),
+        TypeKind::Boolean,
+        TypeKind::Integer { bytes: 2 },
+        TypeKind::decimal(None),
+        TypeKind::decimal(DecimalSize::new(10, 2)),
+        TypeKind::DOUBLE,
+        TypeKind::TEXT,
+        TypeKind::Binary,
+        TypeKind::Date,
+        TypeKind::Time,
+        TypeKind::Timestamp,
+        TypeKind::TimestampTz,
+        TypeKind::Uuid,
+        TypeKind::Json,
+        TypeKind::Array(Box::new(TypeKind::Json)),
     ];
     let converters = || connectors::CONNECTORS.iter().filter_map(|connector| connector.converter().zip(connector.syntax()));
     for kind in &kinds {
@@ -41,14 +41,14 @@ pub(crate) fn run(input: &[u8]) {
 }
 
 /// Asserts that each engine returns a value that it has taken without a loss.
-fn writes_and_reads_back(text: &str, kind: &Type) {
+fn writes_and_reads_back(text: &str, kind: &TypeKind) {
     let canonical = |value: Value<'_>| {
         let mut out = Vec::new();
         value.write_canonical(&mut out);
         out
     };
     let mut buffer = CastBuffer::default();
-    let value = cast(Value::Text(text), kind, &mut buffer).filter(|_| !matches!(kind, Type::Array(_)));
+    let value = cast(Value::Text(text), kind, &mut buffer).filter(|_| !matches!(kind, TypeKind::Array(_)));
     for connector in connectors::CONNECTORS {
         let (Some(value), Some(converter), Some(syntax)) = (value, connector.converter(), connector.syntax()) else {
             continue;

@@ -5,7 +5,7 @@ use protocol::manifest::Column;
 use super::{SchemaReader, SchemaWriter};
 use crate::{
     rows::{MalformedRow, RowSyntax},
-    values::{DecimalSize, LossKind, Type, Value},
+    values::{DecimalSize, LossKind, TypeKind, Value},
 };
 
 /// Converts between the tables of one engine and the neutral form.
@@ -13,7 +13,7 @@ pub trait Converter: Sync {
     fn schema(&self) -> &dyn SchemaReader;
 
     /// Returns the type that a column declares. Unless the engine is strict, the values can have other types.
-    fn declared_type(&self, column: &Column) -> Type;
+    fn declared_type(&self, column: &Column) -> TypeKind;
 
     /// Returns true for a strict engine whose columns of text, labels or JSON can also give other values to plain files.
     fn has_odd_texts(&self) -> bool {
@@ -25,7 +25,7 @@ pub trait Converter: Sync {
         &self,
         syntax: RowSyntax,
         field: &'a [u8],
-        kind: &Type,
+        kind: &TypeKind,
         buffer: &'a mut Vec<u8>,
     ) -> Result<Value<'a>, MalformedRow>;
 
@@ -38,7 +38,7 @@ pub trait ValueWriter: Sync {
     fn schema(&self) -> &dyn SchemaWriter;
 
     /// Returns the type that keeps all values of a neutral type, in the SQL of the engine.
-    fn native_type(&self, kind: &Type) -> String;
+    fn native_type(&self, kind: &TypeKind) -> String;
 
     /// Returns false if the native type of a decimal depends on `is_long`.
     fn has_long_decimals(&self) -> bool;
@@ -55,7 +55,7 @@ pub trait ValueWriter: Sync {
     }
 
     /// Returns true if the definition of a column depends on the size of its values.
-    fn measures(&self, _kind: &Type, _is_in_key: bool) -> bool {
+    fn measures(&self, _kind: &TypeKind, _is_in_key: bool) -> bool {
         false
     }
 
@@ -67,5 +67,5 @@ pub trait ValueWriter: Sync {
     ) -> Option<(LossKind, Value<'a>)>;
 
     /// Appends a value that [`ValueWriter::replace`] has passed or returned.
-    fn write(&self, value: Value<'_>, kind: &Type, out: &mut Vec<u8>);
+    fn write(&self, value: Value<'_>, kind: &TypeKind, out: &mut Vec<u8>);
 }

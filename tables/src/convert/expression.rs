@@ -1,6 +1,6 @@
 //! Expressions of defaults, checks, indexes and generated columns. The lists of operators and functions are fixed.
 
-use crate::values::{Type, Value};
+use crate::values::{TypeKind, Value};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Expression {
@@ -30,7 +30,7 @@ pub enum Expression {
     Call(Function, Vec<Self>),
     /// Pairs of a condition and a result, and the result if no condition holds.
     Case(Vec<(Self, Self)>, Box<Self>),
-    Cast(Box<Self>, Type),
+    Cast(Box<Self>, TypeKind),
 }
 
 /// [`Value`] that owns its content.

@@ -1,7 +1,7 @@
 //! Questions about keys that several engines ask.
 
 use super::{Column, Expression, Function, Index, IndexTerm, Key, LeftOut, Schema, Table};
-use crate::values::Type;
+use crate::values::TypeKind;
 
 impl Schema {
     /// Returns the indexes of the table and of the column at both ends of each part of a foreign key, the child first.
@@ -79,5 +79,5 @@ impl Key {
 }
 
 fn is_caseless(column: &Column) -> bool {
-    column.ignores_case && matches!(column.kind, Type::Text { .. })
+    column.ignores_case && matches!(column.kind, TypeKind::Text { .. })
 }

@@ -29,7 +29,7 @@ use crate::{
     database::{Database, Description},
     rows::TableDescription,
     sql::ReferenceRules,
-    values::Type,
+    values::TypeKind,
 };
 
 /// Reads the schemas of an engine.
@@ -91,7 +91,7 @@ pub struct Part {
 #[derive(Clone, Debug)]
 pub struct Column {
     pub name: String,
-    pub kind: Type,
+    pub kind: TypeKind,
     /// Position in the declaration of the table.
     pub rank: usize,
     /// The column refuses NULL.
@@ -107,7 +107,7 @@ pub struct Column {
     /// A value is JSON that some parsers refuse, if the target asks for that.
     pub has_unusual_json: bool,
     /// Type that replaces `kind` if a strict source has a value that does not fit.
-    pub fallback: Option<Type>,
+    pub fallback: Option<TypeKind>,
     /// The longest or the largest value matters, although the source is strict.
     pub needs_survey: bool,
     pub default: Option<Formula>,
@@ -236,7 +236,7 @@ impl Schema {
     #[must_use]
     pub fn of_plain_tables(
         description: &Description,
-        declared: &dyn Fn(&protocol::manifest::Column) -> Type,
+        declared: &dyn Fn(&protocol::manifest::Column) -> TypeKind,
     ) -> Self {
         let table = |(index, table): (usize, &TableDescription)| {
             let columns = table.row_columns().enumerate();
@@ -291,7 +291,7 @@ impl Table {
 
 impl Column {
     #[must_use]
-    pub fn new(name: &str, kind: Type, rank: usize) -> Self {
+    pub fn new(name: &str, kind: TypeKind, rank: usize) -> Self {
         Self {
             name: name.to_owned(),
             kind,

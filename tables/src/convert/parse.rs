@@ -4,7 +4,7 @@ use super::{Clock, Constant, Expression, Function, Operator, Wildcard};
 use crate::{
     rows::RowSyntax,
     sql::{Cursor, Token, TokenKind},
-    values::{CastBuffer, Type, cast},
+    values::{CastBuffer, TypeKind, cast},
 };
 
 /// Maximum number of operators and parentheses around a value. The code that walks an expression is recursive.
@@ -37,7 +37,7 @@ pub trait SourceDialect {
     fn syntax(&self) -> RowSyntax;
 
     /// Returns the type that a column declares.
-    fn kind(&self, sql: &str) -> Type;
+    fn kind(&self, sql: &str) -> TypeKind;
 
     /// Replaces the constants and operators of an expression that the parser would not know, or would misread.
     fn standard_form(&self, sql: &str) -> String {
@@ -164,7 +164,7 @@ impl Parser<'_> {
             let kind = self.dialect.kind(&type_sql);
             let is_time = matches!(
                 kind,
-                Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz
+                TypeKind::Date | TypeKind::Time | TypeKind::Timestamp | TypeKind::TimestampTz
             );
             if is_time && value.as_text() == Some("now") {
                 value = Expression::Now(Clock::Timestamp);
@@ -309,22 +309,22 @@ pub(super) fn standard_function(name: &str) -> Option<Function> {
 }
 
 /// Returns a cast. That of a constant is computed at once, and must not change the value.
-pub(super) fn converted(value: Expression, kind: Type) -> Option<Expression> {
+pub(super) fn converted(value: Expression, kind: TypeKind) -> Option<Expression> {
     Some(match (value, kind) {
         (Expression::Constant(constant), kind) => {
             let mut buffer = CastBuffer::default();
-            let is_known = kind != Type::Other || constant == Constant::Null;
+            let is_known = kind != TypeKind::Other || constant == Constant::Null;
             let value = cast(constant.value(), &kind, &mut buffer).filter(|_| is_known)?;
             Expression::Constant(Constant::new(value)?)
         }
-        (Expression::Now(Clock::Timestamp), Type::Date) => Expression::Now(Clock::Date),
-        (Expression::Now(Clock::Timestamp), Type::Time) => Expression::Now(Clock::Time),
+        (Expression::Now(Clock::Timestamp), TypeKind::Date) => Expression::Now(Clock::Date),
+        (Expression::Now(Clock::Timestamp), TypeKind::Time) => Expression::Now(Clock::Time),
         (
             now @ (Expression::Now(Clock::Timestamp) | Expression::Moment { format: None, .. }),
-            Type::Timestamp | Type::TimestampTz,
+            TypeKind::Timestamp | TypeKind::TimestampTz,
         )
-        | (now @ Expression::Now(Clock::Seconds), Type::Integer { .. }) => now,
-        (Expression::RandomUuid, Type::Text { len_max: None }) => Expression::RandomUuid,
+        | (now @ Expression::Now(Clock::Seconds), TypeKind::Integer { .. }) => now,
+        (Expression::RandomUuid, TypeKind::Text { len_max: None }) => Expression::RandomUuid,
         (value, kind) => Expression::Cast(value.into(), kind),
     })
 }

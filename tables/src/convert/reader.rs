@@ -6,7 +6,7 @@ use super::Converter;
 use crate::{
     database::Description,
     rows::{MalformedRow, RowCodec, RowSyntax},
-    values::{CastBuffer, Type, Value, cast},
+    values::{CastBuffer, TypeKind, Value, cast},
 };
 
 /// Reader for some columns of one table.
@@ -15,7 +15,7 @@ pub struct RowReader {
     syntax: RowSyntax,
     is_strict: bool,
     codec: RowCodec,
-    columns: Vec<(usize, Type)>,
+    columns: Vec<(usize, TypeKind)>,
     fields: Vec<Range<usize>>,
     decoded: Vec<u8>,
     cast: CastBuffer,
@@ -27,7 +27,7 @@ impl RowReader {
         converter: &'static dyn Converter,
         description: &Description,
         table: usize,
-        columns: Vec<(usize, Type)>,
+        columns: Vec<(usize, TypeKind)>,
     ) -> Self {
         Self {
             converter,

@@ -3,7 +3,7 @@
 use serde::de::IgnoredAny;
 
 use super::{
-    Decimal, DecimalSize, Type, Value,
+    Decimal, DecimalSize, TypeKind, Value,
     number::parse_integer,
     time::{self, Timestamp},
 };
@@ -19,30 +19,34 @@ pub struct CastBuffer {
 }
 
 /// Returns a value as one of a type, or `None` if that would change it. Text and binary columns take the text of any value.
-pub fn cast<'a>(value: Value<'a>, kind: &Type, buffer: &'a mut CastBuffer) -> Option<Value<'a>> {
+pub fn cast<'a>(
+    value: Value<'a>,
+    kind: &TypeKind,
+    buffer: &'a mut CastBuffer,
+) -> Option<Value<'a>> {
     match (kind, value) {
         (_, Value::Null)
-        | (Type::Mixed, _)
-        | (Type::Boolean, Value::Boolean(_))
-        | (Type::Integer { bytes: 8 }, Value::Integer(_))
-        | (Type::Float { .. }, Value::Float(_))
-        | (Type::Text { len_max: None } | Type::Other, Value::Text(_))
-        | (Type::Text { .. } | Type::Other, Value::MalformedText(_))
-        | (Type::Binary, Value::Binary(_))
-        | (Type::Date, Value::Date(_))
-        | (Type::Time, Value::Time(_))
-        | (Type::Timestamp, Value::Timestamp(_))
-        | (Type::TimestampTz, Value::TimestampTz(_))
-        | (Type::Uuid, Value::Uuid(_))
-        | (Type::Json | Type::Array(_), Value::Json(_)) => Some(value),
-        (Type::Boolean, Value::Integer(bit @ (0 | 1))) => Some(Value::Boolean(bit == 1)),
-        (Type::Binary, Value::MalformedText(bytes)) => Some(Value::Binary(bytes)),
-        (Type::Float { .. }, Value::Integer(integer)) => {
+        | (TypeKind::Mixed, _)
+        | (TypeKind::Boolean, Value::Boolean(_))
+        | (TypeKind::Integer { bytes: 8 }, Value::Integer(_))
+        | (TypeKind::Float { .. }, Value::Float(_))
+        | (TypeKind::Text { len_max: None } | TypeKind::Other, Value::Text(_))
+        | (TypeKind::Text { .. } | TypeKind::Other, Value::MalformedText(_))
+        | (TypeKind::Binary, Value::Binary(_))
+        | (TypeKind::Date, Value::Date(_))
+        | (TypeKind::Time, Value::Time(_))
+        | (TypeKind::Timestamp, Value::Timestamp(_))
+        | (TypeKind::TimestampTz, Value::TimestampTz(_))
+        | (TypeKind::Uuid, Value::Uuid(_))
+        | (TypeKind::Json | TypeKind::Array(_), Value::Json(_)) => Some(value),
+        (TypeKind::Boolean, Value::Integer(bit @ (0 | 1))) => Some(Value::Boolean(bit == 1)),
+        (TypeKind::Binary, Value::MalformedText(bytes)) => Some(Value::Binary(bytes)),
+        (TypeKind::Float { .. }, Value::Integer(integer)) => {
             (integer.unsigned_abs() <= DOUBLE_INTEGER_MAX).then_some(Value::Float(integer as f64))
         }
-        (Type::Integer { bytes: 8 }, Value::Float(float)) => whole(float).map(Value::Integer),
+        (TypeKind::Integer { bytes: 8 }, Value::Float(float)) => whole(float).map(Value::Integer),
         // The shortest decimal of such a number is another integer, and an engine would store it as that integer.
-        (Type::Decimal { .. }, Value::Float(float))
+        (TypeKind::Decimal { .. }, Value::Float(float))
             if (DOUBLE_INTEGER_MAX as f64..i64::MAX as f64).contains(&float.abs()) =>
         {
             cast(Value::Integer(float as i64), kind, buffer)
@@ -52,45 +56,47 @@ pub fn cast<'a>(value: Value<'a>, kind: &Type, buffer: &'a mut CastBuffer) -> Op
     }
 }
 
-fn parse<'a>(text: &'a str, kind: &Type, buffer: &'a mut String) -> Option<Value<'a>> {
+fn parse<'a>(text: &'a str, kind: &TypeKind, buffer: &'a mut String) -> Option<Value<'a>> {
     let only_if = |fits: bool, value: Value<'a>| fits.then_some(value);
     match kind {
-        Type::Boolean => match text {
+        TypeKind::Boolean => match text {
             "1" | "t" | "true" | "True" | "TRUE" => Some(Value::Boolean(true)),
             "0" | "f" | "false" | "False" | "FALSE" => Some(Value::Boolean(false)),
             _ => None,
         },
-        Type::Integer { bytes } => {
+        TypeKind::Integer { bytes } => {
             let integer = parse_integer(text)?;
             let high_bits = integer >> (u32::from(*bytes) * 8 - 1);
             only_if(matches!(high_bits, 0 | -1), Value::Integer(integer))
         }
-        Type::Decimal { size, .. } => only_if(is_decimal(text, *size), Value::Decimal(text)),
-        Type::Float { .. } => match Decimal::of_text(text) {
+        TypeKind::Decimal { size, .. } => only_if(is_decimal(text, *size), Value::Decimal(text)),
+        TypeKind::Float { .. } => match Decimal::of_text(text) {
             Some(number) => only_if(number.fits_double(), Value::Float(number.to_double())),
             None => only_if(is_decimal(text, None), Value::Float(text.parse().ok()?)),
         },
-        Type::Text { len_max: Some(max) } => {
+        TypeKind::Text { len_max: Some(max) } => {
             let max = *max as usize;
             only_if(
                 text.len() <= max || text.chars().count() <= max,
                 Value::Text(text),
             )
         }
-        Type::Text { .. } | Type::Other | Type::Mixed => Some(Value::Text(text)),
-        Type::Binary => Some(Value::Binary(text.as_bytes())),
-        Type::Date => only_if(time::is_date(text), Value::Date(text)),
-        Type::Time => time::time(text, buffer).map(Value::Time),
-        Type::Timestamp if time::is_infinite(text) => Some(Value::Timestamp(text)),
-        Type::TimestampTz if time::is_infinite(text) => Some(Value::TimestampTz(text)),
-        Type::Timestamp => {
+        TypeKind::Text { .. } | TypeKind::Other | TypeKind::Mixed => Some(Value::Text(text)),
+        TypeKind::Binary => Some(Value::Binary(text.as_bytes())),
+        TypeKind::Date => only_if(time::is_date(text), Value::Date(text)),
+        TypeKind::Time => time::time(text, buffer).map(Value::Time),
+        TypeKind::Timestamp if time::is_infinite(text) => Some(Value::Timestamp(text)),
+        TypeKind::TimestampTz if time::is_infinite(text) => Some(Value::TimestampTz(text)),
+        TypeKind::Timestamp => {
             let local = Timestamp::parse(text).filter(|parsed| parsed.offset.is_none())?;
             local.to_neutral(buffer).map(Value::Timestamp)
         }
-        Type::TimestampTz => (Timestamp::parse(text)?.to_neutral(buffer)).map(Value::TimestampTz),
-        Type::Uuid => uuid(text, buffer).map(Value::Uuid),
-        Type::Json | Type::Array(_) => only_if(is_json(text), Value::Json(text)),
-        Type::Enum { labels, .. } => {
+        TypeKind::TimestampTz => {
+            (Timestamp::parse(text)?.to_neutral(buffer)).map(Value::TimestampTz)
+        }
+        TypeKind::Uuid => uuid(text, buffer).map(Value::Uuid),
+        TypeKind::Json | TypeKind::Array(_) => only_if(is_json(text), Value::Json(text)),
+        TypeKind::Enum { labels, .. } => {
             only_if(labels.iter().any(|label| label == text), Value::Text(text))
         }
     }

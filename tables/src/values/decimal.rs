@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use super::{DecimalSize, Type, number::write_integer};
+use super::{DecimalSize, TypeKind, number::write_integer};
 
 /// Number of digits that tell all doubles apart.
 const DOUBLE_DIGITS_MAX: usize = 17;
@@ -146,7 +146,7 @@ impl<'a> Decimal<'a> {
 
     /// Returns true if a program that reads the number as a double writes the same number.
     pub fn fits_double(&self) -> bool {
-        if self.len() <= Type::DOUBLE_DIGITS.into() && self.point.abs() <= DOUBLE_EXPONENT_MAX {
+        if self.len() <= TypeKind::DOUBLE_DIGITS.into() && self.point.abs() <= DOUBLE_EXPONENT_MAX {
             return true;
         }
         let parsed =

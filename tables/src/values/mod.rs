@@ -2,17 +2,17 @@
 
 mod cast;
 mod decimal;
+mod kind;
 mod loss;
 pub mod number;
 pub mod time;
-mod types;
 mod value;
 
 pub use self::{
     cast::{CastBuffer, cast},
     decimal::Decimal,
+    kind::{DecimalSize, TypeKind},
     loss::LossKind,
-    types::{DecimalSize, Type},
     value::Value,
 };
 pub use self::{

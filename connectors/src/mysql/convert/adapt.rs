@@ -3,7 +3,7 @@
 use tables::{
     convert::{Check, Constant, Expression, ForeignKey, Formula, Function, LeftOut, Schema, Table},
     sql::Action,
-    values::{DecimalSize, Type},
+    values::{DecimalSize, TypeKind},
 };
 
 use super::types::DECIMAL_MAX;
@@ -70,15 +70,17 @@ fn types(table: &mut Table) {
     for (at, column) in table.columns.iter_mut().enumerate() {
         column.required |= table.primary.iter().any(|key| key.columns.contains(&at));
         match &column.kind {
-            Type::Decimal { size, .. } if !size.is_some_and(|size| size.is_within(DECIMAL_MAX)) => {
+            TypeKind::Decimal { size, .. }
+                if !size.is_some_and(|size| size.is_within(DECIMAL_MAX)) =>
+            {
                 let scale = size.unwrap_or(DECIMAL_MAX).scale.min(DECIMAL_MAX.scale);
                 let scale = scale.min(DECIMAL_MAX.precision.saturating_sub(column.whole_digits));
-                column.kind = Type::decimal(Some(DecimalSize {
+                column.kind = TypeKind::decimal(Some(DecimalSize {
                     scale,
                     ..DECIMAL_MAX
                 }));
             }
-            Type::Enum { labels, .. } if labels.is_empty() || !labels.iter().all(is_label) => {
+            TypeKind::Enum { labels, .. } if labels.is_empty() || !labels.iter().all(is_label) => {
                 let list = labels
                     .iter()
                     .map(|label| Expression::Constant(Constant::Text(label.clone())));
@@ -87,7 +89,7 @@ fn types(table: &mut Table) {
                     Expression::In(Expression::Column(at).into(), list.collect()),
                 ));
                 column.longest = labels.iter().map(String::len).max().unwrap_or(1);
-                column.kind = Type::Text {
+                column.kind = TypeKind::Text {
                     len_max: column.longest.try_into().ok(),
                 };
             }
@@ -109,15 +111,17 @@ fn widen_references(schema: &mut Schema) {
     }
 }
 
-fn common_type(one: &Type, other: &Type) -> Option<Type> {
-    if let (Type::Integer { bytes: one }, Type::Integer { bytes: other }) = (one, other) {
-        return Some(Type::Integer {
+fn common_type(one: &TypeKind, other: &TypeKind) -> Option<TypeKind> {
+    if let (TypeKind::Integer { bytes: one }, TypeKind::Integer { bytes: other }) = (one, other) {
+        return Some(TypeKind::Integer {
             bytes: *one.max(other),
         });
     }
-    let digits = |kind: &Type| match kind {
-        Type::Integer { .. } => Some((Type::BIGINT_DIGITS, 0)),
-        Type::Decimal { size, .. } => size.map(|size| (size.precision - size.scale, size.scale)),
+    let digits = |kind: &TypeKind| match kind {
+        TypeKind::Integer { .. } => Some((TypeKind::BIGINT_DIGITS, 0)),
+        TypeKind::Decimal { size, .. } => {
+            size.map(|size| (size.precision - size.scale, size.scale))
+        }
         _ => None,
     };
     let (one, other) = (digits(one)?, digits(other)?);
@@ -127,7 +131,7 @@ fn common_type(one: &Type, other: &Type) -> Option<Type> {
         scale,
     };
     size.is_within(DECIMAL_MAX)
-        .then(|| Type::decimal(Some(size)))
+        .then(|| TypeKind::decimal(Some(size)))
 }
 
 fn reference(
@@ -198,7 +202,7 @@ fn counters(table: &mut Table, left_out: &mut Vec<LeftOut>) {
         let column = &table.columns[at];
         let is_plain = column.required && column.default.is_none() && column.generated.is_none();
         is_plain
-            && matches!(column.kind, Type::Integer { .. })
+            && matches!(column.kind, TypeKind::Integer { .. })
             && column.identity.as_ref().is_some_and(|own| own.step > 0)
     };
     let primary = table.primary.iter().flat_map(|key| key.columns.clone());
@@ -255,7 +259,7 @@ fn checks(table: &mut Table, left_out: &mut Vec<LeftOut>) {
         }
         match expression {
             // Such a column gets this check anyway.
-            Expression::Call(Function::IsJson, _) if matches!(columns[..], [at] if table.columns[at].kind == Type::Json) =>
+            Expression::Call(Function::IsJson, _) if matches!(columns[..], [at] if table.columns[at].kind == TypeKind::Json) =>
             {
                 continue;
             }

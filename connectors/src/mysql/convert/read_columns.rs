@@ -4,7 +4,7 @@ use protocol::manifest;
 use tables::{
     convert::{Column, Expression, Table},
     sql::{Token, TokenKind},
-    values::Type,
+    values::TypeKind,
 };
 
 use super::types;
@@ -27,8 +27,8 @@ pub(super) fn refine(table: &mut Table, items: &[Item]) {
         };
         (column.kind, column.fallback) = types::intended(&item.column());
         // MariaDB takes some texts for JSON that are not.
-        if column.kind == Type::Json && Kind::of(&item.sql) == Kind::Text {
-            column.fallback = Some(Type::TEXT);
+        if column.kind == TypeKind::Json && Kind::of(&item.sql) == Kind::Text {
+            column.fallback = Some(TypeKind::TEXT);
         }
         // Without a recorded counter, the server goes on after the largest value.
         column.needs_survey = column
@@ -38,7 +38,7 @@ pub(super) fn refine(table: &mut Table, items: &[Item]) {
         if let Some(formula) = &mut column.generated {
             let is_padded = !column.kind.is_number()
                 && formula.expression.columns().iter().any(|&at| has_zeros[at]);
-            let is_rounded = column.kind == Type::DOUBLE && item.sql.starts_with("double(");
+            let is_rounded = column.kind == TypeKind::DOUBLE && item.sql.starts_with("double(");
             if is_padded || is_rounded {
                 formula.expression = Expression::Unknown;
             }
@@ -54,8 +54,8 @@ pub(super) fn refine(table: &mut Table, items: &[Item]) {
     });
     for columns in Vec::from_iter(indexes.chain(table.keys().map(|key| key.columns.clone()))) {
         let len = |&at: &usize| match table.columns[at].kind {
-            Type::Text { len_max } => len_max.unwrap_or(u32::MAX),
-            Type::Binary => u32::MAX,
+            TypeKind::Text { len_max } => len_max.unwrap_or(u32::MAX),
+            TypeKind::Binary => u32::MAX,
             _ => 0,
         };
         if columns.iter().map(len).fold(0, u32::saturating_add) > SHORT_INDEX_LEN {

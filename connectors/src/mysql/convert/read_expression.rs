@@ -7,7 +7,7 @@ use tables::{
     },
     rows::RowSyntax,
     sql::{Cursor, Token, TokenKind},
-    values::Type,
+    values::TypeKind,
 };
 
 use super::types;
@@ -30,7 +30,7 @@ impl SourceDialect for Dialect {
         SYNTAX
     }
 
-    fn kind(&self, sql: &str) -> Type {
+    fn kind(&self, sql: &str) -> TypeKind {
         types::declared(sql)
     }
 

@@ -2,7 +2,7 @@
 
 use tables::{
     convert::{Column, Constant, Expression, Function, Index, LeftOut, Operator, Table},
-    values::Type,
+    values::TypeKind,
 };
 
 use super::{
@@ -68,13 +68,13 @@ pub(super) fn choose(table: &mut Table, left_out: &mut Vec<LeftOut>) -> Lengths 
 }
 
 /// Returns the number of bytes that a column takes in an index, or `None` if it has no limit.
-pub(super) fn size(kind: &Type, len: Option<u32>) -> Option<u32> {
+pub(super) fn size(kind: &TypeKind, len: Option<u32>) -> Option<u32> {
     fixed_size(kind).or_else(|| Some(len?.min(ROW_SIZE_MAX) * character_size(kind)))
 }
 
 fn declared(column: &Column) -> Option<u32> {
     match column.kind {
-        Type::Text { len_max } if column.generated.is_none() => len_max.map(|len| len.max(1)),
+        TypeKind::Text { len_max } if column.generated.is_none() => len_max.map(|len| len.max(1)),
         _ => None,
     }
 }

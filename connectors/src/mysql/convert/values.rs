@@ -4,7 +4,7 @@ use protocol::manifest::Column;
 use tables::{
     convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
     rows::{MalformedRow, RowSyntax, cell::decode_hex},
-    values::{Decimal, DecimalSize, LossKind, Type, Value, time},
+    values::{Decimal, DecimalSize, LossKind, TypeKind, Value, time},
 };
 
 use super::{read::Reader, types, write::Writer};
@@ -23,7 +23,7 @@ impl Converter for Values {
         &Reader
     }
 
-    fn declared_type(&self, column: &Column) -> Type {
+    fn declared_type(&self, column: &Column) -> TypeKind {
         types::declared(&column.native_type)
     }
 
@@ -35,7 +35,7 @@ impl Converter for Values {
         &self,
         _: RowSyntax,
         field: &'a [u8],
-        kind: &Type,
+        kind: &TypeKind,
         buffer: &'a mut Vec<u8>,
     ) -> Result<Value<'a>, MalformedRow> {
         read(field, kind, buffer).ok_or(MalformedRow)
@@ -51,7 +51,7 @@ impl ValueWriter for Values {
         &Writer
     }
 
-    fn native_type(&self, kind: &Type) -> String {
+    fn native_type(&self, kind: &TypeKind) -> String {
         types::native(kind, None)
     }
 
@@ -71,12 +71,12 @@ impl ValueWriter for Values {
         Some(types::DECIMAL_MAX)
     }
 
-    fn measures(&self, kind: &Type, is_in_key: bool) -> bool {
+    fn measures(&self, kind: &TypeKind, is_in_key: bool) -> bool {
         match kind {
-            Type::Decimal { size, .. } => {
+            TypeKind::Decimal { size, .. } => {
                 !size.is_some_and(|size| size.is_within(types::DECIMAL_MAX))
             }
-            Type::Json | Type::Array(_) => true,
+            TypeKind::Json | TypeKind::Array(_) => true,
             _ => is_in_key && types::fixed_size(kind).is_none(),
         }
     }
@@ -101,11 +101,11 @@ impl ValueWriter for Values {
         (!fits).then_some((LossKind::OutOfRange, Value::Null))
     }
 
-    fn write(&self, value: Value<'_>, kind: &Type, out: &mut Vec<u8>) {
+    fn write(&self, value: Value<'_>, kind: &TypeKind, out: &mut Vec<u8>) {
         match value {
             Value::Null => out.extend_from_slice(b"NULL"),
             Value::Boolean(truth) => out.push(b'0' + u8::from(truth)),
-            Value::Float(float) if *kind == (Type::Float { bytes: 4 }) => {
+            Value::Float(float) if *kind == (TypeKind::Float { bytes: 4 }) => {
                 // The value stands for its digits. A cast would round them twice.
                 literal::put_float(format!("{float:e}").parse().unwrap_or(float as f32), out);
             }
@@ -128,7 +128,7 @@ impl ValueWriter for Values {
 
 /// Reads a field that has passed [`literal::split`].
 #[inline]
-fn read<'a>(field: &'a [u8], kind: &Type, buffer: &'a mut Vec<u8>) -> Option<Value<'a>> {
+fn read<'a>(field: &'a [u8], kind: &TypeKind, buffer: &'a mut Vec<u8>) -> Option<Value<'a>> {
     match field {
         [b'N', ..] => Some(Value::Null),
         [b'\'', text @ .., _] if memchr::memchr2(b'\'', b'\\', text).is_none() => {
@@ -142,7 +142,7 @@ fn read<'a>(field: &'a [u8], kind: &Type, buffer: &'a mut Vec<u8>) -> Option<Val
         [b'X', _, digits @ .., _] => {
             decode_hex(digits, buffer).ok()?;
             Some(match kind {
-                Type::Binary => Value::Binary(buffer),
+                TypeKind::Binary => Value::Binary(buffer),
                 _ => Value::MalformedText(buffer),
             })
         }
@@ -151,7 +151,7 @@ fn read<'a>(field: &'a [u8], kind: &Type, buffer: &'a mut Vec<u8>) -> Option<Val
 }
 
 #[inline]
-fn from_text<'a>(bytes: &'a [u8], kind: &Type) -> Option<Value<'a>> {
+fn from_text<'a>(bytes: &'a [u8], kind: &TypeKind) -> Option<Value<'a>> {
     let text = str::from_utf8(bytes).ok()?;
     // Targets write values of these types without escapes.
     let is_plain = || {
@@ -160,38 +160,40 @@ fn from_text<'a>(bytes: &'a [u8], kind: &Type) -> Option<Value<'a>> {
             .fold(true, |all, &byte| all & (byte >= b' ') & (byte != b'\\'))
     };
     Some(match kind {
-        Type::Text { .. } | Type::Enum { .. } | Type::Other | Type::Mixed => Value::Text(text),
-        Type::Json | Type::Array(_) => Value::Json(text),
-        Type::Binary => Value::Binary(bytes),
+        TypeKind::Text { .. } | TypeKind::Enum { .. } | TypeKind::Other | TypeKind::Mixed => {
+            Value::Text(text)
+        }
+        TypeKind::Json | TypeKind::Array(_) => Value::Json(text),
+        TypeKind::Binary => Value::Binary(bytes),
         _ if !is_plain() => return None,
-        Type::Date | Type::Timestamp | Type::TimestampTz
+        TypeKind::Date | TypeKind::Timestamp | TypeKind::TimestampTz
             if !time::is_date(text.get(..DATE_LEN)?) =>
         {
             Value::InvalidDate(text)
         }
-        Type::Date => Value::Date(text),
-        Type::Time => Value::Time(without_last_zeros(text)),
-        Type::Timestamp => Value::Timestamp(without_last_zeros(text)),
-        Type::TimestampTz => Value::TimestampTz(without_last_zeros(text)),
-        Type::Uuid => Value::Uuid(text),
+        TypeKind::Date => Value::Date(text),
+        TypeKind::Time => Value::Time(without_last_zeros(text)),
+        TypeKind::Timestamp => Value::Timestamp(without_last_zeros(text)),
+        TypeKind::TimestampTz => Value::TimestampTz(without_last_zeros(text)),
+        TypeKind::Uuid => Value::Uuid(text),
         _ => return from_number(bytes, kind),
     })
 }
 
 #[inline]
-fn from_number<'a>(digits: &'a [u8], kind: &Type) -> Option<Value<'a>> {
+fn from_number<'a>(digits: &'a [u8], kind: &TypeKind) -> Option<Value<'a>> {
     let text = str::from_utf8(digits).ok()?;
     Some(match kind {
-        Type::Integer { .. } => Value::Integer(text.parse().ok()?),
-        Type::Boolean if matches!(text, "0" | "1") => Value::Boolean(text == "1"),
-        Type::Decimal { .. } => Value::Decimal(text),
-        Type::Float { bytes: 4 } if text.len() > FLOAT_LEN_MAX => {
+        TypeKind::Integer { .. } => Value::Integer(text.parse().ok()?),
+        TypeKind::Boolean if matches!(text, "0" | "1") => Value::Boolean(text == "1"),
+        TypeKind::Decimal { .. } => Value::Decimal(text),
+        TypeKind::Float { bytes: 4 } if text.len() > FLOAT_LEN_MAX => {
             Value::Float(format!("{:e}", text.parse::<f32>().ok()?).parse().ok()?)
         }
-        Type::Float { .. } => Value::Float(text.parse().ok()?),
-        Type::Mixed => text.parse().map_or(Value::Decimal(text), Value::Integer),
+        TypeKind::Float { .. } => Value::Float(text.parse().ok()?),
+        TypeKind::Mixed => text.parse().map_or(Value::Decimal(text), Value::Integer),
         // The server shows the error value of an `ENUM` as empty text.
-        Type::Text { .. } | Type::Enum { .. } if text == "0" => Value::Text(""),
+        TypeKind::Text { .. } | TypeKind::Enum { .. } if text == "0" => Value::Text(""),
         _ => return None,
     })
 }

@@ -8,7 +8,7 @@ use tables::{
     },
     rows::TableDescription,
     sql::ElementKind,
-    values::Type,
+    values::TypeKind,
 };
 
 use super::{
@@ -103,7 +103,9 @@ fn columns(
         let mut sql = definition(own, column, &native_type);
         let check = format!("CHECK (json_valid({}))", own.quoted());
         match own.kind {
-            Type::Json | Type::Array(_) if column.has_unusual_json || table.is_in_key(position) => {
+            TypeKind::Json | TypeKind::Array(_)
+                if column.has_unusual_json || table.is_in_key(position) =>
+            {
                 let reason = "all values arrive as text, which the target cannot check";
                 (layout.left_out).push(
                     LeftOut::new("JSON check of column", &column.name, reason, "")
@@ -111,8 +113,8 @@ fn columns(
                 );
             }
             _ if own.generated.is_some() => {}
-            Type::Json | Type::Array(_) if takes_checks => sql = format!("{sql} {check}"),
-            Type::Json | Type::Array(_) => checks.push(check),
+            TypeKind::Json | TypeKind::Array(_) if takes_checks => sql = format!("{sql} {check}"),
+            TypeKind::Json | TypeKind::Array(_) => checks.push(check),
             _ => {}
         }
         items.push(sql);
@@ -147,8 +149,8 @@ fn columns(
 fn definition(placed: &PlacedColumn, column: &Column, native_type: &str) -> String {
     let mut sql = format!("{} {native_type}", placed.quoted());
     sql += match placed.kind {
-        Type::Uuid => " CHARACTER SET ascii COLLATE ascii_general_ci",
-        Type::Text { .. } if column.ignores_padding && placed.generated.is_none() => PADDED,
+        TypeKind::Uuid => " CHARACTER SET ascii COLLATE ascii_general_ci",
+        TypeKind::Text { .. } if column.ignores_padding && placed.generated.is_none() => PADDED,
         _ => "",
     };
     if let Some(expression) = &placed.generated {
@@ -167,7 +169,7 @@ fn definition(placed: &PlacedColumn, column: &Column, native_type: &str) -> Stri
 }
 
 fn next_value(column: &Column) -> Option<i128> {
-    let Type::Integer { bytes } = column.kind else {
+    let TypeKind::Integer { bytes } = column.kind else {
         return None;
     };
     Some(

@@ -9,7 +9,7 @@ use tables::{
         names::NameRules,
         render::{ExpressionDialect, Typed, scale},
     },
-    values::{DecimalSize, Type, Value},
+    values::{DecimalSize, TypeKind, Value},
 };
 
 use super::{
@@ -61,7 +61,7 @@ impl ExpressionDialect for Dialect {
         }
     }
 
-    fn constant(&self, value: Value<'_>, kind: &Type) -> Option<String> {
+    fn constant(&self, value: Value<'_>, kind: &TypeKind) -> Option<String> {
         Values
             .replace(value, &mut String::new())
             .is_none()
@@ -69,33 +69,34 @@ impl ExpressionDialect for Dialect {
         let mut field = Vec::new();
         match value {
             // Without an exponent, it would be a decimal.
-            Value::Float(float) if *kind == Type::DOUBLE => return Some(format!("{float:e}")),
+            Value::Float(float) if *kind == TypeKind::DOUBLE => return Some(format!("{float:e}")),
             _ => Values.write(value, kind, &mut field),
         }
         String::from_utf8(field).ok()
     }
 
     /// MariaDB indexes no expression on a `char`, whose spaces depend on the mode.
-    fn operand(&self, column: String, kind: &Type) -> String {
+    fn operand(&self, column: String, kind: &TypeKind) -> String {
         match kind {
-            Type::Uuid => format!("rtrim({column})"),
+            TypeKind::Uuid => format!("rtrim({column})"),
             _ => column,
         }
     }
 
-    fn now(&self, clock: Clock, shift_s: i64, kind: &Type) -> Option<String> {
+    fn now(&self, clock: Clock, shift_s: i64, kind: &TypeKind) -> Option<String> {
         let (utc, text) = (utc(shift_s), |format: &str| {
             self.formatted_now(format, shift_s)
         });
         Some(match (clock, kind) {
-            (Clock::Timestamp, Type::Timestamp | Type::TimestampTz) => format!("({utc})"),
-            (Clock::Timestamp | Clock::Date, Type::Date) | (Clock::Date, Type::Timestamp) => {
+            (Clock::Timestamp, TypeKind::Timestamp | TypeKind::TimestampTz) => format!("({utc})"),
+            (Clock::Timestamp | Clock::Date, TypeKind::Date)
+            | (Clock::Date, TypeKind::Timestamp) => {
                 format!("(cast({utc} AS date))")
             }
-            (Clock::Timestamp | Clock::Time, Type::Time) => format!("(cast({utc} AS time(6)))"),
-            (Clock::Timestamp, Type::Text { .. }) => text("%Y-%m-%d %H:%M:%S")?,
-            (Clock::Date, Type::Text { .. }) => text("%Y-%m-%d")?,
-            (Clock::Time, Type::Text { .. }) => text("%H:%M:%S")?,
+            (Clock::Timestamp | Clock::Time, TypeKind::Time) => format!("(cast({utc} AS time(6)))"),
+            (Clock::Timestamp, TypeKind::Text { .. }) => text("%Y-%m-%d %H:%M:%S")?,
+            (Clock::Date, TypeKind::Text { .. }) => text("%Y-%m-%d")?,
+            (Clock::Time, TypeKind::Text { .. }) => text("%H:%M:%S")?,
             (Clock::Seconds, _) if kind.is_number() && shift_s == 0 => {
                 "(unix_timestamp())".to_owned()
             }
@@ -133,8 +134,8 @@ impl ExpressionDialect for Dialect {
         format!("json_valid({text})")
     }
 
-    fn random_uuid(&self, kind: &Type) -> Option<String> {
-        matches!(kind, Type::Uuid | Type::Text { .. }).then(|| RANDOM_UUID.to_owned())
+    fn random_uuid(&self, kind: &TypeKind) -> Option<String> {
+        matches!(kind, TypeKind::Uuid | TypeKind::Text { .. }).then(|| RANDOM_UUID.to_owned())
     }
 
     fn with_ascii_rules(&self, text: String) -> String {
@@ -155,10 +156,10 @@ impl ExpressionDialect for Dialect {
         format!("{text} LIKE {}", string(&pattern))
     }
 
-    fn cast(&self, number: &str, kind: &Type) -> String {
+    fn cast(&self, number: &str, kind: &TypeKind) -> String {
         match kind {
-            Type::Integer { .. } => number.to_owned(),
-            Type::Float { .. } => format!("({number} * 1e0)"),
+            TypeKind::Integer { .. } => number.to_owned(),
+            TypeKind::Float { .. } => format!("({number} * 1e0)"),
             _ => format!("concat({number})"),
         }
     }
@@ -208,33 +209,34 @@ impl TargetDialect for Dialect {
     }
 
     /// Takes the type of the result, unless the source may round that for its column.
-    fn generated(&self, declared: &Type, result: Typed) -> Option<Typed> {
+    fn generated(&self, declared: &TypeKind, result: Typed) -> Option<Typed> {
         let kind = match (declared, &result.kind) {
-            (Type::Float { bytes: 8 }, found) if found.is_number() => Type::DOUBLE,
+            (TypeKind::Float { bytes: 8 }, found) if found.is_number() => TypeKind::DOUBLE,
             (
-                Type::Decimal {
+                TypeKind::Decimal {
                     size: Some(size), ..
                 },
                 found,
             ) if scale(found)? > size.scale => return None,
-            (Type::Decimal { .. } | Type::Mixed, found @ Type::Decimal { .. }) => {
-                Type::decimal(Some(DecimalSize {
+            (TypeKind::Decimal { .. } | TypeKind::Mixed, found @ TypeKind::Decimal { .. }) => {
+                TypeKind::decimal(Some(DecimalSize {
                     scale: scale(found)?,
                     ..DECIMAL_MAX
                 }))
             }
-            (Type::Integer { .. } | Type::Decimal { .. } | Type::Mixed, Type::Integer { .. }) => {
-                Type::BIGINT
-            }
-            (Type::Text { .. } | Type::Mixed, Type::Text { .. }) => Type::TEXT,
-            (Type::Integer { .. }, Type::Boolean) => Type::Boolean,
-            (own, found) if own == found || *own == Type::Mixed => found.clone(),
+            (
+                TypeKind::Integer { .. } | TypeKind::Decimal { .. } | TypeKind::Mixed,
+                TypeKind::Integer { .. },
+            ) => TypeKind::BIGINT,
+            (TypeKind::Text { .. } | TypeKind::Mixed, TypeKind::Text { .. }) => TypeKind::TEXT,
+            (TypeKind::Integer { .. }, TypeKind::Boolean) => TypeKind::Boolean,
+            (own, found) if own == found || *own == TypeKind::Mixed => found.clone(),
             _ => return None,
         };
         Some(Typed { kind, ..result })
     }
 
-    fn can_index(&self, _: &Type) -> bool {
+    fn can_index(&self, _: &TypeKind) -> bool {
         true
     }
 
@@ -243,7 +245,7 @@ impl TargetDialect for Dialect {
         None
     }
 
-    fn can_refer(&self, child: &Type, parent: &Type) -> bool {
+    fn can_refer(&self, child: &TypeKind, parent: &TypeKind) -> bool {
         discriminant(child) == discriminant(parent)
             && types::native(child, None) == types::native(parent, None)
     }

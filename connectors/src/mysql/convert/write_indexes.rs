@@ -9,7 +9,7 @@ use tables::{
         names::Names,
         render::Typed,
     },
-    values::Type,
+    values::TypeKind,
 };
 
 use super::{
@@ -198,9 +198,12 @@ impl<'a, 'b> Indexes<'a, 'b> {
     /// Adds a column with a value or its hash, and returns its name in SQL.
     fn invisible_column(&mut self, index: &str, Typed { sql, kind }: &Typed) -> String {
         let definition = match kind {
-            Type::Integer { .. } => format!("bigint AS ({sql})"),
-            Type::Decimal { .. } => {
-                format!("{} AS ({sql})", types::native(&Type::decimal(None), None))
+            TypeKind::Integer { .. } => format!("bigint AS ({sql})"),
+            TypeKind::Decimal { .. } => {
+                format!(
+                    "{} AS ({sql})",
+                    types::native(&TypeKind::decimal(None), None)
+                )
             }
             _ => format!("varbinary(32) AS (unhex(sha2({sql}, 256)))"),
         };

@@ -5,7 +5,7 @@ use std::{borrow::Cow, net::IpAddr};
 use serde_json::value::RawValue;
 use tables::{
     json::object::{DEPTH_MAX, Members},
-    values::{CastBuffer, Decimal, Type, Value, cast},
+    values::{CastBuffer, Decimal, TypeKind, Value, cast},
 };
 
 use crate::mysql::{column::Kind, literal};
@@ -69,8 +69,8 @@ impl Equality {
             }
             Self::Time | Self::Instant => {
                 let (kind, usual) = match self {
-                    Self::Time => (Type::Time, usual_time(text)),
-                    _ => (Type::TimestampTz, usual_instant(text)),
+                    Self::Time => (TypeKind::Time, usual_time(text)),
+                    _ => (TypeKind::TimestampTz, usual_instant(text)),
                 };
                 let text = usual.as_deref().unwrap_or(text);
                 // The server also keeps zero dates and durations, which have no neutral form.
@@ -91,7 +91,7 @@ impl Equality {
                 Ok(IpAddr::V4(address)) => out.extend(address.octets()),
                 Ok(IpAddr::V6(address)) => out.extend(address.octets()),
                 Err(_) => {
-                    let uuid = cast(Value::Text(text), &Type::Uuid, &mut buffer)?.as_str()?;
+                    let uuid = cast(Value::Text(text), &TypeKind::Uuid, &mut buffer)?.as_str()?;
                     out.extend(literal::unhex(uuid.replace('-', "").as_bytes())?);
                 }
             },

@@ -6,7 +6,7 @@ mod examiner;
 mod times;
 
 use protocol::manifest::{Column, StreamMeta};
-use tables::values::{DecimalSize, Type, Value};
+use tables::values::{DecimalSize, TypeKind, Value};
 
 pub(super) use self::{
     cell::Cell,
@@ -90,7 +90,7 @@ impl Field {
         let field = |column: &Column| {
             let converter = connector.converter();
             let converter = converter.filter(|_| matches!(typing, Typing::Strict | Typing::Loose));
-            let declared = converter.map_or(Type::Mixed, |known| known.declared_type(column));
+            let declared = converter.map_or(TypeKind::Mixed, |known| known.declared_type(column));
             Self {
                 has_odd_texts: converter.is_some_and(|known| known.has_odd_texts()),
                 ..Self::new(typing, &declared, column.required)
@@ -99,7 +99,7 @@ impl Field {
         table.row_columns().map(field).collect()
     }
 
-    fn new(typing: Typing, declared: &Type, is_required: bool) -> Self {
+    fn new(typing: Typing, declared: &TypeKind, is_required: bool) -> Self {
         let kind = declared_kind(declared, typing == Typing::Strict);
         let others: &[Kind] = match (typing, kind) {
             (Typing::Strict, _) => &[],
@@ -132,7 +132,7 @@ impl Field {
         };
         let others = others.iter().copied().filter(|other| Some(*other) != kind);
         let size = match declared {
-            Type::Decimal { size, .. } => *size,
+            TypeKind::Decimal { size, .. } => *size,
             _ => None,
         };
         Self {
@@ -147,7 +147,7 @@ impl Field {
             has_values: false,
             has_empty_text: false,
             has_odd_texts: false,
-            has_empty_label: matches!(declared, Type::Enum { labels, .. } if labels.contains(&String::new())),
+            has_empty_label: matches!(declared, TypeKind::Enum { labels, .. } if labels.contains(&String::new())),
         }
     }
 
@@ -204,24 +204,26 @@ impl Field {
     }
 }
 
-fn declared_kind(declared: &Type, is_strict: bool) -> Option<Kind> {
+fn declared_kind(declared: &TypeKind, is_strict: bool) -> Option<Kind> {
     Some(match *declared {
-        Type::Boolean => Kind::Boolean,
-        Type::Integer { bytes } if is_strict => Kind::Integer { bytes },
-        Type::Integer { .. } => BIGINT,
-        Type::Decimal { .. } => Kind::Decimal,
-        Type::Float { bytes } if is_strict => Kind::Float { bytes },
-        Type::Float { .. } => DOUBLE,
-        Type::Binary => Kind::Binary,
-        Type::Date => Kind::Date,
-        Type::Time => Kind::Time,
-        Type::Timestamp => Kind::Timestamp,
-        Type::TimestampTz => Kind::Instant,
-        Type::Uuid => Kind::Uuid,
-        Type::Json => Kind::Json,
-        Type::Mixed | Type::Other if !is_strict => return None,
-        Type::Text { .. } | Type::Enum { .. } | Type::Array(_) | Type::Other | Type::Mixed => {
-            Kind::Text
-        }
+        TypeKind::Boolean => Kind::Boolean,
+        TypeKind::Integer { bytes } if is_strict => Kind::Integer { bytes },
+        TypeKind::Integer { .. } => BIGINT,
+        TypeKind::Decimal { .. } => Kind::Decimal,
+        TypeKind::Float { bytes } if is_strict => Kind::Float { bytes },
+        TypeKind::Float { .. } => DOUBLE,
+        TypeKind::Binary => Kind::Binary,
+        TypeKind::Date => Kind::Date,
+        TypeKind::Time => Kind::Time,
+        TypeKind::Timestamp => Kind::Timestamp,
+        TypeKind::TimestampTz => Kind::Instant,
+        TypeKind::Uuid => Kind::Uuid,
+        TypeKind::Json => Kind::Json,
+        TypeKind::Mixed | TypeKind::Other if !is_strict => return None,
+        TypeKind::Text { .. }
+        | TypeKind::Enum { .. }
+        | TypeKind::Array(_)
+        | TypeKind::Other
+        | TypeKind::Mixed => Kind::Text,
     })
 }

@@ -12,7 +12,7 @@ use tables::{
     },
     database::{Database, LARGE_OBJECTS},
     sql::{self, Change, Cursor, Definition, Name, Token, TokenKind},
-    values::Type,
+    values::TypeKind,
 };
 
 use super::{read_expression::Dialect, read_tables};
@@ -288,8 +288,10 @@ impl Script {
         let tables = self.draft.tables.iter().enumerate();
         for (at, table) in tables.filter(|(_, table)| table.role == Role::Table) {
             for (position, column) in table.columns.iter().enumerate() {
-                let is_integer =
-                    matches!(self.dialect.kind(&column.type_sql), Type::Integer { .. });
+                let is_integer = matches!(
+                    self.dialect.kind(&column.type_sql),
+                    TypeKind::Integer { .. }
+                );
                 let name = column
                     .default
                     .as_deref()

@@ -12,7 +12,7 @@ use tables::{
     },
     rows::{self, RowSyntax},
     sql::Cursor,
-    values::Type,
+    values::TypeKind,
 };
 
 use super::{Values, types};
@@ -83,11 +83,11 @@ impl SourceDialect for Dialect {
         SYNTAX
     }
 
-    fn kind(&self, sql: &str) -> Type {
+    fn kind(&self, sql: &str) -> TypeKind {
         let (element, brackets) = sql.split_at(sql.strip_suffix("[]").map_or(sql.len(), str::len));
         let base = self.bases(element).last().unwrap_or(element);
         if base.ends_with(".citext") && brackets.is_empty() {
-            return Type::TEXT;
+            return TypeKind::TEXT;
         }
         types::declared(&Column {
             native_type: format!("{base}{brackets}"),

@@ -9,7 +9,7 @@ use tables::{
         tab_separated::{COPY_ESCAPES, encode_copy},
     },
     values::{
-        Decimal, LossKind, Type, Value, is_json,
+        Decimal, LossKind, TypeKind, Value, is_json,
         time::{is_infinite, split_era},
     },
 };
@@ -23,7 +23,7 @@ impl Converter for Values {
         &Reader
     }
 
-    fn declared_type(&self, column: &Column) -> Type {
+    fn declared_type(&self, column: &Column) -> TypeKind {
         types::declared(column)
     }
 
@@ -31,7 +31,7 @@ impl Converter for Values {
         &self,
         _: RowSyntax,
         field: &'a [u8],
-        kind: &Type,
+        kind: &TypeKind,
         buffer: &'a mut Vec<u8>,
     ) -> Result<Value<'a>, MalformedRow> {
         match field {
@@ -50,7 +50,7 @@ impl ValueWriter for Values {
         &Writer
     }
 
-    fn native_type(&self, kind: &Type) -> String {
+    fn native_type(&self, kind: &TypeKind) -> String {
         types::native(kind)
     }
 
@@ -85,7 +85,7 @@ impl ValueWriter for Values {
         Some((kind, Value::Text(buffer)))
     }
 
-    fn write(&self, value: Value<'_>, _: &Type, out: &mut Vec<u8>) {
+    fn write(&self, value: Value<'_>, _: &TypeKind, out: &mut Vec<u8>) {
         match value {
             Value::Null => out.extend_from_slice(b"\\N"),
             Value::Boolean(truth) => out.push(if truth { b't' } else { b'f' }),
@@ -105,7 +105,7 @@ impl ValueWriter for Values {
     }
 }
 
-fn read<'a>(field: &'a [u8], kind: &Type, buffer: &'a mut Vec<u8>) -> Option<Value<'a>> {
+fn read<'a>(field: &'a [u8], kind: &TypeKind, buffer: &'a mut Vec<u8>) -> Option<Value<'a>> {
     // Values of these types have no escapes.
     let plain = || {
         str::from_utf8(field)
@@ -113,29 +113,29 @@ fn read<'a>(field: &'a [u8], kind: &Type, buffer: &'a mut Vec<u8>) -> Option<Val
             .filter(|_| !field.contains(&b'\\'))
     };
     Some(match kind {
-        Type::Boolean => match field {
+        TypeKind::Boolean => match field {
             b"t" | b"f" => Value::Boolean(field == b"t"),
             _ => return None,
         },
-        Type::Integer { .. } => Value::Integer(str::from_utf8(field).ok()?.parse().ok()?),
-        Type::Float { .. } => Value::Float(plain()?.parse().ok()?),
-        Type::Decimal { .. } => Value::Decimal(plain()?),
-        Type::Date => Value::Date(plain()?),
-        Type::Time => Value::Time(plain()?),
-        Type::Timestamp => Value::Timestamp(plain()?),
-        Type::Uuid => Value::Uuid(plain()?),
-        Type::TimestampTz => Value::TimestampTz(without_offset(plain()?, buffer)?),
-        Type::Binary => {
+        TypeKind::Integer { .. } => Value::Integer(str::from_utf8(field).ok()?.parse().ok()?),
+        TypeKind::Float { .. } => Value::Float(plain()?.parse().ok()?),
+        TypeKind::Decimal { .. } => Value::Decimal(plain()?),
+        TypeKind::Date => Value::Date(plain()?),
+        TypeKind::Time => Value::Time(plain()?),
+        TypeKind::Timestamp => Value::Timestamp(plain()?),
+        TypeKind::Uuid => Value::Uuid(plain()?),
+        TypeKind::TimestampTz => Value::TimestampTz(without_offset(plain()?, buffer)?),
+        TypeKind::Binary => {
             let digits = field.strip_prefix(b"\\\\x")?;
             buffer.resize(HEX.decode_len(digits.len()).ok()?, 0);
             HEX.decode_mut(digits, buffer).ok()?;
             Value::Binary(buffer)
         }
-        Type::Json => match unescape(field, buffer)? {
+        TypeKind::Json => match unescape(field, buffer)? {
             Value::Text(text) => Value::Json(text),
             malformed => malformed,
         },
-        Type::Array(element) => {
+        TypeKind::Array(element) => {
             let mut unescaped = Vec::new();
             let Value::Text(text) = unescape(field, &mut unescaped)? else {
                 return unescape(field, buffer);
@@ -144,7 +144,7 @@ fn read<'a>(field: &'a [u8], kind: &Type, buffer: &'a mut Vec<u8>) -> Option<Val
             write_array(text, element, buffer)?;
             Value::Json(str::from_utf8(buffer).ok()?)
         }
-        Type::Text { .. } | Type::Enum { .. } | Type::Other | Type::Mixed => {
+        TypeKind::Text { .. } | TypeKind::Enum { .. } | TypeKind::Other | TypeKind::Mixed => {
             unescape(field, buffer)?
         }
     })
@@ -189,8 +189,8 @@ fn unescape<'a>(field: &'a [u8], buffer: &'a mut Vec<u8>) -> Option<Value<'a>> {
 }
 
 /// Appends an array as JSON. One whose indexes do not begin at 1, or with another delimiter, becomes a string with its text.
-fn write_array(text: &str, element: &Type, out: &mut Vec<u8>) -> Option<()> {
-    let has_other_delimiter = *element == Type::Other && text.contains(");(");
+fn write_array(text: &str, element: &TypeKind, out: &mut Vec<u8>) -> Option<()> {
+    let has_other_delimiter = *element == TypeKind::Other && text.contains(");(");
     if !text.starts_with('{') || has_other_delimiter || Array::parse(text).is_none() {
         rows::Value::text(text).write_json(out);
         return Some(());
@@ -225,14 +225,14 @@ fn write_array(text: &str, element: &Type, out: &mut Vec<u8>) -> Option<()> {
     Some(())
 }
 
-fn write_element(text: &str, kind: &Type, out: &mut Vec<u8>) {
+fn write_element(text: &str, kind: &TypeKind, out: &mut Vec<u8>) {
     match kind {
-        Type::Boolean => Value::Boolean(text == "t").write_text(out),
+        TypeKind::Boolean => Value::Boolean(text == "t").write_text(out),
         _ if kind.is_number() && Decimal::of_text(text).is_some() => {
             out.extend_from_slice(text.as_bytes());
         }
         // JSON's own `null` and arrays would look like a missing element and a dimension.
-        Type::Json if text.starts_with('{') && is_json(text) => {
+        TypeKind::Json if text.starts_with('{') && is_json(text) => {
             out.extend_from_slice(text.as_bytes())
         }
         _ => rows::Value::text(text).write_json(out),

@@ -7,7 +7,7 @@ use tables::{
         layout::{Layout, PlacedColumn, PlacedIndex},
     },
     rows::TableDescription,
-    values::Type,
+    values::TypeKind,
 };
 
 use super::{
@@ -64,7 +64,7 @@ struct Script<'a> {
     before: String,
     after: String,
     /// Enumerations that were created, with their names.
-    enums: Vec<(Type, String)>,
+    enums: Vec<(TypeKind, String)>,
 }
 
 impl Script<'_> {
@@ -86,7 +86,7 @@ impl Script<'_> {
     fn create_enums(&mut self, at: usize) {
         let table = &self.layout.tables[at];
         for column in table.columns.iter().flatten() {
-            let Type::Enum { labels, .. } = &column.kind else {
+            let TypeKind::Enum { labels, .. } = &column.kind else {
                 continue;
             };
             let fit = labels
@@ -118,7 +118,7 @@ impl Script<'_> {
             sql += &format!(" DEFAULT {default}");
         }
         sql += if required { " NOT NULL" } else { "" };
-        if let (None, Type::Enum { labels, .. }) = (own, &placed.kind) {
+        if let (None, TypeKind::Enum { labels, .. }) = (own, &placed.kind) {
             let labels = Vec::from_iter(
                 labels
                     .iter()
@@ -240,7 +240,7 @@ impl Script<'_> {
 
 /// Returns the identity of a column that can have one, and the largest value of its type.
 fn counter(column: &Column) -> Option<(&Identity, i128)> {
-    let Type::Integer { bytes } = column.kind else {
+    let TypeKind::Integer { bytes } = column.kind else {
         return None;
     };
     let identity = column

@@ -9,7 +9,7 @@ use tables::{
         names::NameRules,
         render::{ExpressionDialect, Typed},
     },
-    values::{Type, Value},
+    values::{TypeKind, Value},
 };
 
 use super::{Values, types};
@@ -28,7 +28,7 @@ const INDEX_LIMIT: IndexLimit = IndexLimit {
 pub(super) struct Dialect;
 
 impl ExpressionDialect for Dialect {
-    fn constant(&self, value: Value<'_>, kind: &Type) -> Option<String> {
+    fn constant(&self, value: Value<'_>, kind: &TypeKind) -> Option<String> {
         if Values.replace(value, &mut String::new()).is_some() {
             return None;
         }
@@ -48,29 +48,30 @@ impl ExpressionDialect for Dialect {
         })
     }
 
-    fn operand(&self, column: String, _: &Type) -> String {
+    fn operand(&self, column: String, _: &TypeKind) -> String {
         column
     }
 
-    fn now(&self, clock: Clock, shift_s: i64, kind: &Type) -> Option<String> {
+    fn now(&self, clock: Clock, shift_s: i64, kind: &TypeKind) -> Option<String> {
         let (instant, utc) = (instant(shift_s), utc(shift_s));
         let text = |format: &str| self.formatted_now(format, shift_s);
         Some(match (clock, kind) {
-            (Clock::Timestamp, Type::TimestampTz) => instant,
-            (Clock::Timestamp, Type::Timestamp) => utc,
-            (Clock::Timestamp | Clock::Date, Type::Date) | (Clock::Date, Type::Timestamp) => {
+            (Clock::Timestamp, TypeKind::TimestampTz) => instant,
+            (Clock::Timestamp, TypeKind::Timestamp) => utc,
+            (Clock::Timestamp | Clock::Date, TypeKind::Date)
+            | (Clock::Date, TypeKind::Timestamp) => {
                 format!("{utc}::date")
             }
-            (Clock::Time, Type::Time) => format!("{utc}::time"),
-            (Clock::Timestamp, Type::Text { .. }) => text("%Y-%m-%d %H:%M:%S")?,
-            (Clock::Date, Type::Text { .. }) => text("%Y-%m-%d")?,
-            (Clock::Time, Type::Text { .. }) => text("%H:%M:%S")?,
+            (Clock::Time, TypeKind::Time) => format!("{utc}::time"),
+            (Clock::Timestamp, TypeKind::Text { .. }) => text("%Y-%m-%d %H:%M:%S")?,
+            (Clock::Date, TypeKind::Text { .. }) => text("%Y-%m-%d")?,
+            (Clock::Time, TypeKind::Text { .. }) => text("%H:%M:%S")?,
             (
                 Clock::Seconds,
-                Type::Text { .. }
-                | Type::Integer { .. }
-                | Type::Decimal { .. }
-                | Type::Float { .. },
+                TypeKind::Text { .. }
+                | TypeKind::Integer { .. }
+                | TypeKind::Decimal { .. }
+                | TypeKind::Float { .. },
             ) => format!("floor(date_part('epoch', {instant}))::bigint"),
             _ => return None,
         })
@@ -114,8 +115,9 @@ impl ExpressionDialect for Dialect {
         format!("{text} IS NULL OR CAST({text} AS json) IS NOT NULL")
     }
 
-    fn random_uuid(&self, kind: &Type) -> Option<String> {
-        matches!(kind, Type::Uuid | Type::Text { .. }).then(|| "gen_random_uuid()".to_owned())
+    fn random_uuid(&self, kind: &TypeKind) -> Option<String> {
+        matches!(kind, TypeKind::Uuid | TypeKind::Text { .. })
+            .then(|| "gen_random_uuid()".to_owned())
     }
 
     fn with_ascii_rules(&self, text: String) -> String {
@@ -134,7 +136,7 @@ impl ExpressionDialect for Dialect {
         }
     }
 
-    fn cast(&self, number: &str, kind: &Type) -> String {
+    fn cast(&self, number: &str, kind: &TypeKind) -> String {
         format!("CAST({number} AS {})", types::native(kind))
     }
 
@@ -159,20 +161,22 @@ impl TargetDialect for Dialect {
     }
 
     /// Takes the type of the result, without limits. No survey has shown that the declared type fits the values.
-    fn generated(&self, declared: &Type, result: Typed) -> Option<Typed> {
+    fn generated(&self, declared: &TypeKind, result: Typed) -> Option<Typed> {
         let kind = match (declared, &result.kind) {
-            (Type::Float { .. }, found) if found.is_number() => Type::DOUBLE,
-            (Type::Text { .. }, found) if !matches!(found, Type::Text { .. }) => return None,
-            (own, Type::Text { .. }) if own.is_number() => return None,
-            (_, Type::Text { .. } | Type::Enum { .. }) => Type::TEXT,
-            (_, Type::Integer { .. }) => Type::BIGINT,
-            (_, Type::Decimal { .. }) => Type::decimal(None),
+            (TypeKind::Float { .. }, found) if found.is_number() => TypeKind::DOUBLE,
+            (TypeKind::Text { .. }, found) if !matches!(found, TypeKind::Text { .. }) => {
+                return None;
+            }
+            (own, TypeKind::Text { .. }) if own.is_number() => return None,
+            (_, TypeKind::Text { .. } | TypeKind::Enum { .. }) => TypeKind::TEXT,
+            (_, TypeKind::Integer { .. }) => TypeKind::BIGINT,
+            (_, TypeKind::Decimal { .. }) => TypeKind::decimal(None),
             (_, found) => found.clone(),
         };
         Some(Typed { kind, ..result })
     }
 
-    fn can_index(&self, kind: &Type) -> bool {
+    fn can_index(&self, kind: &TypeKind) -> bool {
         types::native(kind) != "json"
     }
 
@@ -180,13 +184,13 @@ impl TargetDialect for Dialect {
         Some(INDEX_LIMIT)
     }
 
-    fn can_refer(&self, child: &Type, parent: &Type) -> bool {
+    fn can_refer(&self, child: &TypeKind, parent: &TypeKind) -> bool {
         match (child, parent) {
-            (Type::Enum { .. }, _) | (_, Type::Enum { .. }) => child == parent,
-            (Type::Integer { .. }, Type::Decimal { .. } | Type::Float { .. }) => true,
+            (TypeKind::Enum { .. }, _) | (_, TypeKind::Enum { .. }) => child == parent,
+            (TypeKind::Integer { .. }, TypeKind::Decimal { .. } | TypeKind::Float { .. }) => true,
             (
-                Type::Text { .. } | Type::Other | Type::Mixed,
-                Type::Text { .. } | Type::Other | Type::Mixed,
+                TypeKind::Text { .. } | TypeKind::Other | TypeKind::Mixed,
+                TypeKind::Text { .. } | TypeKind::Other | TypeKind::Mixed,
             ) => true,
             _ => discriminant(child) == discriminant(parent),
         }

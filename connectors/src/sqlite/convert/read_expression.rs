@@ -7,7 +7,7 @@ use tables::{
     },
     rows::RowSyntax,
     sql::Cursor,
-    values::Type,
+    values::TypeKind,
 };
 
 use super::types;
@@ -23,7 +23,7 @@ impl SourceDialect for Dialect {
         self.0
     }
 
-    fn kind(&self, sql: &str) -> Type {
+    fn kind(&self, sql: &str) -> TypeKind {
         types::declared(unquoted(sql))
     }
 

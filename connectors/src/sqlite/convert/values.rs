@@ -6,7 +6,7 @@ use tables::{
     convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
     rows::{MalformedRow, RowSyntax, ValueKind},
     values::{
-        Decimal, LossKind, Type, Value,
+        Decimal, LossKind, TypeKind, Value,
         time::{is_infinite, split_era},
     },
 };
@@ -24,7 +24,7 @@ impl Converter for Values {
         &Reader
     }
 
-    fn declared_type(&self, column: &Column) -> Type {
+    fn declared_type(&self, column: &Column) -> TypeKind {
         types::declared(&column.native_type)
     }
 
@@ -32,7 +32,7 @@ impl Converter for Values {
         &self,
         syntax: RowSyntax,
         field: &'a [u8],
-        _: &Type,
+        _: &TypeKind,
         buffer: &'a mut Vec<u8>,
     ) -> Result<Value<'a>, MalformedRow> {
         read(syntax, field, buffer).ok_or(MalformedRow)
@@ -48,7 +48,7 @@ impl ValueWriter for Values {
         &Writer
     }
 
-    fn native_type(&self, kind: &Type) -> String {
+    fn native_type(&self, kind: &TypeKind) -> String {
         types::native(kind)
     }
 
@@ -70,7 +70,7 @@ impl ValueWriter for Values {
             .then_some((LossKind::NotANumber, Value::Text("NaN")))
     }
 
-    fn write(&self, value: Value<'_>, kind: &Type, out: &mut Vec<u8>) {
+    fn write(&self, value: Value<'_>, kind: &TypeKind, out: &mut Vec<u8>) {
         let Ok(()) = match value {
             Value::Null => return out.extend_from_slice(b"NULL"),
             Value::Boolean(truth) => return out.push(b'0' + u8::from(truth)),
@@ -78,7 +78,7 @@ impl ValueWriter for Values {
             Value::Float(float) => literal::put_real(out, float),
             Value::Binary(bytes) => literal::put_blob(out, bytes),
             Value::MalformedText(bytes) => literal::put_text(out, bytes, Encoding::Utf8),
-            Value::Decimal(text) if matches!(kind, Type::Decimal { is_long: false, .. }) => {
+            Value::Decimal(text) if matches!(kind, TypeKind::Decimal { is_long: false, .. }) => {
                 return write_number(text, out);
             }
             Value::Time(text) | Value::Timestamp(text) => return write_time(text, "", out),

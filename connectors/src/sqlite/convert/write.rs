@@ -8,7 +8,7 @@ use tables::{
         render::ExpressionDialect,
     },
     rows::{self, RowCodec, TableDescription, ValueKind},
-    values::{Type, Value},
+    values::{TypeKind, Value},
 };
 
 use super::{read::SEQUENCE_TABLE, types, write_expression::Dialect};
@@ -61,7 +61,7 @@ impl SchemaWriter for Writer {
 /// Returns the column that stands for the rowid: the only column of the primary key, if it is an integer.
 fn rowid_column(layout: &Layout<'_>, at: usize, table: &Table) -> Option<usize> {
     match layout.tables[at].primary.as_ref()?.key.columns[..] {
-        [only] if matches!(table.columns[only].kind, Type::Integer { .. }) => Some(only),
+        [only] if matches!(table.columns[only].kind, TypeKind::Integer { .. }) => Some(only),
         _ => None,
     }
 }
@@ -164,8 +164,8 @@ fn definition(placed: &PlacedColumn, column: &Column, key: &str) -> String {
     if let Some(expression) = &placed.generated {
         sql += &format!(" GENERATED ALWAYS AS ({expression}) STORED");
     }
-    if let Type::Enum { labels, .. } = &placed.kind {
-        let label = |label: &String| Dialect.constant(Value::Text(label), &Type::TEXT);
+    if let TypeKind::Enum { labels, .. } = &placed.kind {
+        let label = |label: &String| Dialect.constant(Value::Text(label), &TypeKind::TEXT);
         let labels = Vec::from_iter(labels.iter().filter_map(label)).join(", ");
         sql += &format!(" CHECK ({} IN ({labels}))", placed.quoted());
     }

@@ -10,7 +10,7 @@ use tables::{
         render::{ExpressionDialect, Typed, scale},
     },
     sql::literal,
-    values::{Type, Value},
+    values::{TypeKind, Value},
 };
 
 use super::{Values, read::is_internal, types};
@@ -23,7 +23,7 @@ pub(super) const RANDOM_UUID: &str = "(lower(hex(randomblob(4)) || '-' || hex(ra
 pub(super) struct Dialect;
 
 impl ExpressionDialect for Dialect {
-    fn constant(&self, value: Value<'_>, kind: &Type) -> Option<String> {
+    fn constant(&self, value: Value<'_>, kind: &TypeKind) -> Option<String> {
         if Values.replace(value, &mut String::new()).is_some() {
             return None;
         }
@@ -32,7 +32,7 @@ impl ExpressionDialect for Dialect {
             // A row has a line break as an expression, which no reader of a schema would take for a constant.
             Value::Text(text) if !text.contains('\0') => return Some(literal(text)),
             Value::Decimal(text)
-                if matches!(kind, Type::Decimal { is_long: false, .. }) && is_digits(text) =>
+                if matches!(kind, TypeKind::Decimal { is_long: false, .. }) && is_digits(text) =>
             {
                 return Some(text.to_owned());
             }
@@ -46,24 +46,23 @@ impl ExpressionDialect for Dialect {
     }
 
     /// Compares a long decimal, which is stored as text, as the nearest number.
-    fn operand(&self, column: String, kind: &Type) -> String {
+    fn operand(&self, column: String, kind: &TypeKind) -> String {
         match kind {
-            Type::Decimal { is_long: true, .. } => format!("CAST({column} AS NUMERIC)"),
+            TypeKind::Decimal { is_long: true, .. } => format!("CAST({column} AS NUMERIC)"),
             _ => column,
         }
     }
 
-    fn now(&self, clock: Clock, shift_s: i64, kind: &Type) -> Option<String> {
+    fn now(&self, clock: Clock, shift_s: i64, kind: &TypeKind) -> Option<String> {
         let (keyword, format) = match (clock, kind) {
-            (Clock::Timestamp, Type::TimestampTz) => (None, "%Y-%m-%d %H:%M:%S+00:00"),
-            (Clock::Timestamp, Type::Timestamp | Type::Text { .. }) => {
+            (Clock::Timestamp, TypeKind::TimestampTz) => (None, "%Y-%m-%d %H:%M:%S+00:00"),
+            (Clock::Timestamp, TypeKind::Timestamp | TypeKind::Text { .. }) => {
                 (Some("CURRENT_TIMESTAMP"), "%Y-%m-%d %H:%M:%S")
             }
-            (Clock::Timestamp | Clock::Date, Type::Date) | (Clock::Date, Type::Text { .. }) => {
-                (Some("CURRENT_DATE"), "%Y-%m-%d")
-            }
-            (Clock::Timestamp | Clock::Time, Type::Time) => (Some("CURRENT_TIME"), "%H:%M:%S"),
-            (Clock::Seconds, Type::Integer { .. }) => (None, "%s"),
+            (Clock::Timestamp | Clock::Date, TypeKind::Date)
+            | (Clock::Date, TypeKind::Text { .. }) => (Some("CURRENT_DATE"), "%Y-%m-%d"),
+            (Clock::Timestamp | Clock::Time, TypeKind::Time) => (Some("CURRENT_TIME"), "%H:%M:%S"),
+            (Clock::Seconds, TypeKind::Integer { .. }) => (None, "%s"),
             _ => return None,
         };
         match keyword.filter(|_| shift_s == 0) {
@@ -92,8 +91,8 @@ impl ExpressionDialect for Dialect {
         format!("{text} IS NULL OR json_valid({text})")
     }
 
-    fn random_uuid(&self, kind: &Type) -> Option<String> {
-        matches!(kind, Type::Uuid | Type::Text { .. }).then(|| RANDOM_UUID.to_owned())
+    fn random_uuid(&self, kind: &TypeKind) -> Option<String> {
+        matches!(kind, TypeKind::Uuid | TypeKind::Text { .. }).then(|| RANDOM_UUID.to_owned())
     }
 
     fn with_ascii_rules(&self, text: String) -> String {
@@ -123,9 +122,9 @@ impl ExpressionDialect for Dialect {
         )
     }
 
-    fn cast(&self, number: &str, kind: &Type) -> String {
+    fn cast(&self, number: &str, kind: &TypeKind) -> String {
         match kind {
-            Type::Integer { .. } => number.to_owned(),
+            TypeKind::Integer { .. } => number.to_owned(),
             _ => format!("CAST({number} AS {})", types::native(kind)),
         }
     }
@@ -152,19 +151,19 @@ impl TargetDialect for Dialect {
     }
 
     /// Refuses a result that the source would round or pad for its column.
-    fn generated(&self, declared: &Type, result: Typed) -> Option<Typed> {
+    fn generated(&self, declared: &TypeKind, result: Typed) -> Option<Typed> {
         let is_same = match (declared, &result.kind) {
-            (Type::Decimal { .. }, found) => scale(declared)
+            (TypeKind::Decimal { .. }, found) => scale(declared)
                 .zip(scale(found))
                 .is_some_and(|(own, found)| found <= own),
-            (Type::Float { bytes }, found) => *bytes == 8 && found.is_number(),
+            (TypeKind::Float { bytes }, found) => *bytes == 8 && found.is_number(),
             (_, found) => discriminant(declared) == discriminant(found),
         };
         let kind = declared.clone();
         is_same.then_some(Typed { kind, ..result })
     }
 
-    fn can_index(&self, _: &Type) -> bool {
+    fn can_index(&self, _: &TypeKind) -> bool {
         true
     }
 
@@ -172,7 +171,7 @@ impl TargetDialect for Dialect {
         None
     }
 
-    fn can_refer(&self, _: &Type, _: &Type) -> bool {
+    fn can_refer(&self, _: &TypeKind, _: &TypeKind) -> bool {
         true
     }
 }

@@ -3,7 +3,7 @@
 use super::{IndexLimit, Layout, NO_EQUIVALENT, PlacedIndex, PlacedKey};
 use crate::{
     convert::{Expression, Index, IndexTerm, LeftOut},
-    values::Type,
+    values::TypeKind,
 };
 
 const NOT_INDEXED: &str = "the target cannot index one of its columns";
@@ -111,8 +111,8 @@ impl Layout<'_> {
     /// Estimates the number of bytes of the longest value of a term.
     fn longest(&self, at: usize, term: &IndexTerm) -> usize {
         let value = (self.renderer(&self.tables[at].columns, false)).value(&term.expression);
-        let is_long =
-            value.is_some_and(|value| matches!(value.kind, Type::Text { .. } | Type::Binary));
+        let is_long = value
+            .is_some_and(|value| matches!(value.kind, TypeKind::Text { .. } | TypeKind::Binary));
         let columns = term.expression.columns().into_iter().filter(|_| is_long);
         columns
             .map(|column| self.schema.tables[at].columns[column].longest)

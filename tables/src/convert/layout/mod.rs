@@ -9,7 +9,7 @@ use super::{
     names::{NameRules, Names},
     render::{ExpressionDialect, Renderer, Typed},
 };
-use crate::values::Type;
+use crate::values::TypeKind;
 
 const NO_EQUIVALENT: &str = "its expression has no equivalent in the target";
 
@@ -26,15 +26,15 @@ pub trait TargetDialect: ExpressionDialect {
     }
 
     /// Returns the type and the expression of a generated column, or `None` if its values would change.
-    fn generated(&self, declared: &Type, result: Typed) -> Option<Typed>;
+    fn generated(&self, declared: &TypeKind, result: Typed) -> Option<Typed>;
 
-    fn can_index(&self, kind: &Type) -> bool;
+    fn can_index(&self, kind: &TypeKind) -> bool;
 
     /// Returns `None` if an index takes values of any length.
     fn index_limit(&self) -> Option<IndexLimit>;
 
     /// Returns true if a column of the first type can refer to one of the second.
-    fn can_refer(&self, child: &Type, parent: &Type) -> bool;
+    fn can_refer(&self, child: &TypeKind, parent: &TypeKind) -> bool;
 }
 
 /// Limit of a target for the values of one row in an index.
@@ -78,7 +78,7 @@ pub struct PlacedTable {
 pub struct PlacedColumn {
     pub name: String,
     quoted: String,
-    pub kind: Type,
+    pub kind: TypeKind,
     pub ignores_case: bool,
     pub default: Option<String>,
     pub generated: Option<String>,
@@ -212,18 +212,18 @@ impl<'a> Layout<'a> {
     }
 
     /// Returns `None` unless the target computes the values that the source has.
-    fn generated(&self, declared: &Type, result: Typed) -> Option<Typed> {
+    fn generated(&self, declared: &TypeKind, result: Typed) -> Option<Typed> {
         let found = result.kind.clone();
         let mut placed = self.dialect.generated(declared, result)?;
         match (declared, &found) {
             _ if !self.schema.rounds_generated => {}
-            (Type::Decimal { .. }, Type::Decimal { .. } | Type::Integer { .. }) => {
+            (TypeKind::Decimal { .. }, TypeKind::Decimal { .. } | TypeKind::Integer { .. }) => {
                 placed.kind = declared.clone()
             }
-            (Type::Integer { .. } | Type::Boolean, Type::Integer { .. })
-            | (Type::Text { .. }, Type::Text { .. }) => {}
-            (Type::Float { bytes: 8 }, _) if found.is_number() => {}
-            (Type::Boolean | Type::Date | Type::Uuid, _) if *declared == found => {}
+            (TypeKind::Integer { .. } | TypeKind::Boolean, TypeKind::Integer { .. })
+            | (TypeKind::Text { .. }, TypeKind::Text { .. }) => {}
+            (TypeKind::Float { bytes: 8 }, _) if found.is_number() => {}
+            (TypeKind::Boolean | TypeKind::Date | TypeKind::Uuid, _) if *declared == found => {}
             _ => return None,
         }
         Some(placed)

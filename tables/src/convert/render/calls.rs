@@ -3,7 +3,7 @@
 use super::{Renderer, Typed, decimal, join, scale, typed};
 use crate::{
     convert::{Constant, Expression, Function, Operator},
-    values::Type,
+    values::TypeKind,
 };
 
 impl Renderer<'_> {
@@ -30,16 +30,19 @@ impl Renderer<'_> {
             }
             (Function::Length, [value]) => {
                 let has_length =
-                    |value: &Typed| matches!(value.kind, Type::Text { .. } | Type::Binary);
-                (self.value(value).filter(has_length)?.sql, Type::BIGINT)
+                    |value: &Typed| matches!(value.kind, TypeKind::Text { .. } | TypeKind::Binary);
+                (self.value(value).filter(has_length)?.sql, TypeKind::BIGINT)
             }
             (Function::Lower | Function::Upper, [text])
                 if self.has_ascii_rules || !self.is_stored =>
             {
-                (self.dialect.with_ascii_rules(self.text(text)?), Type::TEXT)
+                (
+                    self.dialect.with_ascii_rules(self.text(text)?),
+                    TypeKind::TEXT,
+                )
             }
             (Function::Trim | Function::TrimStart | Function::TrimEnd, [_])
-            | (Function::Replace, [_, _, _]) => (texts()?.join(", "), Type::TEXT),
+            | (Function::Replace, [_, _, _]) => (texts()?.join(", "), TypeKind::TEXT),
             (Function::Substring, [text, limits @ ..]) if matches!(limits.len(), 1 | 2) => {
                 let mut inner = self.text(text)?;
                 for limit in limits {
@@ -50,10 +53,10 @@ impl Renderer<'_> {
                     };
                     inner = format!("{inner}, {limit}");
                 }
-                (inner, Type::TEXT)
+                (inner, TypeKind::TEXT)
             }
             (Function::IsJson, [value])
-                if self.value(value)?.kind == Type::Json && !self.is_stored =>
+                if self.value(value)?.kind == TypeKind::Json && !self.is_stored =>
             {
                 return self.constant(&Constant::Boolean(true));
             }
@@ -63,12 +66,12 @@ impl Renderer<'_> {
                     self.dialect.position_function(),
                     texts()?.join(", ")
                 );
-                return Some(typed(sql, Type::Integer { bytes: 4 }));
+                return Some(typed(sql, TypeKind::Integer { bytes: 4 }));
             }
             (Function::Round, [number, digits @ ..]) => return self.round(number, digits),
             (Function::Hex, [Expression::Call(Function::RandomBytes, len)]) => {
                 let sql = self.dialect.random_digits(small_number(len)?)?;
-                return Some(typed(sql, Type::TEXT));
+                return Some(typed(sql, TypeKind::TEXT));
             }
             _ => return None,
         };
@@ -133,11 +136,11 @@ fn small_number(arguments: &[Expression]) -> Option<u8> {
 }
 
 /// Returns the type of a result that is one of some values of [`Renderer::alike`].
-fn common_type(values: &[Typed]) -> Type {
+fn common_type(values: &[Typed]) -> TypeKind {
     let kinds = || values.iter().map(|value| &value.kind);
-    if kinds().any(|kind| matches!(kind, Type::Float { .. })) {
-        Type::DOUBLE
-    } else if kinds().any(|kind| matches!(kind, Type::Decimal { .. })) {
+    if kinds().any(|kind| matches!(kind, TypeKind::Float { .. })) {
+        TypeKind::DOUBLE
+    } else if kinds().any(|kind| matches!(kind, TypeKind::Decimal { .. })) {
         decimal(kinds().try_fold(0, |most, kind| Some(scale(kind)?.max(most))))
     } else {
         values[0].kind.clone()

@@ -5,7 +5,7 @@ use std::mem::discriminant;
 use super::Renderer;
 use crate::{
     convert::{Clock, Expression},
-    values::Type,
+    values::TypeKind,
 };
 
 /// Starts of the formats that have a date and a time.
@@ -16,7 +16,7 @@ impl Renderer<'_> {
     pub(in crate::convert) fn default(
         &self,
         expression: &Expression,
-        kind: &Type,
+        kind: &TypeKind,
     ) -> Option<String> {
         match expression {
             Expression::Constant(constant) => Some(self.constant_as(constant, kind)?.sql),
@@ -27,22 +27,22 @@ impl Renderer<'_> {
             Expression::RandomUuid => self.dialect.random_uuid(kind),
             _ => {
                 let value = self.value(expression)?;
-                let is_long = matches!(kind, Type::Decimal { is_long: true, .. });
+                let is_long = matches!(kind, TypeKind::Decimal { is_long: true, .. });
                 let fits = discriminant(kind) == discriminant(&value.kind)
-                    || kind.is_number() && matches!(value.kind, Type::Integer { .. })
+                    || kind.is_number() && matches!(value.kind, TypeKind::Integer { .. })
                     || matches!(
                         (kind, &value.kind),
-                        (Type::Float { .. }, Type::Decimal { .. })
+                        (TypeKind::Float { .. }, TypeKind::Decimal { .. })
                     );
                 (fits && !is_long).then(|| format!("({})", value.sql))
             }
         }
     }
 
-    fn moment(&self, shift_s: i64, format: Option<&str>, kind: &Type) -> Option<String> {
+    fn moment(&self, shift_s: i64, format: Option<&str>, kind: &TypeKind) -> Option<String> {
         let clock = match format {
             None => Clock::Timestamp,
-            Some(format) if matches!(kind, Type::Text { .. }) => {
+            Some(format) if matches!(kind, TypeKind::Text { .. }) => {
                 return self.dialect.formatted_now(format, shift_s);
             }
             Some("%Y-%m-%d") => Clock::Date,

@@ -2,7 +2,7 @@
 
 use crate::{
     convert::{Clock, Function, Wildcard, draft::quoted},
-    values::{Type, Value},
+    values::{TypeKind, Value},
 };
 
 /// Parts of expressions in which the SQL of targets differs. `None` means that the target has no equivalent.
@@ -31,13 +31,13 @@ pub trait ExpressionDialect {
     }
 
     /// Returns a value as the rows of a column of this type have it.
-    fn constant(&self, value: Value<'_>, kind: &Type) -> Option<String>;
+    fn constant(&self, value: Value<'_>, kind: &TypeKind) -> Option<String>;
 
     /// Returns a column in a form with which comparisons and arithmetic work.
-    fn operand(&self, column: String, kind: &Type) -> String;
+    fn operand(&self, column: String, kind: &TypeKind) -> String;
 
     /// Returns the default that gives a column of this type the present moment, plus some seconds.
-    fn now(&self, clock: Clock, shift_s: i64, kind: &Type) -> Option<String>;
+    fn now(&self, clock: Clock, shift_s: i64, kind: &TypeKind) -> Option<String>;
 
     /// Returns the default that gives a column of text such a moment, in a format of [`Expression::Moment`](super::Expression::Moment).
     fn formatted_now(&self, format: &str, shift_s: i64) -> Option<String>;
@@ -51,7 +51,7 @@ pub trait ExpressionDialect {
     /// Returns a whole check that accepts only JSON and NULL.
     fn json_check(&self, text: &str) -> String;
 
-    fn random_uuid(&self, kind: &Type) -> Option<String>;
+    fn random_uuid(&self, kind: &TypeKind) -> Option<String>;
 
     /// Returns a text for which order and case follow the rules of ASCII.
     fn with_ascii_rules(&self, text: String) -> String;
@@ -62,7 +62,7 @@ pub trait ExpressionDialect {
     fn like(&self, text: String, pattern: &[Wildcard], ignores_case: bool) -> String;
 
     /// Returns a number as an integer of 8 bytes, as a floating-point number or as text.
-    fn cast(&self, number: &str, kind: &Type) -> String;
+    fn cast(&self, number: &str, kind: &TypeKind) -> String;
 
     /// Returns the exact result of arithmetic on decimals, which has `scale` digits after its point.
     fn exact(&self, result: String, scale: Option<u16>) -> Option<String>;

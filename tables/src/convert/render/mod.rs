@@ -11,13 +11,13 @@ use std::mem::discriminant;
 
 pub use self::dialect::ExpressionDialect;
 use super::{Constant, Expression, Operator, Wildcard, layout::PlacedColumn};
-use crate::values::{CastBuffer, DecimalSize, Type, Value, cast};
+use crate::values::{CastBuffer, DecimalSize, TypeKind, Value, cast};
 
 /// SQL of an expression with the type of its result.
 #[derive(Clone, Debug)]
 pub struct Typed {
     pub sql: String,
-    pub kind: Type,
+    pub kind: TypeKind,
 }
 
 /// Writer for the expressions of one table.
@@ -43,14 +43,14 @@ impl Renderer<'_> {
     pub(super) fn condition(&self, expression: &Expression) -> Option<String> {
         let value = self.value(expression)?;
         match value.kind {
-            Type::Boolean => Some(value.sql),
-            Type::Integer { .. } => Some(format!("({} <> 0)", value.sql)),
+            TypeKind::Boolean => Some(value.sql),
+            TypeKind::Integer { .. } => Some(format!("({} <> 0)", value.sql)),
             _ => None,
         }
     }
 
     pub(super) fn value(&self, expression: &Expression) -> Option<Typed> {
-        let truth = |sql: String| Some(typed(format!("({sql})"), Type::Boolean));
+        let truth = |sql: String| Some(typed(format!("({sql})"), TypeKind::Boolean));
         match expression {
             Expression::Unknown
             | Expression::Now(_)
@@ -91,7 +91,7 @@ impl Renderer<'_> {
     fn constant(&self, constant: &Constant) -> Option<Typed> {
         let kind = match constant {
             Constant::Integer(integer) if *integer < 0 => {
-                return Some(typed(format!("({integer})"), Type::BIGINT));
+                return Some(typed(format!("({integer})"), TypeKind::BIGINT));
             }
             Constant::Decimal(text) => {
                 let digits = text.split_once('.').map_or(0, |(_, digits)| digits.len());
@@ -104,20 +104,22 @@ impl Renderer<'_> {
                 text.parse::<f64>().ok()?;
                 return Some(typed(format!("({text})"), decimal(scale)));
             }
-            Constant::Integer(_) => Type::BIGINT,
-            Constant::Boolean(_) => Type::Boolean,
-            Constant::Float(_) => Type::DOUBLE,
-            Constant::Text(_) => Type::TEXT,
-            Constant::Binary(_) => Type::Binary,
+            Constant::Integer(_) => TypeKind::BIGINT,
+            Constant::Boolean(_) => TypeKind::Boolean,
+            Constant::Float(_) => TypeKind::DOUBLE,
+            Constant::Text(_) => TypeKind::TEXT,
+            Constant::Binary(_) => TypeKind::Binary,
             _ => return None,
         };
         self.constant_as(constant, &kind)
     }
 
-    fn constant_as(&self, constant: &Constant, kind: &Type) -> Option<Typed> {
+    fn constant_as(&self, constant: &Constant, kind: &TypeKind) -> Option<Typed> {
         let value = match (constant.value(), kind) {
             (Value::Null, _) => return Some(typed("NULL".to_owned(), kind.clone())),
-            (Value::Boolean(truth), kind) if *kind != Type::Boolean => Value::Integer(truth.into()),
+            (Value::Boolean(truth), kind) if *kind != TypeKind::Boolean => {
+                Value::Integer(truth.into())
+            }
             (value, _) => value,
         };
         let mut buffer = CastBuffer::default();
@@ -135,22 +137,22 @@ impl Renderer<'_> {
         // A second call for this expression would take exponential time.
         let first = self.value(expressions[leader])?;
         let kind = match &first.kind {
-            Type::Text { .. } => Type::TEXT,
-            Type::Json | Type::Array(_) | Type::Other | Type::Mixed => return None,
+            TypeKind::Text { .. } => TypeKind::TEXT,
+            TypeKind::Json | TypeKind::Array(_) | TypeKind::Other | TypeKind::Mixed => return None,
             kind => kind.clone(),
         };
         let value = |(at, expression): (usize, &&Expression)| {
             let value = match expression {
                 _ if at == leader => first.clone(),
                 Expression::Constant(Constant::Float(float))
-                    if kind == (Type::Float { bytes: 4 })
+                    if kind == (TypeKind::Float { bytes: 4 })
                         && self.dialect.is_size_dependent(*float) =>
                 {
                     return None;
                 }
                 Expression::Constant(
                     Constant::Integer(_) | Constant::Decimal(_) | Constant::Float(_),
-                ) if kind != Type::Boolean => self.value(expression)?,
+                ) if kind != TypeKind::Boolean => self.value(expression)?,
                 Expression::Constant(constant) => {
                     let value = self.constant_as(constant, &kind)?;
                     typed(self.dialect.operand(value.sql, &kind), value.kind)
@@ -171,7 +173,7 @@ impl Renderer<'_> {
         let is_same = match values[0].kind {
             _ if !self.has_default_collations => is_empty_text || !has_collation,
             // Most of these collations also ignore spaces at the end.
-            Type::Text { .. } => !self.is_stored && (is_empty_text || !has_collation),
+            TypeKind::Text { .. } => !self.is_stored && (is_empty_text || !has_collation),
             _ => true,
         };
         is_same.then_some(values)
@@ -196,13 +198,13 @@ impl Renderer<'_> {
         let (sql, kind) = match operator {
             Operator::And | Operator::Or => {
                 let (left, right) = (self.condition(left)?, self.condition(right)?);
-                (format!("{left} {symbol} {right}"), Type::Boolean)
+                (format!("{left} {symbol} {right}"), TypeKind::Boolean)
             }
             Operator::Concatenate => {
-                let text = |side| Some(self.cast(self.value(side)?, &Type::TEXT)?.sql);
+                let text = |side| Some(self.cast(self.value(side)?, &TypeKind::TEXT)?.sql);
                 (
                     self.dialect.concatenate(&text(left)?, &text(right)?),
-                    Type::TEXT,
+                    TypeKind::TEXT,
                 )
             }
             Operator::Add
@@ -220,17 +222,17 @@ impl Renderer<'_> {
                     (Operator::Equal | Operator::NotEqual, _) => {
                         format!("{} {symbol} {}", left.sql, right.sql)
                     }
-                    (_, Type::Text { .. }) if self.has_ascii_rules => {
+                    (_, TypeKind::Text { .. }) if self.has_ascii_rules => {
                         format!(
                             "{} {symbol} {}",
                             self.dialect.with_ascii_rules(left.sql),
                             right.sql
                         )
                     }
-                    (_, Type::Text { .. } | Type::Enum { .. }) => return None,
+                    (_, TypeKind::Text { .. } | TypeKind::Enum { .. }) => return None,
                     _ => format!("{} {symbol} {}", left.sql, right.sql),
                 };
-                (sql, Type::Boolean)
+                (sql, TypeKind::Boolean)
             }
         };
         Some(typed(format!("({sql})"), kind))
@@ -238,12 +240,12 @@ impl Renderer<'_> {
 
     fn arithmetic(&self, operator: Operator, mut left: Typed, mut right: Typed) -> Option<Typed> {
         let kind = match (&left.kind, &right.kind, operator) {
-            (Type::Integer { .. }, Type::Integer { .. }, _) => Type::BIGINT,
+            (TypeKind::Integer { .. }, TypeKind::Integer { .. }, _) => TypeKind::BIGINT,
             (one, other, _) if !one.is_number() || !other.is_number() => return None,
-            (Type::Float { bytes: 4 }, ..)
-            | (_, Type::Float { bytes: 4 }, _)
+            (TypeKind::Float { bytes: 4 }, ..)
+            | (_, TypeKind::Float { bytes: 4 }, _)
             | (.., Operator::Remainder) => return None,
-            (Type::Float { .. }, ..) | (_, Type::Float { .. }, _) => Type::DOUBLE,
+            (TypeKind::Float { .. }, ..) | (_, TypeKind::Float { .. }, _) => TypeKind::DOUBLE,
             // Engines round quotients differently, and some store a whole decimal as an integer.
             (.., Operator::Divide) => return None,
             (one, other, _) => {
@@ -257,8 +259,8 @@ impl Renderer<'_> {
                 )
             }
         };
-        if matches!(left.kind, Type::Integer { bytes: ..8 }) {
-            left.sql = self.dialect.cast(&left.sql, &Type::BIGINT);
+        if matches!(left.kind, TypeKind::Integer { bytes: ..8 }) {
+            left.sql = self.dialect.cast(&left.sql, &TypeKind::BIGINT);
         }
         let is_constant = right.sql.parse::<u64>().is_ok_and(|divisor| divisor > 0);
         if matches!(operator, Operator::Divide | Operator::Remainder) && !is_constant {
@@ -266,44 +268,47 @@ impl Renderer<'_> {
             right.sql = format!("nullif({}, 0)", right.sql);
         }
         let symbol = match operator {
-            Operator::Divide if kind == Type::BIGINT => self.dialect.integer_division(),
+            Operator::Divide if kind == TypeKind::BIGINT => self.dialect.integer_division(),
             _ => operator.symbol(),
         };
         let mut sql = format!("({} {symbol} {})", left.sql, right.sql);
-        if matches!(kind, Type::Decimal { .. }) {
+        if matches!(kind, TypeKind::Decimal { .. }) {
             sql = self.dialect.exact(sql, scale(&kind))?;
         }
         Some(typed(sql, kind))
     }
 
     /// Returns a cast that changes no value.
-    fn cast(&self, value: Typed, kind: &Type) -> Option<Typed> {
+    fn cast(&self, value: Typed, kind: &TypeKind) -> Option<Typed> {
         match (&value.kind, kind) {
-            (Type::Text { .. }, Type::Text { len_max: None })
-            | (Type::Integer { .. }, Type::Integer { .. }) => Some(value),
-            (Type::Integer { .. }, Type::Decimal { size: None, .. }) => {
+            (TypeKind::Text { .. }, TypeKind::Text { len_max: None })
+            | (TypeKind::Integer { .. }, TypeKind::Integer { .. }) => Some(value),
+            (TypeKind::Integer { .. }, TypeKind::Decimal { size: None, .. }) => {
                 Some(typed(value.sql, decimal(Some(0))))
             }
-            (Type::Decimal { .. }, Type::Decimal { size: None, .. }) => Some(value),
-            (Type::Integer { .. } | Type::Enum { .. }, Type::Text { len_max: None })
-            | (Type::Integer { .. } | Type::Decimal { .. }, Type::Float { bytes: 8 }) => {
+            (TypeKind::Decimal { .. }, TypeKind::Decimal { size: None, .. }) => Some(value),
+            (
+                TypeKind::Integer { .. } | TypeKind::Enum { .. },
+                TypeKind::Text { len_max: None },
+            )
+            | (TypeKind::Integer { .. } | TypeKind::Decimal { .. }, TypeKind::Float { bytes: 8 }) => {
                 Some(typed(self.dialect.cast(&value.sql, kind), kind.clone()))
             }
-            (own, _) => (own == kind && *kind != Type::Other).then_some(value),
+            (own, _) => (own == kind && *kind != TypeKind::Other).then_some(value),
         }
     }
 
     fn text(&self, expression: &Expression) -> Option<String> {
         let value = self.value(expression)?;
-        matches!(value.kind, Type::Text { .. }).then_some(value.sql)
+        matches!(value.kind, TypeKind::Text { .. }).then_some(value.sql)
     }
 }
 
 /// Returns the number of digits after the point of an integer or a decimal, if it is known and the number is short.
-pub fn scale(kind: &Type) -> Option<u16> {
+pub fn scale(kind: &TypeKind) -> Option<u16> {
     match kind {
-        Type::Integer { .. } => Some(0),
-        Type::Decimal {
+        TypeKind::Integer { .. } => Some(0),
+        TypeKind::Decimal {
             size,
             is_long: false,
         } => size.map(|size| size.scale),
@@ -312,13 +317,13 @@ pub fn scale(kind: &Type) -> Option<u16> {
 }
 
 /// Returns the type of a computed decimal.
-fn decimal(scale: Option<u16>) -> Type {
-    Type::decimal(
-        scale.and_then(|scale| DecimalSize::new(Type::DOUBLE_DIGITS.into(), scale.into())),
+fn decimal(scale: Option<u16>) -> TypeKind {
+    TypeKind::decimal(
+        scale.and_then(|scale| DecimalSize::new(TypeKind::DOUBLE_DIGITS.into(), scale.into())),
     )
 }
 
-fn typed(sql: String, kind: Type) -> Typed {
+fn typed(sql: String, kind: TypeKind) -> Typed {
     Typed { sql, kind }
 }
 

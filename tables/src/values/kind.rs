@@ -1,10 +1,10 @@
-//! Types of columns.
+//! Kinds of types that all engines have.
 
 use std::fmt;
 
-/// Type of a column. Each names the variant of [`Value`](super::Value) that its values have.
+/// Kind of a type. Each names the variant of [`Value`](super::Value) that its values have.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Type {
+pub enum TypeKind {
     Boolean,
     /// A signed integer of 2, 4 or 8 bytes.
     Integer {
@@ -40,7 +40,7 @@ pub enum Type {
         labels: Vec<String>,
     },
     /// An array of any dimension. The values are JSON.
-    Array(Box<Type>),
+    Array(Box<TypeKind>),
     /// A type that only its engine knows. The values are the text that the engine writes for them.
     Other,
     /// No declared type: the values can be of any kind, until a survey has found their type.
@@ -56,7 +56,7 @@ pub struct DecimalSize {
     pub scale: u16,
 }
 
-impl Type {
+impl TypeKind {
     pub const BIGINT: Self = Self::Integer { bytes: 8 };
     pub const DOUBLE: Self = Self::Float { bytes: 8 };
     pub const TEXT: Self = Self::Text { len_max: None };
@@ -102,7 +102,7 @@ impl DecimalSize {
     }
 }
 
-impl fmt::Display for Type {
+impl fmt::Display for TypeKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Boolean => "boolean",
