@@ -4,7 +4,7 @@ use snapshot::source::SourceError;
 use tables::{
     convert::{Check, LeftOut, Schema, Table},
     rows::{Input, RowCodec},
-    values::LossKind,
+    values::{LossKind, Type},
 };
 
 use super::{
@@ -53,13 +53,13 @@ fn failures(
     };
     let stream = &scanner.description.tables[part.table];
     let positions = Vec::from_iter(columns.iter().map(|column| part.positions[*column]));
-    let declared = positions.iter().map(|at| &stream.columns[*at].native_type);
-    let kinds = Vec::from_iter(declared.map(|sql| syntax.column_type(sql, sql, &[])));
-    let inputs = Vec::from_iter(columns.iter().zip(&kinds).map(|(column, kind)| Input {
-        name: &table.columns[*column].name,
-        kind,
+    let kinds = Vec::from_iter(columns.iter().zip(&positions).map(|(column, at)| Type {
         ignores_case: table.columns[*column].ignores_case,
-        ignores_padding: false,
+        ..syntax.column_type(&stream.columns[*at])
+    }));
+    let inputs = Vec::from_iter(columns.iter().zip(&kinds).map(|(column, domain)| Input {
+        name: &table.columns[*column].name,
+        domain,
     }));
     let evaluator = syntax.evaluator();
     let Ok(query) = evaluator.compile(&table.source_name, &condition, &inputs) else {

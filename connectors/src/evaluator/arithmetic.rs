@@ -2,8 +2,9 @@
 
 use jiff::Span;
 use tables::{
-    rows::{ColumnType, Input},
+    rows::Input,
     sql::{Cursor, Token, TokenKind},
+    values::TypeKind,
 };
 
 /// Words that can come before a parenthesis, but name no function.
@@ -14,18 +15,15 @@ pub(crate) fn computable(expression: &[Token], inputs: &[Input<'_>]) -> Option<V
     let expression = with_interval_calls(expression);
     // As text, these values have another order, and no arithmetic.
     let is_ordered = |token: &Token| {
-        inputs.iter().any(|Input { name, kind, .. }| {
+        inputs.iter().any(|Input { name, domain }| {
             token.names(name)
                 && matches!(
-                    kind,
-                    ColumnType::Enum { .. }
-                        | ColumnType::IpAddress
-                        | ColumnType::Other
-                        | ColumnType::Array
+                    domain.kind,
+                    TypeKind::Enum { .. } | TypeKind::Time | TypeKind::Other | TypeKind::Array(_)
                 )
         })
     };
-    let has_date = inputs.iter().any(|input| *input.kind == ColumnType::Date);
+    let has_date = inputs.iter().any(|input| input.domain.is_date());
     let computes = expression
         .iter()
         .any(|token| token.is("+") || token.is("-"));

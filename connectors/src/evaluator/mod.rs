@@ -9,8 +9,9 @@ use rusqlite::{
     types::{ToSqlOutput, Value as SqlValue},
 };
 use tables::{
-    rows::{ColumnType, Evaluator, Input, Value, ValueKind},
+    rows::{Evaluator, Input, Value, ValueKind},
     sql::{Token, TokenKind},
+    values::{Type, TypeKind},
 };
 
 /// Maximum size in bytes of a value that a condition reads or computes.
@@ -38,11 +39,12 @@ impl InMemory {
         }
     }
 
-    fn parameter<'v>(&self, value: &'v Value<'v>, kind: &ColumnType) -> ToSqlOutput<'v> {
+    fn parameter<'v>(&self, value: &'v Value<'v>, domain: &Type) -> ToSqlOutput<'v> {
         let text = &*value.text;
-        let converted = if *kind == ColumnType::Boolean {
+        // A truth value with a range is a small integer.
+        let converted = if domain.kind == TypeKind::Boolean && domain.range().is_none() {
             Some(SqlValue::from(["t", "true", "1"].contains(&text)))
-        } else if value.kind == ValueKind::Binary || *kind == ColumnType::Binary {
+        } else if value.kind == ValueKind::Binary || domain.kind == TypeKind::Binary {
             text.strip_prefix("\\x")
                 .and_then(|digits| {
                     data_encoding::HEXLOWER_PERMISSIVE
@@ -91,7 +93,7 @@ impl Evaluator for InMemory {
     fn evaluate<'v>(
         &self,
         query: &str,
-        values: &mut dyn Iterator<Item = (Option<&'v Value<'v>>, &ColumnType)>,
+        values: &mut dyn Iterator<Item = (Option<&'v Value<'v>>, &Type)>,
     ) -> Result<Option<bool>, String> {
         let parameters = values.map(|(value, kind)| {
             value.map_or(ToSqlOutput::Owned(SqlValue::Null), |value| {
@@ -112,14 +114,14 @@ fn quote(name: &str) -> String {
 
 /// Returns the SQL that gives a parameter the name, the type and the collation of a column.
 fn input(column: &Input<'_>) -> String {
-    let parameter = match column.kind {
-        ColumnType::Integer { .. } => "CAST(? AS NUMERIC)",
-        ColumnType::Decimal { .. } => "CAST(? AS REAL)",
-        ColumnType::Text if column.ignores_padding => "CAST(rtrim(?) AS TEXT)",
-        ColumnType::Text => "CAST(? AS TEXT)",
+    let parameter = match column.domain.kind {
+        TypeKind::Integer { .. } => "CAST(? AS NUMERIC)",
+        TypeKind::Decimal { .. } | TypeKind::Float { .. } => "CAST(? AS REAL)",
+        TypeKind::Text { .. } if column.domain.ignores_padding => "CAST(rtrim(?) AS TEXT)",
+        TypeKind::Text { .. } => "CAST(? AS TEXT)",
         _ => "?",
     };
-    let collation = if column.ignores_case {
+    let collation = if column.domain.ignores_case {
         "NOCASE"
     } else {
         "BINARY"

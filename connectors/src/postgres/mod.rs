@@ -20,6 +20,7 @@ pub(crate) mod script;
 mod session;
 pub mod source;
 pub(crate) mod syntax;
+mod types;
 
 pub(crate) use connector::Postgres;
 

@@ -16,6 +16,7 @@ pub mod script;
 pub mod source;
 pub(crate) mod syntax;
 pub mod table;
+mod types;
 
 use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path, time::Duration};
 

@@ -1,12 +1,11 @@
 //! Applies `shuffle` and `command`, which need the values of many rows at once.
 
-use tables::rows::Value;
+use tables::{rows::Value, values::Type};
 
 use super::{batch::Batch, mask::Masker};
 use crate::{
     PrivacyError, Problem,
     input::Row,
-    schema::Domain,
     sort::{keyed_hash, random_key},
     transform::{Command, Rule, Transformer},
 };
@@ -90,7 +89,7 @@ impl Masker<'_> {
 /// Replaces a value, or each of its elements, unless `keep-empty` spares it.
 fn map_parts(
     rule: &Rule,
-    domain: &Domain,
+    domain: &Type,
     value: Option<Value<'_>>,
     change: &mut dyn FnMut(Option<Value<'static>>) -> Option<Value<'static>>,
 ) -> Result<Option<Value<'static>>, Problem> {

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::values::Type;
+
 use super::{
     named,
     when::{self, Branch},
@@ -12,7 +14,7 @@ use crate::{
     input::Row,
     map::{Reference, ResolvedMap, Role, has_values},
     rules::Rules,
-    schema::{Domain, Schema, Table},
+    schema::{Schema, Table},
     transform::{JsonRules, Rule, Transformer},
 };
 
@@ -29,7 +31,7 @@ pub(crate) struct ColumnRules {
     /// Rules of references, for rows with certain values in other columns.
     cases: Vec<(Vec<(usize, String)>, Rule)>,
     /// Type of the key that the column is or refers to. Values that this type considers equal get the same pseudonym.
-    pub(super) key: Option<Box<Domain>>,
+    pub(super) key: Option<Box<Type>>,
     pub(super) is_inherited: bool,
 }
 

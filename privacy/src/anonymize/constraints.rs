@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use tables::{
     rows::Value,
     schema::{Constraint, ConstraintKind, Fragment, Usage},
+    values::{Type, TypeKind},
 };
 
 use super::{
@@ -14,7 +15,7 @@ use super::{
 };
 use crate::{
     Problem,
-    schema::{ColumnType, Condition, Domain, Evaluator, Schema, Table},
+    schema::{Condition, Evaluator, Schema, Table},
     transform::{Context, Keys, Transformer},
 };
 
@@ -206,7 +207,7 @@ impl RuledTable<'_> {
         let domain = &self.table.columns[column].domain;
         self.columns[column].transformers().any(|transformer| {
             let is_json =
-                domain.kind == ColumnType::Json || matches!(transformer, Transformer::Json(_));
+                domain.kind == TypeKind::Json || matches!(transformer, Transformer::Json(_));
             let keeps_length = matches!(
                 transformer,
                 Transformer::Permute { .. }
@@ -245,7 +246,7 @@ impl RuledTable<'_> {
         if let Owner::ElementType(column) = owner
             && let Some(element) = &self.table.columns[column].domain.element
         {
-            table.to_mut().columns[column].domain = Domain::clone(element);
+            table.to_mut().columns[column].domain = Type::clone(element);
         }
         let condition = Condition::new(self.schema, &table, expression, value);
         let condition = condition.map_err(|reason| {
@@ -286,7 +287,7 @@ impl RuledTable<'_> {
         let mut row = vec![None; self.columns.len()];
         for trial in 0..TRIALS {
             for (position, &(column, transformer, domain)) in tried.iter().enumerate() {
-                let text = if domain.kind == ColumnType::Uuid {
+                let text = if domain.kind == TypeKind::Uuid {
                     format!("{trial:08}-0000-0000-0000-{position:012}")
                 } else {
                     format!("{trial} {position}")

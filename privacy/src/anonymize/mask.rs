@@ -1,7 +1,10 @@
 //! Applies the rules to batches of rows, tests the new rows, and searches them for identifiers.
 
 use snapshot::progress::Progress;
-use tables::rows::{RowSyntax, Value, ValueKind};
+use tables::{
+    rows::{RowSyntax, Value, ValueKind},
+    values::{Type, TypeKind, is_uuid},
+};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
@@ -16,7 +19,7 @@ use crate::{
     PrivacyError, Problem, detect,
     input::Row,
     leak::{Filter, Place, Searcher, Suspect},
-    schema::{ColumnType, Domain, Evaluator, Table, is_uuid},
+    schema::{Evaluator, Table, kind_of, refusal},
     transform::{Context, Keys, Rule, Transformer},
 };
 
@@ -235,7 +238,7 @@ impl Masker<'_> {
         row: Row<'r>,
         column: usize,
         rule: &Rule,
-        domain: &Domain,
+        domain: &Type,
         task: &mut Task<'_>,
     ) -> Result<Option<Value<'r>>, PrivacyError> {
         let context = Context {
@@ -254,13 +257,13 @@ impl Masker<'_> {
         };
         // SQLite accepts NULL in some primary keys, and a text such as `16/05/1984` in any column.
         if (!transformer.keeps_type() || value.as_ref().is_some_and(|new| domain.lacks(&new.text)))
-            && let Some(reason) = domain.refusal(value.as_ref())
+            && let Some(reason) = refusal(domain, value.as_ref())
             && let old = row.value(column)?
             && (value.is_some() || old.is_some())
             && !old.as_ref().is_some_and(|old| rule.spares(old, domain))
             && !(transformer.reads_spellings()
                 && !domain.is_strict
-                && domain.refusal(old.as_ref()).is_some())
+                && refusal(domain, old.as_ref()).is_some())
         {
             let hint = match domain.element {
                 Some(_) => "add `by-element = true` to the rule",
@@ -279,7 +282,7 @@ impl Masker<'_> {
             .as_mut()
             .filter(|_| domain.details.is_some() && !domain.is_text())
         {
-            value.kind = domain.kind_of(&value.text);
+            value.kind = kind_of(domain, &value.text);
         }
         Ok(value)
     }
@@ -306,11 +309,11 @@ impl Masker<'_> {
         let (transformer, domain) = (&rule.transformer, &self.plan.copy.columns[position].domain);
         let value = self.new_value(row, column, rule, domain, task)?;
         match (&domain.kind, &value) {
-            (ColumnType::Enum { .. }, Some(value)) if self.plan.relabelled.contains(&column) => {
+            (TypeKind::Enum { .. }, Some(value)) if self.plan.relabelled.contains(&column) => {
                 let label = numbered_value(&value.text, domain);
                 codec.write_value(position, label.map(Value::text).as_ref(), out);
             }
-            (ColumnType::Array, Some(value)) if self.plan.relabelled.contains(&column) => {
+            (TypeKind::Array(_), Some(value)) if self.plan.relabelled.contains(&column) => {
                 let new = numbered_array(&value.text, domain.innermost().labels());
                 codec.write_value(position, new.map(Value::text).as_ref(), out);
             }

@@ -2,7 +2,12 @@
 
 use std::{collections::BTreeSet, io::Read};
 
-use tables::{database::Scan, rows::RowSyntax, schema::Statement};
+use tables::{
+    database::Scan,
+    rows::RowSyntax,
+    schema::Statement,
+    values::{Type, TypeKind},
+};
 
 use super::{
     batch::{self, Batch},
@@ -14,7 +19,7 @@ use crate::{
     input::{Input, Row},
     json::{Json, Step},
     leak::{Collector, Filter, Ignored, LeakCheck, Place, Searcher},
-    schema::{Array, ColumnType, Domain, Schema, Table, hstore},
+    schema::{Array, Schema, Table, hstore},
     transform::{JsonRules, Keys, Rule, Transformer},
 };
 
@@ -24,16 +29,20 @@ const WINDOW_LEN: u64 = 256 << 10;
 const OVERLAP_LEN: usize = 1 << 10;
 
 /// Returns false for types whose values are too short, or are labels in the schema.
-pub(super) fn can_hold_identifiers(domain: &Domain) -> bool {
+pub(super) fn can_hold_identifiers(domain: &Type) -> bool {
     !domain.is_strict
         || !matches!(
             domain.kind,
-            ColumnType::Boolean | ColumnType::Date | ColumnType::Enum { .. }
+            TypeKind::Boolean
+                | TypeKind::Date
+                | TypeKind::Timestamp
+                | TypeKind::TimestampTz
+                | TypeKind::Enum { .. }
         )
 }
 
 /// Passes the identifiers in the original value of a column to `visit`.
-fn hidden_in_column(rule: &Rule, domain: &Domain, text: &str, visit: &mut dyn FnMut(&str)) {
+fn hidden_in_column(rule: &Rule, domain: &Type, text: &str, visit: &mut dyn FnMut(&str)) {
     // The elements of an array that is removed as a whole are identifiers only on request, like the values in JSON.
     if rule.identifier != Some(true) || domain.element.is_none() {
         hidden_parts(rule, text, true, visit);

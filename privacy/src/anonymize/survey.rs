@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::values::{Type, TypeKind};
+
 use super::{
     columns::{ColumnId, ColumnRules},
     when,
@@ -10,7 +12,7 @@ use crate::{
     PrivacyError,
     input::Input,
     map::{ResolvedMap, Role},
-    schema::{ColumnType, Domain, Schema},
+    schema::Schema,
     transform::Transformer,
 };
 
@@ -102,11 +104,11 @@ fn learners(
 }
 
 /// Returns false if the rule reads no dates or numbers, or if the engine has only one way to write them.
-fn has_spellings(transformer: &Transformer, domain: &Domain) -> bool {
+fn has_spellings(transformer: &Transformer, domain: &Type) -> bool {
     transformer.reads_spellings()
         && match domain.kind {
             _ if !domain.is_strict => true,
-            ColumnType::Integer { .. } => matches!(transformer, Transformer::ShiftDate(_)),
-            _ => domain.is_text() || domain.kind == ColumnType::Json,
+            TypeKind::Integer { .. } => matches!(transformer, Transformer::ShiftDate(_)),
+            _ => domain.is_text() || domain.kind == TypeKind::Json,
         }
 }

@@ -5,7 +5,7 @@ use std::{cell::RefCell, collections::BTreeMap};
 use tables::{
     rows::{RowSyntax, Value},
     schema::Fragment,
-    values::truth,
+    values::{Type, TypeKind, truth},
 };
 
 use super::columns::ColumnRules;
@@ -14,7 +14,7 @@ use crate::{
     input::{Input, Row},
     map::Role,
     model::names::short_name,
-    schema::{ColumnType, Condition, Domain, Evaluator, Schema, Table},
+    schema::{Condition, Evaluator, Schema, Table, refusal},
     toml_file::Scalar,
     transform::{Criterion, Rule},
 };
@@ -198,18 +198,22 @@ impl Test {
 
 impl Wanted {
     /// Returns `None` if no row can have the value. Such a mistake would leave rows unmasked.
-    fn new(value: &Scalar, domain: &Domain) -> Option<Self> {
+    fn new(value: &Scalar, domain: &Type) -> Option<Self> {
         let text = value.to_string();
-        if matches!(value, Scalar::Boolean(_)) || domain.kind == ColumnType::Boolean {
+        if matches!(value, Scalar::Boolean(_)) || domain.kind == TypeKind::Boolean {
             return truth(&text).map(Self::Truth);
         }
         let is_checked = domain.is_strict
             && (domain.is_number()
                 || matches!(
                     domain.kind,
-                    ColumnType::Enum { .. } | ColumnType::Uuid | ColumnType::Date
+                    TypeKind::Enum { .. }
+                        | TypeKind::Uuid
+                        | TypeKind::Date
+                        | TypeKind::Timestamp
+                        | TypeKind::TimestampTz
                 ));
-        (!is_checked || domain.refusal(Some(&Value::text(&text))).is_none())
+        (!is_checked || refusal(domain, Some(&Value::text(&text))).is_none())
             .then(|| Self::Text(domain.canonical(&text).into_owned()))
     }
 }

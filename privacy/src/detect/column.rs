@@ -5,6 +5,8 @@ use std::{
     fmt,
 };
 
+use tables::values::{Type, TypeKind, is_uuid};
+
 use super::{
     Kind,
     column_name::{ColumnName, has_word},
@@ -12,12 +14,9 @@ use super::{
     personal_names::{is_first_name, is_full_name, is_last_name},
     written_year,
 };
-use crate::{
-    schema::{ColumnType, Domain, is_uuid},
-    spelling::{
-        Number, WrittenDate,
-        letters::{fold, typed},
-    },
+use crate::spelling::{
+    Number, WrittenDate,
+    letters::{fold, typed},
 };
 
 /// Number of values that are compared with the numbering plans of countries, which is slow.
@@ -120,7 +119,7 @@ pub(crate) type Finding = (Category, String);
 /// Values of a column other than NULL and blank text.
 struct Sample<'a>(Vec<&'a str>);
 
-pub(crate) fn classify(name: &str, domain: &Domain, values: &[String]) -> Finding {
+pub(crate) fn classify(name: &str, domain: &Type, values: &[String]) -> Finding {
     let values: Vec<String> = values
         .iter()
         .map(|value| value.trim().chars().map(typed).collect())
@@ -146,7 +145,7 @@ pub(crate) fn classify(name: &str, domain: &Domain, values: &[String]) -> Findin
         {
             false
         }
-        _ if domain.kind == ColumnType::Date => false,
+        _ if domain.is_date() => false,
         Category::Structured(Kind::Email)
         | Category::FreeText
         | Category::Name
@@ -155,16 +154,18 @@ pub(crate) fn classify(name: &str, domain: &Domain, values: &[String]) -> Findin
     });
     let by_name = sample.by_name_and_form(&name, by_name);
     match &domain.kind {
-        ColumnType::IpAddress => by_type(Category::Structured(Kind::IpAddress)),
-        ColumnType::Boolean | ColumnType::Enum { .. } => by_name
+        _ if domain.is_ip_address() => by_type(Category::Structured(Kind::IpAddress)),
+        TypeKind::Boolean | TypeKind::Enum { .. } => by_name
             .filter(|(category, _)| matches!(category, Category::Attribute | Category::Sensitive))
             .unwrap_or(by_type(Category::Harmless)),
-        ColumnType::Uuid => by_name
+        TypeKind::Uuid => by_name
             .filter(|(category, _)| *category == Category::Secret)
             .unwrap_or(by_type(Category::Harmless)),
-        ColumnType::Binary | ColumnType::Array | ColumnType::Other | ColumnType::Json => {
-            by_type(Category::Unknown)
-        }
+        TypeKind::Binary
+        | TypeKind::Array(_)
+        | TypeKind::Other
+        | TypeKind::Time
+        | TypeKind::Json => by_type(Category::Unknown),
         _ => sample
             .by_checksum()
             .or(by_name)
@@ -277,7 +278,7 @@ impl Sample<'_> {
         })
     }
 
-    fn by_form(&self, domain: &Domain) -> Option<Finding> {
+    fn by_form(&self, domain: &Type) -> Option<Finding> {
         let digits = |value: &str| value.bytes().filter(u8::is_ascii_digit).count();
         let this_year = 1970 + snapshot::clock::today() / 365;
         let year_of = |value: &str| written_year(value, this_year);

@@ -1,9 +1,10 @@
 //! Rules that suit each category of data.
 
+use tables::values::{Purpose, Type, TypeKind};
+
 use super::{render::quoted, values::Values};
 use crate::{
     detect::{Kind, column::Category, form::Form},
-    schema::{ColumnType, Domain},
     spelling::Style,
 };
 
@@ -61,7 +62,7 @@ impl Candidate {
 }
 
 /// Returns the rules that leave a usable value, with the most useful one first.
-pub(super) fn substitutes(category: Category, domain: &Domain, values: &Values) -> Vec<Candidate> {
+pub(super) fn substitutes(category: Category, domain: &Type, values: &Values) -> Vec<Candidate> {
     let rule = Candidate::new;
     let fake = |kind| {
         vec![
@@ -71,8 +72,8 @@ pub(super) fn substitutes(category: Category, domain: &Domain, values: &Values) 
     };
     let permuted = || ["", ", first = 2", ", first = 4"].map(|kept| rule("permute", kept));
     let mut rules = match category {
-        _ if domain.is_tsvector() => return vec![rule("rebuild", "")],
-        _ if domain.kind == ColumnType::Other => return Vec::new(),
+        _ if domain.is_search_vector() => return vec![rule("rebuild", "")],
+        _ if domain.is_opaque() => return Vec::new(),
         Category::Structured(Kind::Email) => vec![Candidate::fake("email"), rule("permute", "")],
         Category::Structured(Kind::IpAddress) => vec![Candidate::replace("192.0.2.1")],
         Category::Structured(_) | Category::Code => permuted().into(),
@@ -102,10 +103,10 @@ pub(super) fn substitutes(category: Category, domain: &Domain, values: &Values) 
         Category::Secret if placeholder(values) == Some(URL) => vec![Candidate::replace(URL)],
         _ => Vec::new(),
     };
-    if domain.is_text() || matches!(domain.kind, ColumnType::Uuid | ColumnType::Binary) {
+    if domain.is_text() || matches!(domain.kind, TypeKind::Uuid | TypeKind::Binary) {
         rules.push(rule("hash", ""));
     }
-    if let Some(len) = domain.len_max.filter(|len| (1..32).contains(len)) {
+    if let Some(len) = domain.len_max().filter(|len| (1..32).contains(len)) {
         rules.retain(|rule| rule.name != "hash");
         rules.push(rule("hash", &format!(", length = {len}")));
     }
@@ -123,10 +124,10 @@ pub(super) fn substitutes(category: Category, domain: &Domain, values: &Values) 
 }
 
 /// Returns the rules that leave no information, for columns that no substitute fits.
-pub(super) fn removals(domain: &Domain) -> Vec<Candidate> {
+pub(super) fn removals(domain: &Type) -> Vec<Candidate> {
     let null = (!domain.is_required).then(|| Candidate::new("null", ""));
-    let neutral = match domain.sql.as_str() {
-        "xml" => Some("<removed/>"),
+    let neutral = match domain.purpose {
+        Some(Purpose::Xml) => Some("<removed/>"),
         _ => domain.neutral_value(),
     };
     null.into_iter()
@@ -152,7 +153,7 @@ pub(super) fn in_json(category: Category, values: &Values, is_mixed: bool) -> Ca
         | Category::Structured(Kind::Email)
             if values.unquoted == 0 && !has_plain =>
         {
-            return substitutes(category, &Domain::default(), values).swap_remove(0);
+            return substitutes(category, &Type::default(), values).swap_remove(0);
         }
         _ if is_vague && has_plain => return hash.with(", keep-numbers = true"),
         _ if is_mixed => return hash,

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tables::values::{Type, TypeKind};
+
 use super::{
     candidates::{Candidate, removals, substitutes},
     in_json::JsonDraft,
@@ -13,10 +15,7 @@ use super::{
     verdict::{Facts, Verdict},
     words,
 };
-use crate::{
-    detect::{column::Category, form::Form},
-    schema::{ColumnType, Domain},
-};
+use crate::detect::{column::Category, form::Form};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
@@ -49,7 +48,7 @@ impl Choice {
     /// Also returns the identifiers of other columns that are harmless in this one. `leaks` is as in the result.
     pub(super) fn new(
         facts: &Facts<'_>,
-        column: &Domain,
+        column: &Type,
         profile: &ColumnProfile,
         leaks: u8,
     ) -> (Self, Vec<Hit>) {
@@ -61,8 +60,8 @@ impl Choice {
             .map(|settings| (&settings.key_column, settings.harmless_keys()))
             .filter(|(_, keys)| !keys.is_empty())
             .map(|(column, keys)| spare(column, &keys));
-        let is_json = facts.domain.kind == ColumnType::Json
-            || column.is_hstore()
+        let is_json = facts.domain.kind == TypeKind::Json
+            || column.is_map()
             || content.documents > content.values.count
             || (content.documents > 0 && !matches!(verdict.kept, Kept::Nothing { .. }))
             || (content.documents * 10 > content.values.count
@@ -118,7 +117,7 @@ impl Choice {
         is_new
     }
 
-    fn use_json(&mut self, json: JsonDraft, column: &Domain) {
+    fn use_json(&mut self, json: JsonDraft, column: &Type) {
         let keep = Step::Rule(Candidate::keep());
         self.steps = match (json.is_fixed, json.is_harmless) {
             (true, true) => vec![keep],
@@ -130,7 +129,7 @@ impl Choice {
             return;
         }
         self.steps.push(Step::Loosen);
-        let empty = Candidate::replace(if column.is_hstore() { "" } else { json.empty });
+        let empty = Candidate::replace(if column.is_map() { "" } else { json.empty });
         let hash = column.is_text().then(|| Candidate::new("hash", ""));
         let last_resorts = [empty].into_iter().chain(removals(column)).chain(hash);
         self.steps.extend(last_resorts.map(Step::Rule));
@@ -222,7 +221,7 @@ impl Choice {
     }
 
     /// Gives up the present rule, which leaves identifiers in the copy. Returns false if there is no other one.
-    pub(super) fn hide(&mut self, column: &Domain) -> bool {
+    pub(super) fn hide(&mut self, column: &Type) -> bool {
         if self.is_kept() {
             let element = column.element.as_deref().unwrap_or(column);
             self.steps = hiding_steps(Category::Unknown, element, &Values::default(), false);
@@ -263,7 +262,7 @@ fn spare(column: &str, values: &[String]) -> String {
 fn steps(
     verdict: &Verdict,
     facts: &Facts<'_>,
-    column: &Domain,
+    column: &Type,
     values: &Values,
     may_redact: bool,
 ) -> Vec<Step> {
@@ -299,7 +298,7 @@ fn steps(
     rules.chain(hiding(Category::Unknown, false)).collect()
 }
 
-fn hiding_steps(category: Category, domain: &Domain, values: &Values, may_keep: bool) -> Vec<Step> {
+fn hiding_steps(category: Category, domain: &Type, values: &Values, may_keep: bool) -> Vec<Step> {
     let step = |rule: Candidate| {
         Step::Rule(if domain.is_text() {
             rule.keeping_empty()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tables::schema::ConstraintKind;
+use tables::{schema::ConstraintKind, values::TypeKind};
 
 use super::{
     standing::Standing,
@@ -13,7 +13,7 @@ use super::{
 use crate::{
     detect::{Kind, column::Category, column_name::ColumnName, form::Form},
     model::{Model, Reasoned, SecretKind, TableKind, names, secrets},
-    schema::{ColumnType, Schema, Table},
+    schema::{Schema, Table},
 };
 
 pub(super) struct TableFacts<'a> {
@@ -133,7 +133,7 @@ fn rows(schema: &Schema, model: &Model<'_>, table: &Table) -> Rows {
     };
     let has_column = |test: &dyn Fn(&str) -> bool| {
         let mut columns = table.columns.iter();
-        columns.any(|column| column.domain.kind != ColumnType::Boolean && test(&column.name))
+        columns.any(|column| column.domain.kind != TypeKind::Boolean && test(&column.name))
     };
     let is_personal = |name: &str| {
         matches!(

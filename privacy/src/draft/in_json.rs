@@ -1,5 +1,7 @@
 //! Proposes a rule for each place in the JSON of a column. The copy keeps all members and elements, unless a name is personal.
 
+use tables::values::{Type, TypeKind};
+
 use super::{
     candidates::{Candidate, in_json},
     document::{Content, Document, Place},
@@ -13,7 +15,6 @@ use super::{
 use crate::{
     detect::{column::Category, form::Form},
     model::{Reasoned, names},
-    schema::{ColumnType, Domain},
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,7 +87,7 @@ impl Writer<'_> {
             .values
             .with(|form| !matches!(form, Form::Truth | Form::Number))
             > 0;
-        if facts.domain.kind == ColumnType::Json || !has_text {
+        if facts.domain.kind == TypeKind::Json || !has_text {
             let empty = Candidate::replace("{}")
                 .keeping_empty()
                 .with(", identifier = false");
@@ -116,7 +117,7 @@ impl Writer<'_> {
             .iter()
             .filter(|(path, _)| !is_dropped(document, path))
         {
-            let domain = Domain::default();
+            let domain = Type::default();
             let mut facts = place_facts(facts, place, &domain);
             if (path.strip_suffix(".name"))
                 .is_some_and(|object| document.places.contains_key(&format!("{object}.email")))
@@ -172,10 +173,10 @@ impl Writer<'_> {
 
 /// Judges a place in JSON. Numbers without quotes are like those of a typed column.
 pub(super) fn judge(facts: &Facts<'_>, values: &Values) -> Verdict {
-    let number = Domain {
-        kind: ColumnType::Decimal { digits: None },
+    let number = Type {
+        kind: TypeKind::decimal(None),
         sql: "number".to_owned(),
-        ..Domain::default()
+        ..Type::default()
     };
     let is_number = values.count > 0
         && values.unquoted == values.count
@@ -190,11 +191,7 @@ pub(super) fn judge(facts: &Facts<'_>, values: &Values) -> Verdict {
     )
 }
 
-pub(super) fn place_facts<'a>(
-    column: &Facts<'a>,
-    place: &'a Place,
-    domain: &'a Domain,
-) -> Facts<'a> {
+pub(super) fn place_facts<'a>(column: &Facts<'a>, place: &'a Place, domain: &'a Type) -> Facts<'a> {
     let is_framework = |standing: &&Reasoned<Standing>| {
         standing.value == Standing::Framework || place.name.is_none()
     };

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use tables::database::Scan;
+use tables::{
+    database::Scan,
+    values::{Type, TypeKind},
+};
 
 use super::{
     document::{Content, Scope},
@@ -19,7 +22,7 @@ use crate::{
         names,
         secrets::{is_secret_member, without_secrets},
     },
-    schema::{Array, ColumnType, Domain, Table, hstore},
+    schema::{Array, Table, hstore},
 };
 
 /// Maximum number of keys of settings that a draft tells apart.
@@ -110,19 +113,12 @@ pub(super) fn same_column(table: &Table, column: usize, other: &Table) -> usize 
 }
 
 /// Returns true if the type leaves no room for text.
-pub(super) fn is_typed(domain: &Domain) -> bool {
-    !matches!(
-        domain.kind,
-        ColumnType::Any
-            | ColumnType::Text
-            | ColumnType::Json
-            | ColumnType::Array
-            | ColumnType::Other
-    )
+pub(super) fn is_typed(domain: &Type) -> bool {
+    !(domain.is_text() || domain.kind == TypeKind::Json || domain.is_array() || domain.is_opaque())
 }
 
-fn add(content: &mut Content, domain: &Domain, text: &str, scope: Scope<'_>) {
-    if domain.is_hstore() {
+fn add(content: &mut Content, domain: &Type, text: &str, scope: Scope<'_>) {
+    if domain.is_map() {
         content.add(&hstore::to_json(text).unwrap_or_default(), scope);
     } else if let Some((element, array)) = domain.element.as_deref().zip(Array::parse(text)) {
         for text in array.elements() {
@@ -135,7 +131,7 @@ fn add(content: &mut Content, domain: &Domain, text: &str, scope: Scope<'_>) {
         if !domain.is_strict && text.contains(['@', ' ']) && Form::of(text.trim()).identifies() {
             content.values.add(text);
         }
-    } else if domain.kind == ColumnType::Other {
+    } else if domain.is_opaque() {
         // Vectors and ranges only look like JSON.
         content.values.add(text);
         content.values.add_hits(text, scope.hits(text));

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tables::values::{Type, TypeKind};
+
 use super::{
     document::Content,
     facts::TableFacts,
@@ -16,7 +18,7 @@ use crate::{
     input::Input,
     json::JsonPath,
     model::Model,
-    schema::{ColumnType, Domain, Schema, Table},
+    schema::{Schema, Table},
     transform::Transformer,
 };
 
@@ -66,11 +68,11 @@ fn shown(
     let shows = |transformer: &Transformer| {
         matches!(transformer, Transformer::Keep {} | Transformer::Shuffle {})
     };
-    let is_json = facts.domain.kind == ColumnType::Json || content.documents > content.values.count;
+    let is_json = facts.domain.kind == TypeKind::Json || content.documents > content.values.count;
     if !is_json && shows(transformer) {
         return vec![(String::new(), Verdict::of(facts, &content.values))];
     }
-    let domain = Domain::default();
+    let domain = Type::default();
     let places = content
         .document
         .iter()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tables::schema::Edit;
+use tables::{schema::Edit, values::Type};
 
 use super::{Drafter, leaks::Findings};
 use crate::{
@@ -12,7 +12,6 @@ use crate::{
         column::{Category, classify},
         form::Form,
     },
-    schema::Domain,
 };
 
 const HARMLESS: &str = "no identifier found";
@@ -50,7 +49,7 @@ impl Drafter<'_> {
         }
         for (name, labels) in &schema.declared.enums {
             let labels: Vec<String> = labels.iter().map(|label| label.text.clone()).collect();
-            let rule = match classify("", &Domain::default(), &labels) {
+            let rule = match classify("", &Type::default(), &labels) {
                 // Colours and trades are last names too.
                 (category, reason)
                     if category.is_identifier() && category != Category::LastName =>

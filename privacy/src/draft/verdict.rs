@@ -1,5 +1,7 @@
 //! Decides what a column or a place in JSON holds: first by the model, then by its name, and last by its values.
 
+use tables::values::{Purpose, Type, TypeKind};
+
 use super::{
     clues::{are_plain_words, detected, named_rows, names_role},
     leaks::Hit,
@@ -11,16 +13,11 @@ use super::{
 use crate::{
     detect::{
         column::{Category, Finding, classify},
-        column_name::{ColumnName, has_word},
+        column_name::ColumnName,
         form::Form,
     },
     model::{Reasoned, SecretKind, names},
-    schema::{ColumnType, Domain},
 };
-
-/// Types of PostgreSQL without a [`ColumnType`] that hold neither text nor places.
-const HARMLESS_TYPES: &str = "time interval money oid bit varbit daterange tsrange tstzrange int4range int8range numrange \
-    regclass regtype regconfig regproc pg_lsn xid xid8 \"char\"";
 
 /// Kind of the rows of a table, or of the objects around a place in JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +37,7 @@ pub(super) enum Rows {
 #[derive(Clone)]
 pub(super) struct Facts<'a> {
     pub(super) name: &'a str,
-    pub(super) domain: &'a Domain,
+    pub(super) domain: &'a Type,
     pub(super) rows: Rows,
     /// The column has the name of its table, as in `country.country`.
     pub(super) names_row: bool,
@@ -81,7 +78,7 @@ impl Verdict {
             return Self::hide((Category::Unknown, reason), values).never_kept();
         }
         let is_uuid =
-            facts.domain.kind == ColumnType::Uuid || values.are_mostly(|form| form == Form::Uuid);
+            facts.domain.kind == TypeKind::Uuid || values.are_mostly(|form| form == Form::Uuid);
         if is_uuid && facts.standing.is_none() && ends_with(&names::words(facts.name), words::KEYS)
         {
             let reason = "UUIDs with such a name can be secrets".to_owned();
@@ -93,7 +90,9 @@ impl Verdict {
         });
         fixed.unwrap_or_else(|| match facts.domain.kind {
             _ if is_typed(facts.domain) => Self::of_typed(facts, values),
-            ColumnType::Other | ColumnType::Array => Self::of_other_type(facts, values),
+            TypeKind::Other | TypeKind::Time | TypeKind::Array(_) => {
+                Self::of_other_type(facts, values)
+            }
             _ => Self::by_name(facts, values).unwrap_or_else(|| Self::by_values(facts, values)),
         })
     }
@@ -147,14 +146,11 @@ impl Verdict {
 
     fn of_other_type(facts: &Facts<'_>, values: &Values) -> Self {
         let sql = &facts.domain.sql;
-        let name = sql.split(['(', ' ']).next().unwrap_or_default();
-        let (category, standing) = match name.rsplit('.').next().unwrap_or_default() {
-            name if has_word(HARMLESS_TYPES, name) => {
-                (Category::Harmless, Some(Standing::Structure))
-            }
-            "point" | "geometry" | "geography" => (Category::Location, None),
-            "macaddr" | "macaddr8" => (Category::Code, None),
-            "xml" | "tsvector" => (Category::FreeText, None),
+        let (category, standing) = match facts.domain.purpose {
+            Some(Purpose::Measure) => (Category::Harmless, Some(Standing::Structure)),
+            Some(Purpose::Location) => (Category::Location, None),
+            Some(Purpose::HardwareAddress) => (Category::Code, None),
+            Some(Purpose::Xml | Purpose::SearchVector) => (Category::FreeText, None),
             _ => (Category::Unknown, None),
         };
         let finding = (category, format!("type {sql}"));

@@ -3,13 +3,14 @@
 use std::{collections::BTreeMap, fmt::Write};
 
 use serde::{Deserialize, Serialize};
+use tables::values::TypeKind;
 use toml_edit::ser::ValueSerializer;
 
 use super::{Key, Reference};
 use crate::{
     Problem,
     error::printable,
-    schema::{ColumnType, Schema},
+    schema::Schema,
     toml_file::{OneOrMany, Scalar},
 };
 
@@ -103,7 +104,7 @@ impl DeclaredReference {
             let is_compound = |column: &usize| {
                 matches!(
                     table.columns[*column].domain.kind,
-                    ColumnType::Array | ColumnType::Json
+                    TypeKind::Array(_) | TypeKind::Json
                 )
             };
             if self.path.is_none() && child.columns.iter().any(is_compound) {

@@ -4,15 +4,13 @@
 
 use std::collections::BTreeSet;
 
+use tables::values::{Type, TypeKind};
+
 use super::{
     ColumnId, Guess, Model, Open, TableKind, by_convention,
     names::{KEY_ENDINGS, STAFF, entity, names_person, short_name, singular, words},
 };
-use crate::{
-    detect::column_name::has_word,
-    map::DeclaredReference,
-    schema::{ColumnType, Domain, Table},
-};
+use crate::{detect::column_name::has_word, map::DeclaredReference, schema::Table};
 
 /// Words before the name of a table that say which of its rows is meant: `source_account_id`.
 const QUALIFIERS: &str = "parent child source target from to created updated deleted modified by last first current default \
@@ -102,7 +100,7 @@ impl<'a> Model<'a> {
             Some(parent) => parent,
             None if is_own_key || !names_person(table, column) => Parent::None,
             // Text such as `author` or `stripe_customer_id` is a name, or a key of another system.
-            None if table.columns[column].domain.kind == ColumnType::Text
+            None if table.columns[column].domain.is_declared_text()
                 && (!has_ending || stem.len() > 1) =>
             {
                 Parent::None
@@ -240,15 +238,15 @@ impl<'a> Model<'a> {
     }
 }
 
-pub(super) fn can_be_key(domain: &Domain) -> bool {
-    domain.is_text() || domain.is_number() || domain.kind == ColumnType::Uuid
+pub(super) fn can_be_key(domain: &Type) -> bool {
+    domain.is_text() || domain.is_number() || domain.kind == TypeKind::Uuid
 }
 
 /// Returns true if the values of a key would be stored in a column of this type.
-fn fits(child: &Domain, key: &Domain) -> bool {
+fn fits(child: &Type, key: &Type) -> bool {
     match (&child.kind, &key.kind) {
-        (ColumnType::Any, _) | (_, ColumnType::Any) => true,
-        (ColumnType::Text | ColumnType::Uuid, ColumnType::Text | ColumnType::Uuid) => true,
+        (TypeKind::Mixed, _) | (_, TypeKind::Mixed) => true,
+        (TypeKind::Text { .. } | TypeKind::Uuid, TypeKind::Text { .. } | TypeKind::Uuid) => true,
         _ => child.is_number() && key.is_number(),
     }
 }

@@ -13,6 +13,7 @@ pub(crate) mod secrets;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
+use tables::values::Purpose;
 
 pub(crate) use self::kinds::is_lookup;
 use self::{
@@ -215,7 +216,7 @@ impl<'a> Model<'a> {
             Some("the type of a polymorphic reference".to_owned())
         } else if self.index.names_settings(first, position) {
             Some("the keys of settings".to_owned())
-        } else if table.columns[column].domain.sql.ends_with("ltree") {
+        } else if table.columns[column].domain.purpose == Some(Purpose::TreePath) {
             Some("the path in a tree".to_owned())
         } else {
             self.convention(table, column, |known| &known.structure)

@@ -1,12 +1,14 @@
 //! Meanings of the names of tables and columns.
 
+use tables::values::TypeKind;
+
 pub(crate) use crate::detect::column_name::{singular, words};
 use crate::{
     detect::{
         column::{Category, classify},
         column_name::{has_word, words_of},
     },
-    schema::{ColumnType, Table},
+    schema::Table,
 };
 
 /// Words, in the singular, for tables with one row for each person.
@@ -136,7 +138,7 @@ pub(crate) fn emails(table: &Table) -> Vec<String> {
         // Where columns have character sets, applications store text as bytes to avoid them.
         let domain = &table.columns[column].domain;
         let is_text =
-            domain.is_text() || domain.details.is_some() && domain.kind == ColumnType::Binary;
+            domain.is_text() || domain.details.is_some() && domain.kind == TypeKind::Binary;
         is_email && is_text && qualifiers.all(is_own)
     })
 }

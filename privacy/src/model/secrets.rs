@@ -1,6 +1,6 @@
 //! Recognises secrets by their names. The values do not count: a key can look like any UUID, and a code like any number.
 
-use tables::rows::Value;
+use tables::{rows::Value, values::TypeKind};
 
 use super::{
     SecretKind,
@@ -13,7 +13,7 @@ use crate::{
         secret_names::{HASHES, PASSWORDS, secret_word},
     },
     json::Json,
-    schema::{Column, ColumnType, Table},
+    schema::{Column, Table},
 };
 
 /// Words in the names of columns that hold the secret of a table such as `api_keys`.
@@ -35,7 +35,7 @@ pub(crate) fn may_grant_access(table: &Table, column: usize) -> bool {
         words(&table.columns[column].name),
         &table.columns[column].domain,
     );
-    let is_key = (domain.is_text() || domain.kind == ColumnType::Uuid)
+    let is_key = (domain.is_text() || domain.kind == TypeKind::Uuid)
         && match &own[..] {
             [word] => has_word("id key uuid hash", word),
             [start, word] => has_word("link share", start) && has_word("id key uuid hash", word),
@@ -59,7 +59,11 @@ pub(super) fn of_column(table: &Table, column: usize) -> Option<(SecretKind, Str
     let column = &table.columns[column];
     let own = words(&column.name);
     let is_possible = match column.domain.kind {
-        ColumnType::Date | ColumnType::Boolean | ColumnType::Enum { .. } => false,
+        TypeKind::Date
+        | TypeKind::Timestamp
+        | TypeKind::TimestampTz
+        | TypeKind::Boolean
+        | TypeKind::Enum { .. } => false,
         _ if column.domain.is_number() => own.last().is_some_and(|last| has_word(NUMBERS, last)),
         _ => true,
     };

@@ -3,9 +3,10 @@
 use tables::{
     rows::{Input, RowSyntax, Value},
     schema::Fragment,
+    values::Type,
 };
 
-use super::{ColumnType, Schema, Table};
+use super::{Schema, Table};
 
 /// Condition on the values of one row.
 #[derive(Clone, Debug)]
@@ -13,7 +14,7 @@ pub(crate) struct Condition {
     query: String,
     /// Positions of the columns that the condition reads.
     pub(crate) columns: Vec<usize>,
-    types: Vec<ColumnType>,
+    types: Vec<Type>,
 }
 
 impl Condition {
@@ -31,17 +32,15 @@ impl Condition {
             || schema.mentioned(table, expression),
             |column| vec![column],
         );
-        let types: Vec<ColumnType> = columns
+        let types: Vec<Type> = columns
             .iter()
-            .map(|&column| table.columns[column].domain.kind.clone())
+            .map(|&column| table.columns[column].domain.clone())
             .collect();
         let input = |&column: &usize| {
             let super::Column { name, domain, .. } = &table.columns[column];
             Input {
                 name: value.map_or(name.as_str(), |_| "VALUE"),
-                kind: &domain.kind,
-                ignores_case: domain.ignores_case,
-                ignores_padding: domain.ignores_padding,
+                domain,
             }
         };
         let query = expression.compile(

@@ -2,27 +2,26 @@
 //!
 //! This joins the columns and keys in a manifest with the [`tables::schema::Schema`] of its SQL.
 
-mod collation;
 mod condition;
+mod fit;
 pub mod hstore;
 mod lookup;
 mod period;
-mod types;
 
 use std::collections::BTreeSet;
 
 pub(crate) use condition::{Condition, Evaluator};
+pub(crate) use fit::{kind_of, refusal, starts_with_date};
 pub(crate) use lookup::by_table;
 pub use period::Timeline;
 pub use tables::rows::Array;
-pub(crate) use tables::rows::ColumnType;
-pub(crate) use types::{Domain, is_uuid, starts_with_date};
 
 use tables::{
     database::Description,
     pattern::TablePattern,
     rows::{RowCodec, RowSyntax, TableDescription},
     schema::{ColumnDefinition, Constraint, Edit, Fragment},
+    values::Type,
 };
 
 use self::lookup::Lookup;
@@ -72,7 +71,7 @@ pub(crate) struct Table {
 #[derive(Clone, Debug)]
 pub(crate) struct Column {
     pub(crate) name: String,
-    pub(crate) domain: Domain,
+    pub(crate) domain: Type,
     /// The column is the hidden number of the row.
     pub(crate) is_rowid: bool,
 }
@@ -116,7 +115,7 @@ impl Schema {
         let features = self.syntax.features();
         let column = |(position, column): (usize, &protocol::manifest::Column)| {
             let definition = self.declared.column(&name, &column.name);
-            let mut domain = Domain::of(&name, column, self);
+            let mut domain = self.declared.column_type(&name, column);
             domain.is_required |= table.keys.primary.contains(&column.name);
             let collation = definition.and_then(|found| found.collation.as_deref());
             let has_collation = |name| collation.is_some_and(|own| own.eq_ignore_ascii_case(name));

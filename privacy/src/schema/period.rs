@@ -2,7 +2,9 @@
 
 use std::{cmp::Reverse, ops::Range};
 
-use super::{Domain, Schema};
+use tables::values::Type;
+
+use super::Schema;
 
 /// Built-in types of ranges, without the ending `range` or `multirange`.
 const BUILT_IN: [&str; 6] = ["int4", "int8", "num", "date", "ts", "tstz"];
@@ -93,7 +95,7 @@ impl Timeline {
 
 impl Schema {
     /// Returns true if a [`Timeline`] orders the ranges of a type as the server does.
-    pub(crate) fn can_order(&self, domain: &Domain) -> bool {
+    pub(crate) fn can_order(&self, domain: &Type) -> bool {
         if let Some(bound) = self
             .declared
             .ranges

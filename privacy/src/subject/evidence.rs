@@ -3,9 +3,11 @@
 //! Lists of erasures hold hashes of these values, and a row with a value that its entry lacks counts as somebody else's. So this
 //! choice must never change, and does not follow the detection of `anonymize`.
 
+use tables::values::TypeKind;
+
 use crate::{
     detect::column_name::{has_word, split_name},
-    schema::{Column, ColumnType, Table},
+    schema::{Column, Table},
 };
 
 /// Last words of names such as `email_status`, which do not hold what their first word says.
@@ -83,8 +85,10 @@ fn is_telling(Column { name, domain, .. }: &Column) -> bool {
         return true;
     }
     match (&domain.kind, meaning(name)) {
-        (ColumnType::Uuid | ColumnType::IpAddress, _) => true,
-        (ColumnType::Date, meaning) => meaning == Some(Meaning::Birth),
+        _ if domain.kind == TypeKind::Uuid || domain.is_ip_address() => true,
+        (TypeKind::Date | TypeKind::Timestamp | TypeKind::TimestampTz, meaning) => {
+            meaning == Some(Meaning::Birth)
+        }
         (_, Some(Meaning::Text)) => domain.is_text(),
         (_, Some(Meaning::Telling | Meaning::Birth)) => domain.is_text() || domain.is_number(),
         _ => false,
@@ -108,7 +112,7 @@ fn meaning(name: &str) -> Option<Meaning> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schema::Domain;
+    use tables::values::Type;
 
     #[test]
     fn choice_is_that_of_the_first_lists_of_erasures() {
@@ -124,7 +128,7 @@ mod tests {
         ] {
             let column = Column {
                 name: name.to_owned(),
-                domain: Domain::default(),
+                domain: Type::default(),
                 is_rowid: false,
             };
             assert_eq!(is_telling(&column), expected, "{name}");

@@ -6,6 +6,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use tables::values::Type;
 
 use super::{failure, limit::Claims, map::TableRule};
 use crate::{
@@ -14,7 +15,7 @@ use crate::{
     input::Input,
     map::Map,
     model::Model,
-    schema::{Domain, Schema},
+    schema::Schema,
     subset::{Request, Scope, Tenant, row_tenants::RowTenants, schemas::Schemas},
 };
 
@@ -94,7 +95,7 @@ impl TenantScope {
 pub(super) struct Coverage {
     pub(super) scope: TenantScope,
     /// Names of the columns that name tenants, with the type that decides which values are equal, for each database.
-    pub(super) keys: Vec<(BTreeSet<String>, Domain)>,
+    pub(super) keys: Vec<(BTreeSet<String>, Type)>,
     /// Tenants in which the person has rows.
     pub(super) found: BTreeSet<TenantName>,
 }
@@ -248,7 +249,7 @@ impl Tenants {
     }
 
     /// Returns the same names, with the type of their values.
-    pub(super) fn key(&self) -> Option<(BTreeSet<String>, Domain)> {
+    pub(super) fn key(&self) -> Option<(BTreeSet<String>, Type)> {
         Some((self.synonyms(), self.owners.as_ref()?.domain.clone()))
     }
 

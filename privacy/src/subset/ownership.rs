@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
+use tables::values::Type;
+
 use super::{
     ForeignRows, RowSet, Subset,
     edges::{ABSENT, Neighbour},
@@ -14,7 +16,7 @@ use crate::{
     PrivacyError, Problem,
     input::Input,
     map::Reference,
-    schema::{Domain, Schema, Table},
+    schema::{Schema, Table},
 };
 
 /// Rows by their tenant.
@@ -346,7 +348,7 @@ pub(super) fn key_domain<'s, 'r>(
     mut references: impl Iterator<Item = &'r Reference>,
     table: usize,
     column: usize,
-) -> &'s Domain {
+) -> &'s Type {
     references
         .find(|reference| reference.is_plain() && reference.child.columns == [column])
         .map(|reference| &reference.parents[0])

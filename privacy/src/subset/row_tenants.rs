@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use tables::values::Type;
+
 use super::{
     Scope,
     edges::ABSENT,
@@ -12,7 +14,7 @@ use crate::{
     PrivacyError,
     input::Input,
     map::{ResolvedMap, Role},
-    schema::{Domain, Schema},
+    schema::Schema,
 };
 
 /// Number of a row that names no tenant.
@@ -27,7 +29,7 @@ pub(crate) struct RowTenants {
     is_owned: Vec<bool>,
     /// Position in `keys` of the tenant that each row names.
     named: Vec<u32>,
-    pub(crate) domain: Domain,
+    pub(crate) domain: Type,
     pub(crate) keys: Vec<String>,
     /// Names with which `--tenant` chooses among the same tenants, such as `clinics.id` and `clinic_id`.
     pub(crate) names: BTreeSet<String>,

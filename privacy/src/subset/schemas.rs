@@ -2,7 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::{database::Scan, schema::Object};
+use tables::{
+    database::Scan,
+    schema::Object,
+    values::{Purpose, TypeKind},
+};
 
 use super::{
     Tenant,
@@ -12,7 +16,7 @@ use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
     model::{Model, TableKind, names::short_name},
-    schema::{ColumnType, Schema, Table},
+    schema::{Schema, Table},
 };
 
 /// Number of rows without a schema that a table of tenants may have, unless the name of its column says what it holds.
@@ -190,7 +194,8 @@ format!("the source is the database {name}, but that of the tenant is {own}"),
     ) -> Result<Vec<Registry>, PrivacyError> {
         let can_name = |column: &usize| {
             let domain = &table.columns[*column].domain;
-            matches!(domain.kind, ColumnType::Text | ColumnType::Uuid) || domain.sql == "name"
+            matches!(domain.kind, TypeKind::Text { .. } | TypeKind::Uuid)
+                || domain.purpose == Some(Purpose::Identifier)
         };
         let columns: Vec<usize> = (0..table.columns.len()).filter(can_name).collect();
         if columns.is_empty() {

@@ -8,6 +8,8 @@
 
 use std::ops::Range;
 
+use tables::values::Type;
+
 use super::{
     ForeignRows, Request, RowSet, Scope, Subset,
     graph::Graph,
@@ -21,7 +23,7 @@ use crate::{
     input::Input,
     map::{Reference, ResolvedMap},
     model::Model,
-    schema::{Domain, Schema},
+    schema::Schema,
 };
 
 /// Part of a database that a selection sees.
@@ -101,10 +103,7 @@ impl Settled {
     }
 
     /// Returns for each table its tenant column, with the type that decides which of its values are equal.
-    pub(crate) fn tenant_columns<'s>(
-        &self,
-        schema: &'s Schema,
-    ) -> Vec<Option<(usize, &'s Domain)>> {
+    pub(crate) fn tenant_columns<'s>(&self, schema: &'s Schema) -> Vec<Option<(usize, &'s Type)>> {
         let by_child = self.map.by_child();
         let columns = self.paths.iter().enumerate().map(|(table, path)| {
             let references = (by_child[table].iter()).map(|&index| &self.map.references[index]);

@@ -317,10 +317,7 @@ fn source_warnings(database: &Description) -> Vec<SourceWarning> {
 }
 
 fn holds_large_object(column: &Column) -> bool {
-    matches!(
-        column.domain.sql.rsplit('.').next(),
-        Some("oid" | "lo" | "oid[]" | "lo[]")
-    )
+    column.domain.can_name_large_objects()
 }
 
 /// Selected rows on their way to the export.

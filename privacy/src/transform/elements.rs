@@ -1,11 +1,14 @@
 //! Applies a rule to each element of an array, or to each value of an `hstore`.
 
-use tables::rows::Value;
+use tables::{
+    rows::Value,
+    values::{Type, TypeKind},
+};
 
 use super::{JsonRules, Rule, Transformer, invalid};
 use crate::{
     Problem,
-    schema::{Array, ColumnType, Domain, hstore},
+    schema::{Array, hstore, refusal},
 };
 
 /// Rule for the *parts* of a value: the elements of an array, or an `hstore` as one object of JSON.
@@ -13,13 +16,13 @@ use crate::{
 pub(crate) struct Elements {
     pub(crate) rule: Rule,
     /// Type of the parts.
-    pub(crate) domain: Domain,
+    pub(crate) domain: Type,
     is_hstore: bool,
 }
 
 impl Rule {
     /// Returns the rule as it applies to a column of this type.
-    pub(crate) fn for_domain(mut self, domain: &Domain) -> Result<Self, Problem> {
+    pub(crate) fn for_domain(mut self, domain: &Type) -> Result<Self, Problem> {
         if let Transformer::Permute { range, .. } = &mut self.transformer {
             *range = domain.range().cloned();
         }
@@ -42,7 +45,7 @@ impl Rule {
         if takes_whole && !self.is_by_element {
             return Ok(self);
         }
-        let (transformer, is_hstore) = (&self.transformer, domain.is_hstore());
+        let (transformer, is_hstore) = (&self.transformer, domain.is_map());
         if matches!(transformer, Transformer::Drop {} | Transformer::Shuffle {})
             || transformer.lacks_level()
             || (is_hstore && transformer.needs_batches())
@@ -55,7 +58,7 @@ impl Rule {
         let allows_identifiers = self.allows_identifiers;
         let (rule, domain) = match is_hstore {
             true => in_object(self),
-            false => (self.for_domain(element)?, Domain::clone(element)),
+            false => (self.for_domain(element)?, Type::clone(element)),
         };
         let elements = Elements {
             rule,
@@ -70,10 +73,10 @@ impl Rule {
 }
 
 /// Returns the rule and the type for an `hstore` as JSON.
-fn in_object(rule: Rule) -> (Rule, Domain) {
-    let domain = Domain {
-        kind: ColumnType::Json,
-        ..Domain::default()
+fn in_object(rule: Rule) -> (Rule, Type) {
+    let domain = Type {
+        kind: TypeKind::Json,
+        ..Type::default()
     };
     if matches!(rule.transformer, Transformer::Json(_)) {
         return (rule, domain);
@@ -116,7 +119,7 @@ impl Elements {
             let new = change(Value::text(old))?;
             let is_valid = self.rule.transformer.keeps_type()
                 || new.as_ref().is_some_and(|new| new.text == old);
-            match (!is_valid).then(|| self.domain.refusal(new.as_ref())) {
+            match (!is_valid).then(|| refusal(&self.domain, new.as_ref())) {
                 Some(Some(reason)) => Err(Problem::new(
                     reason,
                     "choose a rule whose results fit the elements of the array",

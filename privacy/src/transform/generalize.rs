@@ -4,7 +4,7 @@ use std::{collections::HashMap, num::NonZeroU32, sync::Arc};
 
 use jiff::civil::Date;
 use serde::Deserialize;
-use tables::rows::Value;
+use tables::{rows::Value, values::Type};
 
 use super::{
     hierarchy::parse_hierarchy,
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     Problem,
-    schema::{ColumnType, Domain, starts_with_date},
+    schema::{refusal, starts_with_date},
     spelling::{DateChange, DateStyle, DecimalMark, NumberStyle, Order, Style},
     toml_file::OneOrMany,
 };
@@ -150,18 +150,18 @@ impl Generalize {
         self.chosen().apply(value, &self.style)
     }
 
-    pub(super) fn takes(&self, domain: &Domain) -> bool {
+    pub(super) fn takes(&self, domain: &Type) -> bool {
         domain.is_text()
             || self.levels.iter().all(|level| match level {
                 Level::Interval(Interval::Width(_)) => domain.is_number(),
-                Level::Interval(_) => domain.kind == ColumnType::Date,
+                Level::Interval(_) => domain.is_date(),
                 _ => true,
             })
     }
 
     /// Returns true if the labels do not fit the type of a column, which must then become text.
-    pub(crate) fn needs_text(&self, domain: &Domain) -> bool {
-        let is_refused = |label: &String| domain.refusal(Some(&Value::text(label))).is_some();
+    pub(crate) fn needs_text(&self, domain: &Type) -> bool {
+        let is_refused = |label: &String| refusal(domain, Some(&Value::text(label))).is_some();
         match self.chosen() {
             Level::Original | Level::Interval(_) | Level::Hierarchy(_, 0) => false,
             Level::Prefix(_) => !domain.is_text(),

@@ -3,13 +3,12 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use serde::{Deserialize, Deserializer, de::Error};
-use tables::rows::Value;
+use tables::{rows::Value, values::Type};
 
 use super::{Context, Rule, Transformer, constant, invalid};
 use crate::{
     Problem,
     json::{Json, JsonPath, Step},
-    schema::Domain,
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
@@ -129,7 +128,7 @@ impl JsonRules {
             &json,
             &mut Vec::new(),
             Context {
-                domain: &Domain::default(),
+                domain: &Type::default(),
                 ..context
             },
         )?;

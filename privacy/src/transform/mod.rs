@@ -21,7 +21,10 @@ mod tests;
 use std::ops::RangeInclusive;
 
 use serde::Deserialize;
-use tables::rows::{Value, ValueKind};
+use tables::{
+    rows::{Value, ValueKind},
+    values::{Type, TypeKind},
+};
 use zeroize::Zeroizing;
 
 pub use self::password::Format as PasswordFormat;
@@ -43,7 +46,6 @@ use crate::{
     Problem, detect,
     input::Row,
     leak::Filter,
-    schema::{ColumnType, Domain},
     toml_file::{OneOrMany, Scalar},
 };
 
@@ -137,7 +139,7 @@ impl Keys {
 #[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     pub(crate) keys: &'a Keys,
-    pub(crate) domain: &'a Domain,
+    pub(crate) domain: &'a Type,
     /// Row of the value. Trials of a rule have none.
     pub(crate) row: Option<Row<'a>>,
     pub(crate) identifiers: Option<&'a Filter>,
@@ -192,15 +194,14 @@ impl Transformer {
             };
         };
         let (text, keys) = (context.domain.without_padding(&value.text), context.keys);
-        let is_binary =
-            value.kind == ValueKind::Binary || context.domain.kind == ColumnType::Binary;
+        let is_binary = value.kind == ValueKind::Binary || context.domain.kind == TypeKind::Binary;
         Ok(Some(match self {
             Self::Keep {} => value,
             // Many applications store an empty text instead of NULL.
             Self::Hash { .. } | Self::Fake(_) if text.is_empty() => value,
             Self::Null {} | Self::Drop {} | Self::Shuffle {} | Self::Command(_) => return Ok(None),
             Self::Replace { value } => constant(value, context.domain),
-            Self::Hash { length } if context.domain.kind == ColumnType::Binary => Value::new(
+            Self::Hash { length } if context.domain.kind == TypeKind::Binary => Value::new(
                 ValueKind::Binary,
                 context.domain.binary(&hash(text, *length, keys)),
             ),
@@ -248,15 +249,15 @@ fn invalid(what: impl Into<String>) -> Problem {
     )
 }
 
-fn constant(value: &Scalar, domain: &Domain) -> Value<'static> {
+fn constant(value: &Scalar, domain: &Type) -> Value<'static> {
     let kind = match (value, &domain.kind) {
-        (Scalar::Boolean(value), ColumnType::Boolean | ColumnType::Integer { .. }) => {
+        (Scalar::Boolean(value), TypeKind::Boolean | TypeKind::Integer { .. }) => {
             return Value::new(ValueKind::Number, u8::from(*value).to_string());
         }
-        (_, ColumnType::Binary) => ValueKind::Binary,
+        (_, TypeKind::Binary) => ValueKind::Binary,
         _ if domain.is_number() => ValueKind::Number,
         (Scalar::Boolean(_), _) => ValueKind::Json,
-        (Scalar::Number(_), ColumnType::Any) => ValueKind::Number,
+        (Scalar::Number(_), TypeKind::Mixed) => ValueKind::Number,
         _ => ValueKind::Text,
     };
     Value::new(kind, value.to_string())
@@ -267,7 +268,7 @@ fn hash(text: &str, length: Option<usize>, keys: &Keys) -> String {
     let mut digits =
         data_encoding::HEXLOWER.encode(blake3::keyed_hash(&keys.hash, text.as_bytes()).as_bytes());
     match length {
-        None if crate::schema::is_uuid(text) => format!(
+        None if tables::values::is_uuid(text) => format!(
             "{}-{}-4{}-8{}-{}",
             &digits[..8],
             &digits[8..12],

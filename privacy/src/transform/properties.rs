@@ -1,10 +1,9 @@
 //! Declared properties of the transformers, by which rules are checked before any row is read.
 
+use tables::values::{Purpose, Type, TypeKind};
+
 use super::{HASH_LEN, Rule, Transformer, constant, fake::FakeKind};
-use crate::{
-    Problem,
-    schema::{ColumnType, Domain},
-};
+use crate::{Problem, schema::refusal};
 
 /// Number of hexadecimal digits from which hashes count as unique. Among 100 million values, the chance of a collision is then
 /// below 1 in 100 million.
@@ -136,7 +135,7 @@ impl Transformer {
     }
 
     /// Checks that the transformer takes the values of a column, and that its results fit the column.
-    pub(crate) fn check_type(&self, domain: &Domain) -> Result<(), Problem> {
+    pub(crate) fn check_type(&self, domain: &Type) -> Result<(), Problem> {
         let (is_text, kind) = (domain.is_text(), &domain.kind);
         let (takes_type, len) = match self {
             Self::Null {} if domain.is_required => {
@@ -151,34 +150,38 @@ impl Transformer {
                     .map_or("use the rule `null` or `drop`".to_owned(), |value| {
                         format!("the type {} takes a value such as {value:?}", domain.sql)
                     });
-                return domain
-                    .refusal(Some(&constant(value, domain)))
+                return refusal(domain, Some(&constant(value, domain)))
                     .map_or(Ok(()), |reason| Err(Problem::new(reason, hint)));
             }
             Self::Keep {} | Self::Null {} | Self::Drop {} | Self::Shuffle {} | Self::Command(_) => {
                 (true, 0)
             }
-            Self::Redact { pseudonyms: true } => (is_text || domain.sql.ends_with("ltree"), 0),
+            Self::Redact { pseudonyms: true } => {
+                (is_text || domain.purpose == Some(Purpose::TreePath), 0)
+            }
             Self::Partial { .. } | Self::Redact { .. } => (is_text, 0),
             Self::Hash { length } => (
-                is_text
-                    || (length.is_none() && matches!(kind, ColumnType::Uuid | ColumnType::Binary)),
+                is_text || (length.is_none() && matches!(kind, TypeKind::Uuid | TypeKind::Binary)),
                 length.unwrap_or(HASH_LEN),
             ),
             Self::Fake(fake) => (is_text, fake.len_max()),
-            Self::Permute { .. } => (
-                is_text || domain.is_number() || *kind == ColumnType::Uuid,
-                0,
-            ),
+            Self::Permute { .. } => (is_text || domain.is_number() || *kind == TypeKind::Uuid, 0),
             Self::Noise(_) => (is_text || domain.is_number(), 0),
             Self::ShiftDate(_) => (
-                is_text || matches!(kind, ColumnType::Date | ColumnType::Integer { .. }),
+                is_text
+                    || matches!(
+                        kind,
+                        TypeKind::Date
+                            | TypeKind::Timestamp
+                            | TypeKind::TimestampTz
+                            | TypeKind::Integer { .. }
+                    ),
                 0,
             ),
             Self::Generalize(generalize) => (generalize.takes(domain), 0),
-            Self::Json(_) => (is_text || *kind == ColumnType::Json, 0),
-            Self::Password(_) => (is_text || *kind == ColumnType::Binary, 0),
-            Self::Rebuild(_) => (domain.is_tsvector(), 0),
+            Self::Json(_) => (is_text || *kind == TypeKind::Json, 0),
+            Self::Password(_) => (is_text || *kind == TypeKind::Binary, 0),
+            Self::Rebuild(_) => (domain.is_search_vector(), 0),
             Self::Elements(elements) => match &elements.rule.transformer {
                 Self::Rebuild(_) => (false, 0),
                 Self::Generalize(generalize) if generalize.needs_text(&elements.domain) => {
@@ -193,7 +196,7 @@ impl Transformer {
                 "docs/anonymize.md lists the types of each transformer",
             ));
         }
-        match domain.len_max.filter(|max| len > *max) {
+        match domain.len_max().filter(|max| len > *max) {
             Some(max) => Err(Problem::new(
                 format!("new values can have {len} characters, but the column takes {max}"),
                 "for a short column, use `permute`, or `hash` with a `length`",

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use tables::rows::Value;
+use tables::{
+    rows::Value,
+    values::{Type, TypeKind},
+};
 
 use super::{Context, Transformer, invalid};
 use crate::{
     Problem,
     detect::form::Form,
-    schema::{ColumnType, Domain},
     toml_file::{OneOrMany, Scalar},
 };
 
@@ -89,15 +91,15 @@ impl Rule {
     }
 
     /// Returns true if `keep-empty` or `keep-numbers` leaves the value as it is.
-    pub(crate) fn spares(&self, value: &Value<'_>, domain: &Domain) -> bool {
+    pub(crate) fn spares(&self, value: &Value<'_>, domain: &Type) -> bool {
         let form = self.keeps_numbers.then(|| Form::of_scalar(&value.text));
         if matches!(form, Some(Some(Form::Truth | Form::Number | Form::Date))) {
             return true;
         }
         self.keeps_empty
             && match domain.without_padding(&value.text) {
-                "{}" => domain.kind == ColumnType::Array,
-                "\\x" => domain.kind == ColumnType::Binary,
+                "{}" => domain.is_array(),
+                "\\x" => domain.kind == TypeKind::Binary,
                 text => text.is_empty(),
             }
     }

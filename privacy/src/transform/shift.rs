@@ -4,12 +4,12 @@ use std::num::NonZeroU16;
 
 use jiff::{SignedDuration, civil::Date};
 use serde::Deserialize;
-use tables::rows::ValueKind;
+use tables::{rows::ValueKind, values::TypeKind};
 
 use super::{Context, invalid, spellings::read_number};
 use crate::{
     Problem,
-    schema::{ColumnType, starts_with_date},
+    schema::starts_with_date,
     sort::keyed_hash,
     spelling::{DateChange, DateStyle, DecimalMark, NumberStyle, Order},
 };
@@ -83,11 +83,9 @@ impl Noise {
             .split_once('.')
             .map_or(0, |(_, fraction)| fraction.len())
             .min(f64::DIGITS as usize);
-        let limit = match context.domain.kind {
-            ColumnType::Integer { max } => (max as f64).next_down(),
-            ColumnType::Decimal {
-                digits: Some(digits),
-            } => 10_f64.powi(digits) - 0.1_f64.powi(decimals as i32),
+        let limit = match (&context.domain.kind, context.domain.whole_digits) {
+            (TypeKind::Integer { .. }, _) => (context.domain.integer_max() as f64).next_down(),
+            (_, Some(digits)) => 10_f64.powi(digits) - 0.1_f64.powi(decimals as i32),
             _ => f64::MAX,
         };
         let lowest = context

@@ -8,7 +8,6 @@ mod row;
 pub mod stand_ins;
 mod syntax;
 pub mod tab_separated;
-mod types;
 
 use protocol::manifest::{Column, TableKeys};
 
@@ -18,7 +17,6 @@ pub use syntax::{
     Evaluator, Features, Input, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TextVector,
     VectorSources, VectorTrigger,
 };
-pub use types::{ColumnDetails, ColumnType, Folding};
 
 /// Table with rows of its own.
 #[derive(Clone, Debug)]

@@ -5,10 +5,12 @@ use std::{collections::HashMap, fmt::Debug, ops::Range};
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 
 use super::{
-    ColumnDetails, ColumnType, Frame, MalformedRow, RowCodec, TableDescription, Value, cell::Cells,
-    decode::RowDecoder,
+    Frame, MalformedRow, RowCodec, TableDescription, Value, cell::Cells, decode::RowDecoder,
 };
-use crate::sql::{Cursor, Definition, FirstToken, Grammar, Name, Token};
+use crate::{
+    sql::{Cursor, Definition, FirstToken, Grammar, Name, Token},
+    values::Type,
+};
 
 /// Syntax of the rows and the schema of a source.
 pub type RowSyntax = &'static dyn Syntax;
@@ -64,11 +66,8 @@ pub trait Syntax: Debug + Sync {
     /// Returns `SCHEMA.TABLE` as a manifest writes it.
     fn table_name(&self, schema: String, table: String) -> String;
 
-    /// Returns the kind of a type that is no enumeration. `name` is its first word without quotes, and `numbers` are in its parentheses.
-    fn column_type(&self, sql: &str, name: &str, numbers: &[i32]) -> ColumnType;
-
-    /// Returns `None` unless the engine is strict, and its rows tell numbers, texts and bytes apart.
-    fn column_details(&self, column: &Column) -> Option<ColumnDetails>;
+    /// Returns the type of a column. Only a [`Schema`](crate::schema::Schema) knows the types that a database defines itself.
+    fn column_type(&self, column: &Column) -> Type;
 
     fn evaluator(&self) -> Box<dyn Evaluator>;
 
@@ -197,7 +196,7 @@ pub trait Evaluator: Send {
     fn evaluate<'v>(
         &self,
         query: &str,
-        values: &mut dyn Iterator<Item = (Option<&'v Value<'v>>, &ColumnType)>,
+        values: &mut dyn Iterator<Item = (Option<&'v Value<'v>>, &Type)>,
     ) -> Result<Option<bool>, String>;
 }
 
@@ -205,9 +204,7 @@ pub trait Evaluator: Send {
 #[derive(Clone, Copy, Debug)]
 pub struct Input<'a> {
     pub name: &'a str,
-    pub kind: &'a ColumnType,
-    pub ignores_case: bool,
-    pub ignores_padding: bool,
+    pub domain: &'a Type,
 }
 
 /// SQL for the values of sequences.

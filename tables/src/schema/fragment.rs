@@ -2,9 +2,9 @@
 
 use super::Edit;
 use crate::{
-    rows::{ColumnType, Input, RowSyntax},
+    rows::{Input, RowSyntax},
     sql::{Cursor, Token, TokenKind, span},
-    values::truth,
+    values::{TypeKind, truth},
 };
 
 /// Expression, list of expressions, or any other part of a statement. Names in it compare without regard to case.
@@ -106,7 +106,7 @@ impl Fragment {
 fn with_numeric_truths(inputs: &[Input<'_>], expression: &[Token]) -> Vec<Token> {
     let is_boolean = |token: &Token| {
         let mut columns = inputs.iter();
-        columns.any(|column| *column.kind == ColumnType::Boolean && token.names(column.name))
+        columns.any(|column| column.domain.kind == TypeKind::Boolean && token.names(column.name))
     };
     let is_operand = |token: &&Token| !["=", "<", ">", "!"].iter().any(|sign| token.is(sign));
     let mut tokens = expression.to_vec();

@@ -19,6 +19,7 @@ mod script;
 mod sequence_calls;
 mod sequences;
 mod statement;
+mod types;
 mod views;
 
 use std::{collections::BTreeMap, ops::Range};

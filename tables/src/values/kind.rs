@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// Kind of a type. Each names the variant of [`Value`](super::Value) that its values have.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum TypeKind {
     Boolean,
     /// A signed integer of 2, 4 or 8 bytes.
@@ -44,6 +44,7 @@ pub enum TypeKind {
     /// A type that only its engine knows. The values are the text that the engine writes for them.
     Other,
     /// No declared type: the values can be of any kind, until a survey has found their type.
+    #[default]
     Mixed,
 }
 
@@ -76,6 +77,7 @@ impl TypeKind {
     }
 
     #[must_use]
+    #[inline]
     pub fn is_number(&self) -> bool {
         matches!(
             self,

@@ -8,12 +8,13 @@ use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     json::object,
     rows::{
-        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
-        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value,
+        Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
+        SequenceSyntax, Syntax, TableDescription, Value,
         cell::Cells,
         decode::{RowDecoder, size_without},
     },
     sql::{FirstToken, Grammar, Token, lexer::common_token},
+    values::{Type, TypeKind},
 };
 
 use crate::evaluator::InMemory;
@@ -131,12 +132,11 @@ impl Syntax for Objects {
         None
     }
 
-    fn column_details(&self, _: &Column) -> Option<ColumnDetails> {
-        None
-    }
-
-    fn column_type(&self, _: &str, _: &str, _: &[i32]) -> ColumnType {
-        ColumnType::Any
+    fn column_type(&self, column: &Column) -> Type {
+        Type {
+            is_required: column.required,
+            ..Type::loose(TypeKind::Mixed, &column.native_type)
+        }
     }
 
     fn evaluator(&self) -> Box<dyn Evaluator> {

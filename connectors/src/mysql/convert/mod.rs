@@ -11,4 +11,4 @@ mod write;
 mod write_expression;
 mod write_indexes;
 
-pub(super) use self::{types::type_numbers, values::Values, write::is_padded};
+pub(super) use self::{types::declared, values::Values, write::is_padded};

@@ -3,7 +3,7 @@
 use protocol::manifest::Column;
 use tables::{
     sql::TokenKind,
-    values::{DecimalSize, TypeKind},
+    values::{DecimalSize, TypeKind, type_numbers},
 };
 
 use crate::mysql::{column::Kind, lexer::tokens, literal::string};
@@ -21,17 +21,11 @@ const UNSIGNED_BIGINT: TypeKind = TypeKind::Decimal {
     is_long: true,
 };
 
-/// Returns the numbers in the parentheses of a type.
-pub(in crate::mysql) fn type_numbers(sql: &str) -> [Option<u32>; 2] {
-    let mut numbers = sql.split(['(', ',', ')']).skip(1);
-    [(); 2].map(|()| numbers.next()?.parse().ok())
-}
-
 /// Returns the type that holds all numbers of a column, and its usual other values.
-pub(super) fn declared(sql: &str) -> TypeKind {
+pub(in crate::mysql) fn declared(sql: &str) -> TypeKind {
     let (name, [first, second]) = (
         sql.split(['(', ' ']).next().unwrap_or_default(),
-        type_numbers(sql),
+        type_numbers::<u32>(sql),
     );
     match Kind::of(sql) {
         Kind::Integer => {

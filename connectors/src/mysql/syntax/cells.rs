@@ -10,13 +10,12 @@ use tables::{
             is_safe_integer, put_string, put_tagged,
         },
     },
-    values::{Decimal, Value},
+    values::{Decimal, Value, type_numbers},
 };
 
 use super::decoder::{DATE_LEN, UTC, is_binary, to_iso};
 use crate::mysql::{
     column::Kind,
-    convert::type_numbers,
     literal::{self, Field},
 };
 
@@ -162,7 +161,7 @@ impl Format {
     fn of(column: &Column) -> Self {
         let (kind, [first, second]) = (
             Kind::of(&column.native_type),
-            type_numbers(&column.native_type),
+            type_numbers::<u32>(&column.native_type),
         );
         let scale = match kind {
             Kind::Decimal => second,

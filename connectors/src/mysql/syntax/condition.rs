@@ -2,8 +2,9 @@
 
 use rusqlite::Connection;
 use tables::{
-    rows::{ColumnType, Evaluator, Input, Value},
+    rows::{Evaluator, Input, Value},
     sql::{Cursor, Token, TokenKind},
+    values::{Type, TypeKind},
 };
 
 use crate::{
@@ -70,22 +71,16 @@ impl Evaluator for Conditions {
     fn evaluate<'v>(
         &self,
         query: &str,
-        values: &mut dyn Iterator<Item = (Option<&'v Value<'v>>, &ColumnType)>,
+        values: &mut dyn Iterator<Item = (Option<&'v Value<'v>>, &Type)>,
     ) -> Result<Option<bool>, String> {
         let values = Vec::from_iter(values.map(|(value, kind)| {
-            let value = value.map(|value| match kind {
-                ColumnType::Date => Value::text(shortest_time(&value.text)),
+            let value = value.map(|value| match kind.kind {
+                TypeKind::Date | TypeKind::Timestamp | TypeKind::TimestampTz => {
+                    Value::text(shortest_time(&value.text))
+                }
                 _ => Value::new(value.kind, &*value.text),
             });
-            // A truth value is a small integer.
-            (
-                value,
-                if *kind == ColumnType::Boolean {
-                    &ColumnType::Any
-                } else {
-                    kind
-                },
-            )
+            (value, kind)
         }));
         let mut values = values.iter().map(|(value, kind)| (value.as_ref(), *kind));
         self.0.evaluate(query, &mut values)
@@ -105,7 +100,7 @@ fn shortest_time(text: &str) -> &str {
 
 fn translate(expression: &[Token], inputs: &[Input<'_>]) -> Result<String, String> {
     let (mut cursor, mut sql) = (Cursor(expression), String::new());
-    let has_date = inputs.iter().any(|input| *input.kind == ColumnType::Date);
+    let has_date = inputs.iter().any(|input| input.domain.is_date());
     while let [token, rest @ ..] = cursor.0 {
         let before = expression[..expression.len() - cursor.0.len()]
             .iter()
@@ -211,12 +206,12 @@ fn ignores_case(operand: Option<&Token>, inputs: &[Input<'_>]) -> Result<bool, S
     if let Some(input) =
         operand.and_then(|token| inputs.iter().find(|input| token.names(input.name)))
     {
-        return Ok(input.ignores_case);
+        return Ok(input.domain.ignores_case);
     }
     let has = |ignores_case| {
-        inputs
-            .iter()
-            .any(|input| *input.kind == ColumnType::Text && input.ignores_case == ignores_case)
+        inputs.iter().any(|input| {
+            input.domain.is_declared_text() && input.domain.ignores_case == ignores_case
+        })
     };
     match has(true) && has(false) {
         true => Err("it searches texts with different collations".to_owned()),

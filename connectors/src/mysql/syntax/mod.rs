@@ -11,12 +11,13 @@ use std::ops::Range;
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
-        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, ValueKind,
+        Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
+        SequenceSyntax, Syntax, TableDescription, Value, ValueKind,
         cell::Cells,
         decode::{RowDecoder, size_without},
     },
     sql::{FirstToken, Token},
+    values::Type,
 };
 
 use super::{
@@ -151,12 +152,8 @@ impl Syntax for Inserts {
         format!("{database}.{table}")
     }
 
-    fn column_type(&self, sql: &str, _: &str, numbers: &[i32]) -> ColumnType {
-        types::column_type(sql, numbers)
-    }
-
-    fn column_details(&self, column: &Column) -> Option<ColumnDetails> {
-        Some(types::column_details(column))
+    fn column_type(&self, column: &Column) -> Type {
+        types::of(column)
     }
 
     fn sequences(&self) -> Option<&'static dyn SequenceSyntax> {

@@ -3,9 +3,9 @@
 use std::ops::RangeInclusive;
 
 use protocol::manifest::Column;
-use tables::rows::{ColumnDetails, ColumnType, Folding};
+use tables::values::{ColumnDetails, Folding, Type, TypeKind, type_numbers};
 
-use crate::mysql::column::Kind;
+use crate::mysql::{column::Kind, convert::declared};
 
 /// `POINT(0 0)` without a reference system.
 const ORIGIN: &str = "\\x00000000010100000000000000000000000000000000000000";
@@ -63,27 +63,27 @@ const TURKISH_CAPITALS: &[(char, &str)] = &[
     ('Ị', "Ị"),
 ];
 
-/// `numbers` are in the parentheses of the type.
-pub(super) fn column_type(sql: &str, numbers: &[i32]) -> ColumnType {
-    match Kind::of(sql) {
-        _ if sql.starts_with("tinyint(1)") || sql.starts_with("bit(1)") => ColumnType::Boolean,
-        Kind::Integer | Kind::Bit | Kind::Year => ColumnType::Integer {
-            max: i64::try_from(*integers(sql).end()).unwrap_or(i64::MAX),
-        },
-        Kind::Decimal | Kind::Float | Kind::Double => ColumnType::Decimal {
-            digits: (numbers.first()).map(|all| all.saturating_sub(*numbers.get(1).unwrap_or(&0))),
-        },
-        Kind::Date | Kind::DateTime | Kind::Timestamp => ColumnType::Date,
-        Kind::Text => ColumnType::Text,
-        Kind::Json => ColumnType::Json,
-        Kind::Binary => ColumnType::Binary,
-        Kind::Other if name(sql) == "uuid" => ColumnType::Uuid,
-        Kind::Other if name(sql) == "inet4" => ColumnType::IpAddress,
-        Kind::Time | Kind::Enum | Kind::Set | Kind::Spatial | Kind::Other => ColumnType::Other,
+pub(super) fn of(column: &Column) -> Type {
+    let sql = column.native_type.as_str();
+    let kind = match (Kind::of(sql), declared(sql)) {
+        _ if sql.starts_with("tinyint(1)") || sql.starts_with("bit(1)") => TypeKind::Boolean,
+        // Other engines need a decimal for 64 bits without a sign, and get a shape as bytes.
+        (Kind::Integer | Kind::Bit, TypeKind::Decimal { .. }) => TypeKind::BIGINT,
+        (Kind::Spatial, _) => TypeKind::Other,
+        (_, kind) => kind,
+    };
+    let details = column_details(column);
+    let plain = Type::strict(kind, sql);
+    Type {
+        is_required: column.required,
+        ignores_case: plain.ignores_case || details.folding.is_some(),
+        ignores_padding: details.ignores_padding,
+        details: Some(Box::new(details)),
+        ..plain
     }
 }
 
-pub(super) fn column_details(column: &Column) -> ColumnDetails {
+fn column_details(column: &Column) -> ColumnDetails {
     let (sql, kind) = (&*column.native_type, Kind::of(&column.native_type));
     let is_unsigned = sql.contains(" unsigned");
     let collation = column.collation.as_deref();
@@ -125,9 +125,7 @@ fn name(sql: &str) -> &str {
 
 /// Returns a number in the parentheses of a type, or 0.
 fn number(sql: &str, position: usize) -> usize {
-    let text = sql.split(['(', ',', ')']).nth(position + 1);
-    text.and_then(|text| text.parse::<u16>().ok())
-        .map_or(0, usize::from)
+    type_numbers::<u16>(sql)[position].map_or(0, usize::from)
 }
 
 fn integers(sql: &str) -> RangeInclusive<i128> {

@@ -3,7 +3,6 @@
 mod read;
 mod read_expression;
 mod read_tables;
-mod types;
 mod values;
 mod write;
 mod write_expression;

@@ -15,8 +15,8 @@ use tables::{
     values::TypeKind,
 };
 
-use super::{Values, types};
-use crate::postgres::syntax::SYNTAX;
+use super::Values;
+use crate::postgres::{syntax::SYNTAX, types};
 
 /// Maximum number of domains that are based on each other. A hostile schema can have a cycle.
 const DOMAINS_MAX: usize = 32;

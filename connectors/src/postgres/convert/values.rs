@@ -14,7 +14,8 @@ use tables::{
     },
 };
 
-use super::{read::Reader, types, write::Writer};
+use super::{read::Reader, write::Writer};
+use crate::postgres::types;
 
 pub(crate) struct Values;
 

@@ -10,13 +10,10 @@ use tables::{
     values::TypeKind,
 };
 
-use super::{
-    types,
-    write_expression::{Dialect, NAME_LEN_MAX},
-};
+use super::write_expression::{Dialect, NAME_LEN_MAX};
 use crate::postgres::{
     name::{TableName, literal, quote},
-    session,
+    session, types,
 };
 
 pub(crate) struct Writer;

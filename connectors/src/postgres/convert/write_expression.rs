@@ -12,8 +12,8 @@ use tables::{
     values::{TypeKind, Value},
 };
 
-use super::{Values, types};
-use crate::postgres::{name::literal, syntax::SYNTAX};
+use super::Values;
+use crate::postgres::{name::literal, syntax::SYNTAX, types};
 
 /// Maximum length of a name or of a label in bytes. The server cuts longer names in silence.
 pub(super) const NAME_LEN_MAX: usize = 63;

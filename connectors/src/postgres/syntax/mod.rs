@@ -10,16 +10,17 @@ use std::ops::Range;
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
-        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, cell::Cells,
-        decode::RowDecoder, tab_separated,
+        Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
+        SequenceSyntax, Syntax, TableDescription, Value, cell::Cells, decode::RowDecoder,
+        tab_separated,
     },
     sql::{FirstToken, Grammar, Token, TokenKind, lexer::common_token},
+    values::Type,
 };
 
 use super::{
     name::{COPY_TAIL, CopyHead, TableName, literal},
-    restore, script,
+    restore, script, types,
 };
 use crate::evaluator::{InMemory, functions};
 
@@ -153,36 +154,8 @@ impl Syntax for CopySyntax {
         Some(&objects::Objects)
     }
 
-    fn column_details(&self, _: &Column) -> Option<ColumnDetails> {
-        None
-    }
-
-    fn column_type(&self, sql: &str, name: &str, numbers: &[i32]) -> ColumnType {
-        match name {
-            _ if sql.ends_with(']') => ColumnType::Array,
-            _ if sql.ends_with(".citext") => ColumnType::Text,
-            _ if sql.contains('.') => ColumnType::Other,
-            "text" | "character" | "bpchar" => ColumnType::Text,
-            "smallint" => ColumnType::Integer {
-                max: i16::MAX.into(),
-            },
-            "integer" => ColumnType::Integer {
-                max: i32::MAX.into(),
-            },
-            "bigint" => ColumnType::Integer { max: i64::MAX },
-            "numeric" | "real" | "double" => ColumnType::Decimal {
-                digits: numbers
-                    .first()
-                    .map(|digits| digits.saturating_sub(*numbers.get(1).unwrap_or(&0))),
-            },
-            "date" | "timestamp" => ColumnType::Date,
-            "boolean" => ColumnType::Boolean,
-            "uuid" => ColumnType::Uuid,
-            "json" | "jsonb" => ColumnType::Json,
-            "bytea" => ColumnType::Binary,
-            "inet" | "cidr" => ColumnType::IpAddress,
-            _ => ColumnType::Other,
-        }
+    fn column_type(&self, column: &Column) -> Type {
+        types::of(column)
     }
 
     fn evaluator(&self) -> Box<dyn Evaluator> {

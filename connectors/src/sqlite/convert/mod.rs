@@ -2,7 +2,6 @@
 
 mod read;
 mod read_expression;
-mod types;
 mod values;
 mod write;
 mod write_expression;

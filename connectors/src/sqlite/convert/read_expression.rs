@@ -10,7 +10,7 @@ use tables::{
     values::TypeKind,
 };
 
-use super::types;
+use crate::sqlite::types;
 
 pub(super) fn unquoted(type_sql: &str) -> &str {
     type_sql.trim_matches(['"', '[', ']', '`', '\''])

@@ -11,8 +11,8 @@ use tables::{
     },
 };
 
-use super::{read::Reader, types, write::Writer};
-use crate::sqlite::{Encoding, literal, real};
+use super::{read::Reader, write::Writer};
+use crate::sqlite::{Encoding, literal, real, types};
 
 /// Number of digits that Django, Rails and SQLAlchemy write for a fraction of a second.
 const FRACTION_LEN: usize = 6;

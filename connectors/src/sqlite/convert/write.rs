@@ -11,8 +11,8 @@ use tables::{
     values::{TypeKind, Value},
 };
 
-use super::{read::SEQUENCE_TABLE, types, write_expression::Dialect};
-use crate::sqlite::{Encoding, quoted, script::to_script, syntax, table::free_rowid_name};
+use super::{read::SEQUENCE_TABLE, write_expression::Dialect};
+use crate::sqlite::{Encoding, quoted, script::to_script, syntax, table::free_rowid_name, types};
 
 const SETTINGS: &str = "PRAGMA encoding='UTF-8';\nPRAGMA foreign_keys=OFF;\nPRAGMA ignore_check_constraints=ON;\nBEGIN;\n";
 const CREATE_SEQUENCE_TABLE: &str = "PRAGMA writable_schema=ON;\nCREATE TABLE sqlite_sequence(name,seq);\nPRAGMA writable_schema=OFF;\n";

@@ -13,8 +13,8 @@ use tables::{
     values::{TypeKind, Value},
 };
 
-use super::{Values, read::is_internal, types};
-use crate::sqlite::script::significant;
+use super::{Values, read::is_internal};
+use crate::sqlite::{script::significant, types};
 
 /// UUID of version 4.
 pub(super) const RANDOM_UUID: &str = "(lower(hex(randomblob(4)) || '-' || hex(randomblob(2)) || '-4' || substr(hex(randomblob(2)), 2) || '-' || \

@@ -9,14 +9,14 @@ use std::ops::Range;
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        ColumnDetails, ColumnType, Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax,
-        SchemaObjects, SequenceSyntax, Syntax, TableDescription, Value, cell::Cells,
-        decode::RowDecoder,
+        Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
+        SequenceSyntax, Syntax, TableDescription, Value, cell::Cells, decode::RowDecoder,
     },
     sql::{FirstToken, Grammar, Token, lexer::common_token},
+    values::Type,
 };
 
-use super::{Encoding, collation, restore, script, table::Table};
+use super::{Encoding, collation, restore, script, table::Table, types};
 use crate::evaluator;
 
 /// Returns the syntax of a database with this encoding.
@@ -150,12 +150,11 @@ impl Syntax for Statements {
         None
     }
 
-    fn column_details(&self, _: &Column) -> Option<ColumnDetails> {
-        None
-    }
-
-    fn column_type(&self, sql: &str, _: &str, _: &[i32]) -> ColumnType {
-        sqlite_type(&sql.to_ascii_lowercase())
+    fn column_type(&self, column: &Column) -> Type {
+        Type {
+            is_required: column.required,
+            ..Type::loose(types::affinity(&column.native_type), &column.native_type)
+        }
     }
 
     fn evaluator(&self) -> Box<dyn Evaluator> {
@@ -182,21 +181,4 @@ fn marked_collation(sql: &str) -> Option<FirstToken> {
     let (name, len) = collation::parse_mark(sql)?;
     let (kind, text, _) = common_token(name);
     Some((kind, text, len))
-}
-
-/// Follows the rules of SQLite for the affinity, and the usual names for other types.
-fn sqlite_type(sql: &str) -> ColumnType {
-    let has = |parts: &[&str]| parts.iter().any(|part| sql.contains(part));
-    match () {
-        () if has(&["int"]) => ColumnType::Integer { max: i64::MAX },
-        () if has(&["char", "clob", "text"]) => ColumnType::Text,
-        () if has(&["blob"]) => ColumnType::Binary,
-        () if has(&["real", "floa", "doub", "numeric", "decimal"]) => {
-            ColumnType::Decimal { digits: None }
-        }
-        () if has(&["date", "timestamp"]) => ColumnType::Date,
-        () if has(&["bool"]) => ColumnType::Boolean,
-        () if has(&["json"]) => ColumnType::Json,
-        () => ColumnType::Any,
-    }
 }

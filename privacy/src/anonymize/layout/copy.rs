@@ -1,12 +1,15 @@
 //! Describes a table as it is in the copy.
 
-use tables::rows::{RowCodec, RowSyntax};
+use tables::{
+    rows::{RowCodec, RowSyntax},
+    values::{Type, TypeKind},
+};
 
 use super::numbered_label;
 use crate::{
     anonymize::{check::Check, columns::ColumnRules, mask::TablePlan},
     rules::{Labels, Rules},
-    schema::{Column, ColumnType, Domain, Table},
+    schema::{Column, Table},
     transform::Transformer,
 };
 
@@ -26,7 +29,7 @@ pub(crate) fn plan_table<'a>(
             .iter_mut()
             .find(|described| described.name == column.name)
             .expect("it is a column of the table");
-        if let ColumnType::Enum { name, .. } = &column.domain.innermost().kind
+        if let TypeKind::Enum { name, .. } = &column.domain.innermost().kind
             && rules.enums.get(name) == Some(&Labels::Number)
         {
             described.labels = (0..described.labels.len()).map(numbered_label).collect();
@@ -42,9 +45,9 @@ pub(crate) fn plan_table<'a>(
                 native_type: "text".to_owned(),
                 ..Default::default()
             };
-            copy.columns[position].domain = Domain {
-                kind: ColumnType::Text,
-                ..Domain::default()
+            copy.columns[position].domain = Type {
+                kind: TypeKind::TEXT,
+                ..Type::default()
             };
         }
     }

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use tables::{
     rows::SchemaObjects,
     schema::{Constraint, DefaultValue, Editor},
+    values::{Type, TypeKind},
 };
 
 pub(super) use self::{copy::plan_table, vectors::Vectors};
@@ -16,7 +17,7 @@ use super::columns::ColumnRules;
 use crate::{
     Problem,
     rules::{Choice, Labels, Rules},
-    schema::{Array, ColumnType, Domain, Schema, Table},
+    schema::{Array, Schema, Table},
     transform::Transformer,
 };
 
@@ -33,7 +34,7 @@ pub(super) fn numbered_label(position: usize) -> String {
 }
 
 /// Returns a value of an enumerated type with the new labels, or `None` if it has another label.
-pub(super) fn numbered_value(text: &str, domain: &Domain) -> Option<String> {
+pub(super) fn numbered_value(text: &str, domain: &Type) -> Option<String> {
     let numbered = |text: &str| {
         domain
             .labels()
@@ -199,7 +200,7 @@ pub(super) fn sequence_updates(
         .zip(&table.columns)
         .zip(rules);
     let changed = columns.filter(|((_, column), rules)| {
-        matches!(column.domain.kind, ColumnType::Integer { .. })
+        matches!(column.domain.kind, TypeKind::Integer { .. })
             && rules.own_rules().any(|rule| {
                 matches!(
                     rule.transformer,

@@ -5,7 +5,7 @@ use tables::rows::{RowSyntax, SchemaObjects, TextVector, VectorSources};
 use crate::{
     Problem,
     anonymize::columns::ColumnRules,
-    schema::{ColumnType, Schema, Table},
+    schema::{Schema, Table},
     transform::{Rebuild, Transformer},
 };
 
@@ -142,7 +142,7 @@ impl<'a> Vectors<'a> {
 fn text_columns(syntax: RowSyntax, table: &Table, rules: &[ColumnRules]) -> Vec<String> {
     let is_password = |transformer: &Transformer| matches!(transformer, Transformer::Password(_));
     let columns = table.columns.iter().zip(rules).filter(|(column, rules)| {
-        column.domain.innermost().kind == ColumnType::Text
+        column.domain.innermost().is_declared_text()
             && !rules.is_dropped()
             && !rules.transformers().any(is_password)
     });

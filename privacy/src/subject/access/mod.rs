@@ -14,6 +14,7 @@ use snapshot::{progress::Progress, target::TableFormat};
 use tables::{
     file_names::file_name,
     rows::{Value, ValueKind, memory},
+    values::{Type, TypeKind},
 };
 
 pub use in_text::without_secrets as text_without_secrets;
@@ -25,13 +26,7 @@ use super::{
     Inquiry, RequestKind, StoredMap, found::Found, identify::share_identifiers, map::TableRule,
     person::Digest, search::Search, tenants::Coverage,
 };
-use crate::{
-    PrivacyError, Problem,
-    json::Json,
-    model::Model,
-    schema::{ColumnType, Domain, Table},
-    subset::RowSet,
-};
+use crate::{PrivacyError, Problem, json::Json, model::Model, schema::Table, subset::RowSet};
 
 /// Part of a person's data that an export contains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -356,11 +351,11 @@ impl TableData {
 }
 
 /// Gives a value of PostgreSQL, which is always text, the kind of its column.
-fn typed(value: Value<'_>, domain: &Domain) -> Value<'static> {
+fn typed(value: Value<'_>, domain: &Type) -> Value<'static> {
     match domain.kind {
         _ if !domain.is_strict => value.into_owned(),
         // An engine that stores truth values as numbers accepts other numbers too.
-        ColumnType::Boolean if ["t", "f", "1", "0"].contains(&&*value.text) => Value::new(
+        TypeKind::Boolean if ["t", "f", "1", "0"].contains(&&*value.text) => Value::new(
             ValueKind::Json,
             if ["t", "1"].contains(&&*value.text) {
                 "true"
@@ -368,7 +363,7 @@ fn typed(value: Value<'_>, domain: &Domain) -> Value<'static> {
                 "false"
             },
         ),
-        ColumnType::Json => Value::new(ValueKind::Json, value.text.into_owned()),
+        TypeKind::Json => Value::new(ValueKind::Json, value.text.into_owned()),
         _ if domain.is_number() => Value::new(ValueKind::Number, value.text.into_owned()),
         _ => value.into_owned(),
     }

@@ -119,7 +119,7 @@ impl Secrets {
         }
         let domain = &row.table.columns[column].domain;
         let cleaned = match () {
-            () if domain.is_hstore() => hstore::to_json(&value.text)
+            () if domain.is_map() => hstore::to_json(&value.text)
                 .and_then(|json| hstore::from_json(&without_secrets(&json)?)),
             () if domain.element.is_some() => in_array(&value.text),
             () => without_secrets(&value.text),

@@ -3,12 +3,13 @@
 use tables::{
     rows::{Value, ValueKind},
     schema::ConstraintKind,
+    values::{Type, TypeKind},
 };
 
 use crate::{
     detect::column::{Category, classify},
     map::Reference,
-    schema::{ColumnType, Domain, Schema, Table},
+    schema::{Schema, Table, kind_of},
     subject::{
         files::TablePattern,
         map::{TableRule, reference_count},
@@ -132,32 +133,35 @@ impl Columns<'_> {
                 } else {
                     String::new()
                 };
-                let fits = |text: &String| domain.len_max.is_none_or(|max| text.len() <= max);
+                let fits = |text: &String| domain.len_max().is_none_or(|max| text.len() <= max);
                 let short = || {
                     digits
                         .chars()
-                        .take(domain.len_max.unwrap_or_default())
+                        .take(domain.len_max().unwrap_or_default())
                         .collect()
                 };
                 Some(format!("{ERASED}{middle}{ending}"))
                     .filter(fits)
                     .unwrap_or_else(short)
             }
-            (ColumnType::Integer { max }, _)
+            (TypeKind::Integer { .. }, _)
                 if is_unique && domain.range().is_some_and(|range| *range.start() >= 0) =>
             {
                 // Without a sign, the upper half has the fewest real values.
-                let max = u128::from(max.unsigned_abs());
+                let max = u128::from(domain.integer_max().unsigned_abs());
                 (max - key % max.div_ceil(2)).to_string()
             }
-            (ColumnType::Integer { max }, _) if is_unique => {
-                format!("-{}", 1 + key % u128::from(max.unsigned_abs()))
+            (TypeKind::Integer { .. }, _) if is_unique => {
+                format!(
+                    "-{}",
+                    1 + key % u128::from(domain.integer_max().unsigned_abs())
+                )
             }
-            (ColumnType::Uuid, _) if is_unique => [0..8, 8..12, 12..16, 16..20, 20..32]
+            (TypeKind::Uuid, _) if is_unique => [0..8, 8..12, 12..16, 16..20, 20..32]
                 .map(|part| &digits[part])
                 .join("-"),
-            (ColumnType::Binary, _) if is_unique => domain.binary(&digits),
-            _ => neutral(domain)?,
+            (TypeKind::Binary, _) if is_unique => domain.binary(&digits),
+            _ => domain.stored_neutral_value()?,
         };
         Some(Some(typed(domain, text)))
     }
@@ -183,46 +187,15 @@ impl Columns<'_> {
     }
 }
 
-/// Returns the neutral value of a type as the database writes it, so that a restored row can be compared with it.
-fn neutral(domain: &Domain) -> Option<String> {
-    let (value, sql) = (domain.neutral_value()?, domain.sql.to_lowercase());
-    let zone = if sql.ends_with("with time zone") {
-        "+00"
-    } else {
-        ""
-    };
-    Some(match (&domain.kind, domain.is_strict) {
-        (ColumnType::Decimal { .. }, false)
-            if ["real", "floa", "doub"]
-                .iter()
-                .any(|word| sql.contains(word)) =>
-        {
-            "0.0".to_owned()
-        }
-        (_, false) => value.to_owned(),
-        _ if domain.details.is_some() => value.to_owned(),
-        (ColumnType::Boolean, _) => "f".to_owned(),
-        (ColumnType::Date, _) if sql != "date" => format!("{value} 00:00:00{zone}"),
-        (ColumnType::Decimal { .. }, _) => format!(
-            "{:.*}",
-            usize::try_from(domain.scale.unwrap_or(0)).unwrap_or(0),
-            0.0
-        ),
-        _ if sql == "money" => "$0.00".to_owned(),
-        _ if sql == "cidr" => format!("{value}/32"),
-        _ => format!("{value}{zone}"),
-    })
-}
-
-fn typed(domain: &Domain, text: String) -> Value<'static> {
+fn typed(domain: &Type, text: String) -> Value<'static> {
     match domain.kind {
-        _ if domain.details.is_some() => Value::new(domain.kind_of(&text), text),
+        _ if domain.details.is_some() => Value::new(kind_of(domain, &text), text),
         _ if domain.is_strict && domain.ignores_padding => {
-            Value::text(format!("{text:<0$}", domain.len_max.unwrap_or(0)))
+            Value::text(format!("{text:<0$}", domain.len_max().unwrap_or(0)))
         }
         _ if domain.is_strict => Value::text(text),
-        ColumnType::Binary => Value::new(ValueKind::Binary, text),
-        _ if domain.is_number() || domain.kind == ColumnType::Boolean => {
+        TypeKind::Binary => Value::new(ValueKind::Binary, text),
+        _ if domain.is_number() || domain.kind == TypeKind::Boolean => {
             Value::new(ValueKind::Number, text)
         }
         _ => Value::text(text),

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::values::TypeKind;
+
 use crate::{
     PrivacyError,
     input::Row,
-    schema::ColumnType,
     subject::{
         evidence,
         person::{self, Digest, KnownRow, Person},
@@ -118,7 +119,7 @@ fn is_same_holder(
     identifiers: &BTreeSet<Digest>,
     values: &[Digest],
 ) -> bool {
-    let is_uuid = |&column: &usize| row.table.columns[column].domain.kind == ColumnType::Uuid;
+    let is_uuid = |&column: &usize| row.table.columns[column].domain.kind == TypeKind::Uuid;
     let is_never_reused = matches!(&row.table.primary[..], [column] if is_uuid(column));
     // One value, such as a last name, does not outweigh another address.
     let needed = match identifiers.is_empty() || known.identifiers.is_empty() {

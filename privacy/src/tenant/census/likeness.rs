@@ -3,8 +3,9 @@
 
 use std::{collections::HashSet, hash::Hash};
 
+use tables::values::is_uuid;
+
 use super::{Census, RowMark};
-use crate::schema::is_uuid;
 
 const DAY_US: i128 = 24 * 60 * 60 * 1_000_000;
 

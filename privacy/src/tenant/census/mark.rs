@@ -3,7 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use tables::schema::ColumnDefinition;
+use tables::{
+    schema::ColumnDefinition,
+    values::{TypeKind, is_uuid},
+};
 
 use super::{
     creation::{self, Creation},
@@ -12,7 +15,7 @@ use super::{
 use crate::{
     PrivacyError,
     input::Row,
-    schema::{ColumnType, Schema, Table, is_uuid},
+    schema::{Schema, Table},
     subset::columns::is_unique,
 };
 
@@ -199,7 +202,7 @@ impl MarkColumns {
         // A time or a period in a key tells the versions of one row apart.
         let is_key = |column: &usize| {
             *column != id
-                && table.columns[*column].domain.kind != ColumnType::Date
+                && !table.columns[*column].domain.is_date()
                 && table
                     .temporal_keys
                     .iter()
@@ -332,7 +335,7 @@ pub(crate) fn creation_columns(schema: &Schema, table: &Table) -> Vec<usize> {
     let is_creation = |column: &usize| {
         let found = &table.columns[*column];
         creation::is_name(&found.name)
-            && found.domain.kind != ColumnType::Boolean
+            && found.domain.kind != TypeKind::Boolean
             && !schema
                 .definition(table, *column)
                 .is_some_and(ColumnDefinition::changes_on_update)

@@ -11,7 +11,7 @@ use std::{
 };
 
 use snapshot::{clock::now_ms, progress::Progress};
-use tables::database::Database;
+use tables::{database::Database, values::Type};
 
 pub(super) use self::{creation::Creation, mark::creation_columns};
 use self::{likeness::Commonplaces, mark::MarkColumns};
@@ -22,7 +22,7 @@ use crate::{
     input::Input,
     map::{Map, Role},
     model::{Model, TableKind},
-    schema::{Domain, Schema, Table},
+    schema::{Schema, Table},
     subset::{
         columns::{self, is_unique},
         schemas::Schemas,
@@ -48,7 +48,7 @@ pub struct Census {
     rows: Vec<TenantRow>,
     /// Positions in `rows`, by the canonical id.
     by_id: HashMap<String, Vec<usize>>,
-    domain: Domain,
+    domain: Type,
     /// Column with the ids, if there is a table of tenants.
     column: Option<String>,
     blind_spot: Option<String>,

@@ -3,13 +3,9 @@
 use std::collections::{BTreeMap, HashSet};
 
 use serde::{Deserialize, Serialize};
+use tables::values::TypeKind;
 
-use crate::{
-    PrivacyError,
-    detect::column_name::words,
-    input::Row,
-    schema::{ColumnType, Table},
-};
+use crate::{PrivacyError, detect::column_name::words, input::Row, schema::Table};
 
 /// Ends of the last word of a column that names a tenant.
 const ENDINGS: [&str; 7] = [
@@ -55,7 +51,7 @@ impl Names {
             let column = &table.columns[at];
             at != id
                 && !column.is_rowid
-                && matches!(column.domain.kind, ColumnType::Text | ColumnType::Any)
+                && matches!(column.domain.kind, TypeKind::Text { .. } | TypeKind::Mixed)
         });
         let words = |at: &usize| words(&table.columns[*at].name);
         let is_name = |word: &String| ENDINGS.iter().any(|ending| word.ends_with(ending));

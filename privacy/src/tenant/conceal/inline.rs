@@ -4,7 +4,7 @@ use tables::schema::{Edit, Statement};
 
 use super::Hidden;
 use crate::{
-    schema::{ColumnType, Schema, Table},
+    schema::{Schema, Table},
     subset::{Scope, Subset},
 };
 
@@ -17,7 +17,7 @@ pub(super) fn hide(schema: &Schema, subset: &mut Subset, hidden: &mut Hidden) ->
             continue;
         };
         let key = schema.mentioned(table, &partitions.key);
-        let is_date = |&column: &usize| table.columns[column].domain.kind == ColumnType::Date;
+        let is_date = |&column: &usize| table.columns[column].domain.is_date();
         if !partitions.has_bounds || (!key.is_empty() && key.iter().all(is_date)) {
             continue;
         }

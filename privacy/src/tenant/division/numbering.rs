@@ -5,12 +5,12 @@ use std::{
     hash::{BuildHasher, Hasher},
 };
 
+use tables::values::Type;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 use zeroize::Zeroizing;
 
 use crate::{
     PrivacyError,
-    schema::Domain,
     sort::{keyed_hash, random_key},
     subset::keys::KeyUse,
 };
@@ -34,7 +34,7 @@ pub(super) struct KeyNumbers {
 
 /// Positions of the ids of a division, as the tenant columns spell them.
 pub(super) struct TenantNumbers<'s> {
-    by_domain: Vec<(&'s Domain, HashMap<String, u32, FastHash>)>,
+    by_domain: Vec<(&'s Type, HashMap<String, u32, FastHash>)>,
     lower_case: HashSet<String>,
     /// Tenants whose id is equal to another one in some column.
     pub(super) ambiguous: BTreeSet<usize>,
@@ -83,7 +83,7 @@ impl<'s> TenantNumbers<'s> {
     }
 
     /// Returns the position by which [`TenantNumbers::number`] knows a type.
-    pub(super) fn add_domain(&mut self, domain: &'s Domain, ids: &[String]) -> usize {
+    pub(super) fn add_domain(&mut self, domain: &'s Type, ids: &[String]) -> usize {
         if let Some(known) = (self.by_domain.iter()).position(|(known, _)| *known == domain) {
             return known;
         }

@@ -6,14 +6,17 @@ use std::{
     sync::atomic::Ordering,
 };
 
-use tables::database::{Scan, Term, Test};
+use tables::{
+    database::{Scan, Term, Test},
+    values::Type,
+};
 
 use super::{excerpt::Part, terms};
 use crate::{
     PrivacyError,
     input::{Input, Row, stop_if_asked},
     map::Reference,
-    schema::{Domain, Schema, Table},
+    schema::{Schema, Table},
     subset::{
         keys::{KeyReader, Uses},
         paths::Path,
@@ -61,7 +64,7 @@ struct Rounds<'a> {
     references: &'a [Reference],
     reader: KeyReader<'a>,
     /// Tenant column of each table, with the type of the key and the canonical value of the tenant.
-    columns: Vec<Option<(usize, &'a Domain, String)>>,
+    columns: Vec<Option<(usize, &'a Type, String)>>,
     targets: Vec<Target>,
     parts: Vec<Option<Part>>,
     key_count: usize,

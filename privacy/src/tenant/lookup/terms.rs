@@ -1,12 +1,15 @@
-//! Turns keys into conditions, where SQL finds at least the values that [`Domain::canonical`] calls equal.
+//! Turns keys into conditions, where SQL finds at least the values that [`Type::canonical`] calls equal.
 
 use std::collections::BTreeSet;
 
-use tables::database::{Term, Test};
+use tables::{
+    database::{Term, Test},
+    values::{Type, TypeKind, is_uuid},
+};
 
 use crate::{
     map::{Key, Reference},
-    schema::{ColumnType, Domain, Schema, is_uuid},
+    schema::Schema,
     subset::{columns::is_unique, keys::PART_END},
 };
 
@@ -23,12 +26,12 @@ enum Family {
     Padded,
 }
 
-fn family(domain: &Domain) -> Option<Family> {
+fn family(domain: &Type) -> Option<Family> {
     match domain.kind {
-        ColumnType::Integer { .. } => Some(Family::Integer),
-        ColumnType::Uuid if domain.is_strict => Some(Family::Uuid),
-        ColumnType::Text if domain.is_strict && domain.ignores_padding => Some(Family::Padded),
-        ColumnType::Text if domain.folding().is_some() => Some(Family::Text),
+        TypeKind::Integer { .. } => Some(Family::Integer),
+        TypeKind::Uuid if domain.is_strict => Some(Family::Uuid),
+        TypeKind::Text { .. } if domain.is_strict && domain.ignores_padding => Some(Family::Padded),
+        TypeKind::Text { .. } if domain.folding().is_some() => Some(Family::Text),
         _ if domain.ignores_case || domain.ignores_padding => None,
         _ => domain.is_text().then_some(Family::Text),
     }
@@ -36,8 +39,8 @@ fn family(domain: &Domain) -> Option<Family> {
 
 /// Returns the test for a column of the type `own`. The values are canonical in the type `key`.
 pub(super) fn test<'v>(
-    own: &Domain,
-    key: &Domain,
+    own: &Type,
+    key: &Type,
     values: impl IntoIterator<Item = &'v str>,
 ) -> Option<Test> {
     let family = family(own).filter(|own| Some(*own) == family(key))?;
@@ -45,7 +48,8 @@ pub(super) fn test<'v>(
         return None;
     }
     let values = values.into_iter();
-    if let ColumnType::Integer { max } = own.kind {
+    if let TypeKind::Integer { .. } = own.kind {
+        let max = own.integer_max();
         let parse = |text: &str| (text.parse::<i64>().ok()).filter(|n| n.to_string() == text);
         let mut integers = values.map(parse).collect::<Option<Vec<_>>>()?;
         integers.retain(|integer| (-max - 1..=max).contains(integer));
@@ -54,7 +58,7 @@ pub(super) fn test<'v>(
     let fits = |text: &&str| match family {
         Family::Uuid => is_uuid(text),
         // A column without a type can have both 7 and '7'.
-        _ => Test::is_plain(text) && (own.kind == ColumnType::Text || text.parse::<f64>().is_err()),
+        _ => Test::is_plain(text) && (own.is_declared_text() || text.parse::<f64>().is_err()),
     };
     let texts = values.map(|text| Some(text).filter(fits).map(str::to_owned));
     texts.collect::<Option<_>>().map(Test::Texts)
@@ -116,8 +120,8 @@ pub(super) fn without_parents<'r>(
 
 /// Returns true if no key of a reference can have a second parent.
 pub(super) fn has_one_parent(schema: &Schema, reference: &Reference) -> bool {
-    let is_exact = |domain: &Domain| {
-        domain.is_strict || (domain.kind != ColumnType::Any && family(domain).is_some())
+    let is_exact = |domain: &Type| {
+        domain.is_strict || (domain.kind != TypeKind::Mixed && family(domain).is_some())
     };
     (reference.is_constraint || reference.parents.len() == 1)
         && reference.period(schema).is_none()
@@ -127,6 +131,6 @@ pub(super) fn has_one_parent(schema: &Schema, reference: &Reference) -> bool {
         })
 }
 
-fn domain<'s>(schema: &'s Schema, key: &Key, part: usize) -> &'s Domain {
+fn domain<'s>(schema: &'s Schema, key: &Key, part: usize) -> &'s Type {
     &schema.tables[key.table].columns[key.columns[part]].domain
 }

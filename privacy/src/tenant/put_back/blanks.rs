@@ -9,8 +9,9 @@ use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use snapshot::blanks;
 use tables::{
     database::{Record, fields},
-    rows::{ColumnType, ValueKind},
+    rows::ValueKind,
     schema::ConstraintKind,
+    values::{Type, TypeKind},
 };
 
 use super::{
@@ -26,7 +27,7 @@ use crate::{
     jsonb,
     map::Map,
     model::Model,
-    schema::{Array, Domain, Schema, Table},
+    schema::{Array, Schema, Table},
     tenant::secrets::{Finding, Settings, linked_columns, may_name_secret, without_secret_members},
 };
 
@@ -223,7 +224,7 @@ impl Layout {
             if old == new {
                 let domain = &group.domains[column];
                 is_recognised |= !domain.is_number()
-                    && !matches!(domain.kind, ColumnType::Boolean | ColumnType::Enum { .. })
+                    && !matches!(domain.kind, TypeKind::Boolean | TypeKind::Enum { .. })
                     && old.is_some_and(|old| {
                         old.kind != ValueKind::Number && old.text.contains(char::is_alphanumeric)
                     });
@@ -325,11 +326,11 @@ fn has_secret_member(text: &str) -> bool {
 }
 
 /// Returns true if a value has the form of a result of [`without_secret_members`], which writes JSON without spaces.
-fn may_be_stripped(domain: &Domain, text: &str) -> bool {
-    if domain.is_hstore() {
+fn may_be_stripped(domain: &Type, text: &str) -> bool {
+    if domain.is_map() {
         return true;
     }
-    if domain.kind == ColumnType::Array {
+    if domain.is_array() {
         let inner = domain.element.as_deref();
         return Array::parse(text)
             .zip(inner)
@@ -348,9 +349,12 @@ fn may_be_stripped(domain: &Domain, text: &str) -> bool {
         && Json::parse(&text).is_some_and(|json| json.to_text() == text)
 }
 
-fn random_len(domain: &Domain, is_checked: bool) -> Option<usize> {
-    (domain.kind == ColumnType::Json || (domain.is_text() && !is_checked))
-        .then(|| domain.len_max.map_or(RANDOM_LEN, |max| max.min(RANDOM_LEN)))
+fn random_len(domain: &Type, is_checked: bool) -> Option<usize> {
+    (domain.kind == TypeKind::Json || (domain.is_text() && !is_checked)).then(|| {
+        domain
+            .len_max()
+            .map_or(RANDOM_LEN, |max| max.min(RANDOM_LEN))
+    })
 }
 
 fn has_check(schema: &Schema, table: &Table, column: usize) -> bool {

@@ -1,14 +1,13 @@
 //! Makes new keys in the form of the old ones.
 
 use data_encoding::HEXLOWER as HEX;
-use tables::rows::{ColumnType, Value, ValueKind};
+use tables::{
+    rows::{Value, ValueKind},
+    values::{Type, TypeKind, is_uuid},
+};
 
 use super::refusal;
-use crate::{
-    PrivacyError,
-    schema::{Domain, is_uuid},
-    sort::random_key,
-};
+use crate::{PrivacyError, sort::random_key};
 
 /// Number of hexadecimal digits that make a text key unique.
 const SUFFIX_LEN: usize = 8;
@@ -25,7 +24,7 @@ pub(super) enum KeyForm {
 
 impl KeyForm {
     /// Returns the form of all keys of a column. The values decide where the type does not, as in a lax engine.
-    pub(super) fn of<'v>(domain: &Domain, values: impl Iterator<Item = Value<'v>>) -> Option<Self> {
+    pub(super) fn of<'v>(domain: &Type, values: impl Iterator<Item = Value<'v>>) -> Option<Self> {
         let of_value = |value: Value<'_>| {
             let integer = domain
                 .canonical(&value.text)
@@ -34,14 +33,16 @@ impl KeyForm {
                 .map(|_| Self::Integer);
             match (value.kind, &domain.kind) {
                 (ValueKind::Number, _) => integer,
-                (_, ColumnType::Decimal { .. }) if domain.is_strict => integer,
+                (_, TypeKind::Decimal { .. } | TypeKind::Float { .. }) if domain.is_strict => {
+                    integer
+                }
                 (ValueKind::Binary, _) => Some(Self::Bytes),
-                (_, ColumnType::Binary) if domain.is_strict => Some(Self::Bytes),
-                (_, ColumnType::Uuid | ColumnType::Text) => Some(Self::Text),
+                (_, TypeKind::Binary) if domain.is_strict => Some(Self::Bytes),
+                (_, TypeKind::Uuid | TypeKind::Text { .. }) => Some(Self::Text),
                 _ => (!domain.is_strict).then_some(Self::Text),
             }
         };
-        if matches!(domain.kind, ColumnType::Integer { .. }) {
+        if matches!(domain.kind, TypeKind::Integer { .. }) {
             return Some(Self::Integer);
         }
         let mut forms = values.map(of_value);
@@ -50,7 +51,7 @@ impl KeyForm {
     }
 
     /// Returns a random key in place of a text or bytes. The database counts the integers.
-    pub(super) fn fresh(self, domain: &Domain, old: &str) -> Result<String, PrivacyError> {
+    pub(super) fn fresh(self, domain: &Type, old: &str) -> Result<String, PrivacyError> {
         if self != Self::Bytes {
             return fresh_text(domain, old);
         }
@@ -61,12 +62,10 @@ impl KeyForm {
 }
 
 /// Fails if the column with this label cannot hold some new keys.
-pub(super) fn check_range(domain: &Domain, label: &str, keys: &[i64]) -> Result<(), PrivacyError> {
-    let max = match domain.kind {
-        ColumnType::Integer { max } => max,
-        ColumnType::Decimal {
-            digits: Some(digits @ 0..=18),
-        } => 10_i64.pow(digits.unsigned_abs()) - 1,
+pub(super) fn check_range(domain: &Type, label: &str, keys: &[i64]) -> Result<(), PrivacyError> {
+    let max = match (&domain.kind, domain.whole_digits) {
+        (TypeKind::Integer { .. }, _) => domain.integer_max(),
+        (_, Some(digits @ 0..=18)) => 10_i64.pow(digits.unsigned_abs()) - 1,
         _ => i64::MAX,
     };
     // The counting stops at the highest of all numbers.
@@ -90,7 +89,7 @@ fn random_bytes() -> Result<[u8; 32], PrivacyError> {
 }
 
 /// Returns a random key in the form of an old one: a UUID, or the old text with a suffix.
-fn fresh_text(domain: &Domain, old: &str) -> Result<String, PrivacyError> {
+fn fresh_text(domain: &Type, old: &str) -> Result<String, PrivacyError> {
     let digits = HEX.encode(&random_bytes()?[..16]);
     if old.len() == digits.len() && old.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Ok(digits);
@@ -100,7 +99,7 @@ fn fresh_text(domain: &Domain, old: &str) -> Result<String, PrivacyError> {
             .map(|part| &digits[part])
             .join("-"));
     }
-    let len_max = domain.len_max.unwrap_or(usize::MAX);
+    let len_max = domain.len_max().unwrap_or(usize::MAX);
     let start = old.chars().take(len_max.saturating_sub(SUFFIX_LEN + 1));
     let text = format!("{}-{}", String::from_iter(start), &digits[..SUFFIX_LEN]);
     Ok(match len_max > SUFFIX_LEN + 1 {

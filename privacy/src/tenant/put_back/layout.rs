@@ -8,6 +8,7 @@ use std::{
 use tables::{
     database::{Record, Shape, fields},
     rows::Value,
+    values::Type,
 };
 
 use super::{
@@ -19,7 +20,7 @@ use crate::{
     input::Row as Line,
     json::JsonPath,
     map::{Key, Map},
-    schema::{Domain, Schema, Table},
+    schema::{Schema, Table},
     subset::{
         keys::PART_END,
         paths::{Path, forward_references},
@@ -49,7 +50,7 @@ pub(super) struct Group {
     pub(super) path: Path,
     /// Columns without the hidden number of a row, which has no meaning.
     pub(super) columns: Vec<String>,
-    pub(super) domains: Vec<Domain>,
+    pub(super) domains: Vec<Type>,
     /// Number of the first columns that the snapshot has too.
     pub(super) known: usize,
     /// Columns that identify a row, or none.

@@ -2,10 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use tables::{
-    database::{Intent, Record, RewritableDatabase, fields},
-    rows::ColumnType,
-};
+use tables::database::{Intent, Record, RewritableDatabase, fields};
 
 use super::{
     NewKey, Plan,
@@ -339,7 +336,7 @@ impl Renumbering<'_> {
             .iter()
             .filter(|link| link.child.group == at);
         // A date is in a key because the table has partitions.
-        let is_date = group.domains[column].kind == ColumnType::Date;
+        let is_date = group.domains[column].is_date();
         !is_date
             && !self.layout.is_period(at, column)
             && !links.any(|link| {

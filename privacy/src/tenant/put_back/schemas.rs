@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tables::rows::ColumnType;
+use tables::values::{Type, TypeKind};
 
 use super::{
     Plan,
@@ -10,11 +10,7 @@ use super::{
     refuse_any,
     wanted::Wanted,
 };
-use crate::{
-    PrivacyError,
-    schema::{Domain, Table},
-    subset::paths::Path,
-};
+use crate::{PrivacyError, schema::Table, subset::paths::Path};
 
 impl Layout {
     pub(super) fn compare_schemas(&mut self, wanted: &Wanted) -> Result<(), PrivacyError> {
@@ -130,12 +126,15 @@ impl Group {
             };
             let (old, new) = (&column.domain, &self.domains[at]);
             let fits = match (&old.kind, &new.kind) {
-                (ColumnType::Integer { max: old }, ColumnType::Integer { max: new }) => old <= new,
-                (ColumnType::Text, ColumnType::Text) => {
+                (TypeKind::Integer { .. }, TypeKind::Integer { .. }) => {
+                    old.integer_max() <= new.integer_max()
+                }
+                (TypeKind::Text { .. }, TypeKind::Text { .. }) => {
                     // A collation can ignore spaces too, but only a type of fixed length changes them.
-                    let pads = |own: &Domain| own.ignores_padding && own.sql.starts_with("char");
+                    let pads = |own: &Type| own.ignores_padding && own.sql.starts_with("char");
                     !(pads(old) || pads(new))
-                        && old.len_max.unwrap_or(usize::MAX) <= new.len_max.unwrap_or(usize::MAX)
+                        && old.len_max().unwrap_or(usize::MAX)
+                            <= new.len_max().unwrap_or(usize::MAX)
                 }
                 // The name of such a type can list its labels. `check_values` refuses those that are gone.
                 _ => !old.labels().is_empty() && !new.labels().is_empty(),

@@ -6,7 +6,8 @@ use std::collections::HashSet;
 
 use tables::{
     database::{Record, RewritableDatabase},
-    rows::{ColumnType, ValueKind},
+    rows::ValueKind,
+    values::TypeKind,
 };
 
 use super::{
@@ -70,8 +71,8 @@ impl<'a> Search<'a> {
             domains, unique, ..
         } = &layout.groups[group];
         let is_exact = |&at: &usize| match domains[at].kind {
-            ColumnType::Integer { .. } => true,
-            ColumnType::Uuid | ColumnType::Binary => domains[at].is_strict,
+            TypeKind::Integer { .. } => true,
+            TypeKind::Uuid | TypeKind::Binary => domains[at].is_strict,
             _ => false,
         };
         if key.iter().all(is_exact) || !unique.iter().any(|own| own == key) {
@@ -140,9 +141,9 @@ impl<'a> Search<'a> {
     fn sketch(&self, key: &[u8]) -> Option<Vec<u8>> {
         let mut sketch = Vec::new();
         for (part, &column) in self.key.iter().enumerate() {
-            let kind = &self.layout.groups[self.group].domains[column].kind;
+            let domain = &self.layout.groups[self.group].domains[column];
             // Such a type has its own rules: `1 day` equals `24:00:00`.
-            let is_opaque = matches!(kind, ColumnType::Other | ColumnType::Array);
+            let is_opaque = domain.is_opaque() || domain.is_array();
             let Some(value) = self.layout.value(key, part).filter(|_| !is_opaque) else {
                 continue;
             };

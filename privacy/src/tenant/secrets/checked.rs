@@ -3,13 +3,14 @@
 use tables::{
     rows::{Value, ValueKind},
     schema::{Constraint, ConstraintKind},
+    values::TypeKind,
 };
 
 use super::{Blank, Changes, refusal};
 use crate::{
     PrivacyError,
     input::Row,
-    schema::{ColumnType, Condition, Evaluator, Schema, Table},
+    schema::{Condition, Evaluator, Schema, Table},
     sort::random_key,
 };
 
@@ -72,7 +73,7 @@ impl Checks {
         }
         let has_values = matches!(
             own.domain.kind,
-            ColumnType::Json | ColumnType::Uuid | ColumnType::Binary
+            TypeKind::Json | TypeKind::Uuid | TypeKind::Binary
         );
         (has_values || own.domain.is_text()).then_some(checks)
     }
@@ -91,7 +92,7 @@ impl Checks {
         }
         let domain = &row.table.columns[self.column].domain;
         let blank = match domain.kind {
-            ColumnType::Json => Blank::Empty,
+            TypeKind::Json => Blank::Empty,
             _ => Blank::Random,
         };
         let mut candidates = Vec::from_iter(self.can_be_null.then_some(None));

@@ -12,6 +12,7 @@ use snapshot::blanks;
 use tables::{
     rows::{Value, ValueKind},
     schema::{Constraint, ConstraintKind},
+    values::{Type, TypeKind},
 };
 
 use self::checked::Checks;
@@ -25,7 +26,7 @@ use crate::{
     json::Json,
     map::{Map, Reference},
     model::{Model, SecretKind, TableKind},
-    schema::{ColumnType, Domain, Evaluator, Schema, Table},
+    schema::{Evaluator, Schema, Table},
     sort::random_key,
     subset::{Subset, columns::is_unique},
 };
@@ -147,10 +148,10 @@ impl Blank {
             _ if can_be_null && checks.iter().all(accepts_null) => Some(Self::Null),
             _ if !checks.is_empty() => Checks::new(schema, table, column).map(|_| Self::Checked),
             _ if is_text && is_password && !is_unique(table, &[column]) => Some(Self::Empty),
-            ColumnType::Json | ColumnType::Array => Some(Self::Empty),
-            ColumnType::Uuid | ColumnType::Binary => Some(Self::Random),
-            ColumnType::Integer { .. } if !is_in_key(table, column) => Some(Self::Random),
-            _ if domain.is_hstore() => Some(Self::Empty),
+            TypeKind::Json | TypeKind::Array(_) => Some(Self::Empty),
+            TypeKind::Uuid | TypeKind::Binary => Some(Self::Random),
+            TypeKind::Integer { .. } if !is_in_key(table, column) => Some(Self::Random),
+            _ if domain.is_map() => Some(Self::Empty),
             _ => is_text.then_some(Self::Random),
         }
     }
@@ -163,11 +164,7 @@ impl Blank {
         Checks::new(schema, table, column).map(|_| Self::Checked)
     }
 
-    fn value(
-        self,
-        domain: &Domain,
-        old: &Value<'_>,
-    ) -> Result<Option<Value<'static>>, PrivacyError> {
+    fn value(self, domain: &Type, old: &Value<'_>) -> Result<Option<Value<'static>>, PrivacyError> {
         let random = || Ok::<_, PrivacyError>(HEX.encode(&random_key()?[..16]));
         let is_json = |start| old.text.starts_with(start) && Json::parse(&old.text).is_some();
         Ok(Some(match (self, &domain.kind) {
@@ -175,19 +172,22 @@ impl Blank {
             _ if is_json("[") => Value::new(old.kind, "[]"),
             _ if is_json("{") => Value::new(old.kind, "{}"),
             // SQLite also stores JSON as a number or as bytes.
-            (Self::Empty, ColumnType::Json) if old.kind != ValueKind::Json => Value::text("{}"),
-            (Self::Empty, ColumnType::Json | ColumnType::Array) => Value::new(old.kind, "{}"),
+            (Self::Empty, TypeKind::Json) if old.kind != ValueKind::Json => Value::text("{}"),
+            (Self::Empty, TypeKind::Json | TypeKind::Array(_)) => Value::new(old.kind, "{}"),
             (Self::Empty, _) => Value::text(""),
-            (_, ColumnType::Integer { max }) if old.kind != ValueKind::Binary => {
+            (_, TypeKind::Integer { .. }) if old.kind != ValueKind::Binary => {
                 let number = getrandom::u32().map_err(|_| PrivacyError::Random)? % NUMBERS;
-                Value::new(old.kind, (i64::from(number) % max).to_string())
+                Value::new(
+                    old.kind,
+                    (i64::from(number) % domain.integer_max()).to_string(),
+                )
             }
-            (_, kind) if *kind == ColumnType::Binary || old.kind == ValueKind::Binary => {
+            (_, kind) if *kind == TypeKind::Binary || old.kind == ValueKind::Binary => {
                 Value::new(old.kind, domain.binary(&random()?))
             }
             _ => {
                 let mut text = random()?;
-                text.truncate(domain.len_max.unwrap_or(usize::MAX));
+                text.truncate(domain.len_max().unwrap_or(usize::MAX));
                 Value::text(text)
             }
         }))
@@ -432,7 +432,7 @@ pub(super) fn find(
         // A lax engine stores any value in any column.
         let is_lax = !schema.syntax.features().is_strict && !table.columns[column].is_rowid;
         // The JSON of a migration names columns such as `password`, and has no values of them.
-        (is_lax || matches!(domain.kind, ColumnType::Json | ColumnType::Binary) || domain.is_text())
+        (is_lax || matches!(domain.kind, TypeKind::Json | TypeKind::Binary) || domain.is_text())
             && !model.is(table, TableKind::Framework)
     };
     let settings = Settings::of(table);

@@ -1,6 +1,7 @@
 //! Finds the secrets in rows of names and values, such as `('smtp_password', '…')`.
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
+use tables::values::TypeKind;
 
 use super::{Finding, without_secret_members};
 use crate::{
@@ -11,7 +12,7 @@ use crate::{
     },
     input::Row,
     model::names::{short_name, singular, words},
-    schema::{ColumnType, Table},
+    schema::Table,
     subject::text_without_secrets,
 };
 
@@ -76,7 +77,11 @@ impl Settings {
                 .any(|word| word.ends_with("value") || has_word(VALUES, word))
                 || (is_certain && has_word(VAGUE_VALUES, last));
             let can_be_secret = match column.domain.kind {
-                ColumnType::Date | ColumnType::Boolean | ColumnType::Enum { .. } => false,
+                TypeKind::Date
+                | TypeKind::Timestamp
+                | TypeKind::TimestampTz
+                | TypeKind::Boolean
+                | TypeKind::Enum { .. } => false,
                 _ => is_certain || !is_number,
             };
             if is_value && can_be_secret && !has_word(QUALIFIERS, last) {

@@ -10,15 +10,15 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use serde::Deserialize;
-use tables::rows::{Value, ValueKind};
+use tables::{
+    rows::{Value, ValueKind},
+    values::{Type, TypeKind},
+};
 use zeroize::Zeroizing;
 
 pub use self::format::Format;
 use super::invalid;
-use crate::{
-    Problem,
-    schema::{ColumnType, Domain},
-};
+use crate::Problem;
 
 /// Number of hashes after which further costs reuse the hash of another cost. Each can take seconds.
 const HASHES_MAX: usize = 32;
@@ -45,7 +45,7 @@ impl Password {
     pub(super) fn apply<'v>(
         &self,
         value: Option<Value<'v>>,
-        domain: &Domain,
+        domain: &Type,
     ) -> Result<Option<Value<'v>>, Problem> {
         let text = value.as_ref().map(|value| &*value.text);
         let text = domain.without_padding(text.unwrap_or_default());
@@ -62,7 +62,7 @@ impl Password {
             None => self.hash(&Format::of(&old).ok_or_else(unknown_format)?)?,
         };
         Ok(Some(
-            match bytes.is_some() || domain.kind == ColumnType::Binary {
+            match bytes.is_some() || domain.kind == TypeKind::Binary {
                 true => Value::new(
                     value.map_or(ValueKind::Binary, |value| value.kind),
                     format!("\\x{}", HEXLOWER.encode(new.as_bytes())),

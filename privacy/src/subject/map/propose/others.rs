@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use tables::values::TypeKind;
+
 use super::{
     Class, Proposer,
     links::Link,
@@ -13,7 +15,7 @@ use crate::{
         TableKind,
         names::{category, describes_person, is_named, names_person, short_name, singular, words},
     },
-    schema::{ColumnType, Table},
+    schema::Table,
     subject::map::{PersonalTable, Treatment},
 };
 
@@ -117,7 +119,7 @@ impl<'a> Proposer<'a, '_> {
             table.primary == [link.column] && self.model.is(link.parent, TableKind::Things)
         };
         let has_content = |column: usize| {
-            table.columns[column].domain.kind == ColumnType::Json
+            table.columns[column].domain.kind == TypeKind::Json
                 || category(table, column) == Category::FreeText
         };
         let has_payload = columns().any(|column| {

@@ -13,7 +13,7 @@ use crate::{
         TableKind,
         names::{PERSONS, RECIPIENTS, describes_person, is_named, short_name, words},
     },
-    schema::{ColumnType, Table},
+    schema::Table,
 };
 
 /// Returns true if each row only says that a user belongs to something, as in `members (team_id, user_id, role)`.
@@ -184,7 +184,7 @@ impl<'a, 'm> Proposer<'a, 'm> {
         self.links.to(table).next().is_none()
             && (table.columns.iter().enumerate()).all(|(position, column)| {
                 column.is_rowid
-                    || column.domain.kind == ColumnType::Date
+                    || column.domain.is_date()
                     || table.primary == [position]
                     || self.links.is_reference(table, position)
             })

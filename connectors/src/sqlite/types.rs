@@ -1,13 +1,37 @@
 //! Declared types of SQLite and their neutral types.
 
-use tables::values::{DecimalSize, TypeKind};
+use tables::values::{DecimalSize, TypeKind, type_numbers};
 
-/// Follows the usual names of types, and otherwise the rules of SQLite for the affinity.
+/// Returns the kind by which SQLite stores the values of a column. Pseudonyms depend on it, so it must not change.
+pub(super) fn affinity(sql: &str) -> TypeKind {
+    let sql = sql.to_ascii_lowercase();
+    let kinds: [(&[&str], _); 8] = [
+        (&["int"], TypeKind::BIGINT),
+        (
+            &["char", "clob", "text"],
+            TypeKind::Text {
+                len_max: type_numbers(&sql)[0],
+            },
+        ),
+        (&["blob"], TypeKind::Binary),
+        (&["real", "floa", "doub"], TypeKind::DOUBLE),
+        // To SQLite itself, all others are numeric.
+        (&["numeric", "decimal"], TypeKind::decimal(None)),
+        (&["date", "timestamp"], TypeKind::Timestamp),
+        (&["bool"], TypeKind::Boolean),
+        (&["json"], TypeKind::Json),
+    ];
+    let found = kinds
+        .into_iter()
+        .find(|(parts, _)| parts.iter().any(|part| sql.contains(part)));
+    found.map_or(TypeKind::Mixed, |(_, kind)| kind)
+}
+
+/// Returns the kind that an application means by a name. A conversion checks it against the values.
 pub(super) fn declared(sql: &str) -> TypeKind {
     let sql = sql.to_ascii_lowercase();
-    let (name, numbers) = sql.split_once('(').unwrap_or((&sql, ""));
-    let mut numbers = (numbers.split([',', ')'])).map(|number| number.trim().parse::<i64>().ok());
-    let (first, second) = (numbers.next().flatten(), numbers.next().flatten());
+    let name = sql.split('(').next().unwrap_or_default();
+    let [first, second] = type_numbers::<i64>(&sql);
     let has = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
     match name.split_whitespace().next().unwrap_or_default() {
         "bool" | "boolean" => TypeKind::Boolean,

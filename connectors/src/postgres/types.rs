@@ -1,11 +1,27 @@
 //! Types of PostgreSQL and their neutral types.
 
 use protocol::manifest::Column;
-use tables::values::{DecimalSize, TypeKind};
+use tables::values::{DecimalSize, Type, TypeKind, type_numbers};
 
 /// Maximum length that `character varying` can declare.
 const VARCHAR_LEN_MAX: u32 = 10 << 20;
 
+pub(super) fn of(column: &Column) -> Type {
+    let sql = column.native_type.as_str();
+    let kind = match sql {
+        // Other engines get an integer or a text, but these types refuse some of those.
+        "oid" | "name" => TypeKind::Other,
+        _ if sql.ends_with(".citext") => TypeKind::TEXT,
+        _ => declared(column),
+    };
+    Type {
+        is_required: column.required,
+        ignores_padding: sql.starts_with("character("),
+        ..Type::strict(kind, sql)
+    }
+}
+
+/// Returns the kind that holds the values of a column in another engine.
 pub(super) fn declared(column: &Column) -> TypeKind {
     let sql = column.native_type.as_str();
     match sql.strip_suffix("[]") {
@@ -21,9 +37,8 @@ pub(super) fn declared(column: &Column) -> TypeKind {
 /// Parses a type as the server writes it, such as `timestamp(3) with time zone`.
 fn scalar(sql: &str) -> TypeKind {
     let (name, rest) = sql.split_once('(').unwrap_or((sql, ")"));
-    let (numbers, ending) = rest.split_once(')').unwrap_or_default();
-    let mut numbers = numbers.split(',').map(|number| number.parse::<i64>().ok());
-    let (first, second) = (numbers.next().flatten(), numbers.next().flatten());
+    let (_, ending) = rest.split_once(')').unwrap_or_default();
+    let [first, second] = type_numbers::<i64>(sql);
     match [name, ending].concat().as_str() {
         "boolean" => TypeKind::Boolean,
         "smallint" => TypeKind::Integer { bytes: 2 },
@@ -40,7 +55,7 @@ fn scalar(sql: &str) -> TypeKind {
         "bytea" => TypeKind::Binary,
         "date" => TypeKind::Date,
         "time without time zone" => TypeKind::Time,
-        "timestamp without time zone" => TypeKind::Timestamp,
+        "timestamp" | "timestamp without time zone" => TypeKind::Timestamp,
         "timestamp with time zone" => TypeKind::TimestampTz,
         "uuid" => TypeKind::Uuid,
         "json" | "jsonb" => TypeKind::Json,

@@ -1,7 +1,8 @@
 //! Reduces the texts that a collation considers equal to one. In doubt, two letters stay different: they could name two tenants.
 
-use tables::rows::Folding;
 use unicode_normalization::UnicodeNormalization;
+
+use super::Folding;
 
 pub(super) fn fold(text: &str, folding: Folding) -> String {
     let mut folded = String::with_capacity(text.len());
