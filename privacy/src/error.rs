@@ -7,7 +7,7 @@ use std::{
 };
 
 use snapshot::{home::HomeError, keys::RecipientSealError, source::SourceError, writing::Stopped};
-use tables::schema::MalformedSchema;
+use tables::schema::{MalformedSchema, Table, UnknownName};
 
 #[derive(Debug, thiserror::Error)]
 pub enum PrivacyError {
@@ -116,18 +116,20 @@ impl Problem {
         }
     }
 
+    /// Puts the name of a column before the message, and records the column.
+    pub(crate) fn in_column(self, table: &Table, column: usize) -> Self {
+        self.at(table.label(column)).about(|origin| {
+            (origin.table, origin.columns) = (Some(table.index), vec![column]);
+        })
+    }
+
     /// Describes a name that does not exist, and proposes the most similar one.
     pub(crate) fn unknown<'a>(
         kind: &str,
         name: &str,
         known: impl Iterator<Item = &'a str>,
     ) -> Self {
-        let nearest = known.min_by_key(|known| strsim::damerau_levenshtein(name, known));
-        let hint = nearest.map_or_else(
-            || format!("remove {name:?}"),
-            |nearest| format!("the nearest name to {name:?} is {nearest:?}"),
-        );
-        Self::new(format!("there is no {kind} {name:?}"), hint)
+        UnknownName::among(kind, name, known).into()
     }
 }
 
@@ -147,6 +149,18 @@ impl PrivacyError {
 impl From<Problem> for PrivacyError {
     fn from(problem: Problem) -> Self {
         Self::Rules(vec![problem])
+    }
+}
+
+impl From<UnknownName> for Problem {
+    fn from(name: UnknownName) -> Self {
+        Self::new(name.what, name.hint)
+    }
+}
+
+impl From<UnknownName> for PrivacyError {
+    fn from(name: UnknownName) -> Self {
+        Problem::from(name).into()
     }
 }
 

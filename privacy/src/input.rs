@@ -9,9 +9,10 @@ use snapshot::{progress::Progress, writing::Stopped};
 use tables::{
     database::{Database, Scan},
     rows::{MalformedRow, Value},
+    schema::Table,
 };
 
-use crate::{PrivacyError, Problem, schema::Table};
+use crate::{PrivacyError, Problem};
 
 pub(crate) struct Input<'a> {
     pub(crate) database: Box<dyn Database + 'a>,

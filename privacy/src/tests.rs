@@ -1,7 +1,7 @@
 //! Databases in memory for the tests of rules.
 
 use protocol::manifest::Engine;
-use tables::database::MemoryDatabase;
+use tables::in_memory::MemoryDatabase;
 
 pub(crate) fn database(engine: &'static str, sql: &str) -> MemoryDatabase {
     let engine = Engine::named(engine);

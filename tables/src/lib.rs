@@ -6,6 +6,7 @@ pub mod convert;
 pub mod csv;
 pub mod database;
 pub mod file_names;
+pub mod in_memory;
 pub mod json;
 pub mod pattern;
 pub mod rows;

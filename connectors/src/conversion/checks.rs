@@ -2,7 +2,7 @@
 
 use snapshot::source::SourceError;
 use tables::{
-    convert::{Check, LeftOut, Schema, Table},
+    convert::{Blueprint, Check, LeftOut, Table},
     rows::{Input, RowCodec},
     values::{LossKind, Type},
 };
@@ -15,7 +15,7 @@ use super::{
 /// Removes the checks that rows fail, and records these rows.
 pub(super) fn remove_broken(
     scanner: &mut Scanner<'_>,
-    schema: &mut Schema,
+    schema: &mut Blueprint,
     findings: &mut Findings,
 ) -> Result<(), SourceError> {
     if scanner.description.syntax.features().is_strict {

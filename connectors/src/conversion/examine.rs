@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use snapshot::source::SourceError;
 use tables::{
-    convert::{Formula, LeftOut, Schema, Table, Written},
+    convert::{Blueprint, Formula, LeftOut, Table, Written},
     values::{LossKind, TypeKind, Value},
 };
 
@@ -19,7 +19,7 @@ const EXAMPLE_LEN_MAX: usize = 80;
 /// Finds the values that the target cannot store. Removes the constraints that rows would break in it.
 pub(super) fn run(
     scanner: &mut Scanner<'_>,
-    schema: &mut Schema,
+    schema: &mut Blueprint,
     findings: &mut Findings,
 ) -> Result<(), SourceError> {
     let (writer, mut buffer, mut sizes) = (scanner.writer, String::new(), Vec::new());
@@ -53,7 +53,7 @@ pub(super) fn run(
 }
 
 /// Removes the rules that could refuse NULL as the replacement for values of a column.
-fn prepare_for_null(schema: &mut Schema, table: usize, column: usize) {
+fn prepare_for_null(schema: &mut Blueprint, table: usize, column: usize) {
     let table = &mut schema.tables[table];
     let reads = |formula: &Formula| formula.expression.columns().contains(&column);
     for at in 0..table.columns.len() {
@@ -75,7 +75,7 @@ fn prepare_for_null(schema: &mut Schema, table: usize, column: usize) {
 /// Returns the losses, each with the key of its first row.
 pub(super) fn describe(
     scanner: &mut Scanner<'_>,
-    schema: &Schema,
+    schema: &Blueprint,
     written: &Written,
     findings: Findings,
 ) -> Result<Vec<Loss>, SourceError> {

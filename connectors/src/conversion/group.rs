@@ -7,7 +7,7 @@ use snapshot::{
     import::PlannedSource,
     target::{Conclusion, Content, Deletion, ImportOptions, StreamReport, Target, TargetError},
 };
-use tables::convert::Schema;
+use tables::convert::Blueprint;
 
 use super::{Conversion, database_at};
 use crate::registry;
@@ -28,9 +28,9 @@ pub fn can_share<'a, 'b: 'a>(
 /// Writes one schema for the conversions of sources that [`can_share`] a database. The first one gets the SQL of all.
 pub fn join(group: &mut [&mut Conversion]) {
     let tables = group.iter().flat_map(|member| &member.schema.tables);
-    let schema = Schema {
+    let schema = Blueprint {
         tables: tables.cloned().collect(),
-        ..Schema::default()
+        ..Blueprint::default()
     };
     let Some(first) = group.first() else { return };
     let mut written = first.writer.schema().write_schema(&schema);

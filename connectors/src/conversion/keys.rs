@@ -9,7 +9,7 @@ use std::{
 
 use snapshot::source::SourceError;
 use tables::{
-    convert::{Column, ForeignKey, Key, LeftOut, Schema, Table},
+    convert::{Blueprint, Column, ForeignKey, Key, LeftOut, Table},
     values::{LossKind, TypeKind, Value},
 };
 
@@ -21,7 +21,7 @@ const SLICE_LEN: u64 = 4 << 20;
 /// Removes the keys that rows break, and records these rows. `sizes` has the number of rows of each table.
 pub(super) fn remove_broken(
     scanner: &mut Scanner<'_>,
-    schema: &mut Schema,
+    schema: &mut Blueprint,
     sizes: &[u64],
     findings: &mut Findings,
 ) -> Result<(), SourceError> {
@@ -74,7 +74,7 @@ pub(super) fn remove_broken(
 }
 
 /// Returns true if rows can break a foreign key in the target, which would not refuse them.
-pub(super) fn have_doubtful_references(scanner: &Scanner<'_>, schema: &Schema) -> bool {
+pub(super) fn have_doubtful_references(scanner: &Scanner<'_>, schema: &Blueprint) -> bool {
     let is_doubtful = |table: &Table| {
         (table.foreign.iter()).any(|key| can_break(table, &schema.tables[key.table], key))
     };

@@ -25,7 +25,7 @@ use snapshot::{
     target::{Target, TargetError},
 };
 use tables::{
-    convert::{Converter, Schema, ValueWriter, Written},
+    convert::{Blueprint, Converter, ValueWriter, Written},
     database::{Database, Description},
 };
 
@@ -71,7 +71,7 @@ pub fn open_targets(
 /// Plan for the conversion of one source.
 pub struct Conversion {
     /// Tables with the types that their values need, and without the constraints that their rows break.
-    pub schema: Schema,
+    pub schema: Blueprint,
     pub written: Written,
     /// All losses if [`Conversion::is_examined`], and otherwise none.
     pub losses: Vec<Loss>,
@@ -100,7 +100,7 @@ impl Conversion {
             let what = format!("cannot convert {source} to {target}");
             return Err(SourceError::Unsupported { what });
         };
-        let mut schema = converter.schema().read_schema(database)?;
+        let mut schema = Blueprint::read(converter, database)?;
         select(&mut schema, &description, is_selected);
         let mut scanner = Scanner {
             database,
@@ -163,7 +163,7 @@ impl fmt::Debug for Conversion {
 }
 
 /// Removes the tables and partitions whose streams are not selected.
-fn select(schema: &mut Schema, description: &Description, is_selected: &dyn Fn(&str) -> bool) {
+fn select(schema: &mut Blueprint, description: &Description, is_selected: &dyn Fn(&str) -> bool) {
     if (description.tables.iter()).all(|table| is_selected(&table.name)) {
         return;
     }

@@ -5,7 +5,7 @@ use std::{fmt, mem::discriminant};
 use serde::Serialize;
 use snapshot::source::SourceError;
 use tables::{
-    convert::{Schema, Table},
+    convert::{Blueprint, Table},
     values::{CastBuffer, LossKind, TypeKind},
 };
 
@@ -34,7 +34,7 @@ type Surveys = Vec<Option<ColumnSurvey>>;
 /// Gives each column the type that its values need. `has_types` is false if they are all text.
 pub(super) fn run(
     scanner: &mut Scanner<'_>,
-    schema: &mut Schema,
+    schema: &mut Blueprint,
     has_types: bool,
     findings: &mut Findings,
 ) -> Result<Vec<Retyped>, SourceError> {
@@ -136,7 +136,7 @@ fn conclude(
 }
 
 /// Gives both ends of each foreign key the same type, where that loses nothing. Returns true if a type has changed.
-fn align_references(schema: &mut Schema, surveys: &[Surveys]) -> bool {
+fn align_references(schema: &mut Blueprint, surveys: &[Surveys]) -> bool {
     let mut has_changed = false;
     for pair in schema.referring_columns() {
         let [child, parent] = pair.map(|(table, column)| {

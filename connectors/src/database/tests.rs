@@ -1,6 +1,8 @@
 use protocol::manifest::{Column, Engine, TableKeys};
 use tables::{
-    database::{Database, MemoryDatabase},
+    convert::Blueprint,
+    database::Database,
+    in_memory::MemoryDatabase,
     rows::{RowCodec, TableDescription, Value, ValueKind},
 };
 
@@ -69,7 +71,7 @@ fn conversion_takes_no_constraint_for_a_column() {
         "CREATE TABLE public.t (a integer, NOT NULL a);\n",
     );
     let converter = crate::of(&Engine::POSTGRES).unwrap().converter().unwrap();
-    let schema = converter.schema().read_schema(&mut database).unwrap();
+    let schema = Blueprint::read(converter, &mut database).unwrap();
     assert_eq!(schema.tables[0].columns.len(), 1);
     assert_eq!(schema.left_out[0].name, "NOT NULL a");
 }

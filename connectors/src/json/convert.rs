@@ -3,19 +3,27 @@
 use protocol::manifest::Column;
 use snapshot::source::SourceError;
 use tables::{
-    convert::{Converter, Schema, SchemaReader, ValueWriter},
+    convert::{Blueprint, Converter, SchemaReader, ValueWriter},
     database::Database,
     json::string,
     rows::{MalformedRow, RowSyntax},
+    schema::Schema,
     values::{TypeKind, Value, number::parse_integer},
 };
 
 pub(crate) struct Values;
 
 impl SchemaReader for Values {
-    fn read_schema(&self, database: &mut dyn Database) -> Result<Schema, SourceError> {
+    fn read_schema(
+        &self,
+        _: &Schema,
+        database: &mut dyn Database,
+    ) -> Result<Blueprint, SourceError> {
         let declared = |column: &Column| self.declared_type(column);
-        Ok(Schema::of_plain_tables(database.description(), &declared))
+        Ok(Blueprint::of_plain_tables(
+            database.description(),
+            &declared,
+        ))
     }
 }
 

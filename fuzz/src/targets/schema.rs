@@ -3,7 +3,7 @@
 use connectors::{CONNECTORS, connector::Connector};
 use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
-use tables::{database::{Database, Description, LineVisitor, Scan}, convert::Schema};
+use tables::{database::{Database, Description, LineVisitor, Scan}, convert::Blueprint};
 
 /// Asserts that the SQL for a target declares the tables and columns of the source, and nothing else.
 pub(crate) fn run(input: &[u8]) {
@@ -35,7 +35,7 @@ pub(crate) fn run(input: &[u8]) {
     }
 }
 
-fn read(connector: &dyn Connector, before: &str, after: &str) -> Option<Schema> {
+fn read(connector: &dyn Connector, before: &str, after: &str) -> Option<Blueprint> {
     let source = serde_json::json!({"engine": connector.about().engine, "name": "fuzz"});
     let mut database = Script(Description {
         identity: Vec::new(),
@@ -47,7 +47,7 @@ fn read(connector: &dyn Connector, before: &str, after: &str) -> Option<Schema> 
         renaming_hint: None,
         has_large_objects: false,
     });
-    connector.converter()?.schema().read_schema(&mut database).ok()
+    Blueprint::read(connector.converter()?, &mut database).ok()
 }
 
 /// Database without rows.

@@ -13,14 +13,16 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use tables::rows::Value;
+use tables::{
+    rows::Value,
+    schema::{Schema, Table},
+};
 
 pub use self::risk::{ExposedClass, Inference, Risk};
 use self::{risk::Tally, tuples::Tuples};
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
-    schema::{Schema, Table},
     spelling::Style,
     subset::{RowSet, Subset},
     transform::{Level, Transformer},

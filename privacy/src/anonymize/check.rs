@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use tables::rows::{Value, ValueKind};
+use tables::{
+    rows::{Value, ValueKind},
+    schema::Table,
+};
 
 use crate::{
     Problem,
-    schema::{Array, Condition, Evaluator, Table},
+    schema::{Array, Condition, Evaluator},
     sort::keyed_hash,
 };
 

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::values::Type;
+use tables::{
+    schema::{Schema, Table},
+    values::Type,
+};
 
 use super::{
     named,
@@ -14,7 +17,6 @@ use crate::{
     input::Row,
     map::{Reference, ResolvedMap, Role, has_values},
     rules::Rules,
-    schema::{Schema, Table},
     transform::{JsonRules, Rule, Transformer},
 };
 

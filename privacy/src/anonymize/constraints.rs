@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use tables::{
     rows::Value,
-    schema::{Constraint, ConstraintKind, Fragment, Usage},
+    schema::{Constraint, ConstraintKind, Fragment, Schema, Table, Usage},
     values::{Type, TypeKind},
 };
 
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     Problem,
-    schema::{Condition, Evaluator, Schema, Table},
+    schema::{Condition, Evaluator},
     transform::{Context, Keys, Transformer},
 };
 
@@ -71,7 +71,7 @@ impl RuledTable<'_> {
                 (element, Owner::ElementType(position)),
             ] {
                 let names = domain.into_iter().flat_map(|domain| &domain.named);
-                let of_type = names.filter_map(|name| schema.declared.constraints.get(name));
+                let of_type = names.filter_map(|name| schema.constraints.get(name));
                 constraints.extend(of_type.flatten().map(|constraint| (constraint, owner)));
             }
         }
@@ -103,7 +103,7 @@ impl RuledTable<'_> {
                 Transformer::ShiftDate(shift) => shift
                     .person
                     .iter()
-                    .try_for_each(|name| self.table.column(name).map(drop)),
+                    .try_for_each(|name| self.table.column(name).map(drop).map_err(Problem::from)),
                 _ => Ok(()),
             })
     }

@@ -3,6 +3,7 @@
 use snapshot::progress::Progress;
 use tables::{
     rows::{RowSyntax, Value, ValueKind},
+    schema::Table,
     values::{Type, TypeKind, is_uuid},
 };
 use xxhash_rust::xxh3::xxh3_64;
@@ -19,7 +20,7 @@ use crate::{
     PrivacyError, Problem, detect,
     input::Row,
     leak::{Filter, Place, Searcher, Suspect},
-    schema::{Evaluator, Table, kind_of, refusal},
+    schema::{Evaluator, kind_of, refusal},
     transform::{Context, Keys, Rule, Transformer},
 };
 

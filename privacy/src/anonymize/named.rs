@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
 };
 
-use tables::schema::Constraint;
+use tables::schema::{Constraint, Schema, Table};
 
 use super::{
     columns::ColumnRules,
@@ -17,7 +17,6 @@ use crate::{
     anonymity::Goal,
     map::{ResolvedMap, Role},
     rules::Rules,
-    schema::{Schema, Table},
     spelling::letters::composed,
     transform::{Rule, Transformer},
 };
@@ -38,7 +37,7 @@ pub(super) fn column_rules(
         .map(|table| vec![None; table.columns.len()])
         .collect();
     for (name, named) in exact {
-        let tables = schema.find(name).map_err(|problem| problems.push(problem));
+        let tables = schema.find(name).map_err(|name| problems.push(name.into()));
         for table in tables.unwrap_or_default() {
             for (name, rule) in named {
                 match table.column(name) {
@@ -47,7 +46,7 @@ pub(super) fn column_rules(
                         format!("{} has two rules", table.label(column)),
                         "keep one rule for each column",
                     )),
-                    Err(problem) => problems.push(problem),
+                    Err(name) => problems.push(name.into()),
                 }
             }
         }
@@ -143,7 +142,7 @@ pub(super) fn expand(
     let defaults = layout::defaults(schema);
     let known = defaults.keys().map(|name| {
         let with_schema = match name.rsplit_once('.') {
-            Some((table, column)) if !schema.declared.domains.contains_key(name) => {
+            Some((table, column)) if !schema.domains.contains_key(name) => {
                 format!("{}.{column}", qualified(syntax, table))
             }
             _ => qualified(syntax, name),
@@ -152,7 +151,7 @@ pub(super) fn expand(
     });
     let (kind, known) = ("default with data", known.collect());
     rules.defaults = patterns::expand(syntax, kind, &rules.defaults, &known, problems);
-    let known = schema.declared.enums.keys();
+    let known = schema.enums.keys();
     let known = known.map(|name| (name.as_str(), qualified(syntax, name)));
     let (kind, known) = ("enumerated type", known.collect());
     rules.enums = patterns::expand(syntax, kind, &rules.enums, &known, problems);
@@ -218,7 +217,7 @@ pub(super) fn dropped_constraints<'s>(
     problems: &mut Vec<Problem>,
 ) -> Vec<&'s Constraint> {
     let removable = || {
-        let owners = schema.declared.constraints.iter();
+        let owners = schema.constraints.iter();
         let all = owners.flat_map(|(owner, all)| all.iter().map(move |one| (owner, one)));
         all.filter(|(_, constraint)| constraint.removal.is_some())
     };

@@ -1,9 +1,12 @@
 //! Writes a row with plain dates and numbers. Without a primary key, `noise` depends on the whole row, but not on its spelling.
 
-use tables::rows::{RowSyntax, Value};
+use tables::{
+    rows::{RowSyntax, Value},
+    schema::Table,
+};
 
 use super::columns::ColumnRules;
-use crate::{PrivacyError, input::Row, schema::Table, transform::Transformer};
+use crate::{PrivacyError, input::Row, transform::Transformer};
 
 pub(super) struct PlainLines<'a> {
     syntax: RowSyntax,

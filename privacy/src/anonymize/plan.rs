@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use snapshot::progress::Progress;
 use tables::{
     database::{Database, Scan},
-    schema::Constraint,
+    schema::{Constraint, Schema, Table},
 };
 
 use super::{
@@ -24,7 +24,6 @@ use crate::{
     map::{ResolvedMap, Role},
     model::Model,
     rules::{Choice, Rules},
-    schema::{Schema, Table},
     subset::{Request, scope::exclude_other_schemas},
     tenant::conceal::Concealment,
     transform::Transformer,
@@ -271,9 +270,8 @@ pub(super) fn compile(
         }
     }
     PrivacyError::check([problems, layout.problems].concat())?;
-    let [before, after] = schema
-        .declared
-        .edited([&concealment.edits[..], &layout.editor.into_edits()].concat());
+    let [before, after] =
+        schema.edited([&concealment.edits[..], &layout.editor.into_edits()].concat());
     Ok(Compiled {
         tables,
         scripts: [before, after + &sequences],

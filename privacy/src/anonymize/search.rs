@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, io::Read};
 use tables::{
     database::Scan,
     rows::RowSyntax,
-    schema::Statement,
+    schema::{Schema, Statement, Table},
     values::{Type, TypeKind},
 };
 
@@ -19,7 +19,7 @@ use crate::{
     input::{Input, Row},
     json::{Json, Step},
     leak::{Collector, Filter, Ignored, LeakCheck, Place, Searcher},
-    schema::{Array, Schema, Table, hstore},
+    schema::{Array, hstore},
     transform::{JsonRules, Keys, Rule, Transformer},
 };
 

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::values::{Type, TypeKind};
+use tables::{
+    schema::Schema,
+    values::{Type, TypeKind},
+};
 
 use super::{
     columns::{ColumnId, ColumnRules},
@@ -12,7 +15,6 @@ use crate::{
     PrivacyError,
     input::Input,
     map::{ResolvedMap, Role},
-    schema::Schema,
     transform::Transformer,
 };
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use tables::database::Scan;
+use tables::{database::Scan, schema::Schema};
 
 use super::{
     batch,
@@ -20,7 +20,6 @@ use crate::{
     input::Input,
     leak::{Filter, Place},
     rules::Rules,
-    schema::Schema,
     sort::Sorter,
     tenant::conceal::Concealment,
     transform::{Keys, Transformer},

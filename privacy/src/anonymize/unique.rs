@@ -75,7 +75,7 @@ impl RuledTable<'_> {
 
     /// Returns the checks for the changed keys in which only the start of a value counts. No rule keeps that start unique.
     pub(super) fn prefix_checks(self) -> impl Iterator<Item = Check> {
-        let indexes = self.schema.declared.indexes.get(self.table.own_name());
+        let indexes = self.schema.indexes.get(self.table.own_name());
         let unique = indexes
             .into_iter()
             .flatten()

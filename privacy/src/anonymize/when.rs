@@ -4,7 +4,7 @@ use std::{cell::RefCell, collections::BTreeMap};
 
 use tables::{
     rows::{RowSyntax, Value},
-    schema::Fragment,
+    schema::{Fragment, Schema, Table},
     values::{Type, TypeKind, truth},
 };
 
@@ -14,7 +14,7 @@ use crate::{
     input::{Input, Row},
     map::Role,
     model::names::short_name,
-    schema::{Condition, Evaluator, Schema, Table, refusal},
+    schema::{Condition, Evaluator, refusal},
     toml_file::Scalar,
     transform::{Criterion, Rule},
 };

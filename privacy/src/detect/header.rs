@@ -1,11 +1,10 @@
 //! Refuses tables whose columns are named by identifiers, as in a CSV file without a header. No rule can mask a name.
 
-use tables::database::Description;
+use tables::{database::Description, schema::Table};
 
 use super::{Kind, column_name::ColumnName, find, personal_names::is_only_a_name};
 use crate::{
     PrivacyError, Problem,
-    schema::Table,
     spelling::{WrittenDate, letters::fold},
 };
 

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use tables::{schema::ConstraintKind, values::TypeKind};
+use tables::{
+    schema::{ConstraintKind, Schema, Table},
+    values::TypeKind,
+};
 
 use super::{
     standing::Standing,
@@ -13,7 +16,6 @@ use super::{
 use crate::{
     detect::{Kind, column::Category, column_name::ColumnName, form::Form},
     model::{Model, Reasoned, SecretKind, TableKind, names, secrets},
-    schema::{Schema, Table},
 };
 
 pub(super) struct TableFacts<'a> {

@@ -27,7 +27,10 @@ mod words;
 use std::collections::{BTreeMap, BTreeSet};
 
 use snapshot::progress::Progress;
-use tables::database::Database;
+use tables::{
+    database::Database,
+    schema::{Schema, Table},
+};
 
 use self::{cache::Cached, choice::Choice, facts::TableFacts, keys::KeyColumns, units::Unit};
 use crate::{
@@ -37,7 +40,6 @@ use crate::{
     input::Input,
     map::{DeclaredReference, Map, Role},
     model::{Guess, Model, TableKind},
-    schema::{Schema, Table},
 };
 
 pub struct Draft {
@@ -77,7 +79,7 @@ pub fn draft(
     let parts = [
         ("files", has_files),
         ("large-objects", database.description().has_large_objects),
-        ("comments", !schema.declared.drop_comments().is_empty()),
+        ("comments", !schema.drop_comments().is_empty()),
     ];
     let mut input = Input::new(Box::new(Cached::new(database)), progress);
     let model = Model::read(&mut input, &schema, map)?;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use tables::{
     database::Scan,
+    schema::Table,
     values::{Type, TypeKind},
 };
 
@@ -22,7 +23,7 @@ use crate::{
         names,
         secrets::{is_secret_member, without_secrets},
     },
-    schema::{Array, Table, hstore},
+    schema::{Array, hstore},
 };
 
 /// Maximum number of keys of settings that a draft tells apart.

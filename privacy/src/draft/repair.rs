@@ -64,7 +64,7 @@ impl Drafter<'_> {
     /// Moves each column that has failed on to its next rule. Returns true if a rule has changed.
     fn repair(&mut self, failures: &[Failure]) -> bool {
         let (mut blamed, mut has_changed) = (BTreeMap::<_, (Vec<String>, bool)>::new(), false);
-        let constraints = self.schema.declared.constraints.values().flatten();
+        let constraints = self.schema.constraints.values().flatten();
         let removable: BTreeSet<&String> = (constraints
             .filter(|constraint| constraint.removal.is_some()))
         .map(|constraint| &constraint.name)

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use tables::values::{Type, TypeKind};
+use tables::{
+    schema::{Schema, Table},
+    values::{Type, TypeKind},
+};
 
 use super::{
     document::Content,
@@ -13,12 +16,7 @@ use super::{
     verdict::{Facts, Verdict},
 };
 use crate::{
-    PrivacyError,
-    anonymize::Plan,
-    input::Input,
-    json::JsonPath,
-    model::Model,
-    schema::{Schema, Table},
+    PrivacyError, anonymize::Plan, input::Input, json::JsonPath, model::Model,
     transform::Transformer,
 };
 

@@ -38,7 +38,7 @@ impl Drafter<'_> {
                 let mut texts = default.value.texts().map(str::trim);
                 // A function makes a new value for each row.
                 (personal.contains(&name) && !default.value.is_call())
-                    || !detect::find(schema.declared.replaced_by(&default.removal)).is_empty()
+                    || !detect::find(schema.replaced_by(&default.removal)).is_empty()
                     || texts.any(|text| !text.is_empty() && Form::of(text).identifies())
             });
             let rule = match is_personal {
@@ -47,7 +47,7 @@ impl Drafter<'_> {
             };
             self.defaults.insert(name, rule);
         }
-        for (name, labels) in &schema.declared.enums {
+        for (name, labels) in &schema.enums {
             let labels: Vec<String> = labels.iter().map(|label| label.text.clone()).collect();
             let rule = match classify("", &Type::default(), &labels) {
                 // Colours and trades are last names too.
@@ -66,7 +66,7 @@ impl Drafter<'_> {
     pub(super) fn clean_schema(&mut self, findings: &Findings<'_>) -> bool {
         let (schema, mut has_changed) = (self.schema, false);
         let is_tainted = |edit: &Edit| {
-            let hits = findings.hits(schema.declared.replaced_by(edit));
+            let hits = findings.hits(schema.replaced_by(edit));
             // Programmers write their words without capitals.
             !hits.iter().all(|hit| {
                 hit.is_harmless()
@@ -82,7 +82,7 @@ impl Drafter<'_> {
                     .is_some_and(|(old, _)| old == "keep");
             }
         }
-        for (name, labels) in &schema.declared.enums {
+        for (name, labels) in &schema.enums {
             if self.enums[name].1 == HARMLESS
                 && labels
                     .iter()
@@ -93,10 +93,10 @@ impl Drafter<'_> {
                 has_changed = true;
             }
         }
-        let constraints = schema.declared.constraints.values().flatten();
+        let constraints = schema.constraints.values().flatten();
         for constraint in constraints {
             let hits = (constraint.removal.iter())
-                .flat_map(|edit| findings.hits(schema.declared.replaced_by(edit)));
+                .flat_map(|edit| findings.hits(schema.replaced_by(edit)));
             if !hits.into_iter().all(|hit| hit.is_technical()) {
                 has_changed |= self.dropped.insert(constraint.name.clone());
             }

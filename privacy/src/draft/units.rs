@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::schema::{Schema, Table};
+
 use super::choice::Choice;
-use crate::{
-    model::names::{namespace, short_name},
-    schema::{Schema, Table},
-};
+use crate::model::names::{namespace, short_name};
 
 pub(super) struct Unit<'a> {
     /// Name of a table, or a pattern.

@@ -2,8 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
+use tables::schema::Schema;
+
 use super::{Map, Reference};
-use crate::{PrivacyError, Problem, schema::Schema};
+use crate::{PrivacyError, Problem};
 
 type ColumnId = (usize, usize);
 
@@ -31,7 +33,7 @@ impl Map {
             .filter(|(_, name)| schema.columns_named(name).is_empty())
             .filter_map(|(key, name)| {
                 let problem = schema.find_column(name).err()?;
-                Some(self.places.locate(key, name, problem))
+                Some(self.places.locate(key, name, problem.into()))
             })
             .collect();
         if !self.references.is_empty() {
@@ -57,7 +59,7 @@ impl Map {
             .filter_map(|(key, name)| {
                 let mut problem = schema.find(name).err()?;
                 problem.hint += "; if the table was dropped, remove it from the map";
-                Some(self.places.locate(key, name, problem))
+                Some(self.places.locate(key, name, problem.into()))
             });
         PrivacyError::check(missing.collect())?;
         self.check(schema)

@@ -3,14 +3,13 @@
 use std::{collections::BTreeMap, fmt::Write};
 
 use serde::{Deserialize, Serialize};
-use tables::values::TypeKind;
+use tables::{schema::Schema, values::TypeKind};
 use toml_edit::ser::ValueSerializer;
 
 use super::{Key, Reference};
 use crate::{
     Problem,
     error::printable,
-    schema::Schema,
     toml_file::{OneOrMany, Scalar},
 };
 

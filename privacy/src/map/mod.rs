@@ -12,7 +12,10 @@ use std::{
 
 use protocol::manifest::ForeignKey;
 use serde::{Deserialize, Serialize};
-use tables::rows::Value;
+use tables::{
+    rows::Value,
+    schema::{Schema, Table},
+};
 
 pub use self::declared::DeclaredReference;
 pub use self::personal::PersonalTable;
@@ -22,7 +25,7 @@ use crate::{
     PrivacyError, Problem,
     input::Row,
     json::{Json, JsonPath},
-    schema::{Schema, Table, by_table},
+    schema::by_table,
     toml_file,
 };
 
@@ -253,7 +256,7 @@ impl Map {
                 let mut tables = schema.matching(text);
                 if tables.is_empty() {
                     let found = schema.find(text);
-                    tables = found.map_err(|problem| self.places.locate(key, text, problem))?;
+                    tables = found.map_err(|name| self.places.locate(key, text, name.into()))?;
                 }
                 tables.iter().for_each(|table| roles[table.index] = role);
             }

@@ -4,13 +4,16 @@
 
 use std::collections::BTreeSet;
 
-use tables::values::{Type, TypeKind};
+use tables::{
+    schema::Table,
+    values::{Type, TypeKind},
+};
 
 use super::{
     ColumnId, Guess, Model, Open, TableKind, by_convention,
     names::{KEY_ENDINGS, STAFF, entity, names_person, short_name, singular, words},
 };
-use crate::{detect::column_name::has_word, map::DeclaredReference, schema::Table};
+use crate::{detect::column_name::has_word, map::DeclaredReference};
 
 /// Words before the name of a table that say which of its rows is meant: `source_account_id`.
 const QUALIFIERS: &str = "parent child source target from to created updated deleted modified by last first current default \

@@ -2,16 +2,14 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use tables::schema::{Schema, Table};
+
 use super::{
     ColumnId,
     conventions::{self, Applied},
     names::{entity, is_named, namespace, short_name, snake, words},
 };
-use crate::{
-    detect::column_name::has_word,
-    map::Reference,
-    schema::{Schema, Table},
-};
+use crate::{detect::column_name::has_word, map::Reference};
 
 /// Last words in the names of tables with one row for each setting.
 const SETTINGS: &str = "setting option config configuration preference pref parameter param property flag meta metadata";

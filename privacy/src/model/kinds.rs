@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::schema::Table;
+
 use super::{
     Model, Reasoned, SecretKind, TableKind, by_convention,
     index::Index,
@@ -14,7 +16,6 @@ use super::{
 use crate::{
     detect::{column::Category, column_name::has_word},
     map::Map,
-    schema::Table,
 };
 
 /// Words for tables that many others refer to, although they hold no tenants.

@@ -13,7 +13,10 @@ pub(crate) mod secrets;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
-use tables::values::Purpose;
+use tables::{
+    schema::{Schema, Table},
+    values::Purpose,
+};
 
 pub(crate) use self::kinds::is_lookup;
 use self::{
@@ -24,7 +27,6 @@ use crate::{
     PrivacyError,
     input::Input,
     map::{DeclaredReference, Map},
-    schema::{Schema, Table},
 };
 
 /// Position of a table, and that of a column in it.

@@ -1,14 +1,11 @@
 //! Meanings of the names of tables and columns.
 
-use tables::values::TypeKind;
+use tables::{schema::Table, values::TypeKind};
 
 pub(crate) use crate::detect::column_name::{singular, words};
-use crate::{
-    detect::{
-        column::{Category, classify},
-        column_name::{has_word, words_of},
-    },
-    schema::Table,
+use crate::detect::{
+    column::{Category, classify},
+    column_name::{has_word, words_of},
 };
 
 /// Words, in the singular, for tables with one row for each person.

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, hash_map::Entry};
 
+use tables::schema::Table;
+
 use super::{
     ColumnId, Guess, Model, Open,
     conventions::{self, PairConvention},
     guess::can_be_key,
     names::{entity, names_person, words},
 };
-use crate::{PrivacyError, input::Input, map::DeclaredReference, schema::Table};
+use crate::{PrivacyError, input::Input, map::DeclaredReference};
 
 /// Maximum number of types in one column. A column with more holds something else.
 const TYPES_MAX: usize = 2000;

@@ -1,6 +1,10 @@
 //! Recognises secrets by their names. The values do not count: a key can look like any UUID, and a code like any number.
 
-use tables::{rows::Value, values::TypeKind};
+use tables::{
+    rows::Value,
+    schema::{Column, Table},
+    values::TypeKind,
+};
 
 use super::{
     SecretKind,
@@ -13,7 +17,6 @@ use crate::{
         secret_names::{HASHES, PASSWORDS, secret_word},
     },
     json::Json,
-    schema::{Column, Table},
 };
 
 /// Words in the names of columns that hold the secret of a table such as `api_keys`.

@@ -2,11 +2,9 @@
 
 use tables::{
     rows::{Input, RowSyntax, Value},
-    schema::Fragment,
+    schema::{Fragment, Schema, Table},
     values::Type,
 };
-
-use super::{Schema, Table};
 
 /// Condition on the values of one row.
 #[derive(Clone, Debug)]
@@ -37,7 +35,7 @@ impl Condition {
             .map(|&column| table.columns[column].domain.clone())
             .collect();
         let input = |&column: &usize| {
-            let super::Column { name, domain, .. } = &table.columns[column];
+            let tables::schema::Column { name, domain, .. } = &table.columns[column];
             Input {
                 name: value.map_or(name.as_str(), |_| "VALUE"),
                 domain,

@@ -2,26 +2,6 @@
 
 use std::{cmp::Reverse, ops::Range};
 
-use tables::values::Type;
-
-use super::Schema;
-
-/// Built-in types of ranges, without the ending `range` or `multirange`.
-const BUILT_IN: [&str; 6] = ["int4", "int8", "num", "date", "ts", "tstz"];
-/// Types of bounds whose text shows their order.
-const ORDERED: [&str; 10] = [
-    "smallint",
-    "integer",
-    "bigint",
-    "numeric",
-    "real",
-    "double precision",
-    "date",
-    "time without time zone",
-    "timestamp without time zone",
-    "timestamp with time zone",
-];
-
 /// Place just before or after a value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Bound {
@@ -90,21 +70,6 @@ impl Timeline {
         found.sort_unstable();
         found.dedup();
         Some((found, is_covered))
-    }
-}
-
-impl Schema {
-    /// Returns true if a [`Timeline`] orders the ranges of a type as the server does.
-    pub(crate) fn can_order(&self, domain: &Type) -> bool {
-        if let Some(bound) = self
-            .declared
-            .ranges
-            .get(&self.syntax.plain_name(&domain.sql))
-        {
-            return ORDERED.contains(&bound.as_str());
-        }
-        let start = domain.sql.strip_suffix("range").unwrap_or_default();
-        BUILT_IN.contains(&start.trim_end_matches("multi"))
     }
 }
 

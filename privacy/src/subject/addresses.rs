@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tables::values::truth;
+use tables::{schema::Schema, values::truth};
 
 use super::{
     map::{SubjectMap, TableRule},
@@ -13,7 +13,6 @@ use crate::{
     PrivacyError,
     input::{Input, Row},
     map::{Key, Reference},
-    schema::Schema,
 };
 
 /// A table with `names-owner`, and its reference to the persons.

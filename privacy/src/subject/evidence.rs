@@ -3,12 +3,12 @@
 //! Lists of erasures hold hashes of these values, and a row with a value that its entry lacks counts as somebody else's. So this
 //! choice must never change, and does not follow the detection of `anonymize`.
 
-use tables::values::TypeKind;
-
-use crate::{
-    detect::column_name::{has_word, split_name},
+use tables::{
     schema::{Column, Table},
+    values::TypeKind,
 };
+
+use crate::detect::column_name::{has_word, split_name};
 
 /// Last words of names such as `email_status`, which do not hold what their first word says.
 const QUALIFIERS: &str = "id status state type kind role plan currency locale language country code category unit version level \

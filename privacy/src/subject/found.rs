@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::schema::Schema;
+
 use super::{
     map::{SubjectMap, Treatment},
     person::Person,
@@ -11,7 +13,6 @@ use super::{
 use crate::{
     PrivacyError,
     map::Reference,
-    schema::Schema,
     subset::{
         RowSet,
         edges::{ABSENT, Edges, Neighbour},

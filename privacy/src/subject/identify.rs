@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use snapshot::progress::Progress;
-use tables::database::Engines;
+use tables::{database::Engines, schema::Table};
 
 use super::{
     StoredMap, TenantScope, Who, failure,
@@ -14,7 +14,6 @@ use super::{
 };
 use crate::{
     PrivacyError,
-    schema::Table,
     spelling::letters::{composed, fold},
 };
 

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use tables::schema::Table;
+
 use super::{failure, search::Search};
 use crate::{
     PrivacyError,
     detect::column::Category,
     error::printable,
     model::names::{category, words},
-    schema::Table,
 };
 
 impl Search<'_> {

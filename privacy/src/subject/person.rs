@@ -7,9 +7,10 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use tables::schema::Table;
 
 use super::traces::Traces;
-use crate::{PrivacyError, input::Row, schema::Table, spelling::letters::equivalents};
+use crate::{PrivacyError, input::Row, spelling::letters::equivalents};
 
 /// A person, as the value of an identity column (`alice@example.org`) or as a row (`users.id=7`).
 #[derive(Clone, Serialize, Deserialize)]

@@ -7,7 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use snapshot::progress::Progress;
-use tables::database::Database;
+use tables::{
+    database::Database,
+    schema::{Schema, Table},
+};
 
 use super::{
     StoredMap, TenantScope, evidence,
@@ -22,7 +25,6 @@ use crate::{
     input::{Input, Row},
     map::Map,
     model::{Guess, Model, TableKind},
-    schema::{Schema, Table},
     subset::{RowSet, graph::Graph},
 };
 

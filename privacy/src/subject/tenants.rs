@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use tables::values::Type;
+use tables::{schema::Schema, values::Type};
 
 use super::{failure, limit::Claims, map::TableRule};
 use crate::{
@@ -15,7 +15,6 @@ use crate::{
     input::Input,
     map::Map,
     model::Model,
-    schema::Schema,
     subset::{Request, Scope, Tenant, row_tenants::RowTenants, schemas::Schemas},
 };
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use tables::schema::Schema;
 
 use super::{
     evidence,
@@ -14,7 +15,6 @@ use crate::{
     PrivacyError,
     input::Row,
     map::{Reference, has_values},
-    schema::Schema,
     subset::RowSet,
 };
 

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, hash_map::Entry};
 
+use tables::schema::{Schema, Table};
+
 use super::{
     Tenant,
     paths::{forward_references, spread},
@@ -10,7 +12,7 @@ use crate::{
     Problem,
     map::{Map, Reference, ResolvedMap},
     model::names::{short_name, singular, words},
-    schema::{Schema, Table, by_table},
+    schema::by_table,
 };
 
 /// Position of a table, and that of a column in it.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::manifest::WarningKind;
+use tables::schema::Schema;
 
 use super::{
     ForeignRows, RowSet, Subset,
@@ -12,7 +13,6 @@ use super::{
 use crate::{
     PrivacyError,
     input::{Input, Row},
-    schema::Schema,
 };
 
 /// Maximum number of rows that a message names.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tables::schema::Schema;
+
 use super::{
     ForeignRows, Request, Scope, Subset,
     edges::Neighbour,
@@ -14,7 +16,6 @@ use crate::{
     input::Input,
     map::{Reference, ResolvedMap, Role},
     model::Model,
-    schema::Schema,
 };
 
 /// Excluded tables that can decide on the tenant of rows in other tables.

@@ -5,6 +5,7 @@
 use std::{collections::BTreeSet, ops::Range};
 
 use snapshot::progress::Progress;
+use tables::schema::Schema;
 use zeroize::Zeroizing;
 
 use super::{
@@ -16,7 +17,6 @@ use crate::{
     PrivacyError, Problem,
     input::{Input, Row, stop_if_asked},
     map::{Key, Reference, ResolvedMap, Role},
-    schema::Schema,
     sort::{Sorter, keyed_hash, random_key},
 };
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tables::schema::{Schema, Table};
+
 use super::{
     RowSet, Scope, Subset,
     columns::is_unique,
@@ -17,7 +19,6 @@ use crate::{
         Model, SecretKind, TableKind,
         names::{is_named, words},
     },
-    schema::{Schema, Table},
 };
 
 /// Last words in the names of tables that admit persons to a tenant, such as `org_users`.

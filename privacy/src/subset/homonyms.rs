@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use tables::database::Scan;
+use tables::{database::Scan, schema::Table};
 
 use super::{
     columns::{ColumnId, Doubt, Search, TenantColumns, is_named_after},
@@ -16,7 +16,6 @@ use crate::{
         Model,
         names::{short_name, words},
     },
-    schema::Table,
 };
 
 /// Number of rows among which a tenant column nearly always has the key of a tenant.

@@ -2,14 +2,17 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use tables::rows::Value;
+use tables::{
+    rows::Value,
+    schema::{Schema, Table},
+};
 
 use super::periods::Periods;
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
     map::{Key, Reference, Role, has_values},
-    schema::{Schema, Table, by_table},
+    schema::by_table,
 };
 
 /// Byte after each part of a key. No text contains it.

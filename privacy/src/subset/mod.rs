@@ -32,14 +32,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::manifest::SourceWarning;
 use serde::Serialize;
-use tables::{database::Scan, schema::ConstraintKind};
+use tables::{
+    database::Scan,
+    schema::{ConstraintKind, Schema, Table},
+};
 
 use self::{graph::Graph, ownership::Owners, paths::Path, settled::Extent};
 use crate::{
     PrivacyError,
     input::{Input, Row},
     map::{Reference, ResolvedMap},
-    schema::{Schema, Table},
 };
 pub use request::{Filter, ForeignRows, Request, Tenant};
 pub(crate) use row_set::RowSet;

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use tables::schema::{Schema, Table};
+
 use super::columns::{ColumnId, is_named_after};
 use crate::{
     PrivacyError,
     input::Input,
     model::names::{short_name, singular, words},
-    schema::{Schema, Table},
 };
 
 /// Returns for some of the columns the other tables that fit both their name and their values. `key` is that of the tenants.

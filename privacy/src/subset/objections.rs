@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tables::schema::{Schema, Table};
+
 use super::{
     Request, Scope,
     columns::ColumnId,
@@ -12,7 +14,6 @@ use crate::{
     detect::column_name::has_word,
     map::{Reference, ResolvedMap, Role},
     model::{Model, TableKind, names::words},
-    schema::{Schema, Table},
 };
 
 /// First words in the names of references that only remember a choice, such as `current_team_id`.

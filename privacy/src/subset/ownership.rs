@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use tables::values::Type;
+use tables::{
+    schema::{Schema, Table},
+    values::Type,
+};
 
 use super::{
     ForeignRows, RowSet, Subset,
@@ -12,12 +15,7 @@ use super::{
     select::SIMILAR_ROWS,
     settled::Extent,
 };
-use crate::{
-    PrivacyError, Problem,
-    input::Input,
-    map::Reference,
-    schema::{Schema, Table},
-};
+use crate::{PrivacyError, Problem, input::Input, map::Reference};
 
 /// Rows by their tenant.
 #[derive(Debug, Default)]

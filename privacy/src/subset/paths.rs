@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeSet, HashSet};
 
+use tables::schema::{Schema, Table};
+
 use super::{Scope, columns::is_unique};
 use crate::{
     PrivacyError,
     map::{Key, Reference, ResolvedMap, Role},
-    schema::{Schema, Table, by_table},
+    schema::by_table,
 };
 
 /// Reason why a table has rows in a copy, or has none.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use tables::values::Type;
+use tables::{schema::Schema, values::Type};
 
 use super::{
     Scope,
@@ -14,7 +14,6 @@ use crate::{
     PrivacyError,
     input::Input,
     map::{ResolvedMap, Role},
-    schema::Schema,
 };
 
 /// Number of a row that names no tenant.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tables::{
     database::Scan,
-    schema::Object,
+    schema::{Object, Schema, Table},
     values::{Purpose, TypeKind},
 };
 
@@ -16,7 +16,6 @@ use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
     model::{Model, TableKind, names::short_name},
-    schema::{Schema, Table},
 };
 
 /// Number of rows without a schema that a table of tenants may have, unless the name of its column says what it holds.
@@ -49,7 +48,7 @@ impl<'a> Schemas<'a> {
         };
         let of_tables: Vec<String> = schema.tables.iter().map(of_table).collect();
         let mut tables = BTreeMap::<String, BTreeSet<&str>>::new();
-        for statement in schema.declared.statements() {
+        for statement in schema.statements() {
             tables.extend(
                 statement
                     .created(Object::Namespace)
@@ -143,7 +142,7 @@ format!("the source is the database {name}, but that of the tenant is {own}"),
         });
         let mut twins: BTreeSet<String> = twins.map(|(name, _)| name.clone()).collect();
         // A schema with the history of the tables looks the same, and triggers write to it.
-        for (home, used) in self.schema.declared.trigger_functions() {
+        for (home, used) in self.schema.trigger_functions() {
             if !twins.contains(home) {
                 for name in used {
                     twins.remove(name);

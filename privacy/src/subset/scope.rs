@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
-use tables::database::Scan;
+use tables::{
+    database::Scan,
+    schema::{Schema, Table},
+};
 
 use super::{
     Request, Tenant,
@@ -18,7 +21,6 @@ use crate::{
     input::Input,
     map::{ResolvedMap, Role},
     model::{Model, TableKind, names::short_name},
-    schema::{Schema, Table},
 };
 
 #[derive(Clone, Debug, Default)]

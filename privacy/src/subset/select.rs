@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use protocol::manifest::{SourceWarning, WarningKind};
-use tables::schema::Fragment;
+use tables::schema::{Fragment, Schema, Table};
 
 use super::{
     Filter, ForeignRows, Request, RowSet, Subset,
@@ -18,7 +18,7 @@ use super::{
 use crate::{
     PrivacyError, Problem,
     input::Input,
-    schema::{Condition, Evaluator, Schema, Table},
+    schema::{Condition, Evaluator},
 };
 
 pub(crate) const SIMILAR_ROWS: &str =

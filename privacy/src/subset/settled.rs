@@ -8,7 +8,7 @@
 
 use std::ops::Range;
 
-use tables::values::Type;
+use tables::{schema::Schema, values::Type};
 
 use super::{
     ForeignRows, Request, RowSet, Scope, Subset,
@@ -23,7 +23,6 @@ use crate::{
     input::Input,
     map::{Reference, ResolvedMap},
     model::Model,
-    schema::Schema,
 };
 
 /// Part of a database that a selection sees.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tables::schema::{Schema, Table};
+
 use super::{
     Scope,
     objections::is_choice,
@@ -10,7 +12,6 @@ use super::{
 use crate::{
     map::{ResolvedMap, Role},
     model::{Model, TableKind},
-    schema::{Schema, Table},
 };
 
 /// Returns for each table if a convention may leave it empty.

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::schema::Schema;
+
 use super::{Scope, Subset, edges::ABSENT};
-use crate::{PrivacyError, input::Input, map::ResolvedMap, schema::Schema};
+use crate::{PrivacyError, input::Input, map::ResolvedMap};
 
 /// Selection that ignores the rows of other tenants.
 pub(crate) struct Trial {

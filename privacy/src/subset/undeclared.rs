@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::schema::Schema;
+
 use super::{ForeignRows, Request, Subset, paths::Path};
 use crate::{
     PrivacyError, Problem,
     input::Input,
     map::{Reference, has_values},
     model::Model,
-    schema::Schema,
 };
 
 /// Returns the references that such pairs seem to be.

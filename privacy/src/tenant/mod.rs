@@ -24,7 +24,10 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{SnapshotWriter, StreamWriter},
 };
-use tables::database::{Database, Description};
+use tables::{
+    database::{Database, Description},
+    schema::{Column, Schema, Table},
+};
 
 pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
 pub use division::{Division, EachTenant, ExportableTable, describe};
@@ -40,7 +43,6 @@ use crate::{
     input::{Input, Row},
     model::Model,
     output::Output,
-    schema::{Column, Schema, Table},
     subject::TenantName,
     subset::{Request, Subset, TableCount, Tenant, settled::Extent},
 };
@@ -101,7 +103,7 @@ impl<'a> TenantSource<'a> {
         let blanks = Blanks::new(&mut input, &schema, &model, &request.map, &mut subset)?;
         concealment.remove_keys(&mut schema);
         let edits = [schema.common_edits(), concealment.edits].concat();
-        let scripts = schema.declared.edited(edits);
+        let scripts = schema.edited(edits);
         schema.forget_sql();
         let mut source = Self {
             input,

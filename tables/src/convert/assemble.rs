@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use snapshot::source::SourceError;
 
 use super::{
-    Check, Column, Constant, Expression, ForeignKey, Formula, Function, Index, IndexTerm, Key,
-    LeftOut, Part, Schema, Table,
-    draft::{Constraint, Draft, DraftColumn, DraftTable, Role, Rule, Term, is_same_name, quoted},
+    Blueprint, Check, Column, Constant, Expression, ForeignKey, Formula, Function, Index,
+    IndexTerm, Key, LeftOut, Part, Table,
+    draft::{Constraint, Draft, DraftColumn, DraftTable, Role, Rule, Term, quoted},
     parse::{SourceDialect, parse},
 };
 use crate::{database::Description, sql::Token};
@@ -20,10 +20,10 @@ impl Draft {
         mut self,
         dialect: &dyn SourceDialect,
         description: &Description,
-    ) -> Result<Schema, SourceError> {
-        let mut schema = Schema {
+    ) -> Result<Blueprint, SourceError> {
+        let mut schema = Blueprint {
             left_out: std::mem::take(&mut self.left_out),
-            ..Schema::default()
+            ..Blueprint::default()
         };
         let (mut indexes, mut references) = (Vec::new(), Vec::new());
         for declared in &self.tables {
@@ -61,7 +61,7 @@ impl Draft {
     /// Returns `None` for a constraint of another kind, or the reason why the key cannot be followed.
     fn foreign_key(
         &self,
-        schema: &Schema,
+        schema: &Blueprint,
         indexes: &[Option<usize>],
         child: usize,
         constraint: &Constraint,
@@ -80,7 +80,7 @@ impl Draft {
             .ok_or("it refers to a part of a table")?;
         let positions = |table: &Table, names: &[String]| {
             let position = |name: &String| {
-                (table.columns.iter()).position(|c| is_same_name(self.syntax, &c.name, name))
+                (table.columns.iter()).position(|c| self.syntax.is_same_name(&c.name, name))
             };
             names.iter().map(position).collect::<Option<Vec<_>>>()
         };
@@ -105,7 +105,7 @@ impl Draft {
     /// Makes a stream a part of its table. Fails if one has a column that the other lacks.
     fn add_rows(
         &self,
-        schema: &mut Schema,
+        schema: &mut Blueprint,
         indexes: &[Option<usize>],
         description: &Description,
         stream: usize,
@@ -125,7 +125,7 @@ impl Draft {
         };
         let table = &mut schema.tables[index.ok_or_else(differs)?];
         let position = |column: &Column| {
-            (described.row_columns()).position(|c| is_same_name(self.syntax, &c.name, &column.name))
+            (described.row_columns()).position(|c| self.syntax.is_same_name(&c.name, &column.name))
         };
         let positions: Option<Vec<usize>> = table.stored().iter().map(position).collect();
         let positions = positions.ok_or_else(differs)?;
@@ -185,7 +185,7 @@ impl<'a> Assembly<'a> {
 
     fn position(&self, name: &str) -> Option<usize> {
         let syntax = self.dialect.syntax();
-        (self.columns.iter()).position(|(_, column)| is_same_name(syntax, &column.name, name))
+        (self.columns.iter()).position(|(_, column)| syntax.is_same_name(&column.name, name))
     }
 
     /// Parses an expression on a row. `value` is the column that the word `VALUE` stands for.

@@ -159,7 +159,7 @@ impl Draft {
 
 impl DraftTable {
     pub fn position(&self, syntax: RowSyntax, name: &str) -> Option<usize> {
-        (self.columns.iter()).position(|column| is_same_name(syntax, &column.name, name))
+        (self.columns.iter()).position(|column| syntax.is_same_name(&column.name, name))
     }
 
     /// Returns the statement that makes a change to this table.
@@ -198,10 +198,6 @@ impl Term {
             ..Self::default()
         }
     }
-}
-
-pub(super) fn is_same_name(syntax: RowSyntax, one: &str, other: &str) -> bool {
-    one == other || syntax.features().ignores_case && one.eq_ignore_ascii_case(other)
 }
 
 /// Quotes a name by the rules of the standard.

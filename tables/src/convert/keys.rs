@@ -1,9 +1,9 @@
 //! Questions about keys that several engines ask.
 
-use super::{Column, Expression, Function, Index, IndexTerm, Key, LeftOut, Schema, Table};
+use super::{Blueprint, Column, Expression, Function, Index, IndexTerm, Key, LeftOut, Table};
 use crate::values::TypeKind;
 
-impl Schema {
+impl Blueprint {
     /// Returns the indexes of the table and of the column at both ends of each part of a foreign key, the child first.
     pub fn referring_columns(&self) -> Vec<[(usize, usize); 2]> {
         let mut pairs = Vec::new();

@@ -1,6 +1,6 @@
-//! Tables, keys and indexes in a form that belongs to no engine.
+//! Plans the tables, keys and indexes that a database gets in another engine.
 //!
-//! A [`SchemaReader`] turns the SQL of a source into a [`Schema`], and a [`SchemaWriter`] turns that into the SQL of a target.
+//! A [`SchemaReader`] derives a [`Blueprint`] from the [`Schema`] of a source, and a [`SchemaWriter`] turns that into the SQL of a target.
 //! No SQL passes between them as text. Both list everything that they cannot express as [`LeftOut`].
 
 mod assemble;
@@ -28,24 +28,29 @@ pub use self::{
 use crate::{
     database::{Database, Description},
     rows::TableDescription,
+    schema::Schema,
     sql::ReferenceRules,
     values::TypeKind,
 };
 
 /// Reads the schemas of an engine.
 pub trait SchemaReader: Sync {
-    /// Reads the SQL of a database, and the rows of tables in which the engine keeps its counters.
-    fn read_schema(&self, database: &mut dyn Database) -> Result<Schema, SourceError>;
+    /// Reads the schema of a database, and the rows of tables in which the engine keeps its counters.
+    fn read_schema(
+        &self,
+        source: &Schema,
+        database: &mut dyn Database,
+    ) -> Result<Blueprint, SourceError>;
 }
 
 /// Writes schemas for an engine.
 pub trait SchemaWriter: Sync {
-    fn write_schema(&self, schema: &Schema) -> Written;
+    fn write_schema(&self, schema: &Blueprint) -> Written;
 }
 
-/// All tables of a source.
+/// Tables that the target is to get. A survey of the rows can still change their types and keys.
 #[derive(Clone, Debug, Default)]
-pub struct Schema {
+pub struct Blueprint {
     pub tables: Vec<Table>,
     /// Objects of the source that have no neutral form.
     pub left_out: Vec<LeftOut>,
@@ -148,7 +153,7 @@ pub struct Key {
 pub struct ForeignKey {
     pub name: Option<String>,
     pub columns: Vec<usize>,
-    /// Index in [`Schema::tables`].
+    /// Index in [`Blueprint::tables`].
     pub table: usize,
     /// Columns of that table, in the order of `columns`.
     pub references: Vec<usize>,
@@ -188,11 +193,11 @@ pub struct Written {
     pub before: String,
     /// SQL after the rows.
     pub after: String,
-    /// Streams of the tables, in the order of [`Schema::tables`].
+    /// Streams of the tables, in the order of [`Blueprint::tables`].
     pub tables: Vec<WrittenTable>,
     /// Streams that follow those of the tables, each with its complete lines. They have the counters of identities.
     pub internal: Vec<(TableDescription, Vec<Vec<u8>>)>,
-    /// All of [`Schema::left_out`], and the objects that the target cannot express.
+    /// All of [`Blueprint::left_out`], and the objects that the target cannot express.
     pub left_out: Vec<LeftOut>,
     pub renamed: Vec<Renamed>,
 }
@@ -204,7 +209,18 @@ pub struct WrittenTable {
     pub padding: usize,
 }
 
-impl Schema {
+impl Blueprint {
+    pub fn read(
+        converter: &dyn Converter,
+        database: &mut dyn Database,
+    ) -> Result<Self, SourceError> {
+        let source =
+            Schema::parse(database.description()).map_err(|error| SourceError::Unsupported {
+                what: error.to_string(),
+            })?;
+        converter.schema().read_schema(&source, database)
+    }
+
     /// Keeps the tables for which `keep` returns true, and the foreign keys between them.
     pub fn retain(&mut self, keep: impl Fn(&Table) -> bool) {
         let (mut indexes, mut removed) = (Vec::new(), Vec::new());

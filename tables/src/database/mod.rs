@@ -1,9 +1,7 @@
 //! Traits of a database: one state of it to read, and a transaction that changes rows.
 
-mod declared;
 mod edit;
 mod engines;
-mod in_memory;
 pub mod lookup;
 mod rewrite;
 
@@ -15,7 +13,6 @@ use snapshot::source::SourceError;
 pub use self::{
     edit::{Edit, EditableDatabase, Location},
     engines::Engines,
-    in_memory::MemoryDatabase,
     lookup::{Term, Test},
     rewrite::{
         Intent, Record, RewritableDatabase, Shape, SideEffect, TableChange, Triggers, fields,

@@ -141,6 +141,11 @@ impl dyn Syntax {
         [quote, &name.replace(quote, &quote.repeat(2)), quote].concat()
     }
 
+    #[must_use]
+    pub fn is_same_name(&self, one: &str, other: &str) -> bool {
+        one == other || self.features().ignores_case && one.eq_ignore_ascii_case(other)
+    }
+
     /// Returns the same text for all names of tables that the engine considers equal.
     #[must_use]
     pub fn fold_name(&self, name: &str) -> String {

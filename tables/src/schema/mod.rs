@@ -10,6 +10,8 @@ mod comparisons;
 mod constraint;
 mod editor;
 mod fragment;
+mod lookup;
+mod manifest;
 mod mentions;
 mod partitions;
 mod properties;
@@ -19,17 +21,18 @@ mod script;
 mod sequence_calls;
 mod sequences;
 mod statement;
+mod table;
 mod types;
 mod views;
 
 use std::{collections::BTreeMap, ops::Range};
 
-use self::script::Script;
 pub use self::{
     column::{ColumnDefinition, DefaultValue, DomainDefinition, Label},
     constraint::{Constraint, ConstraintKind, Index},
     editor::Editor,
     fragment::Fragment,
+    lookup::UnknownName,
     mentions::{Mentions, Word},
     partitions::{Attachment, Bound, End, ListedValue, Partitions},
     properties::Usage,
@@ -37,13 +40,19 @@ pub use self::{
     sequence_calls::SequenceCall,
     sequences::{Sequence, SequenceOptions},
     statement::{Content, Object, Statement},
+    table::{Column, Table},
     views::View,
 };
+use self::{lookup::Lookup, script::Script};
 use crate::rows::{RowSyntax, VectorSources};
 
-/// Declarations by the name of their table or type.
+/// Tables with rows, and all declarations by the name of their table or type.
 #[derive(Debug)]
 pub struct Schema {
+    pub syntax: RowSyntax,
+    /// Name of the database, if it is a single schema.
+    pub name: Option<String>,
+    pub tables: Vec<Table>,
     pub columns: BTreeMap<String, Vec<ColumnDefinition>>,
     /// Constraints of tables and of domains, other than the keys in the manifest.
     pub constraints: BTreeMap<String, Vec<Constraint>>,
@@ -70,14 +79,14 @@ pub struct Schema {
     /// Statement that declares each virtual table.
     virtual_tables: BTreeMap<String, Range<usize>>,
     partition_of: BTreeMap<String, String>,
-    syntax: RowSyntax,
     script: Script,
+    lookup: Lookup,
 }
 
 impl Schema {
     /// Returns a schema without statements.
     #[must_use]
-    pub fn empty(syntax: RowSyntax) -> Self {
+    fn empty(syntax: RowSyntax) -> Self {
         Self {
             columns: BTreeMap::new(),
             constraints: BTreeMap::new(),
@@ -96,6 +105,9 @@ impl Schema {
             partition_of: BTreeMap::new(),
             syntax,
             script: Script::default(),
+            name: None,
+            tables: Vec::new(),
+            lookup: Lookup::default(),
         }
     }
 

@@ -18,8 +18,8 @@ use crate::{
 };
 
 impl Schema {
-    /// Parses the SQL of a database, which is the same for a live one and for its snapshot.
-    pub fn read(database: &Description) -> Result<Self, MalformedSchema> {
+    /// Parses the SQL of a database, which is the same for a live one and for its snapshot. Leaves [`Schema::tables`] empty.
+    pub(crate) fn parse(database: &Description) -> Result<Self, MalformedSchema> {
         let script = Script::parse(database)?;
         let mut reader = Reader {
             schema: Self::empty(database.syntax),

@@ -6,6 +6,15 @@ use super::{Edit, Object, Schema, Statement};
 use crate::sql::{Cursor, Token, TokenKind};
 
 impl Schema {
+    /// Returns the edits that remove what no changed copy may contain.
+    pub fn common_edits(&self) -> Vec<Edit> {
+        let shadows = self.tables.iter().filter(|table| table.is_shadow);
+        let mut edits = self.drop_tables(&shadows.flat_map(|table| &table.names).collect());
+        edits.extend(self.drop_accounts());
+        edits.extend(self.drop_second_texts());
+        edits
+    }
+
     /// Returns the edits that remove all comments.
     #[must_use]
     pub fn drop_comments(&self) -> Vec<Edit> {
@@ -29,7 +38,7 @@ impl Schema {
 
     /// Returns the edits that remove definers, and the passwords for other servers.
     #[must_use]
-    pub fn drop_accounts(&self) -> Vec<Edit> {
+    fn drop_accounts(&self) -> Vec<Edit> {
         let mut edits = self.drop_statements(|one| one.starts_with("CREATE USER MAPPING"));
         edits.extend(
             self.statements()
@@ -41,13 +50,13 @@ impl Schema {
 
     /// Returns the edits that remove the exact texts with which an export repeats some statements. Other edits miss these.
     #[must_use]
-    pub fn drop_second_texts(&self) -> Vec<Edit> {
+    fn drop_second_texts(&self) -> Vec<Edit> {
         self.drop_statements(|one| one.starts_with("UPDATE"))
     }
 
     /// Returns the edits that remove tables, also virtual ones, with the triggers and views that name them.
     #[must_use]
-    pub fn drop_tables(&self, names: &BTreeSet<&String>) -> Vec<Edit> {
+    fn drop_tables(&self, names: &BTreeSet<&String>) -> Vec<Edit> {
         let lower_case = BTreeSet::from_iter(names.iter().map(|name| name.to_ascii_lowercase()));
         let mut edits = self.drop_statements(|one| match one.created(Object::Table) {
             Some(name) => names.contains(&name),

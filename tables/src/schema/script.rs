@@ -2,8 +2,8 @@
 
 use std::{cmp::Reverse, collections::HashMap, ops::Range, sync::OnceLock};
 
-use super::{Object, Schema, Statement};
-use crate::{database::Description, rows::RowSyntax};
+use super::{Fragment, Object, Schema, Statement};
+use crate::{database::Description, rows::RowSyntax, sql::span};
 
 /// Error for SQL that no export can have written.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -41,6 +41,17 @@ impl Edit {
 }
 
 impl Schema {
+    #[must_use]
+    pub fn sql(&self, statement: &Statement) -> &str {
+        &self.script.text[statement.span.clone()]
+    }
+
+    /// Returns the SQL of a fragment of this schema.
+    #[must_use]
+    pub fn text(&self, fragment: &Fragment) -> &str {
+        &self.script.text[span(&fragment.0)]
+    }
+
     /// Returns the SQL that an edit replaces.
     #[must_use]
     pub fn replaced_by(&self, edit: &Edit) -> &str {

@@ -42,8 +42,8 @@ impl Schema {
     pub fn sequences(&self) -> Vec<Sequence> {
         let mut options = HashMap::new();
         let mut owners = HashMap::new();
-        for statement in self.statements() {
-            match self.syntax.parse(statement.tokens()) {
+        for definition in self.definitions() {
+            match definition {
                 Definition::Sequence(sequence) => {
                     options.insert(sequence.name.plain(), sequence);
                 }

@@ -8,8 +8,34 @@ use crate::values::{Type, TypeKind};
 /// Maximum number of domains or arrays that are based on each other. A hostile schema can have a cycle.
 const NESTING_MAX: usize = 16;
 
+/// Built-in types of ranges, without the ending `range` or `multirange`.
+const BUILT_IN: [&str; 6] = ["int4", "int8", "num", "date", "ts", "tstz"];
+
+/// Types of bounds whose text shows their order.
+const ORDERED: [&str; 10] = [
+    "smallint",
+    "integer",
+    "bigint",
+    "numeric",
+    "real",
+    "double precision",
+    "date",
+    "time without time zone",
+    "timestamp without time zone",
+    "timestamp with time zone",
+];
+
 impl Schema {
-    pub fn column_type(&self, table: &str, column: &Column) -> Type {
+    /// Returns true if the texts of the bounds of a range show their order.
+    pub fn can_order(&self, domain: &Type) -> bool {
+        if let Some(bound) = self.ranges.get(&self.syntax.plain_name(&domain.sql)) {
+            return ORDERED.contains(&bound.as_str());
+        }
+        let start = domain.sql.strip_suffix("range").unwrap_or_default();
+        BUILT_IN.contains(&start.trim_end_matches("multi"))
+    }
+
+    pub(super) fn column_type(&self, table: &str, column: &Column) -> Type {
         if !self.syntax.features().has_inline_definitions {
             return self.resolve(&column.native_type, column.required, 0);
         }

@@ -1,7 +1,9 @@
 //! Changes a neutral schema where MySQL or MariaDB would refuse it, and lists each difference.
 
 use tables::{
-    convert::{Check, Constant, Expression, ForeignKey, Formula, Function, LeftOut, Schema, Table},
+    convert::{
+        Blueprint, Check, Constant, Expression, ForeignKey, Formula, Function, LeftOut, Table,
+    },
     sql::Action,
     values::{DecimalSize, TypeKind},
 };
@@ -12,7 +14,7 @@ use super::types::DECIMAL_MAX;
 const CHAIN_LEN_MAX: usize = 16;
 const LABEL_LEN_MAX: usize = 255;
 
-pub(super) fn adapt(schema: &mut Schema) {
+pub(super) fn adapt(schema: &mut Blueprint) {
     schema.tables.iter_mut().for_each(types);
     (0..CHAIN_LEN_MAX).for_each(|_| widen_references(schema));
     for at in 0..schema.tables.len() {
@@ -99,7 +101,7 @@ fn types(table: &mut Table) {
 }
 
 /// Gives numbers at both ends of each foreign key the same size.
-fn widen_references(schema: &mut Schema) {
+fn widen_references(schema: &mut Blueprint) {
     for pair in schema.referring_columns() {
         let [child, parent] =
             pair.map(|(table, column)| &schema.tables[table].columns[column].kind);

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use snapshot::source::SourceError;
 use tables::{
     convert::{
-        Identity, LeftOut, Schema, SchemaReader,
+        Blueprint, Identity, LeftOut, SchemaReader,
         draft::{Constraint, Draft, DraftColumn, DraftName, DraftTable, Rule},
         parse::SourceDialect,
         statement::Statement,
     },
     database::Database,
+    schema::Schema,
     sql::{Cursor, Element, ElementKind, span},
 };
 
@@ -33,7 +34,11 @@ const NOT_CONVERTED: &str = "a conversion takes only tables, keys and indexes";
 pub(super) struct Reader;
 
 impl SchemaReader for Reader {
-    fn read_schema(&self, database: &mut dyn Database) -> Result<Schema, SourceError> {
+    fn read_schema(
+        &self,
+        source: &Schema,
+        database: &mut dyn Database,
+    ) -> Result<Blueprint, SourceError> {
         let description = database.description();
         let mut script = Script {
             draft: Draft::new(SYNTAX),
@@ -41,13 +46,8 @@ impl SchemaReader for Reader {
             sequences: BTreeMap::new(),
             comments: Vec::new(),
         };
-        for sql in [&description.before, &description.after] {
-            let spans = script::statements(sql).map_err(|what| SourceError::Unsupported {
-                what: format!("cannot convert the schema: {what}"),
-            })?;
-            for span in spans {
-                script.read(&script::unmarked(&sql[span]));
-            }
+        for statement in source.statements() {
+            script.read(&script::unmarked(source.sql(statement)));
         }
         let mut collations = BTreeSet::new();
         for table in &description.tables {
@@ -94,7 +94,7 @@ impl SchemaReader for Reader {
                 &script.comments.join("\n"),
             ));
         }
-        Ok(Schema {
+        Ok(Blueprint {
             has_unchecked_references: true,
             has_default_collations: true,
             rounds_generated: true,

@@ -3,7 +3,7 @@
 use protocol::manifest;
 use tables::{
     convert::{
-        Column, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
+        Blueprint, Column, LeftOut, SchemaWriter, Table, Written, WrittenTable,
         layout::{Layout, PlacedColumn},
     },
     rows::TableDescription,
@@ -31,7 +31,7 @@ const PLACEHOLDER: &str = "souverain_no_columns";
 pub(super) struct Writer;
 
 impl SchemaWriter for Writer {
-    fn write_schema(&self, schema: &Schema) -> Written {
+    fn write_schema(&self, schema: &Blueprint) -> Written {
         let mut schema = schema.clone();
         adapt(&mut schema);
         let plan = |table: &mut Table| {

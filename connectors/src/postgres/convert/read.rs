@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, HashSet};
 use snapshot::source::SourceError;
 use tables::{
     convert::{
-        Identity, LeftOut, Schema, SchemaReader,
+        Blueprint, Identity, LeftOut, SchemaReader,
         draft::{Draft, DraftName, Role},
         parse::{SourceDialect, significant},
         statement::Statement,
     },
     database::{Database, LARGE_OBJECTS},
+    schema::Schema,
     sql::{self, Change, Cursor, Definition, Name, Token, TokenKind},
     values::TypeKind,
 };
@@ -24,7 +25,11 @@ const UNUSED: &str = "no column has it as its type, other than in an array";
 pub(crate) struct Reader;
 
 impl SchemaReader for Reader {
-    fn read_schema(&self, database: &mut dyn Database) -> Result<Schema, SourceError> {
+    fn read_schema(
+        &self,
+        source: &Schema,
+        database: &mut dyn Database,
+    ) -> Result<Blueprint, SourceError> {
         let description = database.description();
         let mut script = Script {
             draft: Draft::new(SYNTAX),
@@ -34,13 +39,8 @@ impl SchemaReader for Reader {
             partitions: Vec::new(),
             comments: Vec::new(),
         };
-        for sql in [&description.before, &description.after] {
-            let spans = SYNTAX
-                .statements(sql)
-                .map_err(|what| SourceError::Unsupported {
-                    what: format!("cannot convert the schema: it contains {what}"),
-                })?;
-            spans.into_iter().for_each(|span| script.read(&sql[span]));
+        for statement in source.statements() {
+            script.read(source.sql(statement));
         }
         for table in &description.tables {
             let name = name_in(&table.name).unwrap_or_default();

@@ -3,7 +3,7 @@
 use protocol::manifest;
 use tables::{
     convert::{
-        Column, Identity, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
+        Blueprint, Column, Identity, LeftOut, SchemaWriter, Table, Written, WrittenTable,
         layout::{Layout, PlacedColumn, PlacedIndex},
     },
     rows::TableDescription,
@@ -19,7 +19,7 @@ use crate::postgres::{
 pub(crate) struct Writer;
 
 impl SchemaWriter for Writer {
-    fn write_schema(&self, schema: &Schema) -> Written {
+    fn write_schema(&self, schema: &Blueprint) -> Written {
         let preamble = session::preamble("UTF8", "UTF8");
         let mut script = Script {
             layout: Layout::new(&Dialect, schema),
@@ -66,7 +66,7 @@ struct Script<'a> {
 
 impl Script<'_> {
     /// Adds a unique index for each key that ignores case. No collation of every server does that.
-    fn ignore_case(&mut self, at: usize, schema: &Schema) {
+    fn ignore_case(&mut self, at: usize, schema: &Blueprint) {
         let table = &schema.tables[at];
         for object in table
             .caseless_columns()

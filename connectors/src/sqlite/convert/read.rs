@@ -5,13 +5,14 @@ use std::{collections::HashMap, ops::ControlFlow};
 use snapshot::source::SourceError;
 use tables::{
     convert::{
-        Expression, Identity, LeftOut, Schema, SchemaReader,
+        Blueprint, Expression, Identity, LeftOut, SchemaReader,
         draft::{Draft, DraftName, Role, Rule},
         parse::significant,
         statement::Statement,
     },
     database::{Database, Scan},
     rows::{RowCodec, TableDescription},
+    schema::Schema,
     sql::{Cursor, Definition, Name},
 };
 
@@ -21,7 +22,7 @@ use super::{
 };
 use crate::sqlite::{
     collation::unmark,
-    script::{parse_create, read_statement},
+    script::parse_create,
     table::{ROWID_NAMES, Table},
 };
 
@@ -37,21 +38,22 @@ const SEARCH_INDEXES: [(&str, &[&str]); 3] = [
 pub(crate) struct Reader;
 
 impl SchemaReader for Reader {
-    fn read_schema(&self, database: &mut dyn Database) -> Result<Schema, SourceError> {
+    fn read_schema(
+        &self,
+        source: &Schema,
+        database: &mut dyn Database,
+    ) -> Result<Blueprint, SourceError> {
         let counters = counters(database)?;
         let description = database.description();
         let mut script = Script {
             draft: Draft::new(description.syntax),
             with_rowid: Vec::new(),
         };
-        for sql in [&description.before, &description.after] {
-            let mut rest = sql.as_bytes();
-            let malformed = |error| SourceError::Unsupported {
-                what: format!("cannot convert the schema: {error}"),
-            };
-            while let Some(statement) = read_statement(&mut rest).map_err(malformed)? {
-                script.read(&unmark(&statement));
-            }
+        for statement in source.statements() {
+            // The shell drops a carriage return at the end of a line.
+            script.read(&unmark(
+                &source.sql(statement).trim_end().replace("\r\n", "\n"),
+            ));
         }
         let Script {
             mut draft,

@@ -3,7 +3,7 @@
 use protocol::manifest::{self, TableKeys};
 use tables::{
     convert::{
-        Column, LeftOut, Schema, SchemaWriter, Table, Written, WrittenTable,
+        Blueprint, Column, LeftOut, SchemaWriter, Table, Written, WrittenTable,
         layout::{Layout, PlacedColumn, PlacedIndex},
         render::ExpressionDialect,
     },
@@ -22,7 +22,7 @@ const PLACEHOLDER: &str = "souverain_no_columns";
 pub(crate) struct Writer;
 
 impl SchemaWriter for Writer {
-    fn write_schema(&self, schema: &Schema) -> Written {
+    fn write_schema(&self, schema: &Blueprint) -> Written {
         let (mut layout, mut written) = (Layout::new(&Dialect, schema), Written::default());
         let mut counters = Vec::new();
         for (at, table) in schema.tables.iter().enumerate() {

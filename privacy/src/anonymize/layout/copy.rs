@@ -2,6 +2,7 @@
 
 use tables::{
     rows::{RowCodec, RowSyntax},
+    schema::{Column, Table},
     values::{Type, TypeKind},
 };
 
@@ -9,7 +10,6 @@ use super::numbered_label;
 use crate::{
     anonymize::{check::Check, columns::ColumnRules, mask::TablePlan},
     rules::{Labels, Rules},
-    schema::{Column, Table},
     transform::Transformer,
 };
 

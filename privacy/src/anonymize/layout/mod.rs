@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use tables::{
     rows::SchemaObjects,
-    schema::{Constraint, DefaultValue, Editor},
+    schema::{Constraint, DefaultValue, Editor, Schema, Table},
     values::{Type, TypeKind},
 };
 
@@ -17,7 +17,7 @@ use super::columns::ColumnRules;
 use crate::{
     Problem,
     rules::{Choice, Labels, Rules},
-    schema::{Array, Schema, Table},
+    schema::Array,
     transform::Transformer,
 };
 
@@ -61,9 +61,8 @@ pub(super) fn numbered_array(text: &str, labels: &[String]) -> Option<String> {
 /// Returns the defaults that may hold data, by the name of their column or domain.
 pub(crate) fn defaults(schema: &Schema) -> BTreeMap<String, Vec<&DefaultValue>> {
     let mut defaults = BTreeMap::<String, Vec<&DefaultValue>>::new();
-    for default in &schema.declared.defaults {
+    for default in &schema.defaults {
         let owner = schema
-            .declared
             .with_partitioned(&default.owner)
             .pop()
             .unwrap_or_default();
@@ -87,11 +86,11 @@ impl<'a> Layout<'a> {
     pub(super) fn new(schema: &'a Schema, rules: &Rules, dropped: &[&Constraint]) -> Self {
         let mut layout = Self {
             schema,
-            editor: Editor::new(&schema.declared),
+            editor: Editor::new(schema),
             problems: Vec::new(),
         };
         layout.editor.apply(schema.common_edits());
-        match (rules.comments, schema.declared.drop_comments()) {
+        match (rules.comments, schema.drop_comments()) {
             (Some(Choice::Drop), edits) => layout.editor.apply(edits),
             (None, edits) if !edits.is_empty() => layout.problems.push(no_rule(
                 "the comments in the schema",
@@ -113,8 +112,8 @@ impl<'a> Layout<'a> {
                 )),
             }
         }
-        layout.refuse_unknown("enumerated type", &rules.enums, &schema.declared.enums);
-        for name in schema.declared.enums.keys() {
+        layout.refuse_unknown("enumerated type", &rules.enums, &schema.enums);
+        for name in schema.enums.keys() {
             match rules.enums.get(name) {
                 Some(Labels::Number) => layout.number_labels(name, dropped),
                 Some(Labels::Keep) => {}
@@ -141,7 +140,7 @@ impl<'a> Layout<'a> {
     }
 
     fn number_labels(&mut self, name: &str, dropped: &[&Constraint]) {
-        let labels = &self.schema.declared.enums[name];
+        let labels = &self.schema.enums[name];
         let numbered = |text: &str| {
             labels
                 .iter()
@@ -177,7 +176,7 @@ impl<'a> Layout<'a> {
         let column = &table.columns[position];
         let needs_label = |one: &Constraint| {
             one.expression.mentions(&column.name)
-                && one.expression.has_label(&schema.declared.enums[name])
+                && one.expression.has_label(&schema.enums[name])
                 && !dropped.iter().any(|other| std::ptr::eq(one, *other))
         };
         let numbered = |text: &str| numbered_value(text, &column.domain);

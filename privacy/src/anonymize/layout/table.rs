@@ -1,10 +1,12 @@
 //! Drops columns of a table, or turns them into text.
 
+use tables::schema::Table;
+
 use super::{
     Layout,
     copy::{becomes_text, is_dropped},
 };
-use crate::{Problem, anonymize::columns::ColumnRules, schema::Table};
+use crate::{Problem, anonymize::columns::ColumnRules};
 
 impl Layout<'_> {
     /// Changes the SQL of a table.
@@ -52,7 +54,7 @@ impl Layout<'_> {
 
     /// Removes a column or makes it text, and removes its indexes. Fails with the reason why the schema needs it unchanged.
     fn redefine(&mut self, table: &Table, column: usize, becomes_text: bool) -> Result<(), String> {
-        let (name, declarations) = (&table.columns[column].name, &self.schema.declared);
+        let (name, declarations) = (&table.columns[column].name, &self.schema);
         if table.primary.contains(&column)
             || declarations.inherits.iter().any(|(child, parents)| {
                 parents

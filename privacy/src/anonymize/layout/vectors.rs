@@ -1,11 +1,13 @@
 //! Writes the SQL for the rule `rebuild`. Only the server has the dictionaries, so it computes the vectors during a restore.
 
-use tables::rows::{RowSyntax, SchemaObjects, TextVector, VectorSources};
+use tables::{
+    rows::{RowSyntax, SchemaObjects, TextVector, VectorSources},
+    schema::{Schema, Table},
+};
 
 use crate::{
     Problem,
     anonymize::columns::ColumnRules,
-    schema::{Schema, Table},
     transform::{Rebuild, Transformer},
 };
 
@@ -24,7 +26,7 @@ impl<'a> Vectors<'a> {
         Self {
             schema,
             objects,
-            sources: schema.declared.vector_sources(),
+            sources: schema.vector_sources(),
         }
     }
 

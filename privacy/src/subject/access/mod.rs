@@ -14,6 +14,7 @@ use snapshot::{progress::Progress, target::TableFormat};
 use tables::{
     file_names::file_name,
     rows::{Value, ValueKind, memory},
+    schema::Table,
     values::{Type, TypeKind},
 };
 
@@ -26,7 +27,7 @@ use super::{
     Inquiry, RequestKind, StoredMap, found::Found, identify::share_identifiers, map::TableRule,
     person::Digest, search::Search, tenants::Coverage,
 };
-use crate::{PrivacyError, Problem, json::Json, model::Model, schema::Table, subset::RowSet};
+use crate::{PrivacyError, Problem, json::Json, model::Model, subset::RowSet};
 
 /// Part of a person's data that an export contains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

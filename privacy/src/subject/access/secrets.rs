@@ -2,7 +2,10 @@
 
 use std::{borrow::Cow, collections::BTreeSet, convert::Infallible};
 
-use tables::rows::Value;
+use tables::{
+    rows::Value,
+    schema::{Schema, Table},
+};
 
 use super::in_text;
 use crate::{
@@ -15,7 +18,7 @@ use crate::{
         names::words,
         secrets::{self, is_secret_member, may_grant_access},
     },
-    schema::{Array, Schema, Table, hstore},
+    schema::{Array, hstore},
     subject::map::TableRule,
 };
 

@@ -2,14 +2,14 @@
 
 use tables::{
     rows::{Value, ValueKind},
-    schema::ConstraintKind,
+    schema::{ConstraintKind, Schema, Table},
     values::{Type, TypeKind},
 };
 
 use crate::{
     detect::column::{Category, classify},
     map::Reference,
-    schema::{Schema, Table, kind_of},
+    schema::kind_of,
     subject::{
         files::TablePattern,
         map::{TableRule, reference_count},

@@ -39,7 +39,6 @@ impl Bystanders {
         let has_triggers = may_hide
             || search
                 .schema
-                .declared
                 .statements()
                 .iter()
                 .any(Statement::may_create_trigger);

@@ -2,13 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::{rows::Value, schema::ConstraintKind};
+use tables::{
+    rows::Value,
+    schema::{ConstraintKind, Schema, Table},
+};
 
 use super::plan::Plan;
 use crate::{
     PrivacyError,
     input::Row,
-    schema::{Condition, Evaluator, Schema, Table},
+    schema::{Condition, Evaluator},
     subject::{
         map::TableRule,
         search::{Search, all_columns},
@@ -71,7 +74,7 @@ fn checks(schema: &Schema, table: &Table) -> Vec<Check> {
                 .domain
                 .named
                 .iter()
-                .filter_map(|name| schema.declared.constraints.get(name));
+                .filter_map(|name| schema.constraints.get(name));
             constraints
                 .flatten()
                 .map(move |constraint| (constraint, Some(position)))

@@ -6,7 +6,7 @@
 //! 4. The request is closed, if nothing remains.
 
 use snapshot::{home::Home, keys::RecipientSet, progress::Progress};
-use tables::database::EditableDatabase;
+use tables::{database::EditableDatabase, schema::Schema};
 
 use super::{
     Addressee, CompletedErasure, DatabasePlan, FileAction, Part, PlannedErasure,
@@ -21,7 +21,6 @@ use super::{
 use crate::{
     PrivacyError, Problem,
     input::stop_if_asked,
-    schema::Schema,
     subject::{
         Register, StoredMap, failure,
         files::{self, Files, Kind},

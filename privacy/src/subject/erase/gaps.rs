@@ -2,11 +2,10 @@
 
 use std::{collections::BTreeSet, fmt::Display, path::Path};
 
-use tables::schema::Statement;
+use tables::schema::{Schema, Statement};
 
 use crate::{
     Problem,
-    schema::Schema,
     subject::{StoredMap, found::Found, search::Search},
 };
 
@@ -71,7 +70,7 @@ pub(super) fn of_rows(
 
 /// Returns a reason for each of some tables in which the database keeps the old versions of rows.
 pub(super) fn of_histories(schema: &Schema, changed: &BTreeSet<String>) -> Vec<Problem> {
-    let statements = schema.declared.statements().iter();
+    let statements = schema.statements().iter();
     let versioned = statements
         .filter_map(Statement::versioned_table)
         .filter(|name| changed.contains(name));

@@ -194,7 +194,6 @@ impl<'a> PlannedErasure<'a> {
                 steps: survey.plan.steps,
                 views: search
                     .schema
-                    .declared
                     .stale_views(changed)
                     .into_iter()
                     .map(|view| view.name)

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use snapshot::{erased::RowChanges, progress::Progress};
-use tables::database::{Database, Scan};
+use tables::{
+    database::{Database, Scan},
+    schema::{Schema, Table},
+};
 
 use super::{
     checks,
@@ -15,7 +18,6 @@ use crate::{
     PrivacyError,
     input::{Input, Row},
     map::Map,
-    schema::{Schema, Table},
     subject::{
         TenantName, TenantScope,
         found::Found,

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Map as Object, Value};
+use tables::schema::{Schema, Table};
 
 use crate::{
     PrivacyError,
     map::Map,
     model::Model,
-    schema::{Schema, Table},
     subject::{TenantName, failure, found::Found, search::Search, tenants::twins},
     subset::schemas::Schemas,
     toml_file::from_toml,

@@ -7,13 +7,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
-use tables::rows::Value;
+use tables::{
+    rows::Value,
+    schema::{Schema, Table},
+};
 
 use super::{Action, Step, blank::Columns};
 use crate::{
     PrivacyError,
     input::Row,
-    schema::{Schema, Table},
     subject::{
         found::{Found, neighbours},
         map::{SubjectMap, TableRule, Treatment},

@@ -9,14 +9,14 @@ use protocol::manifest::SnapshotMeta;
 use snapshot::{
     blocks::Blocks, erased::TableChanges, keys::Identities, open::OpenSnapshot, progress::Progress,
 };
-use tables::database::Engines;
+use tables::{database::Engines, schema::Schema};
 
 use super::{
     list::{ErasureList, future_warning},
     origin::{Exports, Origin},
     outcome::{Outcome, Rules},
 };
-use crate::{PrivacyError, schema::Schema, subject::person::Person};
+use crate::{PrivacyError, subject::person::Person};
 
 /// Persons who were erased with the same rules, so that one search finds them all, and the time of the last erasure.
 type Groups = BTreeMap<Rules, (Person, i64)>;

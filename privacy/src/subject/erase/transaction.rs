@@ -5,13 +5,12 @@ use std::{collections::BTreeSet, path::PathBuf};
 use snapshot::{clock, progress::Progress};
 use tables::{
     database::{Edit, EditableDatabase},
-    schema::View,
+    schema::{Schema, View},
 };
 
 use super::{Action, Step, bystanders::Bystanders, earlier::Pending, plan::Plan};
 use crate::{
     PrivacyError, Problem,
-    schema::Schema,
     subject::{
         StoredMap, TenantName, TenantScope, failure,
         files::Files,
@@ -161,7 +160,7 @@ impl Task<'_> {
                 .first()
                 .map(|edit| search.schema.tables[edit.table].name())
             else {
-                let views = search.schema.declared.stale_views(tables);
+                let views = search.schema.stale_views(tables);
                 return Ok(Changed { views, ..result });
             };
             if round == ROUNDS_MAX {
@@ -257,15 +256,7 @@ fn names_of(schema: &Schema, table: usize) -> BTreeSet<String> {
     let (mut pending, mut names) = (schema.tables[table].names.clone(), BTreeSet::new());
     while let Some(name) = pending.pop() {
         if names.insert(name.clone()) {
-            pending.extend(
-                schema
-                    .declared
-                    .inherits
-                    .get(&name)
-                    .into_iter()
-                    .flatten()
-                    .cloned(),
-            );
+            pending.extend(schema.inherits.get(&name).into_iter().flatten().cloned());
         }
     }
     names

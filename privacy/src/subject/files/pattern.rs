@@ -8,11 +8,11 @@ use std::{
 
 use globset::{GlobBuilder, GlobMatcher};
 use serde::{Deserialize, Serialize};
+use tables::schema::Table;
 
 use crate::{
     PrivacyError, Problem,
     input::Row,
-    schema::Table,
     subject::{search::Search, tenants::Tenants},
 };
 
@@ -154,10 +154,9 @@ impl Pattern {
                 pieces,
             })
         };
-        let tables = search
-            .schema
-            .find_column(column)
-            .map_err(|problem| problem.at(format_args!("cannot select files with {text:?}")))?;
+        let tables = search.schema.find_column(column).map_err(|name| {
+            Problem::from(name).at(format_args!("cannot select files with {text:?}"))
+        })?;
         tables
             .into_iter()
             .map(|(table, _)| resolve(table))

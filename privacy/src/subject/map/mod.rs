@@ -8,6 +8,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{ToSpan, civil::Date};
+use tables::schema::{Schema, Table};
 
 pub use stored::{Classification, Decisions, MapUpdate, StoredMap, classification};
 
@@ -18,7 +19,6 @@ use crate::{
     input::{Input, Row},
     map::{Map, Reference, ResolvedMap, Role},
     model::Model,
-    schema::{Schema, Table},
     spelling::{DateStyle, WrittenDate},
 };
 
@@ -182,7 +182,7 @@ impl PersonalTable {
     fn resolve(&self, table: &Table, referring: &Columns) -> Result<TableRule, Problem> {
         self.check(table, referring)?;
         let columns = |names: &[String]| -> Result<Vec<usize>, Problem> {
-            names.iter().map(|name| table.column(name)).collect()
+            names.iter().map(|name| Ok(table.column(name)?)).collect()
         };
         let texts = |texts: &BTreeMap<String, String>| -> Result<BTreeMap<usize, String>, Problem> {
             texts

@@ -10,7 +10,10 @@ use std::{
 };
 
 use snapshot::{home::Home, progress::Progress};
-use tables::database::{Database, Engines};
+use tables::{
+    database::{Database, Engines},
+    schema::Schema,
+};
 use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Key};
 
 use super::{PersonalTable, SubjectMap, Treatment, propose::propose, table_names, unclassified};
@@ -20,7 +23,6 @@ use crate::{
     input::Input,
     map::{DeclaredReference, Map},
     model::{Model, Open},
-    schema::Schema,
     subject::{failure, folder},
     toml_file::read_file,
 };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tables::{
-    schema::ColumnDefinition,
+    schema::{ColumnDefinition, Schema, Table},
     values::{TypeKind, is_uuid},
 };
 
@@ -12,12 +12,7 @@ use super::{
     creation::{self, Creation},
     names::Names,
 };
-use crate::{
-    PrivacyError,
-    input::Row,
-    schema::{Schema, Table},
-    subset::columns::is_unique,
-};
+use crate::{PrivacyError, input::Row, subset::columns::is_unique};
 
 /// Unique columns that are a second key. Others, such as `api_key`, can get a new UUID.
 const UUID_COLUMNS: [&str; 3] = ["uuid", "guid", "public_id"];

@@ -11,7 +11,11 @@ use std::{
 };
 
 use snapshot::{clock::now_ms, progress::Progress};
-use tables::{database::Database, values::Type};
+use tables::{
+    database::Database,
+    schema::{Schema, Table},
+    values::Type,
+};
 
 pub(super) use self::{creation::Creation, mark::creation_columns};
 use self::{likeness::Commonplaces, mark::MarkColumns};
@@ -22,7 +26,6 @@ use crate::{
     input::Input,
     map::{Map, Role},
     model::{Model, TableKind},
-    schema::{Schema, Table},
     subset::{
         columns::{self, is_unique},
         schemas::Schemas,

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, HashSet};
 
 use serde::{Deserialize, Serialize};
-use tables::values::TypeKind;
+use tables::{schema::Table, values::TypeKind};
 
-use crate::{PrivacyError, detect::column_name::words, input::Row, schema::Table};
+use crate::{PrivacyError, detect::column_name::words, input::Row};
 
 /// Ends of the last word of a column that names a tenant.
 const ENDINGS: [&str; 7] = [

@@ -2,9 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use tables::schema::Fragment;
-
-use crate::schema::Schema;
+use tables::schema::{Fragment, Schema};
 
 /// Columns, each as the position of its table and its own.
 #[derive(Default)]
@@ -31,7 +29,7 @@ impl Defaults {
                     domain
                         .named
                         .iter()
-                        .find_map(|name| schema.declared.domains.get(name)?.default.as_ref())
+                        .find_map(|name| schema.domains.get(name)?.default.as_ref())
                 };
                 let default = own.as_ref().or_else(inherited);
                 for call in default

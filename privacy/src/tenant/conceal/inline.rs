@@ -1,19 +1,16 @@
 //! Conceals other tenants in an engine whose tables contain their partitions and counters.
 
-use tables::schema::{Edit, Statement};
+use tables::schema::{Edit, Schema, Statement, Table};
 
 use super::Hidden;
-use crate::{
-    schema::{Schema, Table},
-    subset::{Scope, Subset},
-};
+use crate::subset::{Scope, Subset};
 
 /// Returns the edits that remove the counters, and the partitions whose bounds are no dates. Such bounds and the names of their
 /// partitions can name or count tenants. A table without a counter continues after its highest value.
 pub(super) fn hide(schema: &Schema, subset: &mut Subset, hidden: &mut Hidden) -> Vec<Edit> {
-    let mut edits = schema.declared.drop_statements(Statement::sets_counter);
+    let mut edits = schema.drop_statements(Statement::sets_counter);
     for table in &schema.tables {
-        let Some(partitions) = schema.declared.partitions.get(table.own_name()) else {
+        let Some(partitions) = schema.partitions.get(table.own_name()) else {
             continue;
         };
         let key = schema.mentioned(table, &partitions.key);

@@ -9,14 +9,13 @@ mod unused;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::schema::Edit;
+use tables::schema::{Edit, Schema};
 
 pub(crate) use self::sequences::Sequences;
 use crate::{
     PrivacyError, Problem,
     input::Input,
     model::Model,
-    schema::Schema,
     subset::{
         Subset,
         schemas::{Schemas, says_schema},
@@ -60,7 +59,7 @@ impl Concealment {
         if schema.syntax.sequences().is_none() || has_database || !subset.scope.is_limited() {
             return Ok(Self::default());
         }
-        let unread = schema.declared.unread_tables.iter().map(|table| {
+        let unread = schema.unread_tables.iter().map(|table| {
             Problem::new(
                 format!("cannot hide other tenants: the definition of {table} has an unknown form"),
                 "restore the snapshot to a database, and export the tenant from there",
@@ -84,7 +83,7 @@ impl Concealment {
         };
         let removal = statements::remove(schema, &subset.scope, &hidden)?;
         subset.cautions.extend(removal.cautions);
-        let statements = schema.declared.statements().iter().zip(&removal.is_removed);
+        let statements = schema.statements().iter().zip(&removal.is_removed);
         let removed = statements.filter(|(_, is_removed)| **is_removed);
         edits.extend(removed.map(|(statement, _)| statement.removal()));
         let sequences = Sequences::new(schema, subset, &removal.is_removed, &mut edits);

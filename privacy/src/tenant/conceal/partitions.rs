@@ -5,14 +5,13 @@ use std::{
     collections::{HashMap, HashSet, hash_map::Entry},
 };
 
-use tables::schema::{Attachment, Bound, ConstraintKind, Edit, End};
+use tables::schema::{Attachment, Bound, ConstraintKind, Edit, End, Schema, Table};
 
 use super::Hidden;
 use crate::{
     PrivacyError,
     input::Input,
     map::Reference,
-    schema::{Schema, Table},
     subset::{Subset, columns::is_unique},
 };
 
@@ -23,14 +22,14 @@ pub(super) fn hide(
     subset: &Subset,
     hidden: &mut Hidden,
 ) -> Result<Vec<Edit>, PrivacyError> {
-    let keys = schema.declared.partition_keys();
+    let keys = schema.partition_keys();
     let mut judge = Judge::new(schema, subset, hidden);
     let mut edits = Vec::new();
     for Attachment {
         table,
         partition,
         bound,
-    } in &schema.declared.attachments
+    } in &schema.attachments
     {
         let leaves = schema.named(partition);
         let (Some(leaf), Some(key)) = (schema.named(table).first().copied(), keys.get(table))
@@ -54,7 +53,7 @@ pub(super) fn hide(
                 || (judge.own_value(leaf, column).is_some()
                     && !leaves.iter().any(|leaf| subset.has_unowned_rows(leaf)));
             if !own.is_empty() && own.len() < items.len() && is_exact {
-                edits.extend(schema.declared.narrow(items, &own));
+                edits.extend(schema.narrow(items, &own));
             }
             own.is_empty()
         } else {
@@ -65,15 +64,15 @@ pub(super) fn hide(
         }
     }
     for table in schema.user_tables() {
-        if schema.declared.inherits.contains_key(table.own_name())
+        if schema.inherits.contains_key(table.own_name())
             && subset.count(table) == 0
             && judge.checks_other_tenant(table)
         {
             hidden.tables.insert(table.own_name().to_owned());
         }
     }
-    for Attachment { partition, .. } in &schema.declared.attachments {
-        let above = schema.declared.with_partitioned(partition);
+    for Attachment { partition, .. } in &schema.attachments {
+        let above = schema.with_partitioned(partition);
         if above.iter().any(|name| hidden.tables.contains(name)) {
             hidden.tables.insert(partition.clone());
         }
@@ -83,7 +82,7 @@ pub(super) fn hide(
 
 /// Returns a caution for the empty partitions that stay because an expression computes their key from the tenant column.
 pub(super) fn doubt(schema: &Schema, subset: &Subset, hidden: &Hidden) -> Option<String> {
-    let keys = schema.declared.partition_keys();
+    let keys = schema.partition_keys();
     let is_unclear = |table: &&Table| {
         let column = subset.scope.columns.by_table[table.index];
         !hidden.tables.contains(table.own_name())

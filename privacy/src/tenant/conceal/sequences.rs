@@ -4,14 +4,13 @@ use std::collections::HashMap;
 
 use tables::{
     rows::RowSyntax,
-    schema::{Edit, Sequence, SequenceOptions},
+    schema::{Edit, Schema, Sequence, SequenceOptions, Table},
 };
 
 use super::defaults::Defaults;
 use crate::{
     PrivacyError,
     input::{Input, Row},
-    schema::{Schema, Table},
     subset::Subset,
 };
 
@@ -46,11 +45,11 @@ impl Sequences {
         let mut unclear = Vec::new();
         let mut unused = Vec::new();
         let scope = &subset.scope;
-        for source in schema.declared.sequences() {
+        for source in schema.sequences() {
             if is_removed[source.statement] {
                 continue;
             }
-            edits.push(schema.declared.statements()[source.statement].removal());
+            edits.push(schema.statements()[source.statement].removal());
             let mut users = defaults.users.remove(&source.name).unwrap_or_default();
             match &source.owner {
                 Some((table, column)) => users.extend(columns(schema, table, column)),

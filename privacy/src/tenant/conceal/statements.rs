@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use tables::schema::{Content, Mentions, Object, Statement};
+use tables::schema::{Content, Mentions, Object, Schema, Statement};
 
 use super::Hidden;
-use crate::{PrivacyError, Problem, schema::Schema, subset::Scope};
+use crate::{PrivacyError, Problem, subset::Scope};
 
 /// Minimum length of a name that means a tenant wherever it appears. Shorter ones can be aliases.
 const DISTINCT_LEN_MIN: usize = 4;
@@ -108,8 +108,8 @@ struct Dependencies<'a> {
 
 impl<'a> Dependencies<'a> {
     fn new(schema: &'a Schema, hidden: &'a Hidden) -> Self {
-        let statements = schema.declared.statements();
-        let read = |statement| schema.declared.mentions(statement);
+        let statements = schema.statements();
+        let read = |statement| schema.mentions(statement);
         let mentions: Vec<Mentions> = statements.iter().map(read).collect();
         // A function can name a partition without its schema.
         let short = |name: &'a str| name.rsplit('.').next().unwrap_or(name);

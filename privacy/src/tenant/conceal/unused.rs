@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use tables::schema::Object;
+use tables::schema::{Object, Schema};
 
 use super::Hidden;
 use crate::{
     PrivacyError,
     input::Input,
     model::{Model, TableKind, names::short_name},
-    schema::Schema,
     subset::{Subset, schemas::Schemas},
 };
 
@@ -45,8 +44,8 @@ pub(super) fn hide(schema: &Schema, model: &Model<'_>, subset: &mut Subset, hidd
     }
     let with_tables: BTreeSet<&String> = homes.iter().collect();
     let mut uses = BTreeMap::<String, BTreeSet<String>>::new();
-    for statement in schema.declared.statements() {
-        let home = schema.declared.mentions(statement).home.unwrap_or_default();
+    for statement in schema.statements() {
+        let home = schema.mentions(statement).home.unwrap_or_default();
         if statement.creates(Object::Extension) {
             doubtful.remove(home.as_str());
         } else if statement.is_creation()

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use tables::schema::{Schema, Table};
 
 use crate::{
     PrivacyError,
     input::Input,
     map::Map,
     model::{Model, names::short_name},
-    schema::{Schema, Table},
     subset::{paths::Path, schemas::Schemas, settled::Settled},
 };
 
@@ -42,7 +42,7 @@ pub(super) fn list(
     };
     // A table that inherits from another can be named after its tenant.
     let is_listed = |table: &&Table| {
-        !scope.is_of_other(table.index) && !schema.declared.inherits.contains_key(table.name())
+        !scope.is_of_other(table.index) && !schema.inherits.contains_key(table.name())
     };
     let mut tables = BTreeMap::<String, ExportableTable>::new();
     for table in schema.user_tables().filter(is_listed) {

@@ -5,12 +5,13 @@ use std::{
     ops::Range,
 };
 
+use tables::schema::Schema;
+
 use super::numbering::{KeyNumbers, NOBODY, TenantNumbers};
 use crate::{
     PrivacyError, Problem,
     input::Input,
     map::Role,
-    schema::Schema,
     subset::{RowSet, keys::KeyReader, paths::Path, settled::Settled},
 };
 

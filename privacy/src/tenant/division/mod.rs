@@ -18,7 +18,7 @@ use std::{fmt, str::FromStr};
 
 use protocol::manifest::{SourceWarning, WarningKind};
 use snapshot::progress::Progress;
-use tables::database::Database;
+use tables::{database::Database, schema::Schema};
 
 pub use self::exportable::ExportableTable;
 use self::{cache::Cache, shares::Shares};
@@ -28,7 +28,6 @@ use crate::{
     input::Input,
     map::Role,
     model::Model,
-    schema::Schema,
     subset::{
         Request, Tenant,
         schemas::Schemas,

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, ops::ControlFlow, ops::Range};
 
 use protocol::manifest::{SourceWarning, WarningKind};
 use snapshot::progress::Progress;
+use tables::schema::Schema;
 
 use super::{
     cache::{Cache, Excerpt},
@@ -15,7 +16,6 @@ use super::{
 use crate::{
     PrivacyError,
     input::stop_if_asked,
-    schema::Schema,
     subset::{
         paths::Path,
         select::{SIMILAR_ROWS, ownerless_rows, shared_rows, unused_reference},

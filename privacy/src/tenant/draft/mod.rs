@@ -11,6 +11,7 @@ mod text;
 use std::collections::BTreeSet;
 
 use ::tables::database::Database;
+use ::tables::schema::{Schema, Table};
 use snapshot::progress::Progress;
 
 use self::text::{Entries, Lines};
@@ -20,7 +21,6 @@ use crate::{
     input::Input,
     map::{DeclaredReference, Reference, ResolvedMap, Role},
     model::Model,
-    schema::{Schema, Table},
     subset::{
         Request, Scope,
         paths::{self, Path},

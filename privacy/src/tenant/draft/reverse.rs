@@ -5,13 +5,15 @@
 
 use std::collections::BTreeSet;
 
+use tables::schema::Table;
+
 use super::Drafter;
 use crate::{
     PrivacyError,
     detect::column_name::ColumnName,
     map::{DeclaredReference, Reference, Role},
     model::{SecretKind, TableKind, is_lookup, names::names_person},
-    schema::{Table, by_table},
+    schema::by_table,
     subset::{columns::is_unique, paths::Path, trial::Trial},
 };
 

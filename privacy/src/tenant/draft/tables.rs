@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use tables::schema::Table;
+
 use super::Drafter;
 use crate::{
     PrivacyError,
@@ -10,7 +12,7 @@ use crate::{
         Open, TableKind,
         names::{short_name, words},
     },
-    schema::{Table, by_table},
+    schema::by_table,
     subset::{
         paths::{self, Path},
         scope::{has_rows, shareable},

@@ -5,9 +5,10 @@ use std::{
     fmt::Write,
 };
 
+use tables::schema::Schema;
 use toml_edit::{DocumentMut, Item, RawString, Value};
 
-use crate::{error::printable, map::Map, schema::Schema};
+use crate::{error::printable, map::Map};
 
 const HEADER: &str =
     "# Map for the exports of tenants. Check each line: docs/map.md describes the keys.\n";

@@ -7,7 +7,10 @@ use std::{
 
 use protocol::paths::PathKind;
 use snapshot::progress::Progress;
-use tables::database::Database;
+use tables::{
+    database::Database,
+    schema::{Schema, Table},
+};
 
 use super::{
     FilePattern, Tree, split_column,
@@ -18,7 +21,6 @@ use crate::{
     input::Input,
     map::Role,
     model::Model,
-    schema::{Schema, Table},
     subset::{Request, schemas::Schemas},
 };
 

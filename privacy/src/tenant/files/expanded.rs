@@ -4,10 +4,10 @@ use std::{fs, path::Path};
 
 use protocol::paths::PathKind;
 use snapshot::source::SourceError;
-use tables::database::Description;
+use tables::{database::Description, schema::Schema};
 
 use super::{FileClaims, FilePattern, SPECIAL, Tree, Wanted, is_inside, split_column, tree::Glob};
-use crate::{PrivacyError, Problem, schema::Schema, subset::Request};
+use crate::{PrivacyError, Problem, subset::Request};
 
 /// Maximum number of paths for which a check compares every path with every id.
 const COMPARED_PATHS_MAX: usize = 1000;

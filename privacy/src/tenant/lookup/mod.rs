@@ -7,11 +7,12 @@ mod excerpt;
 mod rounds;
 mod terms;
 
+use tables::schema::Schema;
+
 use self::excerpt::Excerpt;
 use crate::{
     PrivacyError,
     input::Input,
-    schema::Schema,
     subset::{
         Request, Subset,
         settled::{Extent, Settled},

@@ -8,6 +8,7 @@ use std::{
 
 use tables::{
     database::{Scan, Term, Test},
+    schema::{Schema, Table},
     values::Type,
 };
 
@@ -16,7 +17,6 @@ use crate::{
     PrivacyError,
     input::{Input, Row, stop_if_asked},
     map::Reference,
-    schema::{Schema, Table},
     subset::{
         keys::{KeyReader, Uses},
         paths::Path,

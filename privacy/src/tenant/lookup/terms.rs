@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use tables::{
     database::{Term, Test},
+    schema::Schema,
     values::{Type, TypeKind, is_uuid},
 };
 
 use crate::{
     map::{Key, Reference},
-    schema::Schema,
     subset::{columns::is_unique, keys::PART_END},
 };
 

@@ -10,7 +10,7 @@ use snapshot::blanks;
 use tables::{
     database::{Record, fields},
     rows::ValueKind,
-    schema::ConstraintKind,
+    schema::{ConstraintKind, Schema, Table},
     values::{Type, TypeKind},
 };
 
@@ -27,7 +27,7 @@ use crate::{
     jsonb,
     map::Map,
     model::Model,
-    schema::{Array, Schema, Table},
+    schema::Array,
     tenant::secrets::{Finding, Settings, linked_columns, may_name_secret, without_secret_members},
 };
 
@@ -365,7 +365,6 @@ fn has_check(schema: &Schema, table: &Table, column: usize) -> bool {
             ConstraintKind::Check | ConstraintKind::Partitioning
         ) && schema.mentioned(table, &one.expression).contains(&column)
     });
-    let has_checked_type =
-        (domain.named.iter()).any(|name| schema.declared.constraints.contains_key(name));
+    let has_checked_type = (domain.named.iter()).any(|name| schema.constraints.contains_key(name));
     is_checked || has_checked_type
 }

@@ -3,7 +3,10 @@
 
 use std::collections::HashSet;
 
-use tables::database::{Database, Record, Scan};
+use tables::{
+    database::{Database, Record, Scan},
+    schema::Table,
+};
 
 use super::{
     Plan,
@@ -16,7 +19,6 @@ use super::{
 use crate::{
     PrivacyError,
     input::Input,
-    schema::Table,
     subset::{paths::Path, settled::Extent},
 };
 

@@ -8,6 +8,7 @@ use std::{
 use tables::{
     database::{Record, Shape, fields},
     rows::Value,
+    schema::{Schema, Table},
     values::Type,
 };
 
@@ -20,7 +21,6 @@ use crate::{
     input::Row as Line,
     json::JsonPath,
     map::{Key, Map},
-    schema::{Schema, Table},
     subset::{
         keys::PART_END,
         paths::{Path, forward_references},
@@ -326,12 +326,6 @@ impl Group {
         }
         let key = project(record, &self.key);
         self.spellings.get(&key).cloned().unwrap_or(key)
-    }
-}
-
-impl Table {
-    fn has_column(&self, name: &str) -> bool {
-        self.columns.iter().any(|column| column.name == name)
     }
 }
 

@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use snapshot::progress::Progress;
-use tables::database::{Database, Scan};
+use tables::{
+    database::{Database, Scan},
+    schema::{Schema, Table},
+};
 
 use super::{scanned::Scanned, wanted::Wanted};
 use crate::{
     PrivacyError,
     input::{Input, Row},
     map::Map,
-    schema::{Schema, Table},
     tenant::secrets::Finding,
 };
 

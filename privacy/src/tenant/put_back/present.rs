@@ -3,7 +3,10 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use snapshot::progress::Progress;
-use tables::database::{Record, RewritableDatabase, Scan};
+use tables::{
+    database::{Record, RewritableDatabase, Scan},
+    schema::{Schema, Table},
+};
 
 use super::{
     frozen::Frozen,
@@ -14,7 +17,6 @@ use super::{
 use crate::{
     PrivacyError,
     input::Input,
-    schema::{Schema, Table},
     subset::{ForeignRows, Request, paths::Path, settled::Settled},
     tenant::{
         division::spool::{BLOCK_LEN_MAX, Block, Spool},
@@ -281,7 +283,7 @@ fn is_withheld(table: &Table, wanted: &Wanted) -> bool {
         table.names.len() > 1
             && has(table.name())
             && wanted.origin != Origin::Part
-            && !(wanted.schema.declared.columns).contains_key(table.own_name())
+            && !(wanted.schema.columns).contains_key(table.own_name())
     };
     table.is_shadow || !(has(table.own_name()) || was_empty())
 }

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use tables::values::{Type, TypeKind};
+use tables::{
+    schema::Table,
+    values::{Type, TypeKind},
+};
 
 use super::{
     Plan,
@@ -10,7 +13,7 @@ use super::{
     refuse_any,
     wanted::Wanted,
 };
-use crate::{PrivacyError, schema::Table, subset::paths::Path};
+use crate::{PrivacyError, subset::paths::Path};
 
 impl Layout {
     pub(super) fn compare_schemas(&mut self, wanted: &Wanted) -> Result<(), PrivacyError> {

@@ -10,10 +10,10 @@ use snapshot::{
     source::{Source, SourceError},
     writing::SnapshotWriter,
 };
-use tables::database::Description;
+use tables::{database::Description, schema::Schema};
 
 use super::{present::Saved, refusal};
-use crate::{PrivacyError, output::Output, schema::Schema};
+use crate::{PrivacyError, output::Output};
 
 /// Rule in the selection of such a snapshot.
 pub(super) const LEFT_OUT: &str = "other rows (state before a put-back)";
@@ -33,7 +33,7 @@ impl UndoSource<'_> {
     fn write(&self, mut output: Output<'_>) -> Result<(), PrivacyError> {
         let missing = || refusal("a dry run has no state to export", "leave out `--dry-run`");
         let saved = self.saved.ok_or_else(missing)?;
-        let [before, after] = self.schema.declared.edited(self.schema.common_edits());
+        let [before, after] = self.schema.edited(self.schema.common_edits());
         output.script(StreamKind::Before, &before)?;
         for (table, blocks) in self.schema.tables.iter().zip(&saved.tables) {
             let Some(blocks) = blocks else { continue };

@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::manifest::{Engine, SourceWarning};
 use snapshot::progress::Progress;
-use tables::database::{Database, Description, Scan};
+use tables::{
+    database::{Database, Description, Scan},
+    schema::{Schema, Table},
+};
 
 use super::{refusal, scanned::Scanned, undo};
 use crate::{
     PrivacyError,
     input::{Input, Row},
     map::Map,
-    schema::{Schema, Table},
     subset::{ForeignRows, Request, Subset, paths::Path},
     tenant::lookup,
 };

@@ -2,7 +2,7 @@
 
 use tables::{
     rows::{Value, ValueKind},
-    schema::{Constraint, ConstraintKind},
+    schema::{Constraint, ConstraintKind, Schema, Table},
     values::TypeKind,
 };
 
@@ -10,7 +10,7 @@ use super::{Blank, Changes, refusal};
 use crate::{
     PrivacyError,
     input::Row,
-    schema::{Condition, Evaluator, Schema, Table},
+    schema::{Condition, Evaluator},
     sort::random_key,
 };
 
@@ -41,7 +41,7 @@ pub(super) fn constraints<'a>(
         ) && (schema.mentioned(table, &constraint.expression)).contains(&column)
     });
     let names = table.columns[column].domain.named.iter();
-    let of_types = names.filter_map(|name| schema.declared.constraints.get(name));
+    let of_types = names.filter_map(|name| schema.constraints.get(name));
     (own.map(|check| (check, None)))
         .chain(of_types.flatten().map(move |check| (check, Some(column))))
 }

@@ -11,7 +11,7 @@ use protocol::manifest::{SourceMeta, SourceWarning};
 use snapshot::blanks;
 use tables::{
     rows::{Value, ValueKind},
-    schema::{Constraint, ConstraintKind},
+    schema::{Constraint, ConstraintKind, Schema, Table},
     values::{Type, TypeKind},
 };
 
@@ -26,7 +26,7 @@ use crate::{
     json::Json,
     map::{Map, Reference},
     model::{Model, SecretKind, TableKind},
-    schema::{Evaluator, Schema, Table},
+    schema::Evaluator,
     sort::random_key,
     subset::{Subset, columns::is_unique},
 };

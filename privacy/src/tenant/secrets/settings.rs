@@ -1,7 +1,7 @@
 //! Finds the secrets in rows of names and values, such as `('smtp_password', '…')`.
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
-use tables::values::TypeKind;
+use tables::{schema::Table, values::TypeKind};
 
 use super::{Finding, without_secret_members};
 use crate::{
@@ -12,7 +12,6 @@ use crate::{
     },
     input::Row,
     model::names::{short_name, singular, words},
-    schema::Table,
     subject::text_without_secrets,
 };
 

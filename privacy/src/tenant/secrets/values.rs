@@ -3,6 +3,7 @@
 use std::{borrow::Cow, convert::Infallible};
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
+use tables::schema::Table;
 
 use crate::{
     detect::{column_name::has_word, secret_names::secret_word},
@@ -12,7 +13,7 @@ use crate::{
         names::{short_name, singular, words},
         secrets::without_secrets,
     },
-    schema::{Array, Table, hstore},
+    schema::{Array, hstore},
     subject::text_without_secrets,
 };
 

@@ -4,7 +4,7 @@ mod constraints;
 mod indexes;
 
 use super::{
-    Column, Expression, ForeignKey, Key, LeftOut, Renamed, Schema, Table,
+    Blueprint, Column, Expression, ForeignKey, Key, LeftOut, Renamed, Table,
     draft::quoted,
     names::{NameRules, Names},
     render::{ExpressionDialect, Renderer, Typed},
@@ -51,7 +51,7 @@ pub struct IndexLimit {
 /// Parts of a schema in the SQL of a target.
 pub struct Layout<'a> {
     dialect: &'a dyn TargetDialect,
-    schema: &'a Schema,
+    schema: &'a Blueprint,
     /// Names of tables, indexes and other objects of the whole database.
     pub names: Names,
     /// Names of the checks and foreign keys of the current table, or of all if they share them.
@@ -106,7 +106,7 @@ pub struct PlacedIndex {
 }
 
 impl<'a> Layout<'a> {
-    pub fn new(dialect: &'a dyn TargetDialect, schema: &'a Schema) -> Self {
+    pub fn new(dialect: &'a dyn TargetDialect, schema: &'a Blueprint) -> Self {
         let name = |table: &Table| match &table.namespace {
             Some(namespace) if schema.has_namespaces => format!("{namespace}.{}", table.name),
             _ => table.name.clone(),

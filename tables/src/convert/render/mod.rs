@@ -25,9 +25,9 @@ pub(super) struct Renderer<'a> {
     pub(super) dialect: &'a dyn ExpressionDialect,
     /// Columns that the expression may read.
     pub(super) columns: &'a [Option<PlacedColumn>],
-    /// See [`Schema::has_ascii_rules`](super::Schema::has_ascii_rules).
+    /// See [`Blueprint::has_ascii_rules`](super::Blueprint::has_ascii_rules).
     pub(super) has_ascii_rules: bool,
-    /// See [`Schema::has_default_collations`](super::Schema::has_default_collations).
+    /// See [`Blueprint::has_default_collations`](super::Blueprint::has_default_collations).
     pub(super) has_default_collations: bool,
     /// The result is stored, so that it must also be equal for letters outside of ASCII.
     pub(super) is_stored: bool,

@@ -2,6 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
+use tables::schema::{Schema, Table};
+
 use super::names::{FORM_PARTS, FORMS, PARTS, PRIVATE};
 use crate::{
     detect::column_name::has_word,
@@ -13,7 +15,6 @@ use crate::{
             words,
         },
     },
-    schema::{Schema, Table},
 };
 
 /// Reference between the first partitions of two different tables.

@@ -9,6 +9,8 @@ mod owners;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tables::schema::{Schema, Table};
+
 use self::{
     links::{Link, Links},
     names::{ADDRESSES, PROOFS, is_provided},
@@ -22,7 +24,6 @@ use crate::{
         Model, TableKind,
         names::{PERSONS, column_names, is_named, short_name, singular, words},
     },
-    schema::{Schema, Table},
     spelling::letters::fold,
 };
 

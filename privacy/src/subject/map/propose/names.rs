@@ -1,9 +1,10 @@
 //! Words that say whose rows a table has, and which of their values the person provided.
 
+use tables::schema::Table;
+
 use crate::{
     detect::{Kind, column::Category, column_name::has_word},
     model::names::{category, is_named, short_name, singular, words},
-    schema::Table,
 };
 
 /// Words for persons who are served. A row that names one of them and an employee is theirs.

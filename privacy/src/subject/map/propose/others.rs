@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tables::values::TypeKind;
+use tables::{schema::Table, values::TypeKind};
 
 use super::{
     Class, Proposer,
@@ -15,7 +15,6 @@ use crate::{
         TableKind,
         names::{category, describes_person, is_named, names_person, short_name, singular, words},
     },
-    schema::Table,
     subject::map::{PersonalTable, Treatment},
 };
 

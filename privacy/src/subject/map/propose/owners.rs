@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use tables::schema::Table;
+
 use super::{
     Class, Proposer,
     links::Link,
@@ -13,7 +15,6 @@ use crate::{
         TableKind,
         names::{PERSONS, RECIPIENTS, describes_person, is_named, short_name, words},
     },
-    schema::Table,
 };
 
 /// Returns true if each row only says that a user belongs to something, as in `members (team_id, user_id, role)`.

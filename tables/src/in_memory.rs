@@ -1,12 +1,12 @@
 //! A database without an engine behind it, on which tests try rules.
 
-use protocol::manifest::{Column, Engine, SourceMeta, TableKeys};
+use protocol::manifest::{Engine, SourceMeta};
 use snapshot::source::SourceError;
 
-use super::{Database, Description, LineVisitor, Scan};
 use crate::{
-    rows::{RowCodec, RowSyntax, TableDescription, Value},
-    sql::{ClauseKind, Definition, Element, TokenKind, span},
+    database::{Database, Description, LineVisitor, Scan},
+    rows::{RowCodec, RowSyntax, Value},
+    schema::{MalformedSchema, Schema},
 };
 
 /// Schema and rows in the syntax of an engine. Nothing checks the rows against the schema.
@@ -19,16 +19,7 @@ pub struct MemoryDatabase {
 
 impl MemoryDatabase {
     /// Returns empty tables for a script in the form that an export writes.
-    pub fn new(engine: Engine, syntax: RowSyntax, sql: &str) -> Result<Self, SourceError> {
-        let statements = syntax
-            .statements(sql)
-            .map_err(|what| SourceError::Unsupported { what })?;
-        let tables = Vec::from_iter(
-            statements
-                .into_iter()
-                .filter_map(|span| describe(syntax, &sql[span])),
-        );
-        let rows = vec![Vec::new(); tables.len()];
+    pub fn new(engine: Engine, syntax: RowSyntax, sql: &str) -> Result<Self, MalformedSchema> {
         let mut description = Description {
             identity: Vec::new(),
             source: SourceMeta {
@@ -43,11 +34,13 @@ impl MemoryDatabase {
             syntax,
             before: sql.to_owned(),
             after: String::new(),
-            tables,
+            tables: Vec::new(),
             has_large_objects: false,
             renaming_hint: None,
         };
+        description.tables = Schema::parse(&description)?.bare_tables();
         description.complete_from_sql();
+        let rows = vec![Vec::new(); description.tables.len()];
         Ok(Self { description, rows })
     }
 
@@ -80,36 +73,4 @@ impl Database for MemoryDatabase {
         let _ = lines.try_for_each(|(line, _)| visit(line));
         Ok(())
     }
-}
-
-/// Returns the names and types of the columns, if a statement creates a table with rows of its own.
-fn describe(syntax: RowSyntax, sql: &str) -> Option<TableDescription> {
-    let mut tokens = syntax.tokens(sql, 0..sql.len());
-    tokens.retain(|token| token.kind != TokenKind::Comment);
-    let Definition::Table(table) = syntax.parse(&tokens) else {
-        return None;
-    };
-    if !syntax.features().has_inline_definitions
-        && table.options.iter().any(|token| token.is("PARTITION"))
-    {
-        return None;
-    }
-    let column = |element: Element<'_>| {
-        Some(Column {
-            name: element.column()?.to_owned(),
-            native_type: sql[span(element.declared_type())].to_owned(),
-            generated: element.clauses().find_map(|clause| match clause.kind {
-                ClauseKind::Generated(value) => Some(sql[span(value)].to_owned()),
-                _ => None,
-            }),
-            ..Column::default()
-        })
-    };
-    let mut columns = Vec::from_iter(table.elements()?.into_iter().filter_map(column));
-    columns.sort_by_key(|column| column.generated.is_some());
-    Some(TableDescription {
-        name: syntax.full_name(table.name),
-        columns,
-        keys: TableKeys::default(),
-    })
 }
