@@ -5,6 +5,7 @@
 pub mod convert;
 pub mod csv;
 pub mod database;
+pub mod expression;
 pub mod file_names;
 pub mod in_memory;
 pub mod json;

@@ -5,12 +5,15 @@ use std::collections::BTreeSet;
 use snapshot::source::SourceError;
 
 use super::{
-    Blueprint, Check, Column, Constant, Expression, ForeignKey, Formula, Function, Index,
-    IndexTerm, Key, LeftOut, Part, Table,
+    Blueprint, Check, Column, ForeignKey, Formula, Index, IndexTerm, Key, LeftOut, Part, Table,
     draft::{Constraint, Draft, DraftColumn, DraftTable, Role, Rule, Term, quoted},
-    parse::{SourceDialect, parse},
+    neutral::{SourceDialect, parse},
 };
-use crate::{database::Description, sql::Token};
+use crate::{
+    database::Description,
+    expression::{Constant, Expression, Function},
+    sql::Token,
+};
 
 const NO_COLLATION: &str = "the target compares these texts by its own rules";
 

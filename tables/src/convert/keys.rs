@@ -1,7 +1,10 @@
 //! Questions about keys that several engines ask.
 
-use super::{Blueprint, Column, Expression, Function, Index, IndexTerm, Key, LeftOut, Table};
-use crate::values::TypeKind;
+use super::{Blueprint, Column, Index, IndexTerm, Key, LeftOut, Table};
+use crate::{
+    expression::{Expression, Function},
+    values::TypeKind,
+};
 
 impl Blueprint {
     /// Returns the indexes of the table and of the column at both ends of each part of a foreign key, the child first.

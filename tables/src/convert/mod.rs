@@ -6,13 +6,12 @@
 mod assemble;
 mod converter;
 pub mod draft;
-mod expression;
 mod keys;
 pub mod layout;
 mod left_out;
 pub mod names;
+pub mod neutral;
 mod operand;
-pub mod parse;
 mod reader;
 pub mod render;
 pub mod statement;
@@ -21,12 +20,12 @@ use snapshot::source::SourceError;
 
 pub use self::{
     converter::{Converter, ValueWriter},
-    expression::{Clock, Constant, Expression, Function, Operator, Wildcard},
     left_out::{LeftOut, Renamed},
     reader::RowReader,
 };
 use crate::{
     database::{Database, Description},
+    expression::Expression,
     rows::TableDescription,
     schema::Schema,
     sql::ReferenceRules,

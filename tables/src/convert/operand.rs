@@ -2,11 +2,11 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 
-use super::{
-    Clock, Constant, Expression, Function, Operator,
-    parse::{EQUALITY, Parser, converted, standard_function},
+use super::neutral::{EQUALITY, Parser, converted, standard_function};
+use crate::{
+    expression::{Clock, Constant, Expression, Function, Operator},
+    sql::{Token, TokenKind},
 };
-use crate::sql::{Token, TokenKind};
 
 /// Words that continue the name of a type.
 const TYPE_WORDS: [&str; 5] = [

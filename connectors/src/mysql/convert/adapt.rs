@@ -1,9 +1,8 @@
 //! Changes a neutral schema where MySQL or MariaDB would refuse it, and lists each difference.
 
 use tables::{
-    convert::{
-        Blueprint, Check, Constant, Expression, ForeignKey, Formula, Function, LeftOut, Table,
-    },
+    convert::{Blueprint, Check, ForeignKey, Formula, LeftOut, Table},
+    expression::{Constant, Expression, Function},
     sql::Action,
     values::{DecimalSize, TypeKind},
 };

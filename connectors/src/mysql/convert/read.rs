@@ -7,7 +7,7 @@ use tables::{
     convert::{
         Blueprint, Identity, LeftOut, SchemaReader,
         draft::{Constraint, Draft, DraftColumn, DraftName, DraftTable, Rule},
-        parse::SourceDialect,
+        neutral::SourceDialect,
         statement::Statement,
     },
     database::Database,

@@ -2,7 +2,8 @@
 
 use protocol::manifest;
 use tables::{
-    convert::{Column, Expression, Table},
+    convert::{Column, Table},
+    expression::Expression,
     sql::{Token, TokenKind},
     values::TypeKind,
 };

@@ -1,10 +1,8 @@
 //! Constants, operators and functions in the SQL that MySQL and MariaDB print.
 
 use tables::{
-    convert::{
-        Clock, Constant, Expression, Function, Operator,
-        parse::{PatternSyntax, SourceDialect},
-    },
+    convert::neutral::{PatternSyntax, SourceDialect},
+    expression::{Clock, Constant, Expression, Function, Operator},
     rows::RowSyntax,
     sql::{Cursor, Token, TokenKind},
     values::TypeKind,

@@ -1,7 +1,8 @@
 //! Chooses the lengths of texts and bytes, so that keys and rows stay within the limits of InnoDB.
 
 use tables::{
-    convert::{Column, Constant, Expression, Function, Index, LeftOut, Operator, Table},
+    convert::{Column, Index, LeftOut, Table},
+    expression::{Constant, Expression, Function, Operator},
     values::TypeKind,
 };
 

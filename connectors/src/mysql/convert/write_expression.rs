@@ -4,11 +4,12 @@ use std::mem::discriminant;
 
 use tables::{
     convert::{
-        Clock, Function, ValueWriter, Wildcard,
+        ValueWriter,
         layout::{IndexLimit, TargetDialect},
         names::NameRules,
         render::{ExpressionDialect, Typed, scale},
     },
+    expression::{Clock, Function, Wildcard},
     values::{DecimalSize, TypeKind, Value},
 };
 

@@ -4,11 +4,12 @@
 
 use tables::{
     convert::{
-        Constant, Expression, Index, IndexTerm, LeftOut, Table,
+        Index, IndexTerm, LeftOut, Table,
         layout::{Layout, TargetDialect},
         names::Names,
         render::Typed,
     },
+    expression::{Constant, Expression},
     values::TypeKind,
 };
 

@@ -7,7 +7,7 @@ use tables::{
     convert::{
         Blueprint, Identity, LeftOut, SchemaReader,
         draft::{Draft, DraftName, Role},
-        parse::{SourceDialect, significant},
+        neutral::{SourceDialect, significant},
         statement::Statement,
     },
     database::{Database, LARGE_OBJECTS},

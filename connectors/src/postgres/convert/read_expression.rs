@@ -5,11 +5,12 @@ use std::collections::{HashMap, HashSet};
 use protocol::manifest::Column;
 use tables::{
     convert::{
-        Clock, Constant, Converter, Expression, Function, Operator, Wildcard,
+        Converter,
         draft::{Constraint, DraftColumn, Rule},
-        parse::{PatternSyntax, SourceDialect},
+        neutral::{PatternSyntax, SourceDialect},
         statement::DraftElement,
     },
+    expression::{Clock, Constant, Expression, Function, Operator, Wildcard},
     rows::{self, RowSyntax},
     sql::Cursor,
     values::TypeKind,

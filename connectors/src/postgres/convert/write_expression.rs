@@ -4,11 +4,12 @@ use std::mem::discriminant;
 
 use tables::{
     convert::{
-        Clock, ValueWriter, Wildcard,
+        ValueWriter,
         layout::{IndexLimit, TargetDialect},
         names::NameRules,
         render::{ExpressionDialect, Typed},
     },
+    expression::{Clock, Wildcard},
     values::{TypeKind, Value},
 };
 

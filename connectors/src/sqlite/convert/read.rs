@@ -5,12 +5,13 @@ use std::{collections::HashMap, ops::ControlFlow};
 use snapshot::source::SourceError;
 use tables::{
     convert::{
-        Blueprint, Expression, Identity, LeftOut, SchemaReader,
+        Blueprint, Identity, LeftOut, SchemaReader,
         draft::{Draft, DraftName, Role, Rule},
-        parse::significant,
+        neutral::significant,
         statement::Statement,
     },
     database::{Database, Scan},
+    expression::Expression,
     rows::{RowCodec, TableDescription},
     schema::Schema,
     sql::{Cursor, Definition, Name},

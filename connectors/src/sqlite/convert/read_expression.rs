@@ -1,10 +1,8 @@
 //! Types and functions in the SQL of SQLite.
 
 use tables::{
-    convert::{
-        Clock, Expression, Function, Operator,
-        parse::{PatternSyntax, SourceDialect},
-    },
+    convert::neutral::{PatternSyntax, SourceDialect},
+    expression::{Clock, Expression, Function, Operator},
     rows::RowSyntax,
     sql::Cursor,
     values::TypeKind,

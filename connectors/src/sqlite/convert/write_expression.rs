@@ -4,11 +4,12 @@ use std::mem::discriminant;
 
 use tables::{
     convert::{
-        Clock, ValueWriter, Wildcard,
+        ValueWriter,
         layout::{IndexLimit, TargetDialect},
         names::NameRules,
         render::{ExpressionDialect, Typed, scale},
     },
+    expression::{Clock, Wildcard},
     sql::literal,
     values::{TypeKind, Value},
 };

@@ -2,7 +2,8 @@
 
 use super::{IndexLimit, Layout, NO_EQUIVALENT, PlacedIndex, PlacedKey};
 use crate::{
-    convert::{Expression, Index, IndexTerm, LeftOut},
+    convert::{Index, IndexTerm, LeftOut},
+    expression::Expression,
     values::TypeKind,
 };
 

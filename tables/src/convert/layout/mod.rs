@@ -4,12 +4,12 @@ mod constraints;
 mod indexes;
 
 use super::{
-    Blueprint, Column, Expression, ForeignKey, Key, LeftOut, Renamed, Table,
+    Blueprint, Column, ForeignKey, Key, LeftOut, Renamed, Table,
     draft::quoted,
     names::{NameRules, Names},
     render::{ExpressionDialect, Renderer, Typed},
 };
-use crate::values::TypeKind;
+use crate::{expression::Expression, values::TypeKind};
 
 const NO_EQUIVALENT: &str = "its expression has no equivalent in the target";
 

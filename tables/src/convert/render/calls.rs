@@ -2,7 +2,7 @@
 
 use super::{Renderer, Typed, decimal, join, scale, typed};
 use crate::{
-    convert::{Constant, Expression, Function, Operator},
+    expression::{Constant, Expression, Function, Operator},
     values::TypeKind,
 };
 

@@ -4,7 +4,7 @@ use std::mem::discriminant;
 
 use super::Renderer;
 use crate::{
-    convert::{Clock, Expression},
+    expression::{Clock, Expression},
     values::TypeKind,
 };
 

@@ -1,7 +1,8 @@
 //! Questions about expressions that each target answers.
 
 use crate::{
-    convert::{Clock, Function, Wildcard, draft::quoted},
+    convert::draft::quoted,
+    expression::{Clock, Function, Wildcard},
     values::{TypeKind, Value},
 };
 
@@ -39,7 +40,7 @@ pub trait ExpressionDialect {
     /// Returns the default that gives a column of this type the present moment, plus some seconds.
     fn now(&self, clock: Clock, shift_s: i64, kind: &TypeKind) -> Option<String>;
 
-    /// Returns the default that gives a column of text such a moment, in a format of [`Expression::Moment`](super::Expression::Moment).
+    /// Returns the default that gives a column of text such a moment, in a format of [`Expression::Moment`](crate::expression::Expression::Moment).
     fn formatted_now(&self, format: &str, shift_s: i64) -> Option<String>;
 
     /// Returns the hexadecimal digits of `len` random bytes, in upper case.

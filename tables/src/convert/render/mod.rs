@@ -10,8 +10,11 @@ mod dialect;
 use std::mem::discriminant;
 
 pub use self::dialect::ExpressionDialect;
-use super::{Constant, Expression, Operator, Wildcard, layout::PlacedColumn};
-use crate::values::{CastBuffer, DecimalSize, TypeKind, Value, cast};
+use super::layout::PlacedColumn;
+use crate::{
+    expression::{Constant, Expression, Operator, Wildcard},
+    values::{CastBuffer, DecimalSize, TypeKind, Value, cast},
+};
 
 /// SQL of an expression with the type of its result.
 #[derive(Clone, Debug)]

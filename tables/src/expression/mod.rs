@@ -1,13 +1,16 @@
 //! Expressions of defaults, checks, indexes and generated columns. The lists of operators and functions are fixed.
 
-use crate::values::{TypeKind, Value};
+mod constant;
+
+pub use self::constant::Constant;
+use crate::values::TypeKind;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Expression {
     /// SQL that has no neutral form. No target can write it.
     Unknown,
     Constant(Constant),
-    /// Index in [`Table::columns`](super::Table::columns).
+    /// Index in [`Table::columns`](crate::convert::Table::columns).
     Column(usize),
     /// The present moment in UTC.
     Now(Clock),
@@ -31,24 +34,6 @@ pub enum Expression {
     /// Pairs of a condition and a result, and the result if no condition holds.
     Case(Vec<(Self, Self)>, Box<Self>),
     Cast(Box<Self>, TypeKind),
-}
-
-/// [`Value`] that owns its content.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Constant {
-    Null,
-    Boolean(bool),
-    Integer(i64),
-    Decimal(String),
-    Float(f64),
-    Text(String),
-    Binary(Vec<u8>),
-    Date(String),
-    Time(String),
-    Timestamp(String),
-    TimestampTz(String),
-    Uuid(String),
-    Json(String),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -172,7 +157,7 @@ impl Expression {
     }
 
     /// Returns true if a condition can refuse other rows where only the letters of ASCII have a case.
-    pub(super) fn needs_locale(&self) -> bool {
+    pub(crate) fn needs_locale(&self) -> bool {
         let is_ascii = |value: &Self| value.as_text().is_some_and(str::is_ascii);
         match self {
             Self::Binary(operator @ (Operator::Equal | Operator::NotEqual), left, right) => {
@@ -216,7 +201,7 @@ impl Expression {
 
 impl Operator {
     /// Returns the operator in standard SQL.
-    pub(super) fn symbol(self) -> &'static str {
+    pub(crate) fn symbol(self) -> &'static str {
         match self {
             Self::Or => "OR",
             Self::And => "AND",
@@ -239,7 +224,7 @@ impl Operator {
 
 impl Function {
     /// Returns the name that engines usually give the function.
-    pub(super) fn name(self) -> Option<&'static str> {
+    pub(crate) fn name(self) -> Option<&'static str> {
         Some(match self {
             Self::Abs => "abs",
             Self::Coalesce => "coalesce",
@@ -269,47 +254,5 @@ impl Wildcard {
             Self::Exactly(character) => character.to_string(),
         };
         pattern.iter().map(part).collect()
-    }
-}
-
-impl Constant {
-    /// Returns `None` for malformed text and for an invalid date.
-    #[must_use]
-    pub fn new(value: Value<'_>) -> Option<Self> {
-        Some(match value {
-            Value::Null => Self::Null,
-            Value::Boolean(value) => Self::Boolean(value),
-            Value::Integer(value) => Self::Integer(value),
-            Value::Decimal(text) => Self::Decimal(text.to_owned()),
-            Value::Float(value) => Self::Float(value),
-            Value::Text(text) => Self::Text(text.to_owned()),
-            Value::MalformedText(_) | Value::InvalidDate(_) => return None,
-            Value::Binary(bytes) => Self::Binary(bytes.to_owned()),
-            Value::Date(text) => Self::Date(text.to_owned()),
-            Value::Time(text) => Self::Time(text.to_owned()),
-            Value::Timestamp(text) => Self::Timestamp(text.to_owned()),
-            Value::TimestampTz(text) => Self::TimestampTz(text.to_owned()),
-            Value::Uuid(text) => Self::Uuid(text.to_owned()),
-            Value::Json(text) => Self::Json(text.to_owned()),
-        })
-    }
-
-    #[must_use]
-    pub fn value(&self) -> Value<'_> {
-        match self {
-            Self::Null => Value::Null,
-            Self::Boolean(value) => Value::Boolean(*value),
-            Self::Integer(value) => Value::Integer(*value),
-            Self::Decimal(text) => Value::Decimal(text),
-            Self::Float(value) => Value::Float(*value),
-            Self::Text(text) => Value::Text(text),
-            Self::Binary(bytes) => Value::Binary(bytes),
-            Self::Date(text) => Value::Date(text),
-            Self::Time(text) => Value::Time(text),
-            Self::Timestamp(text) => Value::Timestamp(text),
-            Self::TimestampTz(text) => Value::TimestampTz(text),
-            Self::Uuid(text) => Value::Uuid(text),
-            Self::Json(text) => Value::Json(text),
-        }
     }
 }

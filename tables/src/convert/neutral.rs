@@ -1,7 +1,7 @@
 //! Parses the expressions of a source.
 
-use super::{Clock, Constant, Expression, Function, Operator, Wildcard};
 use crate::{
+    expression::{Clock, Constant, Expression, Function, Operator, Wildcard},
     rows::RowSyntax,
     sql::{Cursor, Token, TokenKind},
     values::{CastBuffer, TypeKind, cast},
