@@ -47,7 +47,6 @@ fn failures(
     columns: &[usize],
 ) -> Result<Tally, SourceError> {
     let (syntax, mut rows) = (scanner.description.syntax, Tally::default());
-    let condition = syntax.tokens(&check.condition, 0..check.condition.len());
     let [part] = &table.parts[..] else {
         return Ok(rows);
     };
@@ -62,7 +61,7 @@ fn failures(
         domain,
     }));
     let evaluator = syntax.evaluator();
-    let Ok(query) = evaluator.compile(&table.source_name, &condition, &inputs) else {
+    let Ok(query) = evaluator.compile(&table.source_name, &check.condition, &inputs) else {
         return Ok(rows);
     };
     let (codec, mut fields) = (RowCodec::new(syntax, stream), Vec::new());

@@ -83,12 +83,6 @@ fn define_text_functions(connection: &Connection) -> rusqlite::Result<()> {
             part.unwrap_or_default().to_owned()
         }))
     })?;
-    connection.create_scalar_function("position", 2, FLAGS, |context| {
-        Ok(text(context, 0).zip(text(context, 1)).map(|(part, text)| {
-            text.find(&part)
-                .map_or(0, |at| text[..at].chars().count() + 1)
-        }))
-    })?;
     connection.create_scalar_function("lower", 1, FLAGS, |context| {
         Ok(text(context, 0).map(|text| text.to_lowercase()))
     })?;

@@ -1,7 +1,7 @@
-//! Evaluates conditions on single rows in an empty database in memory. Each engine translates its conditions for it.
+//! Evaluates conditions on single rows in an empty database in memory. It is one of SQLite, and imitates other engines.
 
-pub(crate) mod arithmetic;
 pub(crate) mod functions;
+pub(crate) mod translate;
 
 use rusqlite::{
     Connection,
@@ -9,24 +9,38 @@ use rusqlite::{
     types::{ToSqlOutput, Value as SqlValue},
 };
 use tables::{
-    rows::{Evaluator, Input, Value, ValueKind},
+    rows::{Evaluator, Input, RowSyntax, Value, ValueKind},
     sql::{Token, TokenKind},
     values::{Type, TypeKind},
 };
+
+use self::translate::{Dialect, Translator};
 
 /// Maximum size in bytes of a value that a condition reads or computes.
 const VALUE_SIZE_MAX: i32 = 64 << 20;
 
 pub(crate) struct InMemory {
-    pub(crate) connection: Connection,
-    /// Converts a condition to the SQL of SQLite.
-    pub(crate) translate: fn(&[Token], &[Input<'_>]) -> Result<String, String>,
+    connection: Connection,
+    syntax: RowSyntax,
+    /// `None` if conditions are in the SQL of SQLite.
+    dialect: Option<&'static dyn Dialect>,
     /// A text that is a number counts as one.
-    pub(crate) has_untyped_values: bool,
+    has_untyped_values: bool,
 }
 
 impl InMemory {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn imitating(syntax: RowSyntax, dialect: &'static dyn Dialect) -> Self {
+        let evaluator = Self {
+            dialect: Some(dialect),
+            ..Self::new(syntax)
+        };
+        dialect
+            .define(&evaluator.connection)
+            .expect("only a lack of memory prevents this");
+        evaluator
+    }
+
+    pub(crate) fn new(syntax: RowSyntax) -> Self {
         let open = || {
             let connection = Connection::open_in_memory()?;
             connection.set_limit(Limit::SQLITE_LIMIT_LENGTH, VALUE_SIZE_MAX)?;
@@ -34,13 +48,17 @@ impl InMemory {
         };
         Self {
             connection: open().expect("only a lack of memory prevents this"),
-            translate: |expression, _| Ok(verbatim(expression)),
-            has_untyped_values: false,
+            syntax,
+            dialect: None,
+            has_untyped_values: !syntax.features().has_sql,
         }
     }
 
     fn parameter<'v>(&self, value: &'v Value<'v>, domain: &Type) -> ToSqlOutput<'v> {
-        let text = &*value.text;
+        let text = match self.dialect {
+            Some(dialect) if domain.is_date() => dialect.time(&value.text),
+            _ => &value.text,
+        };
         // A truth value with a range is a small integer.
         let converted = if domain.kind == TypeKind::Boolean && domain.range().is_none() {
             Some(SqlValue::from(["t", "true", "1"].contains(&text)))
@@ -70,10 +88,13 @@ impl Evaluator for InMemory {
     fn compile(
         &self,
         table: &str,
-        expression: &[Token],
+        condition: &str,
         inputs: &[Input<'_>],
     ) -> Result<String, String> {
-        let sql = (self.translate)(expression, inputs)?;
+        let sql = match self.dialect {
+            Some(dialect) => Translator { dialect, inputs }.condition(self.syntax, condition)?,
+            None => verbatim(&self.syntax.significant(condition)),
+        };
         let mut columns = vec!["0".to_owned()];
         columns.extend(inputs.iter().map(input));
         let query = format!(
@@ -129,15 +150,7 @@ fn input(column: &Input<'_>) -> String {
     format!("{parameter} COLLATE {collation} AS {}", quote(column.name))
 }
 
-/// Fails for an operator that can have another meaning in memory.
-pub(crate) fn check_operator(token: &Token) -> Result<(), String> {
-    if token.kind == TokenKind::Symbol && !"()<>=!+-*/%|,.".contains(&token.text) {
-        return Err(format!("it uses the operator {}", token.text));
-    }
-    Ok(())
-}
-
-pub(crate) fn push_token(sql: &mut String, token: &Token, next: Option<&Token>) {
+fn push_token(sql: &mut String, token: &Token, next: Option<&Token>) {
     match token.kind {
         TokenKind::Literal => sql.extend(["'", &token.text.replace('\'', "''"), "'"]),
         TokenKind::QuotedName => sql.push_str(&quote(&token.text)),
@@ -149,7 +162,7 @@ pub(crate) fn push_token(sql: &mut String, token: &Token, next: Option<&Token>) 
     }
 }
 
-pub(crate) fn verbatim(expression: &[Token]) -> String {
+fn verbatim(expression: &[Token]) -> String {
     let mut sql = String::new();
     for (position, token) in expression.iter().enumerate() {
         push_token(&mut sql, token, expression.get(position + 1));

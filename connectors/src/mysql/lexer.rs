@@ -1,6 +1,6 @@
 //! Splits the SQL of MySQL into tokens, as a server does in its default mode.
 
-use tables::sql::{FirstToken, Token, TokenKind, span};
+use tables::sql::{Cursor, FirstToken, Token, TokenKind, span};
 
 use super::literal::{put_unescaped, quoted_len};
 
@@ -79,4 +79,35 @@ pub(crate) fn rewrite(
         (copied, at) = (replaced.end, at + count);
     }
     out + &sql[copied..]
+}
+
+/// Replaces the constants and operators of an expression that the common parser would not know, or would misread.
+pub(crate) fn standard_form(sql: &str) -> String {
+    rewrite(sql, |_, rest| standard_tokens(rest))
+}
+
+/// Returns the number of tokens to replace, and the SQL that has their meaning for the common parser.
+fn standard_tokens(rest: &[Token]) -> Option<(usize, String)> {
+    let is_next = |words| Cursor(rest).take(words);
+    let word = match rest[0].kind {
+        TokenKind::Word => &*rest[0].text,
+        _ => "",
+    };
+    let text = rest
+        .get(1)
+        .filter(|next| next.kind == TokenKind::Literal)
+        .map(|next| &next.text);
+    let (count, sql) = match (word, text) {
+        ("b", Some(bits)) => return Some((2, u64::from_str_radix(bits, 2).ok()?.to_string())),
+        _ if is_next("| |") => (2, " OR "),
+        _ if is_next("& &") => (2, " AND "),
+        _ if is_next("< = >") => (3, " IS NOT DISTINCT FROM "),
+        _ if is_next("! (") => (1, " negation"),
+        // The quotient of two integers is a decimal.
+        _ if is_next("/") => (1, "* 1.0 /"),
+        // These hold for any number but 0, and the parser would compare with 1.
+        _ if is_next("IS TRUE") || is_next("IS NOT TRUE") => (1, "<> 0 IS"),
+        _ => return None,
+    };
+    Some((count, sql.to_owned()))
 }

@@ -248,7 +248,7 @@ impl RuledTable<'_> {
         {
             table.to_mut().columns[column].domain = Type::clone(element);
         }
-        let condition = Condition::new(self.schema, &table, expression, value);
+        let condition = Condition::new(self.schema, &table, self.schema.text(expression), value);
         let condition = condition.map_err(|reason| {
             conflict(
                 format!("cannot evaluate the CHECK constraint {name}: {reason}"),

@@ -102,7 +102,7 @@ impl RuledTable<'_> {
     fn key_test(self, unique: Unique<'_>, key: &[usize], parts: &[Fragment]) -> Option<UniqueKey> {
         let (schema, table) = (self.schema, self.table);
         let condition = (!unique.condition.is_empty())
-            .then(|| Condition::new(schema, table, unique.condition, None));
+            .then(|| Condition::new(schema, table, schema.text(unique.condition), None));
         let folding = parts.iter().filter(|part| part.ignores_case());
         let folded: Vec<usize> = folding
             .flat_map(|part| schema.mentioned(table, part))

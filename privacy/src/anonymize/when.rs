@@ -4,7 +4,7 @@ use std::{cell::RefCell, collections::BTreeMap};
 
 use tables::{
     rows::{RowSyntax, Value},
-    schema::{Fragment, Schema, Table},
+    schema::{Schema, Table},
     values::{Type, TypeKind, truth},
 };
 
@@ -153,8 +153,7 @@ impl Test {
         let named = match criterion {
             Criterion::Values(named) => named,
             Criterion::Sql(sql) => {
-                let condition =
-                    Condition::new(schema, table, &Fragment::parse(schema.syntax, sql), None);
+                let condition = Condition::new(schema, table, sql, None);
                 return Ok(Self::Sql(schema.syntax, condition.map_err(unusable)?));
             }
         };

@@ -23,11 +23,11 @@ impl Condition {
     pub(crate) fn new(
         schema: &Schema,
         table: &Table,
-        expression: &Fragment,
+        sql: &str,
         value: Option<usize>,
     ) -> Result<Self, String> {
         let columns = value.map_or_else(
-            || schema.mentioned(table, expression),
+            || schema.mentioned(table, &Fragment::parse(schema.syntax, sql)),
             |column| vec![column],
         );
         let types: Vec<Type> = columns
@@ -41,9 +41,9 @@ impl Condition {
                 domain,
             }
         };
-        let query = expression.compile(
-            schema.syntax,
+        let query = schema.compile(
             table.name().rsplit('.').next().unwrap_or_default(),
+            sql,
             &Vec::from_iter(columns.iter().map(input)),
         )?;
         Ok(Self {

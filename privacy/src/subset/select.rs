@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use protocol::manifest::{SourceWarning, WarningKind};
-use tables::schema::{Fragment, Schema, Table};
+use tables::schema::{Schema, Table};
 
 use super::{
     Filter, ForeignRows, Request, RowSet, Subset,
@@ -220,8 +220,7 @@ fn evaluate_here(
             "without a live database, a condition can only compare the columns of a row",
         )
     };
-    let condition = Condition::new(schema, table, &Fragment::parse(schema.syntax, sql), None)
-        .map_err(failed)?;
+    let condition = Condition::new(schema, table, sql, None).map_err(failed)?;
     let evaluator = Evaluator::new(schema.syntax);
     let read = input.rows(table, &condition.columns, |row| {
         let values = condition

@@ -12,7 +12,6 @@ use super::{
 use crate::{
     database::Description,
     expression::{Constant, Expression, Function},
-    sql::Token,
 };
 
 const NO_COLLATION: &str = "the target compares these texts by its own rules";
@@ -193,9 +192,12 @@ impl<'a> Assembly<'a> {
 
     /// Parses an expression on a row. `value` is the column that the word `VALUE` stands for.
     fn expression(&self, sql: &str, value: Option<&str>) -> Expression {
-        parse(self.dialect, sql, &|token: &Token| {
-            let position =
-                self.position(value.filter(|_| token.is("VALUE")).unwrap_or(&token.text))?;
+        parse(self.dialect, sql, &|name, is_quoted| {
+            let position = self.position(
+                value
+                    .filter(|_| !is_quoted && name.eq_ignore_ascii_case("VALUE"))
+                    .unwrap_or(name),
+            )?;
             let column = Expression::Column(position);
             Some(match self.columns[position].1.is_padded {
                 true => Expression::Call(Function::TrimEnd, vec![column]),
@@ -208,7 +210,7 @@ impl<'a> Assembly<'a> {
         let name = &declared.name;
         let definition = self.declared.alter(&format!("ADD {}", declared.sql));
         let default = declared.default.as_ref().map(|sql| Formula {
-            expression: parse(self.dialect, sql, &|_| None),
+            expression: parse(self.dialect, sql, &|_, _| None),
             sql: (self.declared).alter(&format!("ALTER {} SET DEFAULT {sql}", quoted(name))),
         });
         let is_caseless = self.is_caseless(declared.collation.as_deref(), name, &definition);

@@ -11,7 +11,6 @@ pub mod layout;
 mod left_out;
 pub mod names;
 pub mod neutral;
-mod operand;
 mod reader;
 pub mod render;
 pub mod statement;

@@ -1,36 +1,13 @@
-//! Parses the expressions of a source.
+//! Replaces the native parts of an expression by neutral ones.
 
 use crate::{
-    expression::{Clock, Constant, Expression, Function, Operator, Wildcard},
+    expression::{Clock, Constant, Expression, Function, Native, Operator, Wildcard},
     rows::RowSyntax,
-    sql::{Cursor, Token, TokenKind},
     values::{CastBuffer, TypeKind, cast},
 };
 
-/// Maximum number of operators and parentheses around a value. The code that walks an expression is recursive.
-const DEPTH_MAX: usize = 100;
-
-/// Precedence of `=`, `IS`, `IN`, `LIKE` and `BETWEEN`.
-pub(super) const EQUALITY: u8 = 4;
-/// Operators with their precedence. Each comes before those that are its start.
-const OPERATORS: [(&str, Operator, u8); 16] = [
-    ("OR", Operator::Or, 1),
-    ("AND", Operator::And, 2),
-    ("= =", Operator::Equal, EQUALITY),
-    ("=", Operator::Equal, EQUALITY),
-    ("< >", Operator::NotEqual, EQUALITY),
-    ("! =", Operator::NotEqual, EQUALITY),
-    ("< =", Operator::LessOrEqual, 5),
-    ("<", Operator::Less, 5),
-    ("> =", Operator::GreaterOrEqual, 5),
-    (">", Operator::Greater, 5),
-    ("+", Operator::Add, 6),
-    ("-", Operator::Subtract, 6),
-    ("*", Operator::Multiply, 7),
-    ("/", Operator::Divide, 7),
-    ("%", Operator::Remainder, 7),
-    ("| |", Operator::Concatenate, 8),
-];
+/// Maximum number of operators that chains put above a value, when they become trees.
+const CHAIN_LEN_MAX: usize = 100;
 
 /// Parts of the SQL of a source in which engines differ.
 pub trait SourceDialect {
@@ -44,15 +21,15 @@ pub trait SourceDialect {
         sql.to_owned()
     }
 
-    /// Returns the value of `'text'::type`, or of a cast with that meaning.
+    /// Returns the value of `'text'::type`, or of a constant with a prefix such as `interval` or `0x`.
     fn typed_literal(&self, text: &str, type_sql: &str) -> Option<Expression>;
 
     /// Returns the meaning of a function that is not in the standard. The name is in lower case, and can have a namespace.
     /// The functions `+` and `-` get the present moment and a span of time.
     fn call(&self, name: &str, arguments: Vec<Expression>) -> Option<Expression>;
 
-    /// Reads an operator that compares a text with a pattern.
-    fn pattern_operator(&self, cursor: &mut Cursor<'_>) -> Option<PatternSyntax>;
+    /// Returns the meaning of an operator that compares a text with a pattern.
+    fn pattern_operator(&self, operator: &str) -> Option<PatternSyntax>;
 
     /// Returns true if a name that no column has is a text.
     fn has_bare_texts(&self) -> bool;
@@ -70,227 +47,196 @@ pub struct PatternSyntax {
     /// Start of a set of characters, which has no neutral form.
     pub set: Option<char>,
     pub ignores_case: bool,
-    pub is_negated: bool,
 }
 
-/// Returns the expression for the name of a column.
-pub(super) type Columns<'a> = dyn Fn(&Token) -> Option<Expression> + 'a;
+/// Returns the expression for the name of a column, which is in quotes if the flag is set.
+pub(super) type Columns<'a> = dyn Fn(&str, bool) -> Option<Expression> + 'a;
 
 /// Returns [`Expression::Unknown`] unless all of `sql` has a neutral form.
 pub(super) fn parse(dialect: &dyn SourceDialect, sql: &str, columns: &Columns<'_>) -> Expression {
-    let sql = &dialect.standard_form(sql);
-    let tokens = significant(dialect.syntax(), sql);
-    let mut parser = Parser {
+    let parsed = Expression::parse(dialect.syntax(), &dialect.standard_form(sql)).ok();
+    let resolver = Resolver {
         dialect,
         sql,
         columns,
-        cursor: Cursor(&tokens),
-        depth: 0,
+        chained: 0,
     };
-    let parsed = parser.expression(0).filter(|_| parser.cursor.0.is_empty());
-    parsed.unwrap_or(Expression::Unknown)
+    parsed
+        .and_then(|parsed| resolver.neutral(&parsed))
+        .unwrap_or(Expression::Unknown)
 }
 
-/// Returns the tokens without comments.
-pub fn significant(syntax: RowSyntax, sql: &str) -> Vec<Token> {
-    let mut tokens = syntax.tokens(sql, 0..sql.len());
-    tokens.retain(|token| token.kind != TokenKind::Comment);
-    tokens
+#[derive(Clone, Copy)]
+struct Resolver<'a> {
+    dialect: &'a dyn SourceDialect,
+    sql: &'a str,
+    columns: &'a Columns<'a>,
+    chained: usize,
 }
 
-pub(super) struct Parser<'a> {
-    pub(super) dialect: &'a dyn SourceDialect,
-    pub(super) sql: &'a str,
-    pub(super) columns: &'a Columns<'a>,
-    pub(super) cursor: Cursor<'a>,
-    depth: usize,
-}
-
-impl Parser<'_> {
-    /// Reads an expression whose operators have a higher precedence than `above`.
-    pub(super) fn expression(&mut self, above: u8) -> Option<Expression> {
-        let outer = self.depth;
-        let mut left = self.prefixed()?;
-        loop {
-            let is_next = |(words, ..): &&(&str, Operator, u8)| { self.cursor }.take(words);
-            left = match OPERATORS.iter().find(is_next) {
-                Some(&(words, operator, precedence)) if precedence > above => {
-                    self.cursor.take(words);
-                    self.operation(left, operator, precedence)?
+impl Resolver<'_> {
+    fn neutral(self, parsed: &Expression) -> Option<Expression> {
+        Some(match parsed {
+            Expression::Not(inner) => Expression::Not(self.neutral(inner)?.into()),
+            Expression::IsNull(inner) => Expression::IsNull(self.neutral(inner)?.into()),
+            Expression::In(value, list) => {
+                Expression::In(self.neutral(value)?.into(), self.all(list)?)
+            }
+            Expression::Binary(operator, left, right) => match (operator, self.neutral(left)?) {
+                (Operator::Add | Operator::Subtract, now @ Expression::Now(Clock::Timestamp)) => {
+                    self.dialect
+                        .call(operator.symbol(), vec![now, self.neutral(right)?])?
                 }
-                None if above < EQUALITY && self.has_predicate() => self.predicate(left)?,
-                _ => break,
-            };
-            self.descend()?;
-        }
-        self.depth = outer;
-        Some(left)
-    }
-
-    fn descend(&mut self) -> Option<()> {
-        self.depth += 1;
-        (self.depth <= DEPTH_MAX).then_some(())
-    }
-
-    pub(super) fn expect(&mut self, words: &str) -> Option<()> {
-        self.cursor.take(words).then_some(())
-    }
-
-    /// Reads expressions with commas between them, and the symbol after them.
-    pub(super) fn list(&mut self, end: &str) -> Option<Vec<Expression>> {
-        let mut items = Vec::new();
-        while !self.cursor.take(end) {
-            if !items.is_empty() {
-                self.expect(",")?;
+                (_, left) => Expression::binary(*operator, left, self.neutral(right)?),
+            },
+            Expression::Case(branches, otherwise) => {
+                let branches = branches
+                    .iter()
+                    .map(|(when, then)| self.neutral(when).zip(self.neutral(then)));
+                Expression::Case(
+                    branches.collect::<Option<_>>()?,
+                    self.neutral(otherwise)?.into(),
+                )
             }
-            items.push(self.expression(0)?);
-        }
-        Some(items)
+            Expression::Native(native, operands) => self.native(native, operands)?,
+            leaf => leaf.clone(),
+        })
     }
 
-    fn prefixed(&mut self) -> Option<Expression> {
-        self.descend()?;
-        if self.cursor.take("NOT") {
-            return Some(Expression::Not(self.expression(EQUALITY - 1)?.into()));
-        }
-        if self.cursor.take("-") {
-            return Some(negative(self.prefixed()?));
-        }
-        self.cursor.take("+");
-        let mut value = self.operand()?;
-        while self.cursor.take(": :") {
-            self.descend()?;
-            let type_sql = self.type_name()?;
-            let kind = self.dialect.kind(&type_sql);
-            let is_time = matches!(
-                kind,
-                TypeKind::Date | TypeKind::Time | TypeKind::Timestamp | TypeKind::TimestampTz
-            );
-            if is_time && value.as_text() == Some("now") {
-                value = Expression::Now(Clock::Timestamp);
+    fn all(self, list: &[Expression]) -> Option<Vec<Expression>> {
+        list.iter().map(|item| self.neutral(item)).collect()
+    }
+
+    fn native(mut self, native: &Native, operands: &[Expression]) -> Option<Expression> {
+        match (native, operands) {
+            (
+                Native::Name {
+                    name, is_quoted, ..
+                },
+                _,
+            ) => {
+                // In other places than a default, such a word is the hidden number of the row, or a keyword.
+                let is_text = (*is_quoted || self.sql == name) && self.dialect.has_bare_texts();
+                (self.columns)(name, *is_quoted).or_else(|| is_text.then(|| Expression::text(name)))
             }
-            value = converted(value, kind)?;
-        }
-        if self.cursor.take("AT TIME ZONE") {
-            let zone = self.prefixed()?;
-            return self.dialect.call("timezone", vec![zone, value]);
-        }
-        Some(value)
-    }
-
-    fn operation(&mut self, left: Expression, operator: Operator, above: u8) -> Option<Expression> {
-        match operator {
-            Operator::Equal if self.cursor.take("ANY (") => {
-                Some(Expression::In(left.into(), self.array()?))
+            (Native::Call(name), _) => {
+                let name = name.to_ascii_lowercase();
+                match standard_function(&name) {
+                    Some(function) => Some(Expression::Call(function, self.all(operands)?)),
+                    None => self.dialect.call(&name, self.all(operands)?),
+                }
             }
-            Operator::NotEqual if self.cursor.take("ALL (") => {
-                Some(negated(Expression::In(left.into(), self.array()?), true))
+            (Native::Chain(operator), _) if self.chained + operands.len() <= CHAIN_LEN_MAX => {
+                self.chained += operands.len() - 1;
+                self.all(operands)?
+                    .into_iter()
+                    .reduce(|left, right| Expression::binary(*operator, left, right))
             }
-            Operator::Add | Operator::Subtract if left == Expression::Now(Clock::Timestamp) => {
-                let span = self.expression(above)?;
-                self.dialect.call(operator.symbol(), vec![left, span])
+            (Native::Number(digits), _) => {
+                self.dialect.typed_literal(digits.strip_prefix("0x")?, "0x")
             }
-            _ => Some(binary(operator, left, self.expression(above)?)),
-        }
-    }
-
-    /// Reads `ARRAY[…]` and a closing parenthesis. The array can be in parentheses, and be cast to text.
-    fn array(&mut self) -> Option<Vec<Expression>> {
-        let is_cast = self.cursor.take("(");
-        self.expect("ARRAY [")?;
-        let items = self.list("]")?;
-        if is_cast {
-            self.expect(") : : text [ ]")?;
-        }
-        self.expect(")").map(|()| items)
-    }
-
-    fn has_predicate(&self) -> bool {
-        let starts = ["IS", "ISNULL", "NOTNULL", "NOT", "IN", "BETWEEN"];
-        starts.iter().any(|word| { self.cursor }.take(word))
-            || (self.dialect.pattern_operator(&mut { self.cursor })).is_some()
-    }
-
-    fn predicate(&mut self, left: Expression) -> Option<Expression> {
-        if self.cursor.take("ISNULL") {
-            return Some(Expression::IsNull(left.into()));
-        }
-        if self.cursor.take("NOTNULL") || self.cursor.take("NOT NULL") {
-            return Some(negated(Expression::IsNull(left.into()), true));
-        }
-        if self.cursor.take("IS") {
-            let is_negated = self.cursor.take("NOT") != self.cursor.take("DISTINCT FROM");
-            let same = match self.expression(EQUALITY)? {
-                Expression::Constant(Constant::Null) => Expression::IsNull(left.into()),
-                right => binary(Operator::Same, left, right),
-            };
-            return Some(negated(same, is_negated));
-        }
-        let is_negated = self.cursor.take("NOT");
-        let holds = if self.cursor.take("IN (") {
-            Expression::In(left.into(), self.list(")")?)
-        } else if self.cursor.take("BETWEEN") {
-            // The value is copied, so that a chain of these operators would grow exponentially.
-            let is_copied = |inner: &Expression| matches!(inner, Expression::Column(_));
-            match &left {
-                Expression::Call(_, arguments) => arguments.iter().all(is_copied),
-                other => is_copied(other),
+            (Native::Minus, [value]) => self.neutral(value).map(negative),
+            (Native::Typed(type_sql), [value]) => self.typed(value, type_sql),
+            (Native::Cast(type_sql), [value]) => {
+                converted(self.neutral(value)?, self.dialect.kind(type_sql))
             }
-            .then_some(())?;
-            let low = self.expression(EQUALITY)?;
-            self.expect("AND")?;
-            let high = binary(
-                Operator::LessOrEqual,
-                left.clone(),
-                self.expression(EQUALITY)?,
-            );
-            binary(
-                Operator::And,
-                binary(Operator::GreaterOrEqual, left, low),
-                high,
-            )
-        } else {
-            self.pattern(left)?
-        };
-        Some(negated(holds, is_negated))
-    }
-
-    fn pattern(&mut self, text: Expression) -> Option<Expression> {
-        let mut syntax = self.dialect.pattern_operator(&mut self.cursor)?;
-        let written = self.expression(EQUALITY)?;
-        if self.cursor.take("ESCAPE") {
-            syntax.escape = self.expression(EQUALITY)?.as_text()?.chars().next();
-        }
-        let (mut characters, mut pattern) = (written.as_text()?.chars(), Vec::new());
-        while let Some(character) = characters.next() {
-            pattern.push(match character {
-                _ if syntax.escape == Some(character) => Wildcard::Exactly(characters.next()?),
-                _ if syntax.set == Some(character) || character == '\0' => return None,
-                _ if syntax.any_character == character => Wildcard::AnyCharacter,
-                _ if syntax.any_text == character => Wildcard::AnyText,
-                _ => Wildcard::Exactly(character),
-            });
-        }
-        let like = Expression::Like {
-            text: text.into(),
-            pattern,
-            ignores_case: syntax.ignores_case,
-        };
-        Some(negated(like, syntax.is_negated))
-    }
-}
-
-impl Expression {
-    pub fn as_text(&self) -> Option<&str> {
-        match self {
-            Self::Constant(Constant::Text(text)) => Some(text),
+            (Native::Array, _) => json_array(&self.all(operands)?).map(Expression::Constant),
+            (Native::Pattern(operator), _) => like(
+                self.dialect.pattern_operator(operator)?,
+                self.all(operands)?,
+            ),
+            (Native::Between, _) => between(self.all(operands)?.try_into().ok()?),
+            // Each branch gets a copy of the subject, which must be small.
+            (
+                Native::Switch,
+                [
+                    subject @ Expression::Native(Native::Name { .. }, _),
+                    pairs @ ..,
+                    otherwise,
+                ],
+            ) => {
+                let branch = |[value, result]: &[Expression; 2]| {
+                    Some((
+                        Expression::binary(
+                            Operator::Equal,
+                            self.neutral(subject)?,
+                            self.neutral(value)?,
+                        ),
+                        self.neutral(result)?,
+                    ))
+                };
+                Some(Expression::Case(
+                    pairs
+                        .as_chunks()
+                        .0
+                        .iter()
+                        .map(branch)
+                        .collect::<Option<_>>()?,
+                    self.neutral(otherwise)?.into(),
+                ))
+            }
             _ => None,
         }
     }
+
+    fn typed(self, value: &Expression, type_sql: &str) -> Option<Expression> {
+        let is_empty_array = *value == Expression::Native(Native::Array, Vec::new());
+        if let Some(text) = value.as_text().or(is_empty_array.then_some("{}")) {
+            return self.dialect.typed_literal(text, type_sql);
+        }
+        let mut value = self.neutral(value)?;
+        let kind = self.dialect.kind(type_sql);
+        let is_time = matches!(
+            kind,
+            TypeKind::Date | TypeKind::Time | TypeKind::Timestamp | TypeKind::TimestampTz
+        );
+        if is_time && value.as_text() == Some("now") {
+            value = Expression::Now(Clock::Timestamp);
+        }
+        converted(value, kind)
+    }
+}
+
+fn between([value, low, high]: [Expression; 3]) -> Option<Expression> {
+    // The value is copied, so that a chain of these operators would grow exponentially.
+    let is_column = |inner: &Expression| matches!(inner, Expression::Column(_));
+    let is_small = match &value {
+        Expression::Call(_, arguments) => arguments.iter().all(is_column),
+        other => is_column(other),
+    };
+    is_small.then(|| {
+        Expression::binary(
+            Operator::And,
+            Expression::binary(Operator::GreaterOrEqual, value.clone(), low),
+            Expression::binary(Operator::LessOrEqual, value, high),
+        )
+    })
+}
+
+fn like(mut syntax: PatternSyntax, mut operands: Vec<Expression>) -> Option<Expression> {
+    if let Some(escape) = operands.get(2) {
+        syntax.escape = escape.as_text()?.chars().next();
+    }
+    let mut characters = operands.get(1)?.as_text()?.chars();
+    let mut pattern = Vec::new();
+    while let Some(character) = characters.next() {
+        pattern.push(match character {
+            _ if syntax.escape == Some(character) => Wildcard::Exactly(characters.next()?),
+            _ if syntax.set == Some(character) || character == '\0' => return None,
+            _ if syntax.any_character == character => Wildcard::AnyCharacter,
+            _ if syntax.any_text == character => Wildcard::AnyText,
+            _ => Wildcard::Exactly(character),
+        });
+    }
+    Some(Expression::Like {
+        text: operands.swap_remove(0).into(),
+        pattern,
+        ignores_case: syntax.ignores_case,
+    })
 }
 
 /// Returns the meaning of a function that all engines have.
-pub(super) fn standard_function(name: &str) -> Option<Function> {
+fn standard_function(name: &str) -> Option<Function> {
     Some(match name {
         "abs" => Function::Abs,
         "coalesce" => Function::Coalesce,
@@ -309,7 +255,7 @@ pub(super) fn standard_function(name: &str) -> Option<Function> {
 }
 
 /// Returns a cast. That of a constant is computed at once, and must not change the value.
-pub(super) fn converted(value: Expression, kind: TypeKind) -> Option<Expression> {
+fn converted(value: Expression, kind: TypeKind) -> Option<Expression> {
     Some(match (value, kind) {
         (Expression::Constant(constant), kind) => {
             let mut buffer = CastBuffer::default();
@@ -337,7 +283,7 @@ fn negative(value: Expression) -> Expression {
         Expression::Constant(Constant::Decimal(text)) if text.starts_with(char::is_numeric) => {
             Expression::Constant(Constant::Decimal(format!("-{text}")))
         }
-        _ => binary(
+        _ => Expression::binary(
             Operator::Subtract,
             Expression::Constant(Constant::Integer(0)),
             value,
@@ -345,13 +291,14 @@ fn negative(value: Expression) -> Expression {
     }
 }
 
-fn binary(operator: Operator, left: Expression, right: Expression) -> Expression {
-    Expression::Binary(operator, left.into(), right.into())
-}
-
-fn negated(expression: Expression, is_negated: bool) -> Expression {
-    match is_negated {
-        true => Expression::Not(expression.into()),
-        false => expression,
-    }
+/// Returns the value of an array whose elements are constant texts, integers or booleans.
+fn json_array(elements: &[Expression]) -> Option<Constant> {
+    let element = |element: &Expression| match element {
+        Expression::Constant(Constant::Text(text)) => serde_json::to_string(text).ok(),
+        Expression::Constant(Constant::Integer(integer)) => Some(integer.to_string()),
+        Expression::Constant(Constant::Boolean(truth)) => Some(truth.to_string()),
+        _ => None,
+    };
+    let elements = elements.iter().map(element).collect::<Option<Vec<_>>>()?;
+    Some(Constant::Json(format!("[{}]", elements.join(","))))
 }

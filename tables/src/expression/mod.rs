@@ -1,8 +1,14 @@
-//! Expressions of defaults, checks, indexes and generated columns. The lists of operators and functions are fixed.
+//! Expressions of defaults, checks, indexes, generated columns and users' conditions.
+//!
+//! The parser leaves as [`Native`] all that engines can understand differently. A conversion replaces these parts by
+//! neutral ones, and an [`Evaluator`](crate::rows::Evaluator) imitates them.
 
 mod constant;
+mod operand;
+mod parse;
 
-pub use self::constant::Constant;
+pub use self::{constant::Constant, parse::SyntaxError};
+
 use crate::values::TypeKind;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -34,6 +40,40 @@ pub enum Expression {
     /// Pairs of a condition and a result, and the result if no condition holds.
     Case(Vec<(Self, Self)>, Box<Self>),
     Cast(Box<Self>, TypeKind),
+    /// A part as the source writes it, with its operands.
+    Native(Native, Vec<Self>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Native {
+    Name {
+        table: Option<String>,
+        name: String,
+        is_quoted: bool,
+    },
+    /// A number in another form than decimal digits.
+    Number(String),
+    /// A function, whose name can have a namespace.
+    Call(String),
+    /// An operator between two operands.
+    Infix(&'static str),
+    /// `OPERATOR(namespace.symbol)`, without the namespace.
+    Extension(String),
+    /// An operator with a text, a pattern, and perhaps an escape.
+    Pattern(&'static str),
+    /// `AND` or `OR` between any number of operands. As a tree, a long list would be too deep.
+    Chain(Operator),
+    Minus,
+    Between,
+    /// `CASE` with a subject, pairs of a value and a result, and the result for other values.
+    Switch,
+    /// `value::type`, or a type before a constant.
+    Typed(String),
+    /// `CAST(value AS type)`.
+    Cast(String),
+    Collate(String),
+    Array,
+    Row,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,6 +138,21 @@ pub enum Wildcard {
 }
 
 impl Expression {
+    pub fn as_text(&self) -> Option<&str> {
+        match self {
+            Self::Constant(Constant::Text(text)) => Some(text),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn text(text: impl Into<String>) -> Self {
+        Self::Constant(Constant::Text(text.into()))
+    }
+
+    pub(crate) fn binary(operator: Operator, left: Self, right: Self) -> Self {
+        Self::Binary(operator, left.into(), right.into())
+    }
+
     /// Calls `visit` with each column that the expression reads.
     pub fn visit_columns(&mut self, visit: &mut dyn FnMut(&mut usize)) {
         match self {
@@ -119,7 +174,9 @@ impl Expression {
                 value.visit_columns(visit);
                 list.iter_mut().for_each(|item| item.visit_columns(visit));
             }
-            Self::Call(_, list) => list.iter_mut().for_each(|item| item.visit_columns(visit)),
+            Self::Call(_, list) | Self::Native(_, list) => {
+                list.iter_mut().for_each(|item| item.visit_columns(visit))
+            }
             Self::Case(branches, otherwise) => {
                 for (condition, result) in branches {
                     condition.visit_columns(visit);
@@ -175,18 +232,25 @@ impl Expression {
                 !Wildcard::like(pattern).is_ascii()
             }
             Self::Call(Function::Lower | Function::Upper, _) => true,
+            _ => self.operands().into_iter().any(Self::needs_locale),
+        }
+    }
+
+    fn operands(&self) -> Vec<&Self> {
+        match self {
             Self::Not(inner)
             | Self::IsNull(inner)
             | Self::Cast(inner, _)
-            | Self::Like { text: inner, .. } => inner.needs_locale(),
-            Self::Binary(_, left, right) => left.needs_locale() || right.needs_locale(),
-            Self::In(value, list) => value.needs_locale() || list.iter().any(Self::needs_locale),
-            Self::Call(_, list) => list.iter().any(Self::needs_locale),
-            Self::Case(branches, otherwise) => {
-                let mut parts = branches.iter().flat_map(|(when, then)| [when, then]);
-                otherwise.needs_locale() || parts.any(Self::needs_locale)
-            }
-            _ => false,
+            | Self::Like { text: inner, .. } => vec![inner],
+            Self::Binary(_, left, right) => vec![left, right],
+            Self::In(value, list) => list.iter().chain([&**value]).collect(),
+            Self::Call(_, list) | Self::Native(_, list) => list.iter().collect(),
+            Self::Case(branches, otherwise) => branches
+                .iter()
+                .flat_map(|(when, then)| [when, then])
+                .chain([&**otherwise])
+                .collect(),
+            _ => Vec::new(),
         }
     }
 
@@ -201,7 +265,7 @@ impl Expression {
 
 impl Operator {
     /// Returns the operator in standard SQL.
-    pub(crate) fn symbol(self) -> &'static str {
+    pub fn symbol(self) -> &'static str {
         match self {
             Self::Or => "OR",
             Self::And => "AND",

@@ -8,7 +8,7 @@ use super::{
     Frame, MalformedRow, RowCodec, TableDescription, Value, cell::Cells, decode::RowDecoder,
 };
 use crate::{
-    sql::{Cursor, Definition, FirstToken, Grammar, Name, Token},
+    sql::{Cursor, Definition, FirstToken, Grammar, Name, Token, TokenKind},
     values::Type,
 };
 
@@ -94,6 +94,14 @@ impl dyn Syntax {
             at += len;
         }
         found
+    }
+
+    /// Returns the tokens of a text without its comments.
+    #[must_use]
+    pub fn significant(&self, sql: &str) -> Vec<Token> {
+        let mut tokens = self.tokens(sql, 0..sql.len());
+        tokens.retain(|token| token.kind != TokenKind::Comment);
+        tokens
     }
 
     /// Parses the tokens of one statement, which have no comments.
@@ -190,12 +198,8 @@ pub struct Features {
 /// Evaluates conditions on single rows without their database.
 pub trait Evaluator: Send {
     /// Returns the query for a condition on a row of `table`, or the reason why only the database can evaluate it.
-    fn compile(
-        &self,
-        table: &str,
-        expression: &[Token],
-        inputs: &[Input<'_>],
-    ) -> Result<String, String>;
+    fn compile(&self, table: &str, condition: &str, inputs: &[Input<'_>])
+    -> Result<String, String>;
 
     /// Returns the result of a query for the values of its inputs, or `None` for NULL. An error can contain a value.
     fn evaluate<'v>(

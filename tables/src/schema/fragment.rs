@@ -2,9 +2,8 @@
 
 use super::Edit;
 use crate::{
-    rows::{Input, RowSyntax},
-    sql::{Cursor, Token, TokenKind, span},
-    values::{TypeKind, truth},
+    rows::RowSyntax,
+    sql::{Cursor, Token, span},
 };
 
 /// Expression, list of expressions, or any other part of a statement. Names in it compare without regard to case.
@@ -66,24 +65,6 @@ impl Fragment {
             .map(|token| token.text.as_str())
     }
 
-    /// Returns the query with which [`crate::rows::Evaluator`] tests a condition on a row of `table`.
-    ///
-    /// # Errors
-    /// Returns the reason why only the database can evaluate the condition.
-    pub fn compile(
-        &self,
-        syntax: RowSyntax,
-        table: &str,
-        inputs: &[Input<'_>],
-    ) -> Result<String, String> {
-        if self.has_any(&["select", "values"]) {
-            return Err("it contains a query".to_owned());
-        }
-        syntax
-            .evaluator()
-            .compile(table, &with_numeric_truths(inputs, &self.0), inputs)
-    }
-
     pub(super) fn of(tokens: &[Token]) -> Self {
         Self(tokens.to_vec())
     }
@@ -100,25 +81,4 @@ impl Fragment {
     pub(super) fn replacement(&self, sql: &str) -> Option<Edit> {
         (!self.is_empty()).then(|| Edit::new(span(&self.0), sql))
     }
-}
-
-/// Replaces the literal in comparisons such as `is_staff = 't'`. The evaluator passes truth values as numbers.
-fn with_numeric_truths(inputs: &[Input<'_>], expression: &[Token]) -> Vec<Token> {
-    let is_boolean = |token: &Token| {
-        let mut columns = inputs.iter();
-        columns.any(|column| column.domain.kind == TypeKind::Boolean && token.names(column.name))
-    };
-    let is_operand = |token: &&Token| !["=", "<", ">", "!"].iter().any(|sign| token.is(sign));
-    let mut tokens = expression.to_vec();
-    for (at, token) in tokens.iter_mut().enumerate() {
-        if token.kind == TokenKind::Literal
-            && let Some(value) = truth(&token.text)
-            && let before = expression[..at].iter().rfind(is_operand)
-            && let after = expression[at + 1..].iter().find(is_operand)
-            && before.into_iter().chain(after).any(is_boolean)
-        {
-            (token.kind, token.text) = (TokenKind::Word, u8::from(value).to_string());
-        }
-    }
-    tokens
 }

@@ -7,6 +7,7 @@
 
 mod column;
 mod comparisons;
+mod condition;
 mod constraint;
 mod editor;
 mod fragment;

@@ -140,10 +140,7 @@ impl Syntax for Objects {
     }
 
     fn evaluator(&self) -> Box<dyn Evaluator> {
-        Box::new(InMemory {
-            has_untyped_values: true,
-            ..InMemory::new()
-        })
+        Box::new(InMemory::new(SYNTAX))
     }
 
     fn objects(&self) -> Option<&'static dyn SchemaObjects> {

@@ -4,12 +4,11 @@ use tables::{
     convert::neutral::{PatternSyntax, SourceDialect},
     expression::{Clock, Constant, Expression, Function, Operator},
     rows::RowSyntax,
-    sql::{Cursor, Token, TokenKind},
     values::TypeKind,
 };
 
 use super::types;
-use crate::mysql::{lexer::rewrite, syntax::SYNTAX};
+use crate::mysql::{lexer::standard_form, literal, syntax::SYNTAX};
 
 /// Maximum number of arguments of `concat`. Each is a level of the expression.
 const PARTS_MAX: usize = 16;
@@ -33,11 +32,25 @@ impl SourceDialect for Dialect {
     }
 
     fn standard_form(&self, sql: &str) -> String {
-        rewrite(sql, |_, rest| standard_tokens(rest))
+        standard_form(sql)
     }
 
-    fn typed_literal(&self, _: &str, _: &str) -> Option<Expression> {
-        None
+    fn typed_literal(&self, text: &str, type_sql: &str) -> Option<Expression> {
+        let text = match type_sql {
+            "0x" => {
+                return literal::unhex(text.as_bytes())
+                    .map(|bytes| Expression::Constant(Constant::Binary(bytes)));
+            }
+            "interval" => {
+                let (count, unit) = text.split_once(' ')?;
+                let (_, unit_s) = UNITS_S.iter().find(|(name, _)| unit == *name)?;
+                format!("{} s", i64::from(count.parse::<i32>().ok()?) * unit_s)
+            }
+            "_latin1" | "_ascii" if text.is_ascii() => text.to_owned(),
+            _ if type_sql.starts_with("_utf8") => text.to_owned(),
+            _ => return None,
+        };
+        Some(Expression::Constant(Constant::Text(text)))
     }
 
     fn call(&self, name: &str, mut arguments: Vec<Expression>) -> Option<Expression> {
@@ -82,14 +95,13 @@ impl SourceDialect for Dialect {
         })
     }
 
-    fn pattern_operator(&self, cursor: &mut Cursor<'_>) -> Option<PatternSyntax> {
-        cursor.take("LIKE").then_some(PatternSyntax {
+    fn pattern_operator(&self, operator: &str) -> Option<PatternSyntax> {
+        (operator == "LIKE").then_some(PatternSyntax {
             any_character: '_',
             any_text: '%',
             escape: Some('\\'),
             set: None,
             ignores_case: false,
-            is_negated: false,
         })
     }
 
@@ -100,41 +112,4 @@ impl SourceDialect for Dialect {
     fn orders_bytes(&self, collation: &str) -> bool {
         collation.ends_with("_bin") || collation == "binary"
     }
-}
-
-/// Returns the number of tokens to replace, and the SQL that has their meaning for the common parser.
-fn standard_tokens(rest: &[Token]) -> Option<(usize, String)> {
-    let is_next = |words| Cursor(rest).take(words);
-    let word = match rest[0].kind {
-        TokenKind::Word => &*rest[0].text,
-        _ => "",
-    };
-    let text = rest
-        .get(1)
-        .filter(|next| next.kind == TokenKind::Literal)
-        .map(|next| &next.text);
-    let (count, sql) = match (word, text) {
-        ("b", Some(bits)) => return Some((2, u64::from_str_radix(bits, 2).ok()?.to_string())),
-        (_, Some(text))
-            if word.starts_with("_utf8")
-                || matches!(word, "_latin1" | "_ascii") && text.is_ascii() =>
-        {
-            (1, "")
-        }
-        _ if word.starts_with("0x") => return Some((1, format!("X'{}'", &word[2..]))),
-        _ if is_next("interval") => {
-            let (count, unit) = (rest.get(1)?.text.parse::<i32>().ok()?, rest.get(2)?);
-            let (_, unit_s) = UNITS_S.iter().find(|(name, _)| unit.is(name))?;
-            return Some((3, format!("'{} s'", i64::from(count) * unit_s)));
-        }
-        _ if is_next("< = >") => (3, " IS NOT DISTINCT FROM "),
-        _ if is_next("! (") => (1, " negation"),
-        _ if is_next("MOD") => (1, "%"),
-        // The quotient of two integers is a decimal.
-        _ if is_next("/") => (1, "* 1.0 /"),
-        // These hold for any number but 0, and the parser would compare with 1.
-        _ if is_next("IS TRUE") || is_next("IS NOT TRUE") => (1, "<> 0 IS"),
-        _ => return None,
-    };
-    Some((count, sql.to_owned()))
 }

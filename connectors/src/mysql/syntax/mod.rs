@@ -25,6 +25,7 @@ use super::{
     literal::{self, Field},
     script, table,
 };
+use crate::evaluator::InMemory;
 
 pub(crate) const SYNTAX: RowSyntax = &Inserts;
 
@@ -161,7 +162,7 @@ impl Syntax for Inserts {
     }
 
     fn evaluator(&self) -> Box<dyn Evaluator> {
-        condition::evaluator()
+        Box::new(InMemory::imitating(SYNTAX, &condition::Conditions))
     }
 
     fn objects(&self) -> Option<&'static dyn SchemaObjects> {

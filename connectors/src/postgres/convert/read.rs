@@ -7,7 +7,7 @@ use tables::{
     convert::{
         Blueprint, Identity, LeftOut, SchemaReader,
         draft::{Draft, DraftName, Role},
-        neutral::{SourceDialect, significant},
+        neutral::SourceDialect,
         statement::Statement,
     },
     database::{Database, LARGE_OBJECTS},
@@ -86,7 +86,7 @@ struct Sequence {
 
 impl Script {
     fn read(&mut self, sql: &str) {
-        let mut tokens = significant(SYNTAX, sql);
+        let mut tokens = SYNTAX.significant(sql);
         tokens.pop_if(|last| last.is(";"));
         let statement = Statement {
             syntax: SYNTAX,
@@ -343,12 +343,12 @@ fn name_in(sql: &str) -> Option<DraftName> {
         syntax: SYNTAX,
         sql,
     };
-    Name::read(&mut Cursor(&significant(SYNTAX, sql))).map(|name| statement.name(name))
+    Name::read(&mut Cursor(&SYNTAX.significant(sql))).map(|name| statement.name(name))
 }
 
 /// Returns the sequence of a default that only takes its next value.
 fn next_value_of(default: &str) -> Option<String> {
-    let tokens = significant(SYNTAX, default);
+    let tokens = SYNTAX.significant(default);
     let mut cursor = Cursor(&tokens);
     let name = cursor.take("nextval (").then(|| cursor.next())??;
     (cursor.take(": : regclass )") && cursor.0.is_empty()).then_some(())?;

@@ -12,7 +12,6 @@ use tables::{
     },
     expression::{Clock, Constant, Expression, Function, Operator, Wildcard},
     rows::{self, RowSyntax},
-    sql::Cursor,
     values::TypeKind,
 };
 
@@ -132,6 +131,7 @@ impl SourceDialect for Dialect {
                 arguments.pop()?
             }
             ("date_part", [unit, Expression::Now(Clock::Timestamp)])
+            | ("extract", [Expression::Now(Clock::Timestamp), unit])
                 if unit.as_text() == Some("epoch") =>
             {
                 Expression::Now(Clock::Seconds)
@@ -170,15 +170,13 @@ impl SourceDialect for Dialect {
         })
     }
 
-    fn pattern_operator(&self, cursor: &mut Cursor<'_>) -> Option<PatternSyntax> {
-        let is_negated = cursor.take("! ~ ~");
-        (is_negated || cursor.take("~ ~")).then(|| PatternSyntax {
+    fn pattern_operator(&self, operator: &str) -> Option<PatternSyntax> {
+        matches!(operator, "LIKE" | "ILIKE").then(|| PatternSyntax {
             any_character: '_',
             any_text: '%',
             escape: Some('\\'),
             set: None,
-            ignores_case: cursor.take("*"),
-            is_negated,
+            ignores_case: operator == "ILIKE",
         })
     }
 

@@ -22,7 +22,7 @@ use super::{
     name::{COPY_TAIL, CopyHead, TableName, literal},
     restore, script, types,
 };
-use crate::evaluator::{InMemory, functions};
+use crate::evaluator::InMemory;
 
 pub(crate) const SYNTAX: RowSyntax = &CopySyntax;
 
@@ -159,12 +159,7 @@ impl Syntax for CopySyntax {
     }
 
     fn evaluator(&self) -> Box<dyn Evaluator> {
-        let evaluator = InMemory {
-            translate: condition::translate_condition,
-            ..InMemory::new()
-        };
-        functions::define(&evaluator.connection).expect("only a lack of memory prevents this");
-        Box::new(evaluator)
+        Box::new(InMemory::imitating(SYNTAX, &condition::Conditions))
     }
 
     fn objects(&self) -> Option<&'static dyn SchemaObjects> {

@@ -7,7 +7,6 @@ use tables::{
     convert::{
         Blueprint, Identity, LeftOut, SchemaReader,
         draft::{Draft, DraftName, Role, Rule},
-        neutral::significant,
         statement::Statement,
     },
     database::{Database, Scan},
@@ -116,7 +115,7 @@ struct Script {
 impl Script {
     fn read(&mut self, sql: &str) {
         let syntax = self.draft.syntax;
-        let mut tokens = significant(syntax, sql);
+        let mut tokens = syntax.significant(sql);
         tokens.pop_if(|last| last.is(";"));
         let (statement, mut cursor) = (Statement { syntax, sql }, Cursor(&tokens));
         if sql.starts_with(&Table::schema().prefix()) {
@@ -173,7 +172,7 @@ impl Script {
         );
         let line = format!("{row}\n");
         let [name, sql] = texts(&codec, line.as_bytes(), [1, 4]).unwrap_or_default();
-        let tokens = significant(syntax, &sql);
+        let tokens = syntax.significant(&sql);
         let mut cursor = Cursor(&tokens);
         let module = cursor.find("USING").then(|| cursor.next()).flatten();
         let search = SEARCH_INDEXES

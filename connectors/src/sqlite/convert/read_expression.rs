@@ -4,7 +4,6 @@ use tables::{
     convert::neutral::{PatternSyntax, SourceDialect},
     expression::{Clock, Expression, Function, Operator},
     rows::RowSyntax,
-    sql::Cursor,
     values::TypeKind,
 };
 
@@ -51,15 +50,14 @@ impl SourceDialect for Dialect {
         Some(Expression::Call(function, arguments))
     }
 
-    fn pattern_operator(&self, cursor: &mut Cursor<'_>) -> Option<PatternSyntax> {
-        let is_like = cursor.take("LIKE");
-        (is_like || cursor.take("GLOB")).then_some(PatternSyntax {
+    fn pattern_operator(&self, operator: &str) -> Option<PatternSyntax> {
+        let is_like = operator == "LIKE";
+        (is_like || operator == "GLOB").then_some(PatternSyntax {
             any_character: if is_like { '_' } else { '?' },
             any_text: if is_like { '%' } else { '*' },
             escape: None,
             set: (!is_like).then_some('['),
             ignores_case: is_like,
-            is_negated: false,
         })
     }
 

@@ -158,7 +158,7 @@ impl Syntax for Statements {
     }
 
     fn evaluator(&self) -> Box<dyn Evaluator> {
-        Box::new(evaluator::InMemory::new())
+        Box::new(evaluator::InMemory::new(of(self.0)))
     }
 
     /// SQLite counts again while it inserts the rows.

@@ -89,7 +89,8 @@ fn checks(schema: &Schema, table: &Table) -> Vec<Check> {
                 || schema.mentioned(table, &constraint.expression),
                 |column| vec![column],
             ),
-            condition: Condition::new(schema, table, &constraint.expression, value).ok(),
+            condition: Condition::new(schema, table, schema.text(&constraint.expression), value)
+                .ok(),
         })
         .collect()
 }

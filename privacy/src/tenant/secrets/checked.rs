@@ -63,7 +63,7 @@ impl Checks {
             value,
         ) in constraints(schema, table, column)
         {
-            let condition = Condition::new(schema, table, expression, value).ok();
+            let condition = Condition::new(schema, table, schema.text(expression), value).ok();
             checks
                 .conditions
                 .push(condition.filter(|_| matches!(kind, ConstraintKind::Check))?);

@@ -56,6 +56,7 @@ impl Renderer<'_> {
         let truth = |sql: String| Some(typed(format!("({sql})"), TypeKind::Boolean));
         match expression {
             Expression::Unknown
+            | Expression::Native(..)
             | Expression::Now(_)
             | Expression::Moment { .. }
             | Expression::RandomUuid => None,
