@@ -28,7 +28,6 @@ impl Conversion {
         let mut scanner = Scanner {
             database: source,
             description: &self.description,
-            converter: self.converter,
             writer: self.writer,
         };
         let table = &self.schema.tables[table];
@@ -69,9 +68,9 @@ impl Conversion {
                 columns.push((positions.len(), kind));
                 positions.push(position);
             }
-            Some((converter?, Part { table, positions }, columns))
+            Some((Part { table, positions }, columns))
         };
-        let Some((converter, part, columns)) = locate() else {
+        let Some((part, columns)) = locate() else {
             let empty = sum.finish();
             return Ok(Content {
                 rows: None,
@@ -86,7 +85,6 @@ impl Conversion {
         let mut scanner = Scanner {
             database: target,
             description: &description,
-            converter,
             writer: self.writer,
         };
         let (wanted, mut buffer) = (self.schema.tables[table].stored(), CastBuffer::default());

@@ -79,7 +79,6 @@ pub struct Conversion {
     /// All values were read, and the target gets a replacement for each lost one. Otherwise the first loss fails the import.
     pub is_examined: bool,
     description: Description,
-    converter: &'static dyn Converter,
     writer: &'static dyn ValueWriter,
     target: &'static dyn Connector,
 }
@@ -105,7 +104,6 @@ impl Conversion {
         let mut scanner = Scanner {
             database,
             description: &description,
-            converter,
             writer,
         };
         let mut findings = Findings::default();
@@ -130,7 +128,6 @@ impl Conversion {
             retyped,
             is_examined,
             description,
-            converter,
             writer,
             target,
         })

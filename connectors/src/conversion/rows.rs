@@ -49,7 +49,7 @@ impl<'a> LineConverter<'a> {
             conversion,
             table,
             stream: &description.tables[part.table].name,
-            reader: scan::reader(conversion.converter, description, part, &columns),
+            reader: scan::reader(description, part, &columns),
             codec: RowCodec::new(syntax, &written.description),
             padding: written.padding,
             replacement: String::new(),
@@ -115,7 +115,7 @@ impl<'a> LineConverter<'a> {
             };
             lost = lost.or(replaced.map(|(kind, _)| (column, kind)));
             codec.write_field(padding + column, b"", out);
-            writer.write(
+            codec.syntax.write(
                 replaced.map_or(value, |(_, other)| other),
                 &columns[column].kind,
                 out,

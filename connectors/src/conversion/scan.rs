@@ -4,17 +4,16 @@ use std::{collections::BTreeMap, ops::ControlFlow};
 
 use snapshot::source::SourceError;
 use tables::{
-    convert::{Converter, Part, RowReader, Table, ValueWriter},
+    convert::{Part, RowReader, Table, ValueWriter},
     database::{Database, Description, Scan},
     rows::MalformedRow,
     values::{LossKind, TypeKind},
 };
 
-/// Source of a conversion, with the converters of both engines.
+/// Source of a conversion, with the limits of its target.
 pub(super) struct Scanner<'a> {
     pub(super) database: &'a mut dyn Database,
     pub(super) description: &'a Description,
-    pub(super) converter: &'static dyn Converter,
     pub(super) writer: &'static dyn ValueWriter,
 }
 
@@ -39,7 +38,7 @@ impl Scanner<'_> {
     ) -> Result<(), SourceError> {
         let mut row = 0;
         for part in &table.parts {
-            let mut reader = reader(self.converter, self.description, part, columns);
+            let mut reader = reader(self.description, part, columns);
             let mut visited = Ok(());
             self.database
                 .read_rows(Scan::all(part.table), &mut |line| {
@@ -57,13 +56,12 @@ impl Scanner<'_> {
 
 /// Returns a reader for the columns of a table with these indexes, in the rows of one of its streams.
 pub(super) fn reader(
-    converter: &'static dyn Converter,
     description: &Description,
     part: &Part,
     columns: &[(usize, TypeKind)],
 ) -> RowReader {
     let placed = (columns.iter()).map(|(column, kind)| (part.positions[*column], kind.clone()));
-    RowReader::new(converter, description, part.table, placed.collect())
+    RowReader::new(description, part.table, placed.collect())
 }
 
 /// Adds the type to each index of a column.

@@ -3,12 +3,14 @@
 use std::{collections::HashMap, ops::Range};
 
 use protocol::manifest::Column;
-use tables::rows::{
-    MalformedRow, RowCodec, RowSyntax, TableDescription,
-    cell::{
-        BYTES, Cell, Cells, Cursor, PlainValue, Rewriter, Stop, Style, Unfit, decode_hex,
-        put_bytes, put_string,
+use tables::{
+    rows::{
+        MalformedRow, RowSyntax, TableDescription, TypedRows,
+        cell::{
+            BYTES, Cursor, Origin, Rewriter, Stop, Style, Unfit, decode_hex, put_bytes, put_string,
+        },
     },
+    values::Value,
 };
 
 use crate::plain::forms::Replay;
@@ -24,8 +26,7 @@ pub(super) enum LineCodec {
 
 /// Converter for rows with a field for each column.
 pub(super) struct FieldRows {
-    codec: RowCodec,
-    cells: Box<dyn Cells>,
+    rows: TypedRows,
     /// Text before the value of each column, as in `,"name":`.
     prefixes: Vec<Vec<u8>>,
     positions: HashMap<String, usize>,
@@ -39,9 +40,9 @@ pub(super) struct FieldRows {
 impl LineCodec {
     pub(super) fn of_table(syntax: RowSyntax, table: &TableDescription) -> Self {
         let columns: Vec<&Column> = table.row_columns().collect();
-        let Some(cells) = syntax.cells(&columns) else {
+        if !syntax.features().has_sql {
             return Self::Objects(Rewriter::default());
-        };
+        }
         let prefix = |(index, column): (usize, &&Column)| {
             let mut prefix = vec![if index == 0 { b'{' } else { b',' }];
             put_string(&column.name, &mut prefix);
@@ -50,8 +51,7 @@ impl LineCodec {
         };
         let names = columns.iter().map(|column| column.name.clone());
         Self::Fields(Box::new(FieldRows {
-            codec: RowCodec::new(syntax, table),
-            cells,
+            rows: TypedRows::new(syntax, table),
             prefixes: columns.iter().enumerate().map(prefix).collect(),
             positions: names.zip(0..).collect(),
             fields: Vec::new(),
@@ -117,10 +117,13 @@ impl LineCodec {
 
 impl FieldRows {
     fn put_json(&mut self, line: &[u8], out: &mut Vec<u8>) -> Result<(), MalformedRow> {
-        self.codec.split(line, &mut self.fields)?;
+        self.rows.codec.split(line, &mut self.fields)?;
         for (column, (prefix, field)) in self.prefixes.iter().zip(&self.fields).enumerate() {
             out.extend_from_slice(prefix);
-            self.cells.put_json(column, &line[field.clone()], out)?;
+            self.rows
+                .codec
+                .syntax
+                .put_json(self.rows.slot(column), &line[field.clone()], out)?;
         }
         out.extend_from_slice(if self.fields.is_empty() { b"{}" } else { b"}" });
         Ok(())
@@ -128,7 +131,7 @@ impl FieldRows {
 
     fn put_line(&mut self, cursor: &mut Cursor<'_>, out: &mut Vec<u8>) -> Result<(), Stop> {
         let (start, len) = (*cursor, out.len());
-        self.codec.begin_row(out);
+        self.rows.codec.begin_row(out);
         // A form can be taken only once, so such a row must not be begun twice.
         let (mut column, may_retry) = (0, self.forms.is_empty());
         while may_retry && (self.prefixes.get(column)).is_some_and(|prefix| cursor.eat_all(prefix))
@@ -139,13 +142,13 @@ impl FieldRows {
         if column == 0 || column < self.prefixes.len() || !cursor.eat_all(b"}") {
             *cursor = start;
             out.truncate(len);
-            self.codec.begin_row(out);
+            self.rows.codec.begin_row(out);
             for (column, mut value) in self.find_values(cursor)?.into_iter().enumerate() {
                 let put = self.put_field(column, &mut value, out);
                 put.inspect_err(|_| *cursor = value)?;
             }
         }
-        self.codec.end_row(out);
+        self.rows.codec.end_row(out);
         Ok(())
     }
 
@@ -167,7 +170,7 @@ impl FieldRows {
             cursor.raw_value()?;
         }
         let lacking = |name| Stop::malformed(format!("the row has no value for {name:?}"));
-        let found = values.into_iter().zip(&self.codec.names);
+        let found = values.into_iter().zip(&self.rows.codec.names);
         found
             .map(|(value, name)| value.ok_or_else(|| lacking(name)))
             .collect()
@@ -180,16 +183,27 @@ impl FieldRows {
         cursor: &mut Cursor<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), Stop> {
-        self.codec.write_field(column, b"", out);
+        self.rows.codec.write_field(column, b"", out);
         let put = match &mut self.doubts {
-            None => (self.cells).put_field(column, cursor.cell(&mut self.buffer)?, out),
+            None => {
+                let (tag, value) = cursor.cell(&mut self.buffer)?;
+                self.rows
+                    .codec
+                    .syntax
+                    .put_field(self.rows.slot(column), tag, value, out)
+            }
             Some(doubts) => {
                 cursor.peek()?;
                 let start = cursor.at;
                 let cell = cursor.untagged_cell(&mut self.buffer)?;
-                let value = PlainValue::Json(cell, cursor.since(start));
-                let noted = (value.value()).and_then(|value| self.forms.value(column, value));
-                let put = self.cells.put_plain(column, noted.unwrap_or(value), out);
+                let (origin, value) =
+                    self.forms
+                        .apply(column, Origin::Json(cursor.since(start)), cell);
+                let put =
+                    self.rows
+                        .codec
+                        .syntax
+                        .put_plain(self.rows.slot(column), origin, value, out);
                 put.map(|is_doubtful| doubts[column] |= is_doubtful)
             }
         };
@@ -200,12 +214,17 @@ impl FieldRows {
     pub(super) fn put_plain(
         &mut self,
         column: usize,
-        cell: PlainValue<'_>,
+        origin: Origin<'_>,
+        cell: Value<'_>,
         out: &mut Vec<u8>,
     ) -> Result<(), Stop> {
-        self.codec.write_field(column, b"", out);
-        let noted = (cell.value()).and_then(|value| self.forms.value(column, value));
-        let put = self.cells.put_plain(column, noted.unwrap_or(cell), out);
+        self.rows.codec.write_field(column, b"", out);
+        let (origin, value) = self.forms.apply(column, origin, cell);
+        let put = self
+            .rows
+            .codec
+            .syntax
+            .put_plain(self.rows.slot(column), origin, value, out);
         let is_doubtful = put.map_err(|unfit| self.unfit(column, unfit))?;
         if let Some(doubts) = &mut self.doubts {
             doubts[column] |= is_doubtful;
@@ -214,7 +233,7 @@ impl FieldRows {
     }
 
     fn unfit(&self, column: usize, Unfit(expected): Unfit) -> Stop {
-        let name = &self.codec.names[column];
+        let name = &self.rows.codec.names[column];
         Stop::malformed(format!("the value of {name:?} must be {expected}"))
     }
 }
@@ -223,8 +242,8 @@ impl FieldRows {
 pub(super) fn put_text(cursor: &mut Cursor<'_>, out: &mut Vec<u8>) -> Result<(), Stop> {
     let mut bytes = Vec::new();
     match cursor.cell(&mut Vec::new())? {
-        Cell::Text(text) => out.extend_from_slice(text.as_bytes()),
-        Cell::Tagged(BYTES, digits) if decode_hex(digits.as_bytes(), &mut bytes).is_ok() => {
+        (None, Value::Text(text)) => out.extend_from_slice(text.as_bytes()),
+        (Some(BYTES), Value::Text(digits)) if decode_hex(digits.as_bytes(), &mut bytes).is_ok() => {
             out.append(&mut bytes);
         }
         _ => return Err(Stop::malformed("expected a string")),

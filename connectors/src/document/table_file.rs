@@ -13,7 +13,7 @@ use tables::{
     csv::{CsvError, ExactReader},
     rows::{
         self, RowCodec, RowSyntax, TableDescription,
-        cell::{Cursor, PlainValue, Stop},
+        cell::{Cursor, Origin, Stop},
     },
     values::Value,
 };
@@ -108,7 +108,11 @@ impl<'a> Rows<'a> {
             let values: Vec<_> = reader.values().collect();
             self.frame.begin_row(&mut self.out);
             for (column, position) in order.iter().enumerate() {
-                let put = self.put(column, PlainValue::Csv(values[*position]));
+                let put = self.put(
+                    column,
+                    Origin::Csv,
+                    values[*position].map_or(Value::Null, Value::Text),
+                );
                 put.map_err(|problem| malformed(line, problem))?;
             }
             self.frame.end_row(&mut self.out);
@@ -166,7 +170,7 @@ impl<'a> Rows<'a> {
             self.frame.begin_row(&mut self.out);
             for (column, position) in order.iter().enumerate() {
                 let value = reader.value(*position).map_err(failed)?;
-                let (put, row) = (self.put(column, PlainValue::Exact(value)), self.count + 1);
+                let (put, row) = (self.put(column, Origin::Exact, value), self.count + 1);
                 put.map_err(|problem| unsuitable(path, format!("row {row}: {problem}")))?;
             }
             self.frame.end_row(&mut self.out);
@@ -192,22 +196,19 @@ impl<'a> Rows<'a> {
             .filter(|order| order.len() == names.len())
     }
 
-    fn put(&mut self, column: usize, cell: PlainValue<'_>) -> Result<(), String> {
+    fn put(&mut self, column: usize, origin: Origin<'_>, cell: Value<'_>) -> Result<(), String> {
         if let LineCodec::Fields(rows) = &mut self.codec {
-            return match rows.put_plain(column, cell, &mut self.out) {
+            return match rows.put_plain(column, origin, cell, &mut self.out) {
                 Err(Stop::Malformed(problem)) => Err(problem.into()),
                 _ => Ok(()),
             };
         }
-        let noted = cell
-            .value()
-            .and_then(|value| self.forms.value(column, value));
-        let (text, is_json) = match noted.unwrap_or(cell).value() {
-            Some(Value::Null) => ("null", true),
-            Some(Value::Text(text)) => (text, false),
-            Some(Value::Decimal(text) | Value::Json(text)) => (text, self.has_types),
-            Some(Value::Boolean(value)) => (if value { "true" } else { "false" }, self.has_types),
-            Some(_) | None => ("", true),
+        let (text, is_json) = match self.forms.apply(column, origin, cell).1 {
+            Value::Null => ("null", true),
+            Value::Text(text) => (text, false),
+            Value::Decimal(text) | Value::Json(text) => (text, self.has_types),
+            Value::Boolean(value) => (if value { "true" } else { "false" }, self.has_types),
+            _ => ("", true),
         };
         if !is_json {
             (self.frame).write_value(column, Some(&rows::Value::text(text)), &mut self.out);

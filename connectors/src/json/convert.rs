@@ -5,10 +5,8 @@ use snapshot::source::SourceError;
 use tables::{
     convert::{Blueprint, Converter, SchemaReader, ValueWriter},
     database::Database,
-    json::string,
-    rows::{MalformedRow, RowSyntax},
     schema::Schema,
-    values::{TypeKind, Value, number::parse_integer},
+    values::TypeKind,
 };
 
 pub(crate) struct Values;
@@ -34,29 +32,6 @@ impl Converter for Values {
 
     fn declared_type(&self, _: &Column) -> TypeKind {
         TypeKind::Mixed
-    }
-
-    fn read<'a>(
-        &self,
-        _: RowSyntax,
-        field: &'a [u8],
-        kind: &TypeKind,
-        buffer: &'a mut Vec<u8>,
-    ) -> Result<Value<'a>, MalformedRow> {
-        let json = str::from_utf8(field).map_err(|_| MalformedRow)?.trim_end();
-        Ok(match json.as_bytes() {
-            [] | b"null" => Value::Null,
-            _ if *kind == TypeKind::Json => Value::Json(json),
-            [b'{' | b'[', ..] => Value::Json(json),
-            b"true" | b"false" => Value::Boolean(json == "true"),
-            [b'"', text @ .., b'"'] if !text.contains(&b'\\') => Value::Text(&json[1..=text.len()]),
-            [b'"', text @ .., b'"'] => {
-                text.clone_into(buffer);
-                let len = string::unescape(buffer).ok_or(MalformedRow)?;
-                Value::from_utf8(&buffer[..len])
-            }
-            _ => parse_integer(json).map_or(Value::Decimal(json), Value::Integer),
-        })
     }
 
     fn writer(&self) -> Option<&dyn ValueWriter> {

@@ -10,7 +10,7 @@ use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::target::{
     Conclusion, Content, Deletion, ImportOptions, StreamReport, TableFormat, Target, TargetError,
 };
-use tables::rows::{RowSyntax, decode::RowError};
+use tables::rows::{RowSyntax, TableDescription, TypedRows, decode::RowError};
 
 use super::{
     fields::{Examiner, Field, NoRows},
@@ -234,13 +234,17 @@ fn copy_rows(
     if table.head > HEAD_LEN_MAX {
         return Err(TargetError::hostile(&table.name, "its head is too long"));
     }
-    let mut decoder = syntax.decoder(table);
+    let description = TableDescription::of(table);
+    let (_, tail) = syntax
+        .head_and_tail(&description, &table.name)
+        .ok_or_else(|| TargetError::hostile(&table.name, "its name is malformed"))?;
+    let mut typed = TypedRows::new(syntax, &description);
     let mut lines = Lines::new(content, ROW_LEN_MAX);
     lines.read_head(table.head as usize).map_err(unreadable)?;
     let mut rows = 0;
-    let mut at_end = decoder.tail().is_empty();
+    let mut at_end = tail.is_empty();
     while lines.next().map_err(unreadable)? {
-        if !at_end && lines.line == decoder.tail() {
+        if !at_end && lines.line == tail {
             at_end = true;
             continue;
         }
@@ -248,7 +252,7 @@ fn copy_rows(
         if !lines.has_gaps() {
             writer.keep_row();
         }
-        let decoded = decoder.decode(&mut lines.line, writer);
+        let decoded = syntax.read_plain(&mut typed, &mut lines.line, writer);
         if decoded.is_ok() && lines.is_whole() {
             writer.end_row().map_err(TargetError::unwritable(path))?;
             rows += 1;

@@ -21,17 +21,17 @@ pub(crate) fn run(input: &[u8]) {
     ];
     let converters = || connectors::CONNECTORS.iter().filter_map(|connector| connector.converter().zip(connector.syntax()));
     for kind in &kinds {
-        for (converter, syntax) in converters() {
+        for (_, syntax) in converters() {
             let (mut decoded, mut buffer) = (Vec::new(), CastBuffer::default());
-            let value = converter.read(syntax, input, kind, &mut decoded).ok();
+            let value = syntax.read(input, kind, &mut decoded).ok();
             let Some(value) = value.and_then(|value| cast(value, kind, &mut buffer)) else {
                 continue;
             };
             value.write_canonical(&mut Vec::new());
-            for writer in converters().filter_map(|(converter, _)| converter.writer()) {
+            for (writer, target) in converters().filter_map(|(converter, target)| Some((converter.writer()?, target))) {
                 let mut replacement = String::new();
                 let replaced = writer.replace(value, &mut replacement);
-                writer.write(replaced.map_or(value, |(_, other)| other), kind, &mut Vec::new());
+                target.write(replaced.map_or(value, |(_, other)| other), kind, &mut Vec::new());
             }
         }
         if let Ok(text) = str::from_utf8(input) {
@@ -53,13 +53,13 @@ fn writes_and_reads_back(text: &str, kind: &TypeKind) {
         let (Some(value), Some(converter), Some(syntax)) = (value, connector.converter(), connector.syntax()) else {
             continue;
         };
-        let Some(writer) = converter.writer().filter(|writer| writer.replace(value, &mut String::new()).is_none()) else {
+        if converter.writer().is_none_or(|writer| writer.replace(value, &mut String::new()).is_some()) {
             continue;
-        };
+        }
         let (mut field, mut decoded, mut buffer) = (Vec::new(), Vec::new(), CastBuffer::default());
-        writer.write(value, kind, &mut field);
+        syntax.write(value, kind, &mut field);
         assert!(!field.contains(&b'\n'), "a row is one line");
-        let read = converter.read(syntax, &field, kind, &mut decoded).expect("a written field");
+        let read = syntax.read(&field, kind, &mut decoded).expect("a written field");
         assert_eq!(cast(read, kind, &mut buffer).map(canonical), Some(canonical(value)), "{kind}");
     }
 }

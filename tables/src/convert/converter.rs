@@ -3,16 +3,13 @@
 use protocol::manifest::Column;
 
 use super::{SchemaReader, SchemaWriter};
-use crate::{
-    rows::{MalformedRow, RowSyntax},
-    values::{DecimalSize, LossKind, TypeKind, Value},
-};
+use crate::values::{DecimalSize, LossKind, TypeKind, Value};
 
 /// Converts between the tables of one engine and the neutral form.
 pub trait Converter: Sync {
     fn schema(&self) -> &dyn SchemaReader;
 
-    /// Returns the type that a column declares. Unless the engine is strict, the values can have other types.
+    /// Returns the kind that holds the values of a column outside of its engine. Unless the engine is strict, the values can have other types.
     fn declared_type(&self, column: &Column) -> TypeKind;
 
     /// Returns true for a strict engine whose columns of text, labels or JSON can also give other values to plain files.
@@ -20,20 +17,11 @@ pub trait Converter: Sync {
         false
     }
 
-    /// Decodes a field of a column of this type. An engine that is not strict returns the value as it is stored.
-    fn read<'a>(
-        &self,
-        syntax: RowSyntax,
-        field: &'a [u8],
-        kind: &TypeKind,
-        buffer: &'a mut Vec<u8>,
-    ) -> Result<Value<'a>, MalformedRow>;
-
     /// Returns `None` if the engine cannot be the target of a conversion.
     fn writer(&self) -> Option<&dyn ValueWriter>;
 }
 
-/// Writes neutral values as the fields of an engine.
+/// Values that an engine can take from others.
 pub trait ValueWriter: Sync {
     fn schema(&self) -> &dyn SchemaWriter;
 
@@ -65,7 +53,4 @@ pub trait ValueWriter: Sync {
         value: Value<'_>,
         buffer: &'a mut String,
     ) -> Option<(LossKind, Value<'a>)>;
-
-    /// Appends a value that [`ValueWriter::replace`] has passed or returned.
-    fn write(&self, value: Value<'_>, kind: &TypeKind, out: &mut Vec<u8>);
 }

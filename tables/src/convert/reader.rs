@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use super::Converter;
 use crate::{
     database::Description,
     rows::{MalformedRow, RowCodec, RowSyntax},
@@ -11,7 +10,6 @@ use crate::{
 
 /// Reader for some columns of one table.
 pub struct RowReader {
-    converter: &'static dyn Converter,
     syntax: RowSyntax,
     is_strict: bool,
     codec: RowCodec,
@@ -23,14 +21,8 @@ pub struct RowReader {
 
 impl RowReader {
     /// Prepares to read `columns`: each is a position among the values of a row, and the type that its values get.
-    pub fn new(
-        converter: &'static dyn Converter,
-        description: &Description,
-        table: usize,
-        columns: Vec<(usize, TypeKind)>,
-    ) -> Self {
+    pub fn new(description: &Description, table: usize, columns: Vec<(usize, TypeKind)>) -> Self {
         Self {
-            converter,
             syntax: description.syntax,
             is_strict: description.syntax.features().is_strict,
             codec: RowCodec::new(description.syntax, &description.tables[table]),
@@ -70,7 +62,7 @@ impl RowReader {
     ) -> Result<Value<'a>, MalformedRow> {
         let (position, kind) = &self.columns[index];
         let field = &line[self.fields.get(*position).ok_or(MalformedRow)?.clone()];
-        let value = (self.converter).read(self.syntax, field, kind, &mut self.decoded)?;
+        let value = self.syntax.read(field, kind, &mut self.decoded)?;
         match self.is_strict {
             true => Ok(value),
             false => cast(value, kind, &mut self.cast).ok_or(MalformedRow),

@@ -1,17 +1,6 @@
-//! Decodes the rows of snapshots into values.
+//! Receives the values of rows for plain files.
 
 use crate::values::Value;
-
-/// Decoder for the rows of one table.
-pub trait RowDecoder {
-    /// Returns the line after the rows.
-    fn tail(&self) -> &[u8] {
-        b""
-    }
-
-    /// Passes the values of a line, which ends in a newline, to `out`. Can change the line.
-    fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError>;
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RowError {

@@ -2,6 +2,7 @@
 
 mod array;
 pub mod cell;
+mod codec;
 pub mod decode;
 pub mod memory;
 mod row;
@@ -9,9 +10,10 @@ pub mod stand_ins;
 mod syntax;
 pub mod tab_separated;
 
-use protocol::manifest::{Column, TableKeys};
+use protocol::manifest::{Column, StreamMeta, TableKeys};
 
 pub use array::{Array, read_quoted, write_quoted};
+pub use codec::{Buffers, Codec, Slot, TypedRows};
 pub use row::{Frame, MalformedRow, RowCodec, Value, ValueKind};
 pub use syntax::{
     Evaluator, Features, Input, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TextVector,
@@ -29,6 +31,15 @@ pub struct TableDescription {
 }
 
 impl TableDescription {
+    #[must_use]
+    pub fn of(stream: &StreamMeta) -> Self {
+        Self {
+            name: stream.name.clone(),
+            columns: stream.columns.clone(),
+            keys: stream.keys.clone(),
+        }
+    }
+
     /// Iterates over the columns that have a value in each row.
     pub fn row_columns(&self) -> impl Iterator<Item = &Column> {
         self.columns

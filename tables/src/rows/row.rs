@@ -7,7 +7,7 @@ use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use super::{RowSyntax, TableDescription};
 use crate::json::string;
 
-/// Value other than NULL.
+/// Value other than NULL, in the spelling of its engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Value<'a> {
     pub kind: ValueKind,
@@ -89,7 +89,7 @@ pub struct Frame {
 /// Codec for the rows of one table. A *field* is a value in the syntax of its row.
 #[derive(Clone, Debug)]
 pub struct RowCodec {
-    syntax: RowSyntax,
+    pub syntax: RowSyntax,
     pub frame: Frame,
     pub names: Vec<String>,
     /// Position of each name, if the rows have names.

@@ -4,9 +4,7 @@ use std::{collections::HashMap, fmt::Debug, ops::Range};
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 
-use super::{
-    Frame, MalformedRow, RowCodec, TableDescription, Value, cell::Cells, decode::RowDecoder,
-};
+use super::{Codec, TableDescription, Value};
 use crate::{
     sql::{Cursor, Definition, FirstToken, Grammar, Name, Token, TokenKind},
     values::Type,
@@ -16,7 +14,7 @@ use crate::{
 pub type RowSyntax = &'static dyn Syntax;
 
 /// Form in which the streams of an engine contain its tables.
-pub trait Syntax: Debug + Sync {
+pub trait Syntax: Codec + Debug + Sync {
     fn features(&self) -> &'static Features;
 
     /// Returns the syntax of a database whose schema begins with these bytes, which can name an encoding.
@@ -31,25 +29,6 @@ pub trait Syntax: Debug + Sync {
     /// Returns the parts of a stream before and after the rows, or `None` if a name is malformed. An engine with partitions
     /// inserts the rows through the table `into`.
     fn head_and_tail(&self, table: &TableDescription, into: &str) -> Option<(String, Vec<u8>)>;
-
-    fn frame(&self, table: &TableDescription) -> Frame;
-
-    /// Adds the position of each field of a line to `fields`. Returns `None` if the line is malformed.
-    fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()>;
-
-    /// See [`RowCodec::verbatim`].
-    fn is_verbatim(&self, line: &[u8]) -> bool;
-
-    /// Returns the value of a field, or `None` for NULL.
-    fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow>;
-
-    fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>);
-
-    /// Returns the decoder with which a table is restored to a plain format.
-    fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder>;
-
-    /// Returns the converter between the fields of these columns and exact JSON, or `None` if the rows are JSON already.
-    fn cells(&self, columns: &[&Column]) -> Option<Box<dyn Cells>>;
 
     /// Returns a lower limit of the size of a table in any plain format, in bytes.
     fn min_plain_size(&self, table: &StreamMeta) -> u64;

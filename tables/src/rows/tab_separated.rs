@@ -7,7 +7,7 @@ use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use super::{MalformedRow, Value, stand_ins};
 
 /// Characters that COPY escapes, each with the letter after the backslash.
-pub const COPY_ESCAPES: [(u8, u8); 7] = [
+const COPY_ESCAPES: [(u8, u8); 7] = [
     (b'\\', b'\\'),
     (b'\n', b'n'),
     (b'\t', b't'),
@@ -50,31 +50,44 @@ fn decode_copy(field: &[u8]) -> Result<Value<'_>, MalformedRow> {
     if memchr::memchr(b'\\', field).is_none() {
         return Ok(std::str::from_utf8(field).map_or_else(|_| Value::binary(field), Value::text));
     }
-    let (mut text, mut rest) = (Vec::with_capacity(field.len()), field);
-    while let Some(at) = memchr::memchr(b'\\', rest) {
-        text.extend_from_slice(&rest[..at]);
-        if let [
-            b'\\',
-            b'x',
-            high @ (b'8'..=b'9' | b'a'..=b'f'),
-            low,
-            after @ ..,
-        ] = &rest[at..]
-        {
-            // The encoding of the database has no character for this byte.
-            let byte = HEX.decode(&[*high, *low]).map_err(|_| MalformedRow)?[0];
-            text.extend(stand_ins::stand_in(byte).encode_utf8(&mut [0; 4]).bytes());
-            rest = after;
-            continue;
-        }
-        let escape = COPY_ESCAPES
-            .iter()
-            .find(|(_, letter)| rest.get(at + 1) == Some(letter));
-        text.push(escape.ok_or(MalformedRow)?.0);
-        rest = &rest[at + 2..];
-    }
-    text.extend_from_slice(rest);
+    let mut text = Vec::with_capacity(field.len());
+    unescape(field, &mut text, |byte, text| {
+        (!byte.is_ascii())
+            .then(|| text.extend(stand_ins::stand_in(byte).encode_utf8(&mut [0; 4]).bytes()))
+    })
+    .ok_or(MalformedRow)?;
     Ok(String::from_utf8(text).map_or_else(|error| Value::binary(error.as_bytes()), Value::text))
+}
+
+/// Replaces the content of `text` by the bytes of a field. `put_byte` gets those for which the encoding of the database has no character.
+#[inline]
+pub fn unescape(
+    mut field: &[u8],
+    text: &mut Vec<u8>,
+    mut put_byte: impl FnMut(u8, &mut Vec<u8>) -> Option<()>,
+) -> Option<()> {
+    text.clear();
+    while let Some(at) = memchr::memchr(b'\\', field) {
+        text.extend_from_slice(&field[..at]);
+        let letter = *field.get(at + 1)?;
+        field = &field[at + 2..];
+        if letter == b'x' {
+            put_byte(HEX.decode(field.split_off(..2)?).ok()?[0], text)?;
+        } else {
+            text.push(escaped(letter)?);
+        }
+    }
+    text.extend_from_slice(field);
+    Some(())
+}
+
+/// Returns the character that a letter after a backslash stands for.
+#[inline]
+pub fn escaped(letter: u8) -> Option<u8> {
+    COPY_ESCAPES
+        .iter()
+        .find(|escape| escape.1 == letter)
+        .map(|escape| escape.0)
 }
 
 #[inline]

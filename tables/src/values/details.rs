@@ -13,6 +13,12 @@ pub struct ColumnDetails {
     pub is_zero_filled: bool,
     /// A value has any number of labels, with commas between them.
     pub is_set: bool,
+    /// Rows have the values as bytes that describe a shape.
+    pub is_shape: bool,
+    /// Number of digits that the engine writes after the point of a decimal or a time.
+    pub fraction_len: usize,
+    /// The engine keeps JSON as the application wrote it.
+    pub keeps_json: bool,
     /// Spaces at the end of a text have no meaning. The engine adds none.
     pub ignores_padding: bool,
     /// `None` if the case of letters counts.

@@ -1,55 +1,43 @@
 //! Decodes rows that are JSON objects.
 
-use std::{collections::HashMap, ops::Range};
-
-use protocol::manifest::StreamMeta;
 use tables::{
     json::{
         object::{offset_in, parse},
         string,
     },
-    rows::decode::{RowDecoder, RowError, Values},
+    rows::{
+        TypedRows,
+        decode::{RowError, Values},
+    },
     values::Value,
 };
 
-/// Decoder for the rows of one table.
-pub(super) struct ObjectRows {
-    /// Positions of the columns by name.
-    columns: HashMap<String, usize>,
-    /// Places of the values in the row, by column. Empty if the object has no such member.
-    values: Vec<Range<usize>>,
-}
-
-impl ObjectRows {
-    pub(super) fn new(table: &StreamMeta) -> Self {
-        let names = table.row_columns().map(|column| column.name.clone());
-        Self {
-            columns: names.zip(0..).collect(),
-            values: Vec::new(),
-        }
+pub(super) fn read_row(
+    table: &mut TypedRows,
+    line: &mut [u8],
+    out: &mut dyn Values,
+) -> Result<(), RowError> {
+    let row = std::str::from_utf8(line).map_err(|_| RowError::NotUtf8)?;
+    let row = row.trim_end();
+    let members = parse(row).map_err(|_| RowError::Malformed)?;
+    if out.object(row) {
+        return Ok(());
     }
-}
-
-impl RowDecoder for ObjectRows {
-    fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError> {
-        let row = std::str::from_utf8(line).map_err(|_| RowError::NotUtf8)?;
-        let row = row.trim_end();
-        let members = parse(row).map_err(|_| RowError::Malformed)?;
-        if out.object(row) {
-            return Ok(());
-        }
-        self.values.clear();
-        self.values.resize(self.columns.len(), 0..0);
-        for (name, value) in &members.0 {
-            let column = self.columns.get(&*name.0).ok_or(RowError::Malformed)?;
-            let start = offset_in(row, value.get());
-            self.values[*column] = start..start + value.get().len();
-        }
-        for range in &self.values {
-            out.value(value(&mut line[range.clone()]).ok_or(RowError::Malformed)?);
-        }
-        Ok(())
+    table.fields.clear();
+    table.fields.resize(table.types.len(), 0..0);
+    for (name, value) in &members.0 {
+        let column = table
+            .codec
+            .positions
+            .get(&*name.0)
+            .ok_or(RowError::Malformed)?;
+        let start = offset_in(row, value.get());
+        table.fields[*column] = start..start + value.get().len();
     }
+    for range in &table.fields {
+        out.value(value(&mut line[range.clone()]).ok_or(RowError::Malformed)?);
+    }
+    Ok(())
 }
 
 /// Returns the value of valid JSON, or NULL for nothing. Decodes a string in place.

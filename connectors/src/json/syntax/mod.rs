@@ -1,17 +1,15 @@
 //! Rows as JSON objects, in which snapshots contain all plain tables. Conditions on them are in the SQL of SQLite.
 
+mod codec;
 mod decoder;
 
 use std::ops::Range;
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
-    json::object,
     rows::{
-        Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
-        SequenceSyntax, Syntax, TableDescription, Value,
-        cell::Cells,
-        decode::{RowDecoder, size_without},
+        Evaluator, Features, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TableDescription,
+        decode::size_without,
     },
     sql::{FirstToken, Grammar, Token, lexer::common_token},
     values::{Type, TypeKind},
@@ -58,49 +56,6 @@ impl Syntax for Objects {
 
     fn head_and_tail(&self, _: &TableDescription, _: &str) -> Option<(String, Vec<u8>)> {
         Some(Default::default())
-    }
-
-    fn frame(&self, _: &TableDescription) -> Frame {
-        Frame {
-            prefix: b"{".to_vec(),
-            separator: b',',
-            suffix: b"}\n",
-            has_names: true,
-        }
-    }
-
-    /// Leaves the fields of missing members empty.
-    fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
-        let row = std::str::from_utf8(line.strip_suffix(b"\n")?).ok()?;
-        fields.resize(codec.names.len(), 0..0);
-        for (name, value) in object::parse(row).ok()?.0 {
-            let start = object::offset_in(row, value.get());
-            fields[*codec.positions.get(&*name.0)?] = start..start + value.get().len();
-        }
-        Some(())
-    }
-
-    fn is_verbatim(&self, _: &[u8]) -> bool {
-        false
-    }
-
-    fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow> {
-        Value::from_json(std::str::from_utf8(field).map_err(|_| MalformedRow)?)
-    }
-
-    fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>) {
-        match value {
-            None => out.extend_from_slice(b"null"),
-            Some(value) => value.write_json(out),
-        }
-    }
-
-    fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
-        Box::new(decoder::ObjectRows::new(table))
-    }
-
-    fn cells(&self, _: &[&Column]) -> Option<Box<dyn Cells>> {
-        None
     }
 
     fn min_plain_size(&self, table: &StreamMeta) -> u64 {

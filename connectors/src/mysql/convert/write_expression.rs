@@ -17,7 +17,10 @@ use super::{
     Values,
     types::{self, DECIMAL_MAX},
 };
-use crate::mysql::literal::{quote, string};
+use crate::mysql::{
+    literal::{quote, string},
+    syntax::SYNTAX,
+};
 
 /// Maximum length of a name in characters.
 pub(super) const NAME_LEN_MAX: usize = 64;
@@ -71,7 +74,7 @@ impl ExpressionDialect for Dialect {
         match value {
             // Without an exponent, it would be a decimal.
             Value::Float(float) if *kind == TypeKind::DOUBLE => return Some(format!("{float:e}")),
-            _ => Values.write(value, kind, &mut field),
+            _ => SYNTAX.write(value, kind, &mut field),
         }
         String::from_utf8(field).ok()
     }

@@ -1,19 +1,18 @@
 //! Converts between the constants of MySQL and JSON.
 
 use data_encoding::HEXLOWER;
-use protocol::manifest::Column;
 use tables::{
     rows::{
-        MalformedRow,
+        Buffers, MalformedRow, Slot,
         cell::{
-            BYTES, Cell, Cells, NOT_PLAIN, PlainValue, Rewriter, Style, Unfit, decode_hex,
-            is_safe_integer, put_string, put_tagged,
+            BYTES, NOT_PLAIN, Origin, Rewriter, Style, Unfit, decode_hex, is_safe_integer,
+            put_string, put_tagged,
         },
     },
-    values::{Decimal, Value, type_numbers},
+    values::{Decimal, Type, Value},
 };
 
-use super::decoder::{DATE_LEN, UTC, is_binary, to_iso};
+use super::decoder::{DATE_LEN, UTC, is_binary, spelling, to_iso};
 use crate::mysql::{
     column::Kind,
     literal::{self, Field},
@@ -24,15 +23,13 @@ const JSON: &str = "$json";
 /// Tag of a constant that no other form gives back, such as the error value of an `ENUM`.
 const SQL: &str = "$sql";
 /// Maximum scale of `DECIMAL`, in MariaDB.
-const SCALE_MAX: u32 = 38;
+const SCALE_MAX: usize = 38;
 const NUMBER: Unfit = Unfit("a number");
 
-pub(super) struct InsertCells {
-    columns: Vec<Format>,
-    text: String,
-    /// Field that a value gives back.
-    reversed: Vec<u8>,
-    rewriter: Rewriter,
+/// Converter for the fields of one column.
+pub(super) struct Cells<'a> {
+    format: Format,
+    buffers: &'a mut Buffers,
 }
 
 /// Spelling of the fields of a column.
@@ -45,144 +42,133 @@ struct Format {
     is_required: bool,
 }
 
-impl InsertCells {
-    pub(super) fn new(columns: &[&Column]) -> Self {
+impl<'a> Cells<'a> {
+    #[inline]
+    pub(super) fn new(slot: Slot<'a>) -> Self {
         Self {
-            columns: columns.iter().map(|column| Format::of(column)).collect(),
-            text: String::new(),
-            reversed: Vec::new(),
-            rewriter: Rewriter::default(),
+            format: Format::of(slot.domain),
+            buffers: slot.buffers,
         }
     }
-}
 
-impl Cells for InsertCells {
-    fn put_json(
-        &mut self,
-        column: usize,
-        field: &[u8],
-        out: &mut Vec<u8>,
-    ) -> Result<(), MalformedRow> {
-        let format = self.columns[column];
+    #[inline]
+    pub(super) fn put_json(&mut self, field: &[u8], out: &mut Vec<u8>) -> Result<(), MalformedRow> {
+        let format = self.format;
         let unescaped;
+        let mut tag = None;
         let cell = match Field::parse(field).ok_or(MalformedRow)? {
-            Field::Null => Cell::Null,
-            Field::Number("-0e0") => Cell::Number("-0.0"),
-            Field::Number(digits) if format.survives_double(field) => Cell::Number(digits),
-            Field::Number(digits) => Cell::Text(digits),
+            Field::Null => Value::Null,
+            Field::Number("-0e0") => Value::Decimal("-0.0"),
+            Field::Number(digits) if format.survives_double(field) => Value::Decimal(digits),
+            Field::Number(digits) => Value::Text(digits),
             Field::Text(text) => {
                 unescaped = literal::unescape(text);
                 match format.kind {
-                    Kind::Json => Cell::Tagged(JSON, &unescaped),
-                    kind => Cell::Text(to_iso(kind, &unescaped, &mut self.text)),
+                    Kind::Json => {
+                        tag = Some(JSON);
+                        Value::Text(&unescaped)
+                    }
+                    kind => Value::Text(to_iso(kind, &unescaped, &mut self.buffers.text)),
                 }
             }
             Field::Hex(digits) => {
-                decode_hex(digits, &mut self.reversed).map_err(|_| MalformedRow)?;
-                "\\x".clone_into(&mut self.text);
-                HEXLOWER.encode_append(&self.reversed, &mut self.text);
+                decode_hex(digits, &mut self.buffers.bytes).map_err(|_| MalformedRow)?;
+                "\\x".clone_into(&mut self.buffers.text);
+                HEXLOWER.encode_append(&self.buffers.bytes, &mut self.buffers.text);
                 match is_binary(format.kind) {
-                    true => Cell::Text(&self.text),
-                    false => Cell::Tagged(BYTES, &self.text[2..]),
+                    true => Value::Text(&self.buffers.text),
+                    false => {
+                        tag = Some(BYTES);
+                        Value::Text(&self.buffers.text[2..])
+                    }
                 }
             }
         };
-        self.reversed.clear();
-        let put = format.put_cell(cell, &mut self.rewriter, &mut self.reversed);
+        self.buffers.bytes.clear();
+        let put = format.put_cell(
+            tag,
+            cell,
+            &mut self.buffers.rewriter,
+            &mut self.buffers.bytes,
+        );
         let mut is_plain = |json: &str| {
             json != "null"
                 && !json.starts_with("{\"$")
-                && self.rewriter.is_stable(json, format.style)
+                && self.buffers.rewriter.is_stable(json, format.style)
         };
-        match cell {
-            _ if put.is_err() || self.reversed != field => {
+        match (tag, cell) {
+            _ if put.is_err() || self.buffers.bytes != field => {
                 put_tagged(SQL, &String::from_utf8_lossy(field), out)
             }
-            Cell::Tagged(JSON, json) if is_plain(json) => out.extend_from_slice(json.as_bytes()),
-            Cell::Tagged(tag, text) => put_tagged(tag, text, out),
-            Cell::Number(digits) => out.extend_from_slice(digits.as_bytes()),
-            Cell::Text(text) => put_string(text, out),
+            (Some(JSON), Value::Text(json)) if is_plain(json) => {
+                out.extend_from_slice(json.as_bytes())
+            }
+            (Some(tag), Value::Text(text)) => put_tagged(tag, text, out),
+            (_, Value::Decimal(digits)) => out.extend_from_slice(digits.as_bytes()),
+            (_, Value::Text(text)) => put_string(text, out),
             _ => out.extend_from_slice(b"null"),
         }
         Ok(())
     }
 
-    fn put_field(&mut self, column: usize, cell: Cell<'_>, out: &mut Vec<u8>) -> Result<(), Unfit> {
-        self.columns[column].put_cell(cell, &mut self.rewriter, out)
+    #[inline]
+    pub(super) fn put_field(
+        &mut self,
+        tag: Option<&str>,
+        cell: Value<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Unfit> {
+        self.format
+            .put_cell(tag, cell, &mut self.buffers.rewriter, out)
     }
 
-    fn put_plain(
+    #[inline]
+    pub(super) fn put_plain(
         &mut self,
-        column: usize,
-        value: PlainValue<'_>,
+        origin: Origin<'_>,
+        value: Value<'_>,
         out: &mut Vec<u8>,
     ) -> Result<bool, Unfit> {
-        let format = self.columns[column];
+        let format = self.format;
         let is_json = format.kind == Kind::Json;
-        match value {
-            PlainValue::Json(Cell::Null, _) if !(is_json && format.is_required) => {
+        match (origin, value) {
+            (Origin::Json(_), Value::Null) if !(is_json && format.is_required) => {
                 out.extend_from_slice(b"NULL");
                 return Ok(is_json);
             }
-            PlainValue::Json(_, json) if is_json => literal::put_text(json, out),
-            PlainValue::Csv(None) | PlainValue::Exact(Value::Null) => {
-                out.extend_from_slice(b"NULL")
+            (Origin::Json(json), _) if is_json => literal::put_text(json, out),
+            (_, Value::Null | Value::Boolean(_)) => self.put_field(None, value, out)?,
+            (_, Value::MalformedText(bytes) | Value::Binary(bytes)) => {
+                literal::put_binary(bytes, out)
             }
-            PlainValue::Exact(Value::MalformedText(bytes))
-            | PlainValue::Exact(Value::Binary(bytes)) => literal::put_binary(bytes, out),
-            PlainValue::Json(Cell::Boolean(truth), _)
-            | PlainValue::Exact(Value::Boolean(truth)) => {
-                format.put_cell(Cell::Boolean(truth), &mut self.rewriter, out)?;
-            }
-            PlainValue::Json(Cell::Number("0"), _) | PlainValue::Exact(Value::Decimal("0"))
-                if format.kind == Kind::Enum =>
-            {
-                out.push(b'0');
-            }
+            (_, Value::Decimal("0")) if format.kind == Kind::Enum => out.push(b'0'),
             // No JSON begins with a backslash.
-            PlainValue::Csv(Some(text)) | PlainValue::Exact(Value::Text(text))
-                if is_json && text.starts_with("\\x") =>
-            {
-                put_hex(text.strip_prefix("\\x"), out)?;
+            (_, Value::Text(text)) if is_json && text.starts_with("\\x") => {
+                put_hex(text.strip_prefix("\\x"), out)?
             }
-            PlainValue::Csv(Some(text))
-            | PlainValue::Json(Cell::Text(text), _)
-            | PlainValue::Json(_, text)
-            | PlainValue::Exact(Value::Text(text) | Value::Decimal(text) | Value::Json(text)) => {
+            (_, Value::Text(text) | Value::Decimal(text) | Value::Json(text)) => {
                 format.put_text(text, out)?
             }
-            PlainValue::Exact(_) => return Err(NOT_PLAIN),
+            _ => return Err(NOT_PLAIN),
         }
         Ok(false)
     }
 }
 
 impl Format {
-    fn of(column: &Column) -> Self {
-        let (kind, [first, second]) = (
-            Kind::of(&column.native_type),
-            type_numbers::<u32>(&column.native_type),
-        );
-        let scale = match kind {
-            Kind::Decimal => second,
-            Kind::DateTime | Kind::Timestamp | Kind::Time => first,
-            _ => None,
-        };
+    #[inline]
+    fn of(domain: &Type) -> Self {
+        let details = domain.details.as_deref();
         Self {
-            kind,
-            scale: scale.unwrap_or(0).min(SCALE_MAX) as usize,
-            // MariaDB keeps the text of the application, and MySQL writes its own.
-            style: match column.collation {
-                Some(_) => Style::Compact,
-                None => Style::Spaced,
+            kind: spelling(domain),
+            scale: details.map_or(0, |details| details.fraction_len.min(SCALE_MAX)),
+            style: if details.is_some_and(|details| details.keeps_json) {
+                Style::Compact
+            } else {
+                Style::Spaced
             },
-            is_required: column.required,
+            is_required: domain.is_required,
         }
-    }
-
-    fn is_number(self) -> bool {
-        use Kind::{Bit, Decimal, Double, Float, Integer, Year};
-        matches!(self.kind, Integer | Decimal | Float | Double | Bit | Year)
     }
 
     fn survives_double(self, digits: &[u8]) -> bool {
@@ -195,34 +181,35 @@ impl Format {
 
     fn put_cell(
         self,
-        cell: Cell<'_>,
+        tag: Option<&str>,
+        cell: Value<'_>,
         rewriter: &mut Rewriter,
         out: &mut Vec<u8>,
     ) -> Result<(), Unfit> {
         match (self.kind, cell) {
-            (_, Cell::Null) => out.extend_from_slice(b"NULL"),
-            (_, Cell::Tagged(BYTES, digits)) => put_hex(Some(digits), out)?,
-            (_, Cell::Tagged(SQL, field)) => {
+            (_, Value::Null) => out.extend_from_slice(b"NULL"),
+            (_, Value::Text(digits)) if tag == Some(BYTES) => put_hex(Some(digits), out)?,
+            (_, Value::Text(field)) if tag == Some(SQL) => {
                 let constant = Field::parse(field.as_bytes()).filter(|_| !field.contains('\n'));
                 constant.ok_or(Unfit("one constant"))?;
                 out.extend_from_slice(field.as_bytes());
             }
-            (Kind::Json, Cell::Tagged(JSON, json)) => literal::put_text(json, out),
-            (Kind::Json, Cell::Boolean(truth)) => literal::put_text(&truth.to_string(), out),
-            (Kind::Json, Cell::Number(json) | Cell::Nested(json)) => {
+            (Kind::Json, Value::Text(json)) if tag == Some(JSON) => literal::put_text(json, out),
+            (Kind::Json, Value::Boolean(truth)) => literal::put_text(&truth.to_string(), out),
+            (Kind::Json, Value::Decimal(json) | Value::Json(json)) => {
                 let rewritten = rewriter.rewrite(json, self.style);
                 literal::put_bytes(rewritten.map_err(|_| Unfit("valid JSON"))?, out);
             }
-            (Kind::Json, Cell::Text(text)) => {
+            (Kind::Json, Value::Text(text)) if tag.is_none() => {
                 let mut json = Vec::new();
                 put_string(text, &mut json);
                 literal::put_bytes(&json, out);
             }
             (Kind::Json, _) => return Err(Unfit("JSON, or its text with the tag `$json`")),
-            (_, Cell::Text(text)) => self.put_text(text, out)?,
-            _ if !self.is_number() => return Err(Unfit("a string")),
-            (_, Cell::Number(digits)) => self.put_number(digits, out)?,
-            (Kind::Integer | Kind::Bit, Cell::Boolean(truth)) => out.push(b'0' + u8::from(truth)),
+            (_, Value::Text(text)) if tag.is_none() => self.put_text(text, out)?,
+            _ if !self.kind.is_number() => return Err(Unfit("a string")),
+            (_, Value::Decimal(digits)) => self.put_number(digits, out)?,
+            (Kind::Integer, Value::Boolean(truth)) => out.push(b'0' + u8::from(truth)),
             _ => return Err(NUMBER),
         }
         Ok(())
@@ -231,7 +218,7 @@ impl Format {
     /// Appends a value from the text that CSV has for it.
     fn put_text(self, text: &str, out: &mut Vec<u8>) -> Result<(), Unfit> {
         match self.kind {
-            _ if self.is_number() => self.put_number(text, out)?,
+            _ if self.kind.is_number() => self.put_number(text, out)?,
             Kind::Binary | Kind::Spatial => put_hex(text.strip_prefix("\\x"), out)?,
             Kind::DateTime | Kind::Timestamp | Kind::Time => self.put_time(text, out),
             _ => literal::put_text(text, out),

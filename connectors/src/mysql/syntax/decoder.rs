@@ -1,76 +1,76 @@
 //! Decodes the rows of MySQL and MariaDB for plain formats.
 
-use std::ops::Range;
-
-use protocol::manifest::StreamMeta;
 use tables::{
     rows::{
+        TypedRows,
         cell::decode_hex,
-        decode::{RowDecoder, RowError, Values},
+        decode::{RowError, Values},
     },
-    values::{Decimal, Value, is_json},
+    values::{Decimal, Type, TypeKind, Value, is_json},
 };
 
 use crate::mysql::{
     column::Kind,
     literal::{self, Field},
-    table,
 };
 
 pub(super) const DATE_LEN: usize = "2000-01-01".len();
 pub(super) const UTC: &str = "+00:00";
 
-/// Decoder for the rows of one table.
-pub(super) struct InsertRows {
-    prefix: String,
-    columns: Vec<Kind>,
-    fields: Vec<Range<usize>>,
-    bytes: Vec<u8>,
-    time: String,
-}
-
-impl InsertRows {
-    pub(super) fn new(meta: &StreamMeta) -> Self {
-        let kinds = meta.row_columns().map(|c| Kind::of(&c.native_type));
-        Self {
-            prefix: table::prefix(&meta.name, &meta.columns),
-            columns: kinds.collect(),
-            fields: Vec::new(),
-            bytes: Vec::new(),
-            time: String::new(),
-        }
-    }
-}
-
-impl RowDecoder for InsertRows {
-    fn tail(&self) -> &[u8] {
-        table::TAIL.as_bytes()
-    }
-
-    fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError> {
-        self.fields.clear();
-        literal::split(self.prefix.as_bytes(), line, &mut self.fields)
-            .filter(|()| self.fields.len() == self.columns.len())
-            .ok_or(RowError::Malformed)?;
-        for (&kind, field) in self.columns.iter().zip(&self.fields) {
-            match Field::parse(&line[field.clone()]).ok_or(RowError::Malformed)? {
-                Field::Null => out.value(Value::Null),
-                Field::Number(digits) => out.value(number(digits)),
-                Field::Text(text) => match &*literal::unescape(text) {
-                    json if kind == Kind::Json && is_json(json) => out.value(Value::Json(json)),
-                    text if is_binary(kind) => out.value(Value::Binary(text.as_bytes())),
-                    text => out.value(Value::Text(to_iso(kind, text, &mut self.time))),
-                },
-                Field::Hex(digits) => {
-                    decode_hex(digits, &mut self.bytes).map_err(|_| RowError::Malformed)?;
-                    match is_binary(kind) {
-                        true => out.value(Value::Binary(&self.bytes)),
-                        false => out.malformed_text(&self.bytes),
-                    }
+pub(super) fn read_row(
+    table: &mut TypedRows,
+    line: &mut [u8],
+    out: &mut dyn Values,
+) -> Result<(), RowError> {
+    table
+        .codec
+        .split(line, &mut table.fields)
+        .map_err(|_| RowError::Malformed)?;
+    for (domain, field) in table.types.iter().zip(&table.fields) {
+        let kind = spelling(domain);
+        match Field::parse(&line[field.clone()]).ok_or(RowError::Malformed)? {
+            Field::Null => out.value(Value::Null),
+            Field::Number(digits) => out.value(number(digits)),
+            Field::Text(text) => match &*literal::unescape(text) {
+                json if kind == Kind::Json && is_json(json) => out.value(Value::Json(json)),
+                text if is_binary(kind) => out.value(Value::Binary(text.as_bytes())),
+                text => out.value(Value::Text(to_iso(kind, text, &mut table.buffers.text))),
+            },
+            Field::Hex(digits) => {
+                decode_hex(digits, &mut table.buffers.bytes).map_err(|_| RowError::Malformed)?;
+                match is_binary(kind) {
+                    true => out.value(Value::Binary(&table.buffers.bytes)),
+                    false => out.malformed_text(&table.buffers.bytes),
                 }
             }
         }
-        Ok(())
+    }
+    Ok(())
+}
+
+/// Returns a kind whose fields are written like those of a type.
+#[inline]
+pub(super) fn spelling(domain: &Type) -> Kind {
+    match domain.kind {
+        TypeKind::Boolean | TypeKind::Integer { .. } => Kind::Integer,
+        TypeKind::Decimal { .. } => Kind::Decimal,
+        TypeKind::Float { bytes: 4 } => Kind::Float,
+        TypeKind::Float { .. } => Kind::Double,
+        TypeKind::Time => Kind::Time,
+        TypeKind::Timestamp => Kind::DateTime,
+        TypeKind::TimestampTz => Kind::Timestamp,
+        TypeKind::Enum { .. } => Kind::Enum,
+        TypeKind::Json => Kind::Json,
+        TypeKind::Binary => Kind::Binary,
+        TypeKind::Other
+            if domain
+                .details
+                .as_ref()
+                .is_some_and(|details| details.is_shape) =>
+        {
+            Kind::Spatial
+        }
+        _ => Kind::Text,
     }
 }
 

@@ -1,30 +1,26 @@
 //! Rows as statements, and the SQL of MySQL and MariaDB.
 
 mod cells;
+mod codec;
 mod condition;
 mod decoder;
 mod sequences;
 mod types;
+mod values;
 
 use std::ops::Range;
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
-        SequenceSyntax, Syntax, TableDescription, Value, ValueKind,
-        cell::Cells,
-        decode::{RowDecoder, size_without},
+        Evaluator, Features, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TableDescription,
+        decode::size_without,
     },
     sql::{FirstToken, Token},
     values::Type,
 };
 
-use super::{
-    definition::GRAMMAR,
-    literal::{self, Field},
-    script, table,
-};
+use super::{definition::GRAMMAR, literal, script, table};
 use crate::evaluator::InMemory;
 
 pub(crate) const SYNTAX: RowSyntax = &Inserts;
@@ -72,60 +68,6 @@ impl Syntax for Inserts {
 
     fn head_and_tail(&self, _: &TableDescription, _: &str) -> Option<(String, Vec<u8>)> {
         Some((table::HEAD.into(), table::TAIL.into()))
-    }
-
-    fn frame(&self, table: &TableDescription) -> Frame {
-        Frame {
-            prefix: table::prefix(&table.name, &table.columns).into_bytes(),
-            separator: b',',
-            suffix: literal::SUFFIX,
-            has_names: false,
-        }
-    }
-
-    fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
-        literal::split(&codec.frame.prefix, line, fields)
-    }
-
-    fn is_verbatim(&self, _: &[u8]) -> bool {
-        false
-    }
-
-    fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow> {
-        Ok(match Field::parse(field).ok_or(MalformedRow)? {
-            Field::Null => None,
-            Field::Number(digits) => Some(Value::new(ValueKind::Number, digits)),
-            Field::Text(text) => Some(Value::text(literal::unescape(text))),
-            Field::Hex(digits) => Some(Value::binary(&literal::unhex(digits).ok_or(MalformedRow)?)),
-        })
-    }
-
-    fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>) {
-        let Some(Value { kind, text }) = value else {
-            return out.extend_from_slice(b"NULL");
-        };
-        if *kind == ValueKind::Number
-            && matches!(Field::parse(text.as_bytes()), Some(Field::Number(_)))
-        {
-            out.extend_from_slice(text.as_bytes());
-        } else if *kind == ValueKind::Binary
-            && let Some(bytes) = text
-                .as_bytes()
-                .strip_prefix(b"\\x")
-                .and_then(literal::unhex)
-        {
-            literal::put_binary(&bytes, out);
-        } else {
-            literal::put_text(text, out);
-        }
-    }
-
-    fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
-        Box::new(decoder::InsertRows::new(table))
-    }
-
-    fn cells(&self, columns: &[&Column]) -> Option<Box<dyn Cells>> {
-        Some(Box::new(cells::InsertCells::new(columns)))
     }
 
     fn min_plain_size(&self, meta: &StreamMeta) -> u64 {

@@ -105,6 +105,14 @@ fn column_details(column: &Column) -> ColumnDetails {
         },
         is_zero_filled: name(sql) == "binary",
         is_set: kind == Kind::Set,
+        is_shape: kind == Kind::Spatial,
+        fraction_len: match kind {
+            Kind::Decimal => number(sql, 1),
+            Kind::DateTime | Kind::Timestamp | Kind::Time => number(sql, 0),
+            _ => 0,
+        },
+        // Only in MariaDB does JSON have a collation.
+        keeps_json: column.collation.is_some(),
         ignores_padding: collation
             .is_some_and(|name| !name.contains("_0900_") && !name.contains("_nopad_")),
         folding: collation.and_then(folding),

@@ -1,7 +1,7 @@
 //! Gives the cells of a plain file the forms that were recorded for them.
 
 use tables::{
-    rows::cell::{PlainValue, decode_hex},
+    rows::cell::{Origin, decode_hex},
     values::Value,
 };
 
@@ -58,12 +58,23 @@ impl Replay {
         matches!(self.columns.get(column), Some(Some(column)) if column.is_doubtful)
     }
 
-    /// Returns the value of the next cell of a column, or `None` if there is no note on it.
-    pub(crate) fn value<'a>(
+    /// Returns the exact value of the next cell of a column if there is a note on it, and otherwise the cell.
+    #[inline]
+    pub(crate) fn apply<'a>(
         &'a mut self,
         column: usize,
+        origin: Origin<'a>,
         cell: Value<'a>,
-    ) -> Option<PlainValue<'a>> {
+    ) -> (Origin<'a>, Value<'a>) {
+        let noted = match (origin, cell) {
+            (_, Value::MalformedText(_)) => None,
+            (Origin::Exact, _) | (_, Value::Null | Value::Text(_)) => self.value(column, cell),
+            _ => None,
+        };
+        noted.map_or((origin, cell), |value| (Origin::Exact, value))
+    }
+
+    fn value<'a>(&'a mut self, column: usize, cell: Value<'a>) -> Option<Value<'a>> {
         let column = self.columns.get_mut(column)?.as_mut();
         let column = column.filter(|column| column.cells.covers(cell))?;
         while column.runs.pop_if(|(count, _)| *count == 0).is_some() {}
@@ -77,7 +88,7 @@ impl Replay {
             (Form::Text, Value::Null) => Value::Json("null"),
             (Form::Text, Value::Json(text)) => Value::Text(text),
             (Form::Malformed, Value::Binary(bytes)) => {
-                return Some(PlainValue::Exact(Value::MalformedText(bytes)));
+                return Some(Value::MalformedText(bytes));
             }
             (Form::Usual, Value::Text(_)) if column.cells == Ambiguity::Documents => return None,
             (Form::Usual, Value::Text(json)) if column.cells == Ambiguity::Json => {
@@ -85,11 +96,11 @@ impl Replay {
             }
             (form @ (Form::Usual | Form::Malformed), Value::Text(text) | Value::Json(text)) => {
                 let Some(digits) = hex_digits(text) else {
-                    return Some(PlainValue::Exact(Value::Decimal(text)));
+                    return Some(Value::Decimal(text));
                 };
                 decode_hex(digits.as_bytes(), &mut self.bytes).ok()?;
                 if form == Form::Malformed {
-                    return Some(PlainValue::Exact(Value::MalformedText(&self.bytes)));
+                    return Some(Value::MalformedText(&self.bytes));
                 }
                 Value::Binary(&self.bytes)
             }
@@ -103,6 +114,6 @@ impl Replay {
             }
             _ => cell,
         };
-        Some(PlainValue::Exact(value))
+        Some(value)
     }
 }

@@ -5,7 +5,6 @@ use std::collections::{HashMap, HashSet};
 use protocol::manifest::Column;
 use tables::{
     convert::{
-        Converter,
         draft::{Constraint, DraftColumn, Rule},
         neutral::{PatternSyntax, SourceDialect},
         statement::DraftElement,
@@ -15,7 +14,6 @@ use tables::{
     values::TypeKind,
 };
 
-use super::Values;
 use crate::postgres::{syntax::SYNTAX, types};
 
 /// Maximum number of domains that are based on each other. A hostile schema can have a cycle.
@@ -108,7 +106,7 @@ impl SourceDialect for Dialect {
         };
         let (mut field, mut buffer) = (Vec::new(), Vec::new());
         SYNTAX.encode(Some(&rows::Value::text(text)), &mut field);
-        let value = Values.read(SYNTAX, &field, &self.kind(type_sql), &mut buffer);
+        let value = SYNTAX.read(&field, &self.kind(type_sql), &mut buffer);
         Constant::new(value.ok()?).map(Expression::Constant)
     }
 

@@ -34,7 +34,7 @@ impl ExpressionDialect for Dialect {
             return None;
         }
         let mut field = Vec::new();
-        Values.write(value, kind, &mut field);
+        SYNTAX.write(value, kind, &mut field);
         let text = SYNTAX.decode(&field).ok()??.text;
         Some(match value {
             Value::Boolean(truth) => truth.to_string(),

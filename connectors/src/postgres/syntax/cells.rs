@@ -1,38 +1,38 @@
 //! Converts between the fields of COPY and JSON.
 
 use data_encoding::HEXLOWER;
-use protocol::manifest::Column;
 use tables::{
     rows::{
-        MalformedRow,
+        Buffers, MalformedRow, Slot,
         cell::{
-            BYTES, Cell, Cells, NOT_PLAIN, PlainValue, Rewriter, Style, Unfit, decode_hex,
-            is_safe_integer, needs_escapes, put_quoted, put_string, put_tagged, put_tagged_hex,
+            BYTES, NOT_PLAIN, Origin, Style, Unfit, decode_hex, is_safe_integer, needs_escapes,
+            put_quoted, put_string, put_tagged, put_tagged_hex,
         },
-        tab_separated::{COPY_ESCAPES, encode_copy},
+        tab_separated::{encode_copy, escaped, unescape},
     },
-    values::{Decimal, Value},
+    values::{Decimal, Type, TypeKind, Value},
 };
 
 /// Tag of a value of JSON as text.
 const JSON: &str = "$json";
 /// Tag of a field with its escapes, for bytes to which the encoding of the database gives no character.
 const COPY: &str = "$copy";
+const NOT_JSON: Unfit = Unfit("JSON, or its text with the tag `$json`");
 const NULL: &[u8] = b"\\N";
 /// Position of the space in a timestamp with a year of four digits.
 const DATE_LEN: usize = 10;
 /// Maximum scale of `numeric`.
 const SCALE_MAX: usize = 1000;
 
-pub(super) struct CopyCells {
-    /// Kind of each column, and true if it refuses NULL.
-    columns: Vec<(Kind, bool)>,
-    buffer: Vec<u8>,
-    rewriter: Rewriter,
+/// Converter for the fields of one column.
+pub(super) struct Cells<'a> {
+    kind: Kind,
+    is_required: bool,
+    buffers: &'a mut Buffers,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+pub(super) enum Kind {
     Integer,
     Numeric {
         scale: usize,
@@ -48,20 +48,22 @@ enum Kind {
 }
 
 impl Kind {
-    fn of(native_type: &str) -> Self {
-        let scale = || native_type.split([',', ')']).nth(1)?.parse().ok();
-        match native_type.split(['(', ' ']).next().unwrap_or_default() {
-            _ if native_type.ends_with(']') => Self::Other,
-            "smallint" | "integer" | "bigint" | "oid" => Self::Integer,
-            "numeric" => Self::Numeric {
-                scale: scale().unwrap_or(0).min(SCALE_MAX),
+    #[inline]
+    pub(super) fn of(domain: &Type) -> Self {
+        match domain.kind {
+            TypeKind::Integer { .. } => Self::Integer,
+            TypeKind::Other if domain.sql == "oid" => Self::Integer,
+            TypeKind::Decimal { .. } => Self::Numeric {
+                scale: usize::try_from(domain.scale.unwrap_or(0))
+                    .unwrap_or(0)
+                    .min(SCALE_MAX),
             },
-            "real" => Self::Float { digits: 6 },
-            "double" => Self::Float { digits: 15 },
-            "boolean" => Self::Boolean,
-            "json" => Self::Json(Style::Compact),
-            "jsonb" => Self::Json(Style::Spaced),
-            "timestamp" => Self::Timestamp,
+            TypeKind::Float { bytes: 4 } => Self::Float { digits: 6 },
+            TypeKind::Float { .. } => Self::Float { digits: 15 },
+            TypeKind::Boolean => Self::Boolean,
+            TypeKind::Json if domain.sql == "json" => Self::Json(Style::Compact),
+            TypeKind::Json => Self::Json(Style::Spaced),
+            TypeKind::Timestamp | TypeKind::TimestampTz => Self::Timestamp,
             _ => Self::Other,
         }
     }
@@ -78,13 +80,13 @@ impl Kind {
     }
 }
 
-impl CopyCells {
-    pub(super) fn new(columns: &[&Column]) -> Self {
-        let kind = |column: &&Column| (Kind::of(&column.native_type), column.required);
+impl<'a> Cells<'a> {
+    #[inline]
+    pub(super) fn new(slot: Slot<'a>) -> Self {
         Self {
-            columns: columns.iter().map(kind).collect(),
-            buffer: Vec::new(),
-            rewriter: Rewriter::default(),
+            kind: Kind::of(slot.domain),
+            is_required: slot.domain.is_required,
+            buffers: slot.buffers,
         }
     }
 
@@ -93,11 +95,11 @@ impl CopyCells {
         let Some(number) = Decimal::parse(field) else {
             return false;
         };
-        self.buffer.clear();
-        kind.put_number(&number, &mut self.buffer);
+        self.buffers.bytes.clear();
+        kind.put_number(&number, &mut self.buffers.bytes);
         // In this range, the server writes the shortest digits of a double, as other programs do.
         let is_shortest = matches!(kind, Kind::Float { .. }) && number.exponent() < 15;
-        self.buffer == field && (is_shortest || number.fits_double())
+        self.buffers.bytes == field && (is_shortest || number.fits_double())
     }
 
     fn put_escaped(
@@ -106,14 +108,14 @@ impl CopyCells {
         field: &[u8],
         out: &mut Vec<u8>,
     ) -> Result<(), MalformedRow> {
-        if unescape(field, &mut self.buffer).is_none() {
+        if unescape(field, &mut self.buffers.bytes, |_, _| None).is_none() {
             return put_tagged_field(field, out);
         }
-        match (std::str::from_utf8(&self.buffer), kind) {
-            (Err(_), _) => put_tagged_hex(BYTES, &self.buffer, out),
+        match (std::str::from_utf8(&self.buffers.bytes), kind) {
+            (Err(_), _) => put_tagged_hex(BYTES, &self.buffers.bytes, out),
             (Ok(json), Kind::Json(style)) => {
                 let is_plain = json != "null" && !json.starts_with("{\"$");
-                match is_plain && self.rewriter.is_stable(json, style) {
+                match is_plain && self.buffers.rewriter.is_stable(json, style) {
                     true => out.extend_from_slice(json.as_bytes()),
                     false => put_tagged(JSON, json, out),
                 }
@@ -123,34 +125,32 @@ impl CopyCells {
         Ok(())
     }
 
-    fn put_nested(&mut self, cell: Cell<'_>, style: Style, out: &mut Vec<u8>) -> Result<(), Unfit> {
+    fn put_nested(
+        &mut self,
+        cell: Value<'_>,
+        style: Style,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Unfit> {
         match cell {
-            Cell::Text(text) => {
-                self.buffer.clear();
-                put_string(text, &mut self.buffer);
-                encode_copy(&self.buffer, out);
+            Value::Text(text) => {
+                self.buffers.bytes.clear();
+                put_string(text, &mut self.buffers.bytes);
+                encode_copy(&self.buffers.bytes, out);
             }
-            Cell::Boolean(true) => out.extend_from_slice(b"true"),
-            Cell::Boolean(false) => out.extend_from_slice(b"false"),
-            Cell::Number(json) | Cell::Nested(json) => {
-                let rewritten = self.rewriter.rewrite(json, style);
+            Value::Boolean(true) => out.extend_from_slice(b"true"),
+            Value::Boolean(false) => out.extend_from_slice(b"false"),
+            Value::Decimal(json) | Value::Json(json) => {
+                let rewritten = self.buffers.rewriter.rewrite(json, style);
                 encode_copy(rewritten.map_err(|_| Unfit("valid JSON"))?, out);
             }
-            Cell::Tagged(JSON, json) => encode_copy(json.as_bytes(), out),
-            _ => return Err(Unfit("JSON, or its text with the tag `$json`")),
+            _ => return Err(NOT_JSON),
         }
         Ok(())
     }
-}
 
-impl Cells for CopyCells {
-    fn put_json(
-        &mut self,
-        column: usize,
-        field: &[u8],
-        out: &mut Vec<u8>,
-    ) -> Result<(), MalformedRow> {
-        let kind = self.columns[column].0;
+    #[inline]
+    pub(super) fn put_json(&mut self, field: &[u8], out: &mut Vec<u8>) -> Result<(), MalformedRow> {
+        let kind = self.kind;
         match kind {
             _ if field == NULL => out.extend_from_slice(b"null"),
             Kind::Integer if is_safe_integer(field) => out.extend_from_slice(field),
@@ -181,26 +181,36 @@ impl Cells for CopyCells {
         Ok(())
     }
 
-    fn put_field(&mut self, column: usize, cell: Cell<'_>, out: &mut Vec<u8>) -> Result<(), Unfit> {
-        match (self.columns[column].0, cell) {
-            (_, Cell::Null) => out.extend_from_slice(NULL),
-            (_, Cell::Tagged(COPY, field)) if is_field(field.as_bytes()) => {
+    #[inline]
+    pub(super) fn put_field(
+        &mut self,
+        tag: Option<&str>,
+        cell: Value<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Unfit> {
+        match (self.kind, cell) {
+            (_, Value::Null) => out.extend_from_slice(NULL),
+            (_, Value::Text(field)) if tag == Some(COPY) && is_field(field.as_bytes()) => {
                 out.extend_from_slice(field.as_bytes());
             }
-            (_, Cell::Tagged(BYTES, digits)) => {
-                decode_hex(digits.as_bytes(), &mut self.buffer)?;
-                encode_copy(&self.buffer, out);
+            (_, Value::Text(digits)) if tag == Some(BYTES) => {
+                decode_hex(digits.as_bytes(), &mut self.buffers.bytes)?;
+                encode_copy(&self.buffers.bytes, out);
             }
+            (Kind::Json(_), Value::Text(json)) if tag == Some(JSON) => {
+                encode_copy(json.as_bytes(), out)
+            }
+            (Kind::Json(_), _) if tag.is_some() => return Err(NOT_JSON),
             (Kind::Json(style), _) => return self.put_nested(cell, style, out),
-            (Kind::Timestamp, Cell::Text(text)) => put_timestamp(text, out),
-            (_, Cell::Text(text)) => encode_copy(text.as_bytes(), out),
-            (Kind::Boolean, Cell::Boolean(value)) => out.push(if value { b't' } else { b'f' }),
+            (Kind::Timestamp, Value::Text(text)) if tag.is_none() => put_timestamp(text, out),
+            (_, Value::Text(text)) if tag.is_none() => encode_copy(text.as_bytes(), out),
+            (Kind::Boolean, Value::Boolean(value)) => out.push(if value { b't' } else { b'f' }),
             (Kind::Boolean, _) => return Err(Unfit("true or false")),
             (Kind::Timestamp | Kind::Other, _) => return Err(Unfit("a string")),
-            (Kind::Integer, Cell::Number(text)) if is_safe_integer(text.as_bytes()) => {
+            (Kind::Integer, Value::Decimal(text)) if is_safe_integer(text.as_bytes()) => {
                 out.extend_from_slice(text.as_bytes());
             }
-            (kind, Cell::Number(text)) => {
+            (kind, Value::Decimal(text)) => {
                 let number = Decimal::parse(text.as_bytes()).ok_or(Unfit("a number"))?;
                 kind.put_number(&number, out);
             }
@@ -209,55 +219,46 @@ impl Cells for CopyCells {
         Ok(())
     }
 
-    fn put_plain(
+    #[inline]
+    pub(super) fn put_plain(
         &mut self,
-        column: usize,
-        value: PlainValue<'_>,
+        origin: Origin<'_>,
+        value: Value<'_>,
         out: &mut Vec<u8>,
     ) -> Result<bool, Unfit> {
-        let (kind, is_required) = self.columns[column];
-        let text = match (kind, value) {
-            (Kind::Json(_), PlainValue::Json(Cell::Null, _)) if !is_required => {
+        let kind = self.kind;
+        let text = match (kind, origin, value) {
+            (Kind::Json(_), Origin::Json(_), Value::Null) if !self.is_required => {
                 out.extend_from_slice(NULL);
                 return Ok(true);
             }
-            (Kind::Json(_), PlainValue::Json(_, json)) => json,
-            (
-                _,
-                PlainValue::Csv(None)
-                | PlainValue::Json(Cell::Null, _)
-                | PlainValue::Exact(Value::Null),
-            ) => {
+            (Kind::Json(_), Origin::Json(json), _) => json,
+            (.., Value::Null) => {
                 out.extend_from_slice(NULL);
                 return Ok(false);
             }
-            (_, PlainValue::Csv(Some(text)) | PlainValue::Json(Cell::Text(text), _)) => text,
-            (_, PlainValue::Json(_, json)) => json,
-            (Kind::Float { .. }, PlainValue::Exact(Value::Decimal(text))) => {
+            (Kind::Float { .. }, Origin::Exact, Value::Decimal(text)) => {
                 match Decimal::parse(text.as_bytes()) {
                     Some(number) => kind.put_number(&number, out),
                     None => encode_copy(text.as_bytes(), out),
                 }
                 return Ok(false);
             }
-            (
-                _,
-                PlainValue::Exact(Value::Text(text) | Value::Decimal(text) | Value::Json(text)),
-            ) => text,
-            (_, PlainValue::Exact(Value::Boolean(value))) => {
+            (.., Value::Text(text) | Value::Decimal(text) | Value::Json(text)) => text,
+            (.., Value::Boolean(value)) => {
                 if value {
                     "true"
                 } else {
                     "false"
                 }
             }
-            (_, PlainValue::Exact(Value::Binary(bytes))) => {
+            (.., Value::Binary(bytes)) => {
                 out.extend_from_slice(b"\\\\x");
                 out.extend_from_slice(HEXLOWER.encode(bytes).as_bytes());
                 return Ok(false);
             }
-            (_, PlainValue::Exact(Value::MalformedText(_))) => return Err(Unfit("valid text")),
-            (_, PlainValue::Exact(_)) => return Err(NOT_PLAIN),
+            (.., Value::MalformedText(_)) => return Err(Unfit("valid text")),
+            _ => return Err(NOT_PLAIN),
         };
         match (kind, text) {
             (Kind::Boolean, "true") => out.push(b't'),
@@ -296,24 +297,9 @@ fn put_timestamp(text: &str, out: &mut Vec<u8>) {
     }
 }
 
-/// Replaces the content of `text` by the bytes of a field. Returns `None` if it has other escapes than those of characters.
-fn unescape(mut field: &[u8], text: &mut Vec<u8>) -> Option<()> {
-    text.clear();
-    while let Some(at) = memchr::memchr(b'\\', field) {
-        let letter = field.get(at + 1)?;
-        let (byte, _) = COPY_ESCAPES.iter().find(|(_, known)| known == letter)?;
-        text.extend_from_slice(&field[..at]);
-        text.push(*byte);
-        field = &field[at + 2..];
-    }
-    text.extend_from_slice(field);
-    Some(())
-}
-
 /// Returns true if text is one field, with only the escapes that an export writes.
 fn is_field(field: &[u8]) -> bool {
-    let is_escape =
-        |letter: &u8| *letter == b'x' || COPY_ESCAPES.iter().any(|(_, known)| known == letter);
+    let is_escape = |letter: &u8| *letter == b'x' || escaped(*letter).is_some();
     let mut bytes = field.iter();
     while let Some(byte) = bytes.next() {
         match byte {

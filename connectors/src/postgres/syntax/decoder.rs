@@ -1,82 +1,39 @@
 //! Decodes rows in the text format of PostgreSQL's COPY.
 
-use protocol::manifest::StreamMeta;
 use serde::de::IgnoredAny;
 use tables::{
-    rows::decode::{RowDecoder, RowError, Values},
-    values::Value,
+    rows::{
+        TypedRows,
+        decode::{RowError, Values},
+        tab_separated::escaped,
+    },
+    values::{Decimal, Value},
 };
 
-use crate::postgres::name::COPY_TAIL;
+use super::cells::Kind;
 
-/// Decoder for the rows of one table.
-pub(super) struct CopyRows {
-    columns: Vec<ColumnKind>,
-}
-
-/// Kind of a column, as far as formats distinguish its values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ColumnKind {
-    Number,
-    Boolean,
-    Json,
-    Timestamp,
-    Other,
-}
-
-impl ColumnKind {
-    /// Returns the kind of a type such as `numeric(10,2)` or `timestamp(3) with time zone`.
-    fn of(native_type: &str) -> Self {
-        if native_type.ends_with(']') {
-            return Self::Other;
-        }
-        match native_type.split(['(', ' ']).next().unwrap_or_default() {
-            "smallint" | "integer" | "bigint" | "numeric" | "real" | "double" | "oid" => {
-                Self::Number
-            }
-            "boolean" => Self::Boolean,
-            "json" | "jsonb" => Self::Json,
-            "timestamp" => Self::Timestamp,
-            _ => Self::Other,
+pub(super) fn read_row(
+    table: &mut TypedRows,
+    line: &mut [u8],
+    out: &mut dyn Values,
+) -> Result<(), RowError> {
+    let [row @ .., b'\n'] = line else {
+        return Err(RowError::Malformed);
+    };
+    let mut rest = Some(row).filter(|row| !row.is_empty() || !table.types.is_empty());
+    for domain in &table.types {
+        let row = rest.ok_or(RowError::Malformed)?;
+        let len = memchr::memchr(b'\t', row).unwrap_or(row.len());
+        let (field, after) = row.split_at_mut(len);
+        rest = after.get_mut(1..);
+        match &*field {
+            b"\\N" => out.value(Value::Null),
+            _ => put_value(Kind::of(domain), unescape(field)?, out),
         }
     }
-}
-
-impl CopyRows {
-    pub(super) fn new(table: &StreamMeta) -> Self {
-        let columns = table.row_columns();
-        Self {
-            columns: columns
-                .map(|column| ColumnKind::of(&column.native_type))
-                .collect(),
-        }
-    }
-}
-
-impl RowDecoder for CopyRows {
-    fn tail(&self) -> &[u8] {
-        COPY_TAIL
-    }
-
-    fn decode(&mut self, line: &mut [u8], out: &mut dyn Values) -> Result<(), RowError> {
-        let [row @ .., b'\n'] = line else {
-            return Err(RowError::Malformed);
-        };
-        let mut rest = Some(row).filter(|row| !row.is_empty() || !self.columns.is_empty());
-        for kind in &self.columns {
-            let row = rest.ok_or(RowError::Malformed)?;
-            let len = memchr::memchr(b'\t', row).unwrap_or(row.len());
-            let (field, after) = row.split_at_mut(len);
-            rest = after.get_mut(1..);
-            match &*field {
-                b"\\N" => out.value(Value::Null),
-                _ => put_value(*kind, unescape(field)?, out),
-            }
-        }
-        match rest {
-            None => Ok(()),
-            Some(_) => Err(RowError::Malformed),
-        }
+    match rest {
+        None => Ok(()),
+        Some(_) => Err(RowError::Malformed),
     }
 }
 
@@ -91,28 +48,26 @@ fn unescape(field: &mut [u8]) -> Result<&str, RowError> {
         (read, len) = (read + plain, len + plain);
         field[len] = match field[read..] {
             [] => return std::str::from_utf8(&field[..len]).map_err(|_| RowError::NotUtf8),
-            [_, b'\\', ..] => b'\\',
-            [_, b'b', ..] => 8,
-            [_, b'f', ..] => 12,
-            [_, b'n', ..] => b'\n',
-            [_, b'r', ..] => b'\r',
-            [_, b't', ..] => b'\t',
-            [_, b'v', ..] => 11,
             [_, b'x', digit, ..] if digit.is_ascii_hexdigit() => return Err(RowError::NotUtf8),
-            _ => return Err(RowError::Malformed),
+            [_, letter, ..] => escaped(letter).ok_or(RowError::Malformed)?,
+            [_] => return Err(RowError::Malformed),
         };
         (read, len) = (read + 2, len + 1);
     }
 }
 
-fn put_value(kind: ColumnKind, text: &str, out: &mut dyn Values) {
+fn put_value(kind: Kind, text: &str, out: &mut dyn Values) {
     let value = match kind {
         // NaN and infinity are text in JSON.
-        ColumnKind::Number if is_json_number(text) => Value::Decimal(text),
-        ColumnKind::Boolean if text == "t" => Value::Boolean(true),
-        ColumnKind::Boolean if text == "f" => Value::Boolean(false),
-        ColumnKind::Json if serde_json::from_str::<IgnoredAny>(text).is_ok() => Value::Json(text),
-        ColumnKind::Timestamp => return put_timestamp(text, out),
+        Kind::Integer | Kind::Numeric { .. } | Kind::Float { .. }
+            if Decimal::parse(text.as_bytes()).is_some() =>
+        {
+            Value::Decimal(text)
+        }
+        Kind::Boolean if text == "t" => Value::Boolean(true),
+        Kind::Boolean if text == "f" => Value::Boolean(false),
+        Kind::Json(_) if serde_json::from_str::<IgnoredAny>(text).is_ok() => Value::Json(text),
+        Kind::Timestamp => return put_timestamp(text, out),
         _ => Value::Text(text),
     };
     out.value(value);
@@ -138,26 +93,9 @@ fn put_timestamp(text: &str, out: &mut dyn Values) {
     out.value(Value::Text(iso));
 }
 
-fn is_json_number(text: &str) -> bool {
-    let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-    let text = text.strip_prefix('-').unwrap_or(text);
-    let (mantissa, exponent) = match text.split_once('e') {
-        Some((mantissa, exponent)) => (mantissa, Some(exponent)),
-        None => (text, None),
-    };
-    let (whole, fraction) = match mantissa.split_once('.') {
-        Some((whole, fraction)) => (whole, Some(fraction)),
-        None => (mantissa, None),
-    };
-    is_digits(whole)
-        && (whole == "0" || !whole.starts_with('0'))
-        && fraction.is_none_or(is_digits)
-        && exponent.is_none_or(|text| is_digits(text.strip_prefix(['+', '-']).unwrap_or(text)))
-}
-
 #[cfg(test)]
 mod tests {
-    use protocol::manifest::{Column, StreamKind, TableKeys};
+    use protocol::manifest::{Column, StreamKind, StreamMeta, TableKeys};
     use snapshot::target::TableFormat;
 
     use super::*;
@@ -187,7 +125,15 @@ mod tests {
         let (mut text, mut formulas) = (Vec::new(), Tally::default());
         let mut out = TextRows::new(&table, TableFormat::Jsonl, &mut text, &mut formulas);
         out.begin_row();
-        CopyRows::new(&table).decode(format!("{row}\n").as_bytes().to_vec().as_mut(), &mut out)?;
+        let mut rows = TypedRows::new(
+            super::super::SYNTAX,
+            &tables::rows::TableDescription::of(&table),
+        );
+        read_row(
+            &mut rows,
+            format!("{row}\n").as_bytes().to_vec().as_mut(),
+            &mut out,
+        )?;
         out.end_row()
             .and_then(|()| out.end_table())
             .expect("writes");

@@ -1,18 +1,18 @@
 //! Rows in the text format of COPY, and the SQL of `pg_dump`.
 
 mod cells;
+mod codec;
 mod condition;
 mod decoder;
 mod objects;
+mod values;
 
 use std::ops::Range;
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
-        SequenceSyntax, Syntax, TableDescription, Value, cell::Cells, decode::RowDecoder,
-        tab_separated,
+        Evaluator, Features, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TableDescription,
     },
     sql::{FirstToken, Grammar, Token, TokenKind, lexer::common_token},
     values::Type,
@@ -75,50 +75,6 @@ impl Syntax for CopySyntax {
             columns: columns.collect(),
         };
         Some((head.encode(), COPY_TAIL.to_vec()))
-    }
-
-    fn frame(&self, _: &TableDescription) -> Frame {
-        Frame {
-            prefix: Vec::new(),
-            separator: b'\t',
-            suffix: b"\n",
-            has_names: false,
-        }
-    }
-
-    fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
-        let row = line.strip_suffix(b"\n")?;
-        if !codec.names.is_empty() || !row.is_empty() {
-            tab_separated::split_at_tabs(row, fields);
-        }
-        Some(())
-    }
-
-    fn is_verbatim(&self, line: &[u8]) -> bool {
-        line.get(1..).is_some_and(|rest| {
-            !line.iter().zip(rest).fold(false, |found, (byte, next)| {
-                found | ((*byte == b'\\') & (*next != b'N'))
-            })
-        })
-    }
-
-    fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow> {
-        tab_separated::decode(field)
-    }
-
-    fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>) {
-        match value {
-            None => out.extend_from_slice(b"\\N"),
-            Some(value) => tab_separated::encode_copy_text(&value.text, out),
-        }
-    }
-
-    fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
-        Box::new(decoder::CopyRows::new(table))
-    }
-
-    fn cells(&self, columns: &[&Column]) -> Option<Box<dyn Cells>> {
-        Some(Box::new(cells::CopyCells::new(columns)))
     }
 
     fn min_plain_size(&self, table: &StreamMeta) -> u64 {

@@ -15,7 +15,7 @@ use tables::{
 };
 
 use super::{Values, read::is_internal};
-use crate::sqlite::{script::significant, types};
+use crate::sqlite::{Encoding, script::significant, syntax, types};
 
 /// UUID of version 4.
 pub(super) const RANDOM_UUID: &str = "(lower(hex(randomblob(4)) || '-' || hex(randomblob(2)) || '-4' || substr(hex(randomblob(2)), 2) || '-' || \
@@ -38,7 +38,7 @@ impl ExpressionDialect for Dialect {
                 return Some(text.to_owned());
             }
             Value::Float(float) if float.is_finite() => return Some(format!("{float:?}")),
-            _ => Values.write(value, kind, &mut field),
+            _ => syntax::of(Encoding::Utf8).write(value, kind, &mut field),
         }
         let sql = String::from_utf8(field).ok()?;
         let is_simple =

@@ -2,28 +2,29 @@
 
 use std::io::Write;
 
-use protocol::manifest::Column;
 use tables::{
     rows::{
-        MalformedRow,
+        Buffers, MalformedRow, Slot,
         cell::{
-            BYTES, Cell, Cells, NOT_PLAIN, PlainValue, Unfit, decode_hex, is_safe_integer,
-            put_string, put_tagged, put_tagged_hex,
+            BYTES, NOT_PLAIN, Origin, Unfit, decode_hex, is_safe_integer, put_string, put_tagged,
+            put_tagged_hex,
         },
     },
-    values::{Decimal, Value},
+    values::{Decimal, Type, TypeKind, Value},
 };
 
+use super::fields::Field;
 use crate::sqlite::{Encoding, literal, real};
 
 const BLOB: &str = "$blob";
 const INTEGER: &str = "$integer";
 const REAL: &str = "$real";
 
-pub(super) struct LiteralCells {
-    columns: Vec<Affinity>,
+/// Converter for the fields of one column.
+pub(super) struct Cells<'a> {
+    affinity: Affinity,
     encoding: Encoding,
-    buffer: Vec<u8>,
+    buffers: &'a mut Buffers,
 }
 
 /// Storage class that a column prefers.
@@ -38,27 +39,27 @@ enum Affinity {
 }
 
 impl Affinity {
-    fn of(native_type: &str) -> Self {
-        let name = native_type.to_ascii_lowercase();
-        let has = |parts: &[&str]| parts.iter().any(|part| name.contains(part));
-        match &*name {
-            "" | "any" => Self::Any,
-            _ if has(&["int"]) => Self::Numeric,
-            _ if has(&["char", "clob", "text"]) => Self::Text,
-            _ if has(&["blob"]) => Self::Blob,
-            _ if has(&["real", "floa", "doub"]) => Self::Real,
+    #[inline]
+    fn of(domain: &Type) -> Self {
+        match domain.kind {
+            TypeKind::Text { .. } => Self::Text,
+            TypeKind::Binary => Self::Blob,
+            TypeKind::Float { .. } => Self::Real,
+            TypeKind::Mixed if domain.sql.is_empty() || domain.sql.eq_ignore_ascii_case("any") => {
+                Self::Any
+            }
             _ => Self::Numeric,
         }
     }
 }
 
-impl LiteralCells {
-    pub(super) fn new(columns: &[&Column], encoding: Encoding) -> Self {
-        let affinity = |column: &&Column| Affinity::of(&column.native_type);
+impl<'a> Cells<'a> {
+    #[inline]
+    pub(super) fn new(encoding: Encoding, slot: Slot<'a>) -> Self {
         Self {
-            columns: columns.iter().map(affinity).collect(),
+            affinity: Affinity::of(slot.domain),
             encoding,
-            buffer: Vec::new(),
+            buffers: slot.buffers,
         }
     }
 
@@ -81,11 +82,11 @@ impl LiteralCells {
                 out.extend_from_slice(text.as_bytes());
                 return Ok(());
             }
-            self.buffer.clear();
+            self.buffers.bytes.clear();
             if let Some(number) = Decimal::parse(text.as_bytes()).filter(Decimal::is_integer) {
-                number.put_plain(0, &mut self.buffer);
+                number.put_plain(0, &mut self.buffers.bytes);
             }
-            if put_integer(&String::from_utf8_lossy(&self.buffer), out).is_ok() {
+            if put_integer(&String::from_utf8_lossy(&self.buffers.bytes), out).is_ok() {
                 return Ok(());
             }
         }
@@ -113,11 +114,12 @@ impl LiteralCells {
     fn put_plain_text(&mut self, affinity: Affinity, text: &str, out: &mut Vec<u8>) -> bool {
         let digits = text.strip_prefix("\\x").map(str::as_bytes);
         let digits = digits.filter(|digits| !digits.iter().any(u8::is_ascii_uppercase));
-        let is_hex = digits.is_some_and(|digits| decode_hex(digits, &mut self.buffer).is_ok());
+        let is_hex =
+            digits.is_some_and(|digits| decode_hex(digits, &mut self.buffers.bytes).is_ok());
         match (affinity, text) {
             (Affinity::Text, _) => self.put_text(text, out),
             _ if is_hex => {
-                let Ok(()) = literal::put_blob(out, &self.buffer);
+                let Ok(()) = literal::put_blob(out, &self.buffers.bytes);
             }
             (Affinity::Real, "Infinity" | "-Infinity") => return put_real(text, out).is_err(),
             (_, "Infinity" | "-Infinity") => {
@@ -128,58 +130,55 @@ impl LiteralCells {
         }
         is_hex && affinity != Affinity::Blob
     }
-}
 
-impl Cells for LiteralCells {
-    fn put_json(
-        &mut self,
-        column: usize,
-        field: &[u8],
-        out: &mut Vec<u8>,
-    ) -> Result<(), MalformedRow> {
-        let is_real_column = self.columns[column] == Affinity::Real;
+    #[inline]
+    pub(super) fn put_json(&mut self, field: &[u8], out: &mut Vec<u8>) -> Result<(), MalformedRow> {
+        let is_real_column = self.affinity == Affinity::Real;
         if !is_real_column && is_safe_integer(field) {
             out.extend_from_slice(field);
             return Ok(());
         }
-        let field = std::str::from_utf8(field).map_err(|_| MalformedRow)?;
-        let between = |start: &str, end: &str| field.strip_prefix(start)?.strip_suffix(end);
-        if let Some(text) = between("'", "'") {
-            match memchr::memchr(b'\'', text.as_bytes()) {
-                Some(_) => put_string(&text.replace("''", "'"), out),
-                None => put_string(text, out),
+        let bytes = &mut self.buffers.bytes;
+        match Field::parse(field).ok_or(MalformedRow)? {
+            Field::Null => out.extend_from_slice(b"null"),
+            Field::Text(text) => put_string(&text, out),
+            Field::Blob(digits) => {
+                decode_hex(digits, bytes).map_err(|_| MalformedRow)?;
+                put_tagged_hex(BLOB, bytes, out);
             }
-        } else if field == "NULL" {
-            out.extend_from_slice(b"null");
-        } else if let Some(digits) = between("X'", "'") {
-            decode_hex(digits.as_bytes(), &mut self.buffer).map_err(|_| MalformedRow)?;
-            put_tagged_hex(BLOB, &self.buffer, out);
-        } else if let Some(digits) = between("CAST(X'", "' AS TEXT)") {
-            decode_hex(digits.as_bytes(), &mut self.buffer).map_err(|_| MalformedRow)?;
-            match self.encoding.decode(&self.buffer) {
-                Some(text) => put_string(&text, out),
-                None => put_tagged_hex(BYTES, &self.buffer, out),
+            Field::StoredText(digits) => {
+                decode_hex(digits, bytes).map_err(|_| MalformedRow)?;
+                match self.encoding.decode(bytes) {
+                    Some(text) => put_string(&text, out),
+                    None => put_tagged_hex(BYTES, bytes, out),
+                }
             }
-        } else if field.parse::<i64>().is_ok() {
-            put_tagged(INTEGER, field, out);
-        } else {
-            return put_real_json(field, is_real_column, out);
+            Field::Number(digits) if digits.parse::<i64>().is_ok() => {
+                put_tagged(INTEGER, digits, out)
+            }
+            Field::Number(digits) => put_real_json(digits, is_real_column, out)?,
         }
         Ok(())
     }
 
-    fn put_field(&mut self, column: usize, cell: Cell<'_>, out: &mut Vec<u8>) -> Result<(), Unfit> {
-        match cell {
-            Cell::Null => out.extend_from_slice(b"NULL"),
-            Cell::Text(text) => self.put_text(text, out),
-            Cell::Number(text) => return self.put_number(self.columns[column], text, out),
-            Cell::Tagged(INTEGER, text) => return put_integer(text, out),
-            Cell::Tagged(REAL, text) => return put_real(text, out),
-            Cell::Tagged(tag @ (BLOB | BYTES), digits) => {
-                decode_hex(digits.as_bytes(), &mut self.buffer)?;
+    #[inline]
+    pub(super) fn put_field(
+        &mut self,
+        tag: Option<&str>,
+        cell: Value<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Unfit> {
+        match (tag, cell) {
+            (_, Value::Null) => out.extend_from_slice(b"NULL"),
+            (None, Value::Text(text)) => self.put_text(text, out),
+            (_, Value::Decimal(text)) => return self.put_number(self.affinity, text, out),
+            (Some(INTEGER), Value::Text(text)) => return put_integer(text, out),
+            (Some(REAL), Value::Text(text)) => return put_real(text, out),
+            (Some(tag @ (BLOB | BYTES)), Value::Text(digits)) => {
+                decode_hex(digits.as_bytes(), &mut self.buffers.bytes)?;
                 let Ok(()) = match tag {
-                    BLOB => literal::put_blob(out, &self.buffer),
-                    _ => literal::put_text(out, &self.buffer, self.encoding),
+                    BLOB => literal::put_blob(out, &self.buffers.bytes),
+                    _ => literal::put_text(out, &self.buffers.bytes, self.encoding),
                 };
             }
             _ => {
@@ -191,28 +190,26 @@ impl Cells for LiteralCells {
         Ok(())
     }
 
-    fn put_plain(
+    #[inline]
+    pub(super) fn put_plain(
         &mut self,
-        column: usize,
-        value: PlainValue<'_>,
+        origin: Origin<'_>,
+        value: Value<'_>,
         out: &mut Vec<u8>,
     ) -> Result<bool, Unfit> {
-        let affinity = self.columns[column];
-        match value {
-            PlainValue::Csv(Some(text)) if affinity != Affinity::Text && is_plain_number(text) => {
+        let affinity = self.affinity;
+        match (origin, value) {
+            (Origin::Exact, _) | (_, Value::Decimal(_)) => {
+                self.put_exact(value, out).map(|()| false)
+            }
+            (Origin::Csv, Value::Text(text))
+                if affinity != Affinity::Text && is_plain_number(text) =>
+            {
                 put_integer(text, out).or_else(|_| put_real(text, out))?;
                 Ok(matches!(affinity, Affinity::Any | Affinity::Blob))
             }
-            PlainValue::Csv(Some(text)) | PlainValue::Json(Cell::Text(text), _) => {
-                Ok(self.put_plain_text(affinity, text, out))
-            }
-            PlainValue::Json(Cell::Number(text), _) => {
-                put_integer(text, out).or_else(|_| put_real(text, out))?;
-                Ok(false)
-            }
-            PlainValue::Exact(value) => self.put_exact(value, out).map(|()| false),
-            PlainValue::Csv(None) => self.put_field(column, Cell::Null, out).map(|()| false),
-            PlainValue::Json(cell, _) => self.put_field(column, cell, out).map(|()| false),
+            (_, Value::Text(text)) => Ok(self.put_plain_text(affinity, text, out)),
+            _ => self.put_field(None, value, out).map(|()| false),
         }
     }
 }

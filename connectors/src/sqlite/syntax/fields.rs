@@ -1,11 +1,44 @@
 //! Values in the statements that insert rows.
 
-use std::ops::Range;
+use std::{borrow::Cow, ops::Range};
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use tables::rows::{Value, ValueKind};
 
 use crate::sqlite::{Encoding, literal, real, table::Table};
+
+/// Form of a field. Its digits are not checked yet.
+pub(super) enum Field<'a> {
+    Null,
+    Number(&'a str),
+    Text(Cow<'a, str>),
+    /// Hexadecimal digits.
+    Blob(&'a [u8]),
+    /// Hexadecimal digits of a text in the encoding of the database.
+    StoredText(&'a [u8]),
+}
+
+impl<'a> Field<'a> {
+    #[inline]
+    pub(super) fn parse(field: &'a [u8]) -> Option<Self> {
+        Some(match field {
+            b"NULL" => Self::Null,
+            [b'\'', text @ .., b'\''] if memchr::memchr(b'\'', text).is_none() => {
+                Self::Text(str::from_utf8(text).ok()?.into())
+            }
+            [b'\'', text @ .., b'\''] => {
+                Self::Text(str::from_utf8(text).ok()?.replace("''", "'").into())
+            }
+            [b'X', b'\'', digits @ .., b'\''] => Self::Blob(digits),
+            [b'-' | b'0'..=b'9', ..] => Self::Number(str::from_utf8(field).ok()?),
+            _ => Self::StoredText(
+                field
+                    .strip_prefix(b"CAST(X'")?
+                    .strip_suffix(b"' AS TEXT)")?,
+            ),
+        })
+    }
+}
 
 pub(super) fn split_statement(
     prefix: &[u8],
@@ -30,31 +63,20 @@ pub(super) fn split_statement(
 }
 
 pub(super) fn decode_literal(field: &[u8], encoding: Encoding) -> Option<Value<'_>> {
-    let field = std::str::from_utf8(field).ok()?;
-    let between = |start: &str, end: &str| field.strip_prefix(start)?.strip_suffix(end);
-    if let Some(text) = between("'", "'") {
-        return Some(match text.contains('\'') {
-            true => Value::text(text.replace("''", "'")),
-            false => Value::text(text),
-        });
-    }
-    if let Some(digits) = between("X'", "'") {
-        return Some(Value::binary(&HEX.decode(digits.as_bytes()).ok()?));
-    }
-    if let Some(digits) = between("CAST(X'", "' AS TEXT)") {
-        let bytes = HEX.decode(digits.as_bytes()).ok()?;
-        return Some(
+    Some(match Field::parse(field)? {
+        Field::Null => return None,
+        Field::Text(text) => Value::text(text),
+        Field::Blob(digits) => Value::binary(&HEX.decode(digits).ok()?),
+        Field::StoredText(digits) => {
+            let bytes = HEX.decode(digits).ok()?;
             encoding
                 .decode(&bytes)
-                .map_or_else(|| Value::binary(&bytes), Value::text),
-        );
-    }
-    Some(match field.parse::<i64>() {
-        Ok(_) => Value::new(ValueKind::Number, field),
-        Err(_) => Value::new(
-            ValueKind::Number,
-            format!("{:?}", real::parse(field.as_bytes())?),
-        ),
+                .map_or_else(|| Value::binary(&bytes), Value::text)
+        }
+        Field::Number(digits) if digits.parse::<i64>().is_ok() => {
+            Value::new(ValueKind::Number, digits)
+        }
+        Field::Number(_) => Value::new(ValueKind::Number, format!("{:?}", real::parse(field)?)),
     })
 }
 

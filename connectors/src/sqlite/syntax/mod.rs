@@ -1,16 +1,17 @@
 //! Rows as statements, and the SQL of SQLite.
 
 mod cells;
+mod codec;
 mod decoder;
 mod fields;
+mod values;
 
 use std::ops::Range;
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        Evaluator, Features, Frame, MalformedRow, RowCodec, RowSyntax, SchemaObjects,
-        SequenceSyntax, Syntax, TableDescription, Value, cell::Cells, decode::RowDecoder,
+        Evaluator, Features, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TableDescription,
     },
     sql::{FirstToken, Grammar, Token, lexer::common_token},
     values::Type,
@@ -71,47 +72,6 @@ impl Syntax for Statements {
     fn head_and_tail(&self, table: &TableDescription, _: &str) -> Option<(String, Vec<u8>)> {
         let table = Table::described(table);
         Some((table.head(), table.tail().into_bytes()))
-    }
-
-    fn frame(&self, table: &TableDescription) -> Frame {
-        Frame {
-            prefix: Table::described(table).prefix().into_bytes(),
-            separator: b',',
-            suffix: Table::SUFFIX.as_bytes(),
-            has_names: false,
-        }
-    }
-
-    fn split(&self, codec: &RowCodec, line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
-        fields::split_statement(&codec.frame.prefix, line, fields)
-    }
-
-    fn is_verbatim(&self, _: &[u8]) -> bool {
-        false
-    }
-
-    fn decode<'a>(&self, field: &'a [u8]) -> Result<Option<Value<'a>>, MalformedRow> {
-        match field {
-            b"NULL" => Ok(None),
-            _ => fields::decode_literal(field, self.0)
-                .map(Some)
-                .ok_or(MalformedRow),
-        }
-    }
-
-    fn encode(&self, value: Option<&Value<'_>>, out: &mut Vec<u8>) {
-        match value {
-            None => out.extend_from_slice(b"NULL"),
-            Some(value) => fields::encode_literal(value, self.0, out),
-        }
-    }
-
-    fn decoder(&self, table: &StreamMeta) -> Box<dyn RowDecoder> {
-        Box::new(decoder::SqliteRows::new(table, self.0))
-    }
-
-    fn cells(&self, columns: &[&Column]) -> Option<Box<dyn Cells>> {
-        Some(Box::new(cells::LiteralCells::new(columns, self.0)))
     }
 
     fn min_plain_size(&self, table: &StreamMeta) -> u64 {

@@ -1,7 +1,9 @@
 //! Parses JSON from a text that may end too early, and counts its lines.
 
-use super::Cell;
-use crate::{json::string, values::Decimal};
+use crate::{
+    json::string,
+    values::{Decimal, Value},
+};
 
 /// Maximum number of arrays and objects within each other.
 pub(super) const DEPTH_MAX: usize = 200;
@@ -111,9 +113,12 @@ impl<'a> Cursor<'a> {
         self.expect(b':').map(|()| name)
     }
 
-    /// Reads a value. An object whose first name begins with `$` is a tagged text.
+    /// Reads a value. An object whose first name begins with `$` is a text with that tag.
     #[inline]
-    pub fn cell<'b>(&mut self, buffer: &'b mut Vec<u8>) -> Result<Cell<'b>, Stop>
+    pub fn cell<'b>(
+        &mut self,
+        buffer: &'b mut Vec<u8>,
+    ) -> Result<(Option<&'a str>, Value<'b>), Stop>
     where
         'a: 'b,
     {
@@ -125,21 +130,21 @@ impl<'a> Cursor<'a> {
                 let (tag, _) = self.raw_string()?;
                 self.expect(b':')?;
                 let text = self.string(buffer)?;
-                return self.expect(b'}').map(|()| Cell::Tagged(tag, text));
+                return self.expect(b'}').map(|()| (Some(tag), Value::Text(text)));
             }
         }
-        self.untagged_cell(buffer)
+        Ok((None, self.untagged_cell(buffer)?))
     }
 
     /// Reads a value, and takes no object for a tagged text.
     #[inline]
-    pub fn untagged_cell<'b>(&mut self, buffer: &'b mut Vec<u8>) -> Result<Cell<'b>, Stop>
+    pub fn untagged_cell<'b>(&mut self, buffer: &'b mut Vec<u8>) -> Result<Value<'b>, Stop>
     where
         'a: 'b,
     {
         match self.peek()? {
-            b'"' => self.string(buffer).map(Cell::Text),
-            b'[' | b'{' => self.raw_value().map(Cell::Nested),
+            b'"' => self.string(buffer).map(Value::Text),
+            b'[' | b'{' => self.raw_value().map(Value::Json),
             _ => self.word(),
         }
     }
@@ -183,7 +188,7 @@ impl<'a> Cursor<'a> {
 
     /// Reads a number, a truth value or `null`.
     #[inline]
-    fn word(&mut self) -> Result<Cell<'a>, Stop> {
+    fn word(&mut self) -> Result<Value<'a>, Stop> {
         let rest = &self.text.as_bytes()[self.at..];
         let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
         let is_part = |byte: &u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
@@ -192,11 +197,11 @@ impl<'a> Cursor<'a> {
         let word = &self.text[self.at..self.at + len];
         self.at += len;
         Ok(match word.as_bytes() {
-            [b'1'..=b'9', ..] if len == digits => Cell::Number(word),
-            b"null" => Cell::Null,
-            b"true" => Cell::Boolean(true),
-            b"false" => Cell::Boolean(false),
-            number if Decimal::parse(number).is_some() => Cell::Number(word),
+            [b'1'..=b'9', ..] if len == digits => Value::Decimal(word),
+            b"null" => Value::Null,
+            b"true" => Value::Boolean(true),
+            b"false" => Value::Boolean(false),
+            number if Decimal::parse(number).is_some() => Value::Decimal(word),
             _ => return Err(Stop::malformed("expected a value")),
         })
     }

@@ -9,43 +9,6 @@ pub use self::{
     cursor::{Cursor, Stop},
     nested::{Rewriter, Style},
 };
-use super::MalformedRow;
-use crate::values::Value;
-
-/// Value of a member of a row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cell<'a> {
-    Null,
-    Boolean(bool),
-    Number(&'a str),
-    Text(&'a str),
-    /// Valid array or object.
-    Nested(&'a str),
-    /// Name and text of an object such as `{"$blob":"00ff"}`.
-    Tagged(&'a str, &'a str),
-}
-
-/// Value in a file of a plain format, which does not tell all types apart.
-#[derive(Clone, Copy, Debug)]
-pub enum PlainValue<'a> {
-    Csv(Option<&'a str>),
-    /// A value with its text in the file.
-    Json(Cell<'a>, &'a str),
-    /// A value whose type is known.
-    Exact(Value<'a>),
-}
-
-impl<'a> PlainValue<'a> {
-    /// Returns the value as the file has it. Of a JSON file, returns only `null` and strings.
-    pub fn value(self) -> Option<Value<'a>> {
-        match self {
-            Self::Csv(None) | Self::Json(Cell::Null, _) => Some(Value::Null),
-            Self::Csv(Some(text)) | Self::Json(Cell::Text(text), _) => Some(Value::Text(text)),
-            Self::Json(..) | Self::Exact(Value::MalformedText(_)) => None,
-            Self::Exact(value) => Some(value),
-        }
-    }
-}
 
 /// Error for a value that its column cannot have. It names the values that the column takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,26 +17,15 @@ pub struct Unfit(pub &'static str);
 /// Error for a value that no plain file gives.
 pub const NOT_PLAIN: Unfit = Unfit("a text, digits, a truth value or bytes");
 
-/// Converts between the fields of one table and JSON.
-pub trait Cells: Send {
-    /// Appends a field as a JSON value in one line.
-    fn put_json(
-        &mut self,
-        column: usize,
-        field: &[u8],
-        out: &mut Vec<u8>,
-    ) -> Result<(), MalformedRow>;
-
-    /// Appends the field of a value. This reverses [`Cells::put_json`] byte for byte.
-    fn put_field(&mut self, column: usize, cell: Cell<'_>, out: &mut Vec<u8>) -> Result<(), Unfit>;
-
-    /// Appends the field of a value in a plain file. Returns true if another field has the same form there.
-    fn put_plain(
-        &mut self,
-        column: usize,
-        value: PlainValue<'_>,
-        out: &mut Vec<u8>,
-    ) -> Result<bool, Unfit>;
+/// Kind of the plain file that a value comes from. Not all of them tell all types apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Origin<'a> {
+    /// Each value is a text or NULL.
+    Csv,
+    /// JSON, with the text of the value in the file.
+    Json(&'a str),
+    /// The type of the value is known.
+    Exact,
 }
 
 /// Tag of text that is not valid in its encoding.

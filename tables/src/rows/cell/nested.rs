@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::{Cell, Cursor, Stop, cursor::DEPTH_MAX, put_string};
-use crate::values::Decimal;
+use super::{Cursor, Stop, cursor::DEPTH_MAX, put_string};
+use crate::values::{Decimal, Value};
 
 /// Maximum number of levels that every common parser takes, also within a row.
 const COMMON_DEPTH_MAX: usize = 90;
@@ -64,7 +64,7 @@ impl Rewriter {
             _ => {
                 let start = cursor.at;
                 return match cursor.untagged_cell(&mut Vec::new())? {
-                    Cell::Number(number) => self.number(number, style),
+                    Value::Decimal(number) => self.number(number, style),
                     _ => {
                         self.out.extend_from_slice(cursor.since(start).as_bytes());
                         Ok(())
