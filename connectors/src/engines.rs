@@ -2,7 +2,7 @@
 
 use protocol::manifest::Engine;
 use snapshot::{blocks::Blocks, open::OpenSnapshot, progress::Progress, source::SourceError};
-use tables::database::{Database, EditableDatabase, Engines, Location};
+use tables::database::{Database, Engines, Intent, Location, Writer};
 
 use crate::{
     database::{self, StoredDatabase},
@@ -36,8 +36,8 @@ impl Engines for AllEngines {
         crate::open_database(address.as_ref())
     }
 
-    fn open_to_edit(&self, address: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
-        database::open_to_edit(address)
+    fn open_writer(&self, address: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
+        database::open_writer(address, intent)
     }
 
     fn open_stored<'a>(

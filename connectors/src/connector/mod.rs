@@ -13,7 +13,7 @@ use snapshot::{
 };
 use tables::{
     convert::Converter,
-    database::{Database, EditableDatabase, Intent, Location, RewritableDatabase},
+    database::{Database, Intent, Location, Writer},
     rows::RowSyntax,
 };
 
@@ -157,14 +157,7 @@ pub trait Dbms: Sync {
     fn open(&self, given: &OsStr) -> Result<Box<dyn Database>, SourceError>;
 
     /// Begins a transaction that can change rows.
-    fn open_to_edit(&self, given: &str) -> Result<Box<dyn EditableDatabase>, SourceError>;
-
-    /// Begins a transaction that can replace the rows of one tenant.
-    fn open_to_rewrite(
-        &self,
-        given: &str,
-        intent: Intent,
-    ) -> Result<Box<dyn RewritableDatabase>, SourceError>;
+    fn open_writer(&self, given: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError>;
 
     /// Parses an address. Does not connect.
     fn locate(&self, given: &str) -> Result<Location, SourceError>;

@@ -1,7 +1,7 @@
 //! Finds and opens a live database whose rows can be changed.
 
 use snapshot::{location, source::SourceError};
-use tables::database::{EditableDatabase, Intent, Location, RewritableDatabase};
+use tables::database::{Intent, Location, Writer};
 
 use crate::{connector::Dbms, environment, registry};
 
@@ -24,27 +24,14 @@ pub fn locate(given: &str) -> Result<Location, SourceError> {
     dbms(given)?.locate(given)
 }
 
-/// Begins a transaction that can change the rows of a database.
-///
-/// # Errors
-/// The database does not exist, or cannot be read or locked.
-pub fn open_to_edit(url: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
-    let resolved = environment::resolve(url.as_ref())?;
-    let url = &*resolved.to_string_lossy();
-    dbms(url)?.open_to_edit(url)
-}
-
 /// Begins a transaction that can replace some rows of a database.
 ///
 /// # Errors
 /// The database does not exist, or cannot be read or locked.
-pub fn open_to_rewrite(
-    url: &str,
-    intent: Intent,
-) -> Result<Box<dyn RewritableDatabase>, SourceError> {
+pub fn open_writer(url: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
     let resolved = environment::resolve(url.as_ref())?;
     let url = &*resolved.to_string_lossy();
-    dbms(url)?.open_to_rewrite(url, intent)
+    dbms(url)?.open_writer(url, intent)
 }
 
 fn dbms(url: &str) -> Result<&'static dyn Dbms, SourceError> {

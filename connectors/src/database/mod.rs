@@ -13,7 +13,7 @@ mod tests;
 
 pub use self::{
     copy::StoredSource,
-    live::{locate, open_to_edit, open_to_rewrite, server_address},
+    live::{locate, open_writer, server_address},
     pattern::{DatabasePattern, schema_name},
     schemas::{check_schemas, schema_start},
     stored::StoredDatabase,

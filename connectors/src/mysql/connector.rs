@@ -9,7 +9,7 @@ use snapshot::{
 };
 use tables::{
     convert::Converter,
-    database::{Database, EditableDatabase, Intent, Location, RewritableDatabase},
+    database::{Database, Intent, Location, Writer},
     pattern::TableRules,
     rows::RowSyntax,
 };
@@ -106,15 +106,7 @@ impl Dbms for Mysql {
         Ok(Box::new(source::stable::Stable::new(opened)))
     }
 
-    fn open_to_edit(&self, given: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
-        source::edit::open_to_edit(given)
-    }
-
-    fn open_to_rewrite(
-        &self,
-        given: &str,
-        intent: Intent,
-    ) -> Result<Box<dyn RewritableDatabase>, SourceError> {
+    fn open_writer(&self, given: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
         source::rewrite::open(given, intent)
     }
 

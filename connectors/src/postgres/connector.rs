@@ -9,7 +9,7 @@ use snapshot::{
 };
 use tables::{
     convert::Converter,
-    database::{Database, EditableDatabase, Intent, Location, RewritableDatabase},
+    database::{Database, Intent, Location, Writer},
     rows::RowSyntax,
 };
 
@@ -107,16 +107,8 @@ impl Dbms for Postgres {
         PostgresSource::open(&given.to_string_lossy(), 0)?.into_database()
     }
 
-    fn open_to_edit(&self, given: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
-        PostgresSource::open(given, 0)?.into_editable()
-    }
-
-    fn open_to_rewrite(
-        &self,
-        given: &str,
-        intent: Intent,
-    ) -> Result<Box<dyn RewritableDatabase>, SourceError> {
-        PostgresSource::open(given, 0)?.into_rewritable(intent)
+    fn open_writer(&self, given: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
+        PostgresSource::open(given, 0)?.into_writer(intent)
     }
 
     fn locate(&self, given: &str) -> Result<Location, SourceError> {

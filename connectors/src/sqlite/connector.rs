@@ -11,7 +11,7 @@ use snapshot::{
 };
 use tables::{
     convert::Converter,
-    database::{Database, EditableDatabase, Intent, Location, RewritableDatabase},
+    database::{Database, Intent, Location, Writer},
     rows::RowSyntax,
 };
 
@@ -88,16 +88,8 @@ impl Dbms for Sqlite {
         SqliteSource::open(path(given), 0)?.into_database()
     }
 
-    fn open_to_edit(&self, given: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
-        SqliteSource::open(path(given.as_ref()), 0)?.into_editable()
-    }
-
-    fn open_to_rewrite(
-        &self,
-        given: &str,
-        intent: Intent,
-    ) -> Result<Box<dyn RewritableDatabase>, SourceError> {
-        SqliteSource::open(path(given.as_ref()), 0)?.into_rewritable(intent)
+    fn open_writer(&self, given: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
+        SqliteSource::open(path(given.as_ref()), 0)?.into_writer(intent)
     }
 
     fn locate(&self, given: &str) -> Result<Location, SourceError> {

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use protocol::manifest::StreamKind;
 use rusqlite::{Connection, types::Value};
 use snapshot::target::{Existing, ImportOptions, StreamReport};
-use souverain_connectors::database::open_to_edit;
-use tables::database::Edit;
+use souverain_connectors::database::open_writer;
+use tables::database::{Edit, Intent};
 
 use crate::flow::{check, export, import, load_with_stock_client};
 
@@ -234,7 +234,7 @@ fn stand_in_neither_selects_nor_changes_rows_of_the_source() {
         rows: [1].into(),
         values: None,
     };
-    let mut editable = open_to_edit(&url).expect("opens");
+    let mut editable = open_writer(&url, Intent::Erase).expect("opens");
     editable.edit(&[delete]).expect_err("needs the collation");
     drop(editable);
     assert!(is_intact(&application(&source)));

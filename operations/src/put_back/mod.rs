@@ -18,7 +18,7 @@ use privacy::{
     subset::{Request, Tenant},
     tenant::put_back::{Plan, Wanted, Written},
 };
-use tables::database::{Database, Intent, Location, RewritableDatabase, Triggers};
+use tables::database::{Database, Intent, Location, Triggers, Writer};
 
 pub use crate::restore::tenant_options::PutBackOptions;
 use crate::{
@@ -155,7 +155,7 @@ impl Run<'_> {
             // Wait for other exports now, and not while the tenant is locked.
             drop(session.open_store_to_write("import")?);
         }
-        let mut database = database::open_to_rewrite(self.url, intent)?;
+        let mut database = database::open_writer(self.url, intent)?;
         let own = &database.description().source.name;
         let name = &stored.description().source.name;
         if self.options.put_back && own != name {
@@ -183,7 +183,7 @@ impl Run<'_> {
     /// Compares, saves, writes and commits. The inner error says that another attempt may succeed.
     fn attempt(
         &self,
-        database: &mut dyn RewritableDatabase,
+        database: &mut dyn Writer,
         stored: &mut dyn Database,
         (wanted, time_ms, erasures): (&Wanted, u64, &Erasures),
         (intent, attempt): (Intent, usize),
@@ -246,7 +246,7 @@ impl Run<'_> {
                 None => on_event(Event::NewKeys(&keys))?,
             }
             session.stop_if_interrupted()?;
-            database.commit_rewrite()?;
+            database.commit()?;
             session.log_entry.add_detail("undo", &root.to_string());
         }
         let rows = |table: &TableChanges| table.inserted + table.changed + table.deleted;

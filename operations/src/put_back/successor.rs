@@ -94,7 +94,7 @@ impl Run<'_> {
             return Ok(None);
         }
         // Unlike an export, this needs no right that the put-back does not.
-        let mut target = database::open_to_rewrite(self.url, Intent::DryRun)?;
+        let mut target = database::open_writer(self.url, Intent::DryRun)?;
         let now = self.census(
             &mut *target,
             &request.map,

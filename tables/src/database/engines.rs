@@ -5,7 +5,7 @@ use std::fmt::Debug;
 use protocol::manifest::Engine;
 use snapshot::{blocks::Blocks, open::OpenSnapshot, progress::Progress, source::SourceError};
 
-use super::{Database, EditableDatabase, Location};
+use super::{Database, Intent, Writer};
 
 /// All engines of the program. An address is a URL, a path after a prefix, or `env:NAME`.
 pub trait Engines: Debug + Sync {
@@ -24,7 +24,7 @@ pub trait Engines: Debug + Sync {
     fn open(&self, address: &str) -> Result<Box<dyn Database>, SourceError>;
 
     /// Begins a transaction that can change rows.
-    fn open_to_edit(&self, address: &str) -> Result<Box<dyn EditableDatabase>, SourceError>;
+    fn open_writer(&self, address: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError>;
 
     /// Opens the source at a position of a snapshot.
     fn open_stored<'a>(
@@ -34,4 +34,13 @@ pub trait Engines: Debug + Sync {
         source: usize,
         progress: &Progress,
     ) -> Result<Box<dyn Database + 'a>, SourceError>;
+}
+
+/// Address of a database whose rows can be changed.
+#[derive(Clone, Debug)]
+pub struct Location {
+    /// URL without a password, which does not depend on the working directory.
+    pub url: String,
+    /// Bytes that are equal for all URLs of the database, as in [`super::Description::identity`].
+    pub identity: Vec<u8>,
 }

@@ -1,9 +1,8 @@
 //! Traits of a database: one state of it to read, and a transaction that changes rows.
 
-mod edit;
 mod engines;
 pub mod lookup;
-mod rewrite;
+mod writer;
 
 use std::{collections::BTreeSet, ops::ControlFlow, path::PathBuf};
 
@@ -11,12 +10,9 @@ use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
 
 pub use self::{
-    edit::{Edit, EditableDatabase, Location},
-    engines::Engines,
+    engines::{Engines, Location},
     lookup::{Term, Test},
-    rewrite::{
-        Intent, Record, RewritableDatabase, Shape, SideEffect, TableChange, Triggers, fields,
-    },
+    writer::{Edit, Intent, Record, Shape, SideEffect, TableChange, Triggers, Writer, fields},
 };
 use crate::rows::{RowSyntax, TableDescription};
 

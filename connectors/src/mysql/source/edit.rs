@@ -10,12 +10,12 @@ use std::{
 
 use snapshot::source::SourceError;
 use tables::{
-    database::{Database, Description, Edit, EditableDatabase, LineVisitor, Scan},
+    database::{Database, Edit, LineVisitor, Scan},
     rows::{RowCodec, Value},
     sql::ElementKind,
 };
 
-use super::{Transaction, chosen::Chosen, connect, stable::Stable};
+use super::{Transaction, chosen::Chosen, rewrite::Rewriter};
 use crate::mysql::{
     catalog::Table,
     failure::{Failure, failed},
@@ -23,8 +23,7 @@ use crate::mysql::{
     syntax::SYNTAX,
 };
 
-const WRITING: &str = "ISOLATION LEVEL REPEATABLE READ, READ WRITE";
-const SETTINGS: &str =
+pub(super) const SETTINGS: &str =
     "SET sql_mode='STRICT_ALL_TABLES,ALLOW_INVALID_DATES', innodb_lock_wait_timeout=60";
 const UNCHANGED: &str = "the database is unchanged; check the constraints and triggers of the table, and the `replacements` in the map";
 const BINARY_LOG: &str = "the binary logs of the server and its replicas contain the old rows until they expire; \
@@ -33,39 +32,15 @@ const BINARY_LOG: &str = "the binary logs of the server and its replicas contain
 /// New values of a row, or `None` if it is deleted.
 type Change = Option<Vec<(usize, Option<Value<'static>>)>>;
 
-struct Editor {
-    database: Stable,
-    /// Changes to the tables without transactions.
-    deferred: BTreeMap<usize, Deferred>,
-    has_changes: bool,
-}
-
 #[derive(Default)]
-struct Deferred {
+pub(super) struct Deferred {
     rows: BTreeMap<u64, Change>,
     statements: Vec<String>,
 }
 
-/// Reads the schema, in a transaction that can write.
-pub(crate) fn open_to_edit(url: &str) -> Result<Box<dyn EditableDatabase>, SourceError> {
-    let (client, endpoint) = connect(url)?;
-    let mut transaction = Transaction::begin(client, &endpoint, WRITING)?;
-    transaction.require_all_tables()?;
-    (transaction.client.execute(SETTINGS))
-        .map_err(failed("cannot begin to change the database"))?;
-    Ok(Box::new(Editor {
-        database: Stable::new(transaction),
-        deferred: BTreeMap::new(),
-        has_changes: false,
-    }))
-}
-
-impl Database for Editor {
-    fn description(&self) -> &Description {
-        self.database.description()
-    }
-
-    fn read_rows(
+impl Rewriter {
+    /// Reads a table with the changes that wait for the commit.
+    pub(super) fn read_edited(
         &mut self,
         scan: Scan<'_>,
         visit: &mut LineVisitor<'_>,
@@ -85,10 +60,8 @@ impl Database for Editor {
             },
         )
     }
-}
 
-impl EditableDatabase for Editor {
-    fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
+    pub(super) fn edit_rows(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
         // Find all rows first, because each change moves the rows behind it.
         let mut positions = BTreeMap::<usize, BTreeSet<u64>>::new();
         for edit in edits {
@@ -103,7 +76,7 @@ impl EditableDatabase for Editor {
             self.database.check(table)?;
         }
         for edit in edits {
-            self.apply(edit, &chosen[&edit.table])
+            self.apply_edit(edit, &chosen[&edit.table])
                 .map_err(self.refusal(edit.table))?;
         }
         for edit in edits.iter().filter(|edit| edit.values.is_none()) {
@@ -120,7 +93,7 @@ impl EditableDatabase for Editor {
         Ok(())
     }
 
-    fn commit(mut self: Box<Self>) -> Result<Vec<String>, SourceError> {
+    pub(super) fn commit_erasure(&mut self) -> Result<Vec<String>, SourceError> {
         let Transaction { client, tables, .. } = &mut self.database.transaction;
         let cannot = || failed("cannot commit the changes");
         let has_log = client
@@ -143,9 +116,7 @@ impl EditableDatabase for Editor {
             (has_log && self.has_changes).then(|| BINARY_LOG.to_owned()),
         ))
     }
-}
 
-impl Editor {
     fn choose(&mut self, index: usize, rows: &BTreeSet<u64>) -> Result<Chosen, Failure> {
         let Transaction {
             client,
@@ -171,7 +142,7 @@ impl Editor {
         chosen.lock(client).map(|()| chosen)
     }
 
-    fn apply(&mut self, edit: &Edit, chosen: &Chosen) -> Result<(), Failure> {
+    fn apply_edit(&mut self, edit: &Edit, chosen: &Chosen) -> Result<(), Failure> {
         let Transaction { client, tables, .. } = &mut self.database.transaction;
         let table = &tables[edit.table];
         let statements = chosen.statements(&action(table, &edit.values), &edit.rows);

@@ -5,7 +5,7 @@
 
 mod chosen;
 mod database;
-pub(crate) mod edit;
+mod edit;
 pub(crate) mod rewrite;
 pub(crate) mod stable;
 mod transaction;

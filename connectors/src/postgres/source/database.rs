@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::ControlFlow};
 
 use snapshot::source::{Source, SourceError};
 use tables::{
-    database::{Database, Description, LineVisitor, Scan, Term, Test, lookup},
+    database::{Database, Description, Intent, LineVisitor, Scan, Term, Test, lookup},
     rows::TableDescription,
 };
 
@@ -30,6 +30,9 @@ pub(super) struct PostgresDatabase {
     pub(super) tables: Vec<Table>,
     pub(super) encoding: StreamEncoding,
     description: Description,
+    pub(super) intent: Intent,
+    /// Number of temporary tables so far.
+    pub(super) staged: usize,
     /// Large objects that the caller needs, or `None` for all.
     large_objects: Option<BTreeSet<u32>>,
 }
@@ -79,6 +82,8 @@ impl PostgresDatabase {
             encoding,
             description,
             large_objects: None,
+            intent: Intent::DryRun,
+            staged: 0,
         })
     }
 

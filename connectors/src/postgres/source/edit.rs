@@ -6,24 +6,13 @@ use std::{
 };
 
 use snapshot::source::SourceError;
-use tables::{
-    database::{Edit, EditableDatabase},
-    rows::Value,
-};
+use tables::{database::Edit, rows::Value};
 
-use super::{
-    PostgresSource,
-    database::{PostgresDatabase, STABLE_ORDER},
-    error::failed,
-};
+use super::{database::PostgresDatabase, error::failed};
 use crate::postgres::{
     failure::Failure,
     name::{literal, quote},
-    session::{self, Purpose},
 };
-
-/// Triggers of the application expect its own search path.
-const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL lock_timeout = '60s'; SET LOCAL search_path TO DEFAULT";
 
 /// Settings of the transaction that would change the rows of a view, such as the days of its times.
 const VIEW_SETTINGS: [&str; 7] = [
@@ -36,23 +25,9 @@ const VIEW_SETTINGS: [&str; 7] = [
     "row_security",
 ];
 
-impl PostgresSource {
-    /// Reads the schema, and begins a transaction that can write.
-    pub(crate) fn into_editable(self) -> Result<Box<dyn EditableDatabase>, SourceError> {
-        let mut database = PostgresDatabase::new(self)?;
-        let client = &mut database.client;
-        // The new transaction fails if another session changes the same rows.
-        (client.execute("ROLLBACK"))
-            .and_then(|()| session::begin(client, Purpose::Edit))
-            .and_then(|()| client.execute(&format!("{SETTINGS}; {STABLE_ORDER}")))
-            .map_err(failed("cannot begin to change the database"))?;
-        Ok(Box::new(database))
-    }
-}
-
-impl EditableDatabase for PostgresDatabase {
+impl PostgresDatabase {
     /// Applies all edits in one statement, at whose end the server checks the foreign keys. So references can form cycles.
-    fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
+    pub(super) fn edit_rows(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
         let mut addresses = BTreeMap::new();
         for table in edits.iter().map(|edit| edit.table).collect::<BTreeSet<_>>() {
             let of_table = edits.iter().filter(|edit| edit.table == table);
@@ -105,7 +80,11 @@ impl EditableDatabase for PostgresDatabase {
         )
     }
 
-    fn refresh(&mut self, schema: &str, view: &str) -> Result<Result<(), String>, SourceError> {
+    pub(super) fn refresh_view(
+        &mut self,
+        schema: &str,
+        view: &str,
+    ) -> Result<Result<(), String>, SourceError> {
         let defaults = VIEW_SETTINGS.map(|name| format!("SET LOCAL {name} TO DEFAULT; "));
         let name = format!("{}.{}", quote(schema), quote(view));
         let sql = format!("{}REFRESH MATERIALIZED VIEW {name}", defaults.concat());
@@ -119,13 +98,11 @@ impl EditableDatabase for PostgresDatabase {
         }))
     }
 
-    fn commit(mut self: Box<Self>) -> Result<Vec<String>, SourceError> {
+    pub(super) fn commit_erasure(&mut self) -> Result<Vec<String>, SourceError> {
         self.execute("COMMIT", "cannot commit the changes")
             .map(|()| Vec::new())
     }
-}
 
-impl PostgresDatabase {
     /// Returns the physical addresses of the rows at some positions.
     fn addresses(
         &mut self,

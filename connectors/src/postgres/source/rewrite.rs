@@ -1,6 +1,6 @@
 //! Locks, finds and replaces rows of PostgreSQL. Values reach the server only by COPY, into temporary tables.
 //!
-//! The transaction is READ COMMITTED: it waits for the writers of a row, and makes no other session fail.
+//! Unless it erases, the transaction is READ COMMITTED: it waits for the writers of a row, and makes no other session fail.
 
 use std::{
     ops::ControlFlow,
@@ -8,10 +8,7 @@ use std::{
 };
 
 use snapshot::source::SourceError;
-use tables::database::{
-    Database, Description, Intent, LineVisitor, Record, RewritableDatabase, Scan, Shape,
-    SideEffect, TableChange, Term, Triggers,
-};
+use tables::database::{Edit, Intent, Record, Shape, SideEffect, TableChange, Triggers, Writer};
 
 use super::{
     PostgresSource,
@@ -28,8 +25,9 @@ use crate::{
     },
 };
 
-/// The low cost of pages makes joins with a few rows use indexes.
-const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL lock_timeout = '60s'; SET LOCAL random_page_cost = 0.1";
+const SETTINGS: &str = "SET LOCAL synchronous_commit = on; SET LOCAL lock_timeout = '60s'";
+/// Makes joins with a few rows use indexes.
+const CHEAP_PAGES: &str = "SET LOCAL random_page_cost = 0.1";
 /// Triggers and the operators of extensions expect the search path of the application.
 pub(super) const OWN_PATH: &str = "SET LOCAL search_path TO DEFAULT";
 pub(super) const NO_PATH: &str = "SET LOCAL search_path = ''";
@@ -42,57 +40,17 @@ const DRAWS_MAX: i64 = 1_000_000;
 /// Number of bytes to collect before sending rows.
 const CHUNK_SIZE: usize = 64 << 10;
 
-pub(super) struct Rewriter {
-    pub(super) database: PostgresDatabase,
-    intent: Intent,
-    /// Number of temporary tables so far.
-    staged: usize,
-}
-
 impl PostgresSource {
     /// Reads the schema, and begins a transaction that can replace rows.
-    pub(crate) fn into_rewritable(
-        self,
-        intent: Intent,
-    ) -> Result<Box<dyn RewritableDatabase>, SourceError> {
-        let mut rewriter = Rewriter {
-            database: PostgresDatabase::new(self)?,
-            intent,
-            staged: 0,
-        };
-        rewriter.restart()?;
-        Ok(Box::new(rewriter))
+    pub(crate) fn into_writer(self, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
+        let mut database = PostgresDatabase::new(self)?;
+        database.intent = intent;
+        database.restart()?;
+        Ok(Box::new(database))
     }
 }
 
-impl Database for Rewriter {
-    fn description(&self) -> &Description {
-        self.database.description()
-    }
-
-    fn read_rows(
-        &mut self,
-        scan: Scan<'_>,
-        visit: &mut LineVisitor<'_>,
-    ) -> Result<(), SourceError> {
-        self.database.read_rows(scan, visit)
-    }
-
-    fn size_for_lookups(&mut self) -> Option<u64> {
-        self.database.size_for_lookups()
-    }
-
-    fn read_matching(
-        &mut self,
-        scan: Scan<'_>,
-        terms: &[Term],
-        visit: &mut LineVisitor<'_>,
-    ) -> Option<Result<(), SourceError>> {
-        self.database.read_matching(scan, terms, visit)
-    }
-}
-
-impl RewritableDatabase for Rewriter {
+impl Writer for PostgresDatabase {
     fn lock(&mut self, rows: &[(Shape<'_>, Vec<&[u8]>)]) -> Result<(), SourceError> {
         let cannot = || refused("cannot lock the rows of the tenant");
         let mut sql = format!("{OWN_PATH}; SET LOCAL lock_timeout = '{ROW_WAIT}';");
@@ -118,7 +76,7 @@ impl RewritableDatabase for Rewriter {
         sql += &format!("{NO_PATH}; {SETTINGS}");
         let started = Instant::now();
         loop {
-            match self.database.client.attempt(&sql).map_err(cannot())? {
+            match self.client.attempt(&sql).map_err(cannot())? {
                 Ok(()) => return Ok(()),
                 Err(busy) if busy.is(&[code::LOCK_NOT_AVAILABLE, code::DEADLOCK]) => {
                     if started.elapsed() > LOCK_WAIT {
@@ -159,7 +117,7 @@ impl RewritableDatabase for Rewriter {
 
     fn can_skip_triggers(&mut self) -> Result<bool, SourceError> {
         let sql = "SET LOCAL session_replication_role = replica; SET LOCAL session_replication_role TO DEFAULT";
-        let attempt = self.database.client.attempt(sql);
+        let attempt = self.client.attempt(sql);
         Ok((attempt.map_err(refused("cannot check the privileges of the role"))?).is_ok())
     }
 
@@ -172,33 +130,55 @@ impl RewritableDatabase for Rewriter {
     }
 
     fn restart(&mut self) -> Result<(), SourceError> {
-        let client = &mut self.database.client;
+        let (purpose, own) = match self.intent {
+            // This transaction fails if another session changes the same rows.
+            Intent::Erase => (Purpose::Edit, OWN_PATH),
+            Intent::Write | Intent::DryRun => (Purpose::Rewrite, CHEAP_PAGES),
+        };
+        let client = &mut self.client;
         (client.execute("ROLLBACK"))
-            .and_then(|()| session::begin(client, Purpose::Rewrite))
-            .and_then(|()| client.execute(&format!("{SETTINGS}; {STABLE_ORDER}")))
+            .and_then(|()| session::begin(client, purpose))
+            .and_then(|()| client.execute(&format!("{SETTINGS}; {own}; {STABLE_ORDER}")))
             .map_err(failed("cannot begin to change the database"))
     }
 
-    fn commit_rewrite(&mut self) -> Result<(), SourceError> {
-        (self.database.client.execute("COMMIT")).map_err(|failure| match failure.refusal() {
+    fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
+        assert_eq!(
+            self.intent,
+            Intent::Erase,
+            "positions need one state of the database"
+        );
+        self.edit_rows(edits)
+    }
+
+    fn refresh(&mut self, schema: &str, view: &str) -> Result<Result<(), String>, SourceError> {
+        self.refresh_view(schema, view)
+    }
+
+    fn commit(&mut self) -> Result<Vec<String>, SourceError> {
+        if self.intent == Intent::Erase {
+            return self.commit_erasure();
+        }
+        (self.client.execute("COMMIT")).map_err(|failure| match failure.refusal() {
             Some(_) => refused("cannot commit the changes")(failure),
             None => failed("cannot tell if the changes were committed")(failure.with_hint(
                 "the tenant has either its old or its new state: `--dry-run` shows which",
             )),
-        })
+        })?;
+        Ok(Vec::new())
     }
 }
 
-impl Rewriter {
+impl PostgresDatabase {
     pub(super) fn name(&self, table: usize) -> String {
-        self.database.tables[table].name.quoted()
+        self.tables[table].name.quoted()
     }
 
     /// Returns the name of a table, or of the root of its partitions.
     pub(super) fn root(&mut self, table: usize) -> Result<String, Failure> {
-        let oid = self.database.tables[table].oid;
+        let oid = self.tables[table].oid;
         let sql = format!("SELECT coalesce(pg_partition_root({oid}), {oid}::regclass)::text");
-        self.database.client.value(&sql)
+        self.client.value(&sql)
     }
 
     /// Copies rows into a new temporary table with the columns `n`, `c0`, `c1` and so on. `n` is the position of the row.
@@ -211,7 +191,7 @@ impl Rewriter {
         self.staged += 1;
         let staged = format!("pg_temp.souverain_rows_{}", self.staged);
         let column = |(at, name): (usize, &String)| format!(", {} AS c{at}", quote(name));
-        let encoding = match self.database.encoding.is_converted() {
+        let encoding = match self.encoding.is_converted() {
             true => " (ENCODING 'UTF8')",
             false => "",
         };
@@ -221,7 +201,7 @@ impl Rewriter {
             String::from_iter(columns.iter().enumerate().map(column)),
             self.name(table)
         );
-        let (mut copy, mut chunk) = (self.database.client.copy_in(&sql)?, Vec::new());
+        let (mut copy, mut chunk) = (self.client.copy_in(&sql)?, Vec::new());
         for (position, row) in rows.iter().enumerate() {
             chunk.extend_from_slice(position.to_string().as_bytes());
             for field in tables::database::fields(row.as_ref()).take(columns.len()) {
@@ -248,7 +228,7 @@ impl Rewriter {
         keys: &[Record],
         keeps: bool,
     ) -> Result<Vec<(usize, Record)>, Failure> {
-        self.database.client.execute("SAVEPOINT find")?;
+        self.client.execute("SAVEPOINT find")?;
         let key = Vec::from_iter(shape.key.iter().map(|&at| shape.columns[at].clone()));
         let staged = self.stage(shape.table, &key, keys)?;
         let equal = |(at, name): (usize, &String)| format!("t.{} = k.c{at}", quote(name));
@@ -271,7 +251,7 @@ impl Rewriter {
         let (mut found, mut buffer) = (Vec::new(), Vec::new());
         let PostgresDatabase {
             client, encoding, ..
-        } = &mut self.database;
+        } = self;
         let copied = client.copy_out(&sql, &mut |line| {
             let line = encoding.row(line, &mut buffer);
             let mut fields = line[..line.len() - 1].split(|&byte| byte == b'\t');
@@ -290,8 +270,8 @@ impl Rewriter {
         mut highest: i64,
         count: usize,
     ) -> Result<Vec<i64>, Failure> {
-        let (root, oid) = (self.root(table)?, self.database.tables[table].oid);
-        let client = &mut self.database.client;
+        let (root, oid) = (self.root(table)?, self.tables[table].oid);
+        let client = &mut self.client;
         if count > 0 {
             let used: Option<i64> = client.value(&format!(
                 "SELECT max({})::bigint FROM {root}",

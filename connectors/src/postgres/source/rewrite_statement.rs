@@ -9,7 +9,10 @@ use std::{
 
 use tables::database::{Shape, SideEffect, TableChange, Triggers, fields};
 
-use super::rewrite::{NO_PATH, OWN_PATH, Rewriter, list, same_row};
+use super::{
+    database::PostgresDatabase,
+    rewrite::{NO_PATH, OWN_PATH, list, same_row},
+};
 use crate::postgres::{
     failure::Failure,
     name::{oid_array, quote},
@@ -35,14 +38,14 @@ struct Steps {
     counts: Vec<(usize, Counts)>,
 }
 
-impl Rewriter {
+impl PostgresDatabase {
     pub(super) fn apply(
         &mut self,
         changes: &[TableChange<'_>],
         triggers: Triggers,
     ) -> Result<Vec<SideEffect>, Failure> {
         let sql = "SELECT current_setting('track_counts')::bool";
-        if !self.database.client.value::<bool>(sql)? {
+        if !self.client.value::<bool>(sql)? {
             return Err(Failure::new(
                 "cannot see what triggers write, because track_counts is off",
                 "the database is unchanged; set track_counts = on",
@@ -81,7 +84,7 @@ impl Rewriter {
             list(numbered.map(|(number, step)| format!("step{number} AS ({step})")))
         );
         let (before, uncounted) = (self.counts()?, self.uncounted_state()?);
-        if let Err(failure) = self.database.client.attempt(&sql)? {
+        if let Err(failure) = self.client.attempt(&sql)? {
             return Ok(Err(failure));
         }
         self.refuse_uncounted_changes(&uncounted)?;
@@ -153,8 +156,8 @@ impl Rewriter {
         if change.updated.is_empty() {
             return Ok(Vec::new());
         }
-        let oid = self.database.tables[change.shape.table].oid;
-        let names: Vec<String> = self.database.client.values(&format!(
+        let oid = self.tables[change.shape.table].oid;
+        let names: Vec<String> = self.client.values(&format!(
             "SELECT attname FROM pg_attribute a WHERE attrelid = {oid} AND (attidentity = 'a' OR {with_unique} AND EXISTS (
                 SELECT FROM pg_index i WHERE indrelid = {oid} AND (indisunique OR indisexclusion) AND (attnum = ANY(indkey)
                     OR EXISTS (SELECT FROM pg_depend WHERE (classid, objid, refobjid, refobjsubid)
@@ -170,8 +173,8 @@ impl Rewriter {
 
     /// Returns for each table the root of its partitions, and the rows that this session has written.
     fn counts(&mut self) -> Result<Vec<(u32, Counts)>, Failure> {
-        let oids = oid_array(self.database.tables.iter().map(|table| table.oid));
-        let rows = self.database.client.query(&format!(
+        let oids = oid_array(self.tables.iter().map(|table| table.oid));
+        let rows = self.client.query(&format!(
             "SELECT coalesce(pg_partition_root(id)::oid, id), pg_stat_get_xact_tuples_inserted(id),
                 pg_stat_get_xact_tuples_updated(id), pg_stat_get_xact_tuples_deleted(id)
              FROM unnest({oids}) WITH ORDINALITY t (id, position) ORDER BY position"
@@ -184,8 +187,8 @@ impl Rewriter {
     /// Returns the names of some tables, each with a number that changes if this session empties the table or, unless the
     /// description has it, writes to it. Such are the tables of extensions, and that of the large objects.
     fn uncounted_state(&mut self) -> Result<BTreeSet<(String, i64)>, Failure> {
-        let oids = oid_array(self.database.tables.iter().map(|table| table.oid));
-        let rows = self.database.client.query(&format!(
+        let oids = oid_array(self.tables.iter().map(|table| table.oid));
+        let rows = self.client.query(&format!(
             "SELECT oid::regclass::text, -pg_relation_filenode(oid)::bigint FROM pg_class
              WHERE relkind = 'r' AND relpersistence <> 't' AND oid IN (SELECT relation FROM pg_locks
                 WHERE pid = pg_backend_pid() AND mode = 'AccessExclusiveLock')
@@ -234,13 +237,13 @@ impl Rewriter {
             }
             let mut written = Vec::new();
             if inserted + updated > 0 {
-                let columns = self.database.tables[table].head.columns.iter();
+                let columns = self.tables[table].head.columns.iter();
                 let sql = format!(
                     "COPY (SELECT {} FROM ONLY {} WHERE {IS_WRITTEN}) TO STDOUT",
                     list(columns.map(|name| quote(name))),
                     self.name(table)
                 );
-                self.database.copy(&sql, false, &mut |line| {
+                self.copy(&sql, false, &mut |line| {
                     written.push(line.to_vec());
                     ControlFlow::Continue(())
                 })?;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use snapshot::source::SourceError;
-use tables::database::{Database, Description, LineVisitor, Scan, Term, Test, lookup};
+use tables::database::{Database, Description, Intent, LineVisitor, Scan, Term, Test, lookup};
 
 use super::{SqliteSource, database, reader::Reader, rows};
 use crate::sqlite::{
@@ -15,6 +15,7 @@ pub(super) struct SqliteDatabase {
     pub(super) reader: Reader,
     pub(super) encoding: Encoding,
     pub(super) description: Description,
+    pub(super) intent: Intent,
 }
 
 impl SqliteSource {
@@ -32,6 +33,7 @@ impl SqliteDatabase {
             reader,
             encoding,
             description,
+            intent: Intent::DryRun,
         })
     }
 

@@ -2,42 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rusqlite::{Connection, OpenFlags, params_from_iter, types::Value as SqlValue};
+use rusqlite::{Connection, params_from_iter, types::Value as SqlValue};
 use snapshot::source::SourceError;
 use tables::{
-    database::{Edit, EditableDatabase},
+    database::Edit,
     rows::{TableDescription, Value, ValueKind},
 };
 
 use super::{
-    SqliteSource, database,
+    database,
     database::SqliteDatabase,
-    reader::Reader,
     schema::{Object, module},
 };
-use crate::sqlite::{connection::connect, message, quoted, table::ROWID_NAMES};
-
-/// Foreign keys are off, so that no cascade changes other rows than those of the edits.
-const BEGIN: &str =
-    "PRAGMA secure_delete=ON; PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL; BEGIN IMMEDIATE";
+use crate::sqlite::{message, quoted, table::ROWID_NAMES};
 
 /// Table with samples of indexed values, which `ANALYZE` writes.
 const SAMPLES: &str = "sqlite_stat4";
 
-impl SqliteSource {
-    /// Opens the database for writing, locks it, and reads the schema.
-    pub(crate) fn into_editable(self) -> Result<Box<dyn EditableDatabase>, SourceError> {
-        let failed = |cause| database(format!("cannot change {}", self.path.display()), cause);
-        let connection = connect(&self.path, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(failed)?;
-        connection.execute_batch(BEGIN).map_err(failed)?;
-        self.check_roots(&connection)?;
-        let reader = Reader::of_writer(self, connection);
-        Ok(Box::new(SqliteDatabase::new(reader)?))
-    }
-}
-
-impl EditableDatabase for SqliteDatabase {
-    fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
+impl SqliteDatabase {
+    pub(super) fn edit_rows(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
         let (connection, tables) = (&self.reader.connection, &self.description.tables);
         let failed = |table: usize| {
             move |cause| database(format!("cannot change table {}", tables[table].name), cause)
@@ -63,7 +46,7 @@ impl EditableDatabase for SqliteDatabase {
         Ok(())
     }
 
-    fn commit(self: Box<Self>) -> Result<Vec<String>, SourceError> {
+    pub(super) fn commit_erasure(&self) -> Result<Vec<String>, SourceError> {
         let (connection, path) = (&self.reader.connection, self.reader.source.path.display());
         let committed =
             merge_text_indexes(connection).and_then(|()| connection.execute_batch("COMMIT"));

@@ -16,8 +16,7 @@ use rusqlite::{
 };
 use snapshot::source::SourceError;
 use tables::database::{
-    Database, Description, Intent, LineVisitor, Record, RewritableDatabase, Scan, Shape,
-    SideEffect, TableChange, Term, Triggers,
+    Database, Edit, Intent, Record, Scan, Shape, SideEffect, TableChange, Triggers, Writer,
 };
 
 use super::{
@@ -29,66 +28,34 @@ use super::{
 use crate::sqlite::{Encoding, connection::connect, literal, quoted};
 
 /// Foreign keys are off, so that no cascade runs and the order of the rows does not matter.
-const SETTINGS: &str = "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL; PRAGMA temp_store=MEMORY";
-
-struct Rewriter {
-    database: SqliteDatabase,
-    intent: Intent,
-}
+const SETTINGS: &str = "PRAGMA foreign_keys=OFF; PRAGMA synchronous=FULL";
 
 impl SqliteSource {
     /// Opens the database, locks it unless the intent is a dry run, and reads the schema.
-    pub(crate) fn into_rewritable(
-        self,
-        intent: Intent,
-    ) -> Result<Box<dyn RewritableDatabase>, SourceError> {
+    pub(crate) fn into_writer(self, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
         let failed = |cause| database(format!("cannot change {}", self.path.display()), cause);
         let connection = connect(&self.path, OpenFlags::SQLITE_OPEN_READ_WRITE).map_err(failed)?;
         (connection.execute_batch(&format!("{SETTINGS}; {}", begin(intent)))).map_err(failed)?;
-        // Triggers of the application can maintain its full-text indexes.
-        (connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, true))
-            .map_err(failed)?;
+        if intent != Intent::Erase {
+            // Triggers of the application can maintain its full-text indexes.
+            (connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, true))
+                .map_err(failed)?;
+        }
         self.check_roots(&connection)?;
         let database = SqliteDatabase::new(Reader::of_writer(self, connection))?;
-        Ok(Box::new(Rewriter { database, intent }))
+        Ok(Box::new(SqliteDatabase { intent, ..database }))
     }
 }
 
 fn begin(intent: Intent) -> &'static str {
     match intent {
-        Intent::Write => "BEGIN IMMEDIATE",
-        Intent::DryRun => "BEGIN",
+        Intent::Write => "PRAGMA temp_store=MEMORY; BEGIN IMMEDIATE",
+        Intent::Erase => "PRAGMA secure_delete=ON; BEGIN IMMEDIATE",
+        Intent::DryRun => "PRAGMA temp_store=MEMORY; BEGIN",
     }
 }
 
-impl Database for Rewriter {
-    fn description(&self) -> &Description {
-        self.database.description()
-    }
-
-    fn read_rows(
-        &mut self,
-        scan: Scan<'_>,
-        visit: &mut LineVisitor<'_>,
-    ) -> Result<(), SourceError> {
-        self.database.read_rows(scan, visit)
-    }
-
-    fn size_for_lookups(&mut self) -> Option<u64> {
-        self.database.size_for_lookups()
-    }
-
-    fn read_matching(
-        &mut self,
-        scan: Scan<'_>,
-        terms: &[Term],
-        visit: &mut LineVisitor<'_>,
-    ) -> Option<Result<(), SourceError>> {
-        self.database.read_matching(scan, terms, visit)
-    }
-}
-
-impl RewritableDatabase for Rewriter {
+impl Writer for SqliteDatabase {
     /// The transaction already has the only lock that SQLite knows.
     fn lock(&mut self, _: &[(Shape<'_>, Vec<&[u8]>)]) -> Result<(), SourceError> {
         Ok(())
@@ -100,7 +67,7 @@ impl RewritableDatabase for Rewriter {
         keys: &[Record],
         _: bool,
     ) -> Result<Vec<(usize, Record)>, SourceError> {
-        let (name, encoding) = (self.name(shape.table), self.database.encoding);
+        let (name, encoding) = (self.name(shape.table), self.encoding);
         let find = || {
             let mut found = Vec::new();
             let collations = sql::collations(self.connection(), name, shape)?;
@@ -174,7 +141,7 @@ impl RewritableDatabase for Rewriter {
         let (hasher, mut watched) = (RandomState::new(), Vec::new());
         for table in self.reach(changes).map_err(failed)? {
             let mut hashes = Vec::new();
-            self.database.read_rows(Scan::all(table), &mut |line| {
+            self.read_rows(Scan::all(table), &mut |line| {
                 hashes.push(hasher.hash_one(line));
                 ControlFlow::Continue(())
             })?;
@@ -185,7 +152,7 @@ impl RewritableDatabase for Rewriter {
         let mut effects = Vec::new();
         for (table, hashes) in watched {
             let (mut written, mut growth) = (Vec::new(), -(hashes.len() as i64));
-            self.database.read_rows(Scan::all(table), &mut |line| {
+            self.read_rows(Scan::all(table), &mut |line| {
                 growth += 1;
                 if hashes.binary_search(&hasher.hash_one(line)).is_err() {
                     written.push(line.to_vec());
@@ -205,22 +172,35 @@ impl RewritableDatabase for Rewriter {
         self.execute(&format!("ROLLBACK; {}", begin(self.intent)))
     }
 
-    fn commit_rewrite(&mut self) -> Result<(), SourceError> {
-        self.execute("COMMIT")
+    fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
+        assert_eq!(
+            self.intent,
+            Intent::Erase,
+            "positions need one state of the database"
+        );
+        self.edit_rows(edits)
+    }
+
+    fn commit(&mut self) -> Result<Vec<String>, SourceError> {
+        if self.intent == Intent::Erase {
+            return self.commit_erasure();
+        }
+        self.execute("COMMIT")?;
+        Ok(Vec::new())
     }
 }
 
-impl Rewriter {
+impl SqliteDatabase {
     fn connection(&self) -> &Connection {
-        &self.database.reader.connection
+        &self.reader.connection
     }
 
     fn name(&self, table: usize) -> &str {
-        &self.database.description.tables[table].name
+        &self.description.tables[table].name
     }
 
     fn execute(&self, sql: &str) -> Result<(), SourceError> {
-        let path = self.database.reader.source.path.display();
+        let path = self.reader.source.path.display();
         (self.connection().execute_batch(sql))
             .map_err(|cause| database(format!("cannot change {path}"), cause))
     }
@@ -252,7 +232,7 @@ impl Rewriter {
         });
         connection.authorizer(None::<fn(AuthContext<'_>) -> Authorization>);
         let names = names.lock().expect("no panic while it is held");
-        let tables = 0..self.database.description.tables.len();
+        let tables = 0..self.description.tables.len();
         let is_reached = |table: &usize| names.contains(&self.name(*table).to_ascii_lowercase());
         prepared.map(|()| tables.filter(is_reached).collect())
     }
@@ -310,7 +290,7 @@ impl Rewriter {
         }
         let mut statement = self.connection().prepare_cached(sql)?;
         for row in rows {
-            let parameters = Parameters::parse(row, self.database.encoding)?;
+            let parameters = Parameters::parse(row, self.encoding)?;
             let used: Vec<ToSqlOutput<'_>> =
                 (parameters.values().take(statement.parameter_count())).collect();
             statement.execute(params_from_iter(used))?;

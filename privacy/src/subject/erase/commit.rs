@@ -6,7 +6,10 @@
 //! 4. The request is closed, if nothing remains.
 
 use snapshot::{home::Home, keys::RecipientSet, progress::Progress};
-use tables::{database::EditableDatabase, schema::Schema};
+use tables::{
+    database::{Intent, Writer},
+    schema::Schema,
+};
 
 use super::{
     Addressee, CompletedErasure, DatabasePlan, FileAction, Part, PlannedErasure,
@@ -31,7 +34,7 @@ use crate::{
 
 /// Changes to one database that are not committed yet.
 struct Prepared {
-    database: Box<dyn EditableDatabase>,
+    database: Box<dyn Writer>,
     plan: DatabasePlan,
     pending: Pending,
     /// The files to delete.
@@ -66,7 +69,9 @@ impl PlannedErasure<'_> {
                     gaps.extend(part.unsearched);
                     continue;
                 }
-                false => stored.engines.open_to_edit(&stored.address())?,
+                false => stored
+                    .engines
+                    .open_writer(&stored.address(), Intent::Erase)?,
             };
             let before = Before {
                 stored,
@@ -102,7 +107,7 @@ impl PlannedErasure<'_> {
         &mut self,
         stored: &StoredMap,
         part: &Part,
-        database: &mut dyn EditableDatabase,
+        database: &mut dyn Writer,
         progress: &Progress,
     ) -> Result<Changed, PrivacyError> {
         let task = Task {
@@ -123,7 +128,7 @@ impl PlannedErasure<'_> {
         stored: &StoredMap,
         part: &Part,
         changed: &Changed,
-        database: &dyn EditableDatabase,
+        database: &dyn Writer,
         history: &History,
         recipients: &RecipientSet,
     ) -> Result<Option<Entry>, PrivacyError> {
@@ -152,7 +157,7 @@ impl PlannedErasure<'_> {
     /// Refreshes the views, and chooses the files to delete.
     fn prepare(
         &self,
-        mut database: Box<dyn EditableDatabase>,
+        mut database: Box<dyn Writer>,
         url: String,
         mut pending: Pending,
         changed: Changed,

@@ -8,7 +8,7 @@ use std::{
 };
 
 use snapshot::{home::Home, progress::Progress};
-use tables::database::EditableDatabase;
+use tables::database::Writer;
 
 use super::{
     held::{Dependents, Reach},
@@ -65,7 +65,7 @@ struct Parcel {
 /// State of a database before the erasure changes it.
 pub(super) struct Before<'a> {
     pub(super) stored: &'a StoredMap,
-    pub(super) database: &'a mut dyn EditableDatabase,
+    pub(super) database: &'a mut dyn Writer,
     pub(super) person: &'a Person,
     pub(super) progress: &'a Progress,
 }

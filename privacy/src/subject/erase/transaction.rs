@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use snapshot::{clock, progress::Progress};
 use tables::{
-    database::{Edit, EditableDatabase},
+    database::{Edit, Writer},
     schema::{Schema, View},
 };
 
@@ -133,7 +133,7 @@ impl Survey {
 impl Task<'_> {
     pub(super) fn run(
         &self,
-        database: &mut dyn EditableDatabase,
+        database: &mut dyn Writer,
         mut person: Person,
         progress: &Progress,
     ) -> Result<Changed, PrivacyError> {

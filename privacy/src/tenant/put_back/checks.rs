@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use tables::database::{Intent, Record, RewritableDatabase};
+use tables::database::{Intent, Record, Writer};
 
 use super::{
     Plan,
@@ -37,7 +37,7 @@ impl Conflicts {
 
 /// Returns the rows in all partitions of a group that have one of some keys, each with the position of its key.
 pub(super) fn find(
-    database: &mut dyn RewritableDatabase,
+    database: &mut dyn Writer,
     (group, columns): (&Group, &[usize]),
     keys: &[Record],
     keeps: bool,
@@ -290,7 +290,7 @@ impl<'a> Check<'a> {
     /// `may_dangle`, the tenant's own rows may do so.
     fn abandoned_children(
         &self,
-        database: &mut dyn RewritableDatabase,
+        database: &mut dyn Writer,
         may_dangle: bool,
     ) -> Result<Vec<String>, PrivacyError> {
         let (layout, link) = (self.layout, self.link);
@@ -327,7 +327,7 @@ impl<'a> Check<'a> {
     /// Describes the new references that would lead to no row.
     fn missing_parents(
         &self,
-        database: &mut dyn RewritableDatabase,
+        database: &mut dyn Writer,
         keeps: bool,
     ) -> Result<Vec<String>, PrivacyError> {
         let (layout, link) = (self.layout, self.link);

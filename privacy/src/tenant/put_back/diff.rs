@@ -90,7 +90,7 @@ impl Plan<'_> {
                 continue;
             }
             self.present = match intent {
-                Intent::Write => self.reader.lock(self.database, present)?,
+                Intent::Write | Intent::Erase => self.reader.lock(self.database, present)?,
                 Intent::DryRun => present,
             };
             self.expected = own.clone();

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use snapshot::source::SourceError;
-use tables::database::{Database, Description, LineVisitor, RewritableDatabase, Scan, Term};
+use tables::database::{Database, Description, LineVisitor, Scan, Term, Writer};
 
 use crate::{
     PrivacyError,
@@ -12,7 +12,7 @@ use crate::{
 
 /// Database in which each pass returns the same rows as the first one with the same terms.
 pub(super) struct Frozen<'a> {
-    database: &'a mut dyn RewritableDatabase,
+    database: &'a mut dyn Writer,
     spool: Spool,
     /// Passes over each table.
     passes: Vec<Vec<Pass>>,
@@ -22,7 +22,7 @@ pub(super) struct Frozen<'a> {
 type Pass = (Option<Vec<Term>>, Vec<Block>);
 
 impl<'a> Frozen<'a> {
-    pub(super) fn new(database: &'a mut dyn RewritableDatabase) -> Result<Self, PrivacyError> {
+    pub(super) fn new(database: &'a mut dyn Writer) -> Result<Self, PrivacyError> {
         Ok(Self {
             passes: vec![Vec::new(); database.description().tables.len()],
             spool: Spool::new()?,

@@ -30,7 +30,7 @@ mod write;
 
 use serde::Serialize;
 use snapshot::{progress::Progress, source::Source};
-use tables::database::{Database, Intent, RewritableDatabase, Triggers};
+use tables::database::{Database, Intent, Triggers, Writer};
 
 use self::{
     diff::Diff,
@@ -48,7 +48,7 @@ const EXAMPLES_MAX: usize = 20;
 
 /// Differences between the tenant in a snapshot and in a live database. Unless it is a dry run, the rows are locked.
 pub struct Plan<'a> {
-    database: &'a mut dyn RewritableDatabase,
+    database: &'a mut dyn Writer,
     reader: Reader,
     present: Present,
     /// Rows that the tenant has afterwards.
@@ -94,7 +94,7 @@ pub enum Written {
 impl<'a> Plan<'a> {
     /// `snapshot` is the database from which `wanted` was read.
     pub fn new(
-        database: &'a mut dyn RewritableDatabase,
+        database: &'a mut dyn Writer,
         wanted: &Wanted,
         snapshot: &mut dyn Database,
         (intent, triggers): (Intent, Triggers),

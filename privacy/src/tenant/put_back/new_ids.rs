@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use tables::database::{Intent, Record, RewritableDatabase, fields};
+use tables::database::{Intent, Record, Writer, fields};
 
 use super::{
     NewKey, Plan,
@@ -17,7 +17,7 @@ use super::{
 use crate::{PrivacyError, subset::paths::Path};
 
 struct Renumbering<'a> {
-    database: &'a mut dyn RewritableDatabase,
+    database: &'a mut dyn Writer,
     layout: &'a Layout,
     origin: Origin,
     copy: Relocation<'a>,

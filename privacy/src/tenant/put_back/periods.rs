@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use tables::database::{Record, RewritableDatabase};
+use tables::database::{Record, Writer};
 
 use super::{
     checks::{Check, find},
@@ -27,7 +27,7 @@ impl Check<'_> {
     /// Describes the rows whose period the parents would no longer cover, or not yet.
     pub(super) fn uncovered(
         &self,
-        database: &mut dyn RewritableDatabase,
+        database: &mut dyn Writer,
         [of_child, of_parent]: [usize; 2],
         keeps: bool,
     ) -> Result<Vec<String>, PrivacyError> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use snapshot::progress::Progress;
 use tables::{
-    database::{Record, RewritableDatabase, Scan},
+    database::{Record, Scan, Writer},
     schema::{Schema, Table},
 };
 
@@ -60,7 +60,7 @@ pub(super) struct Reader {
 impl Reader {
     /// Compares the schemas. Excludes the tables whose rows the snapshot lacks.
     pub(super) fn new(
-        database: &mut dyn RewritableDatabase,
+        database: &mut dyn Writer,
         wanted: &Wanted,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
@@ -120,7 +120,7 @@ impl Reader {
     /// Reads the rows of the tenant. With `saves`, also keeps the lines for the undo snapshot.
     pub(super) fn read(
         &self,
-        database: &mut dyn RewritableDatabase,
+        database: &mut dyn Writer,
         saves: bool,
     ) -> Result<Present, PrivacyError> {
         let (layout, schema) = (&self.layout, &self.layout.schema);
@@ -173,7 +173,7 @@ impl Reader {
     /// can change.
     pub(super) fn lock(
         &self,
-        database: &mut dyn RewritableDatabase,
+        database: &mut dyn Writer,
         mut present: Present,
     ) -> Result<Present, PrivacyError> {
         let groups = &self.layout.groups;

@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 
 use tables::{
-    database::{Record, RewritableDatabase},
+    database::{Record, Writer},
     rows::ValueKind,
     values::TypeKind,
 };
@@ -94,7 +94,7 @@ impl<'a> Search<'a> {
     /// Takes a key of the snapshot.
     pub(super) fn offer(
         &mut self,
-        database: &mut dyn RewritableDatabase,
+        database: &mut dyn Writer,
         key: Record,
     ) -> Result<(), PrivacyError> {
         if (self.sketches.as_ref())
@@ -110,13 +110,13 @@ impl<'a> Search<'a> {
 
     pub(super) fn finish(
         mut self,
-        database: &mut dyn RewritableDatabase,
+        database: &mut dyn Writer,
     ) -> Result<Vec<Spelling>, PrivacyError> {
         self.ask(database)?;
         Ok(self.found)
     }
 
-    fn ask(&mut self, database: &mut dyn RewritableDatabase) -> Result<(), PrivacyError> {
+    fn ask(&mut self, database: &mut dyn Writer) -> Result<(), PrivacyError> {
         let keys = std::mem::take(&mut self.pending);
         for (position, row) in find(
             database,

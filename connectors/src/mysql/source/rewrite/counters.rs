@@ -26,8 +26,8 @@ impl Rewriter {
         count: usize,
     ) -> Result<Vec<i64>, Failure> {
         let (client, own) = (
-            &mut self.transaction.client,
-            &self.transaction.description.tables[table],
+            &mut self.database.transaction.client,
+            &self.database.transaction.description.tables[table],
         );
         let column = own.columns.iter().find(|column| column.name == name);
         let (column, count) = (column.expect("the table has it").clone(), count as i64);
@@ -69,7 +69,8 @@ impl Rewriter {
     ) -> Result<i64, Failure> {
         let (name, key) = (self.name(table).to_owned(), quote(&column.name));
         for gap in GAPS {
-            let next = definition(&mut self.transaction.client, &name)?.option("AUTO_INCREMENT");
+            let next =
+                definition(&mut self.database.transaction.client, &name)?.option("AUTO_INCREMENT");
             let drawn = next.map_or(0, |next| next.parse().unwrap_or(i64::MAX) - 1);
             let start = highest.max(drawn.saturating_add(gap));
             let last = start.saturating_add(count);
@@ -82,7 +83,13 @@ impl Rewriter {
                 "SELECT 1 FROM {} WHERE {key}>{start} AND {key}<={last} LIMIT 1 LOCK IN SHARE MODE",
                 quote(&name)
             );
-            if self.transaction.client.raw_rows(&taken)?.is_empty() {
+            if self
+                .database
+                .transaction
+                .client
+                .raw_rows(&taken)?
+                .is_empty()
+            {
                 return Ok(start);
             }
         }
@@ -104,7 +111,7 @@ impl Rewriter {
             "INSERT IGNORE INTO {} ({column}) VALUES({key})",
             quote(self.name(table))
         );
-        let client = &mut self.transaction.client;
+        let client = &mut self.database.transaction.client;
         client.execute("SAVEPOINT counter")?;
         match client.execute(insert) {
             Err(failure) if !failure.is_refusal() || failure.is(&[code::DEADLOCK]) => Err(failure),

@@ -51,7 +51,7 @@ impl Rewriter {
         other.execute("SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED")?;
         other.execute("SET lock_wait_timeout=60")?;
         let effect = |&position: &usize| {
-            let table = &self.transaction.description.tables[position];
+            let table = &self.database.transaction.description.tables[position];
             let mut comparison = Comparison {
                 table,
                 projection: Projection::new(table.row_columns().map(Some)),
@@ -59,7 +59,7 @@ impl Rewriter {
                 suspects: None,
                 lines: HashMap::new(),
             };
-            let surplus = comparison.settle(&mut self.transaction.client, &mut other)?;
+            let surplus = comparison.settle(&mut self.database.transaction.client, &mut other)?;
             let new = surplus.iter().filter(|(_, count)| **count > Some(0));
             Ok(SideEffect {
                 table: position,

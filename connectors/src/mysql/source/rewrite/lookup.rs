@@ -33,12 +33,12 @@ impl Rewriter {
     pub(super) fn lock_rows(&mut self, rows: &[(Shape<'_>, Vec<&[u8]>)]) -> Result<(), Failure> {
         let mut held = self.locked.len();
         for (shape, records) in rows {
-            let table = Rows::new(&self.transaction.description, *shape);
+            let table = Rows::new(&self.database.transaction.description, *shape);
             let query = |test| format!("SELECT 1 FROM {} {} WHERE {test}", table.name, table.index);
             self.locked
                 .extend(conditions(&table, records)?.iter().map(query));
         }
-        let (client, started) = (&mut self.transaction.client, Instant::now());
+        let (client, started) = (&mut self.database.transaction.client, Instant::now());
         while held < self.locked.len() {
             let yields =
                 held > 0 && started.elapsed() < YIELDING_TIME && !client.version.starts_with("5.");
@@ -76,7 +76,7 @@ impl Rewriter {
         keys: &[Record],
         keeps: bool,
     ) -> Result<Vec<(usize, Record)>, Failure> {
-        let table = Rows::new(&self.transaction.description, shape);
+        let table = Rows::new(&self.database.transaction.description, shape);
         let projection = Projection::new(table.columns.iter().copied().map(Some));
         let lock = if keeps { "LOCK IN SHARE MODE" } else { "" };
         let (operands, mut found) = (table.key(), Vec::new());
@@ -97,13 +97,16 @@ impl Rewriter {
                 table.index,
                 has_any_key(&operands, &keys)
             );
-            self.transaction.client.for_each_row(sql, &mut |mut row| {
-                let (digits, mut record) = (row.value()?.unwrap_or_default(), Vec::new());
-                projection.write(&mut row, b'\n', &mut record)?;
-                let positions = memchr::memchr_iter(b'1', digits);
-                found.extend(positions.map(|at| (batch * BATCH_LEN_MAX + at, record.clone())));
-                Ok(ControlFlow::Continue(()))
-            })?;
+            self.database
+                .transaction
+                .client
+                .for_each_row(sql, &mut |mut row| {
+                    let (digits, mut record) = (row.value()?.unwrap_or_default(), Vec::new());
+                    projection.write(&mut row, b'\n', &mut record)?;
+                    let positions = memchr::memchr_iter(b'1', digits);
+                    found.extend(positions.map(|at| (batch * BATCH_LEN_MAX + at, record.clone())));
+                    Ok(ControlFlow::Continue(()))
+                })?;
         }
         Ok(found)
     }

@@ -1,6 +1,6 @@
 //! Locks, finds and replaces rows of MySQL and MariaDB.
 //!
-//! The transaction is READ COMMITTED, so it locks no gaps between the rows of other tenants. These servers cannot defer a foreign key,
+//! Unless it erases, the transaction is READ COMMITTED, so it locks no gaps between the rows of other tenants. These servers cannot defer a foreign key,
 //! so the keys are off: no cascade runs, and the order of the rows does not matter. Triggers always run. There is no DDL, because it
 //! would commit.
 
@@ -12,14 +12,20 @@ mod references;
 mod sql;
 mod write;
 
+use std::collections::BTreeMap;
+
 use snapshot::source::SourceError;
 use tables::database::{
-    Database, Description, Intent, LineVisitor, Record, RewritableDatabase, Scan, Shape,
-    SideEffect, TableChange, Term, Triggers,
+    Database, Description, Edit, Intent, LineVisitor, Record, Scan, Shape, SideEffect, TableChange,
+    Term, Triggers, Writer,
 };
 
 use self::{reach::Reach, references::Reference};
-use super::{Transaction, connect};
+use super::{
+    Transaction, connect,
+    edit::{self, Deferred},
+    stable::Stable,
+};
 use crate::mysql::{
     address::Endpoint,
     catalog::listed,
@@ -39,8 +45,11 @@ const COLLISIONS: [u16; 3] = [1022, 1062, 1586];
 /// Error for a write under READ COMMITTED, if the binary log takes only statements.
 const NEEDS_ROW_LOG: u16 = 1665;
 
-struct Rewriter {
-    transaction: Transaction,
+pub(super) struct Rewriter {
+    pub(super) database: Stable,
+    /// Edits of the tables without transactions.
+    pub(super) deferred: BTreeMap<usize, Deferred>,
+    pub(super) has_changes: bool,
     endpoint: Endpoint,
     intent: Intent,
     /// Foreign keys that the caller cannot check.
@@ -52,11 +61,21 @@ struct Rewriter {
 }
 
 /// Reads the schema, and begins a transaction that can replace rows.
-pub(crate) fn open(url: &str, intent: Intent) -> Result<Box<dyn RewritableDatabase>, SourceError> {
+pub(crate) fn open(url: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
     let (client, endpoint) = connect(url)?;
-    let mut transaction = Transaction::begin(client, &endpoint, "ISOLATION LEVEL READ COMMITTED")?;
+    let mode = match intent {
+        Intent::Erase => "ISOLATION LEVEL REPEATABLE READ, READ WRITE",
+        Intent::Write | Intent::DryRun => "ISOLATION LEVEL READ COMMITTED",
+    };
+    let mut transaction = Transaction::begin(client, &endpoint, mode)?;
     transaction.require_all_tables()?;
     let mut prepare = || {
+        if intent == Intent::Erase {
+            return transaction
+                .client
+                .execute(edit::SETTINGS)
+                .map(|_| Vec::new());
+        }
         transaction.client.execute(SETTINGS)?;
         transaction.client.execute(STRICT)?;
         Reference::unchecked(&mut transaction)
@@ -64,7 +83,9 @@ pub(crate) fn open(url: &str, intent: Intent) -> Result<Box<dyn RewritableDataba
     Ok(Box::new(Rewriter {
         references: prepare().map_err(failed("cannot begin to change the database"))?,
         growth: vec![0; transaction.tables.len()],
-        transaction,
+        database: Stable::new(transaction),
+        deferred: BTreeMap::new(),
+        has_changes: false,
         endpoint,
         intent,
         locked: Vec::new(),
@@ -73,7 +94,7 @@ pub(crate) fn open(url: &str, intent: Intent) -> Result<Box<dyn RewritableDataba
 
 impl Database for Rewriter {
     fn description(&self) -> &Description {
-        self.transaction.description()
+        self.database.transaction.description()
     }
 
     fn read_rows(
@@ -81,11 +102,14 @@ impl Database for Rewriter {
         scan: Scan<'_>,
         visit: &mut LineVisitor<'_>,
     ) -> Result<(), SourceError> {
-        self.transaction.read_rows(scan, visit)
+        if self.intent == Intent::Erase {
+            return self.read_edited(scan, visit);
+        }
+        self.database.transaction.read_rows(scan, visit)
     }
 
     fn size_for_lookups(&mut self) -> Option<u64> {
-        self.transaction.size_for_lookups()
+        (self.intent != Intent::Erase).then(|| self.database.transaction.size_for_lookups())?
     }
 
     fn read_matching(
@@ -94,11 +118,12 @@ impl Database for Rewriter {
         terms: &[Term],
         visit: &mut LineVisitor<'_>,
     ) -> Option<Result<(), SourceError>> {
-        self.transaction.read_matching(scan, terms, visit)
+        (self.intent != Intent::Erase)
+            .then(|| self.database.transaction.read_matching(scan, terms, visit))?
     }
 }
 
-impl RewritableDatabase for Rewriter {
+impl Writer for Rewriter {
     fn lock(&mut self, rows: &[(Shape<'_>, Vec<&[u8]>)]) -> Result<(), SourceError> {
         (self.lock_rows(rows)).map_err(refused("cannot lock the rows of the tenant"))
     }
@@ -153,36 +178,55 @@ impl RewritableDatabase for Rewriter {
     }
 
     fn restart(&mut self) -> Result<(), SourceError> {
+        assert_ne!(self.intent, Intent::Erase, "an erasure never begins again");
         self.locked.clear();
         self.growth.fill(0);
-        let ended = self.transaction.client.execute("ROLLBACK").map(drop);
+        let ended = self
+            .database
+            .transaction
+            .client
+            .execute("ROLLBACK")
+            .map(drop);
         ended.map_err(failed("cannot begin to change the database"))
     }
 
-    fn commit_rewrite(&mut self) -> Result<(), SourceError> {
-        let committed = self.transaction.client.execute("COMMIT").map(drop);
+    fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
+        assert_eq!(
+            self.intent,
+            Intent::Erase,
+            "positions need one state of the database"
+        );
+        self.edit_rows(edits)
+    }
+
+    fn commit(&mut self) -> Result<Vec<String>, SourceError> {
+        if self.intent == Intent::Erase {
+            return self.commit_erasure();
+        }
+        let committed = self.database.transaction.client.execute("COMMIT").map(drop);
         committed.map_err(|failure| match failure.is_refusal() {
             true => refused("cannot commit the changes")(failure),
             false => failed("cannot tell if the changes were committed")(Failure::new(
                 failure.to_string(),
                 "the tenant has either its old or its new state: `--dry-run` shows which",
             )),
-        })
+        })?;
+        Ok(Vec::new())
     }
 }
 
 impl Rewriter {
     fn name(&self, table: usize) -> &str {
-        &self.transaction.description.tables[table].name
+        &self.database.transaction.description.tables[table].name
     }
 
     /// Returns the places to which the triggers of some tables can write. Fails if a rollback would leave a change there, or in these
     /// tables, or if the server hides the code.
     fn reach(&self, changed: &[usize]) -> Result<Reach, Failure> {
-        let Transaction { rights, tables, .. } = &self.transaction;
+        let Transaction { rights, tables, .. } = &self.database.transaction;
         let (database, reach) = (
             &self.endpoint.database,
-            Reach::of(&self.transaction, changed),
+            Reach::of(&self.database.transaction, changed),
         );
         if !rights.has("TRIGGER", database) || (reach.has_code && !rights.sees_routines(database)) {
             return Err(unchanged(

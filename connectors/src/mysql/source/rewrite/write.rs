@@ -34,7 +34,10 @@ impl Rewriter {
         changes: &[TableChange<'_>],
     ) -> Result<Vec<SideEffect>, Failure> {
         let reach = self.reach(&Vec::from_iter(changes.iter().map(|c| c.shape.table)))?;
-        let (client, description) = (&mut self.transaction.client, &self.transaction.description);
+        let (client, description) = (
+            &mut self.database.transaction.client,
+            &self.database.transaction.description,
+        );
         let mut writer = Writer {
             count: count_writes(client)?,
             client,

@@ -1,8 +1,9 @@
-//! Replaces some rows of a live database in one transaction, while other sessions keep working.
+//! Changes some rows of a live database in one transaction, while other sessions keep working.
 
 use snapshot::source::SourceError;
 
 use super::Database;
+use crate::rows::Value;
 
 /// Fields of a row in the syntax of its engine, with a newline between them. No field contains a newline.
 pub type Record = Vec<u8>;
@@ -13,9 +14,7 @@ pub fn fields(record: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 /// Open transaction that can insert, change and delete rows. Dropping it without a commit changes nothing.
-///
-/// Unlike in other databases, a pass can see what other sessions have committed since the last one.
-pub trait RewritableDatabase: Database {
+pub trait Writer: Database {
     /// Keeps other sessions from changing these rows, and from referring to them, until the transaction ends.
     fn lock(&mut self, rows: &[(Shape<'_>, Vec<&[u8]>)]) -> Result<(), SourceError>;
 
@@ -45,7 +44,7 @@ pub trait RewritableDatabase: Database {
         None
     }
 
-    /// Returns true if [`RewritableDatabase::write`] itself keeps other sessions from deleting the parents of its rows. By default,
+    /// Returns true if [`Writer::write`] itself keeps other sessions from deleting the parents of its rows. By default,
     /// foreign keys do so, and are off together with the triggers.
     fn keeps_parents(&self, triggers: Triggers) -> bool {
         triggers == Triggers::Run
@@ -66,17 +65,33 @@ pub trait RewritableDatabase: Database {
         triggers: Triggers,
     ) -> Result<Vec<SideEffect>, SourceError>;
 
-    /// Discards all changes, and begins a new transaction.
+    /// Discards all changes, and begins a new transaction. An erasure must open a new writer instead.
     fn restart(&mut self) -> Result<(), SourceError>;
 
-    /// Makes the changes durable.
-    fn commit_rewrite(&mut self) -> Result<(), SourceError>;
+    /// Applies changes in their order. Together, they must satisfy all foreign keys. Afterwards, rows have new positions.
+    ///
+    /// # Panics
+    /// The intent is not [`Intent::Erase`], so a position could name the row of somebody else.
+    fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError>;
+
+    /// Fills a materialised view again. The inner result has the refusal of the database, after which the transaction continues.
+    ///
+    /// The view gets the settings of the database, so only [`Writer::commit`] and other refreshes may follow.
+    fn refresh(&mut self, _schema: &str, _view: &str) -> Result<Result<(), String>, SourceError> {
+        Ok(Err("this database has no materialised views".to_owned()))
+    }
+
+    /// Makes the changes durable. After an erasure, returns warnings about old bytes that remain in the files of the database.
+    fn commit(&mut self) -> Result<Vec<String>, SourceError>;
 }
 
-/// Purpose of a [`RewritableDatabase`].
+/// Purpose of a [`Writer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
+    /// Rows are named by their keys. A pass can see what other sessions have committed since the last one.
     Write,
+    /// Rows are named by their positions, so each pass sees the same state. The commit also removes old bytes, where it can.
+    Erase,
     /// The caller neither locks nor writes.
     DryRun,
 }
@@ -85,6 +100,16 @@ pub enum Intent {
 pub enum Triggers {
     Run,
     Skip,
+}
+
+/// Change that applies to some rows of a table.
+pub struct Edit {
+    /// Index in [`super::Description::tables`].
+    pub table: usize,
+    /// Positions of the rows in a pass over the table, in ascending order.
+    pub rows: Vec<u64>,
+    /// New values by the position of their column, or `None` to delete the rows.
+    pub values: Option<Vec<(usize, Option<Value<'static>>)>>,
 }
 
 /// Layout of the records of a table.
@@ -112,7 +137,7 @@ pub struct TableChange<'a> {
     pub inserted_columns: usize,
 }
 
-/// Result of [`RewritableDatabase::write`] in one table, with that of its triggers and cascades.
+/// Result of [`Writer::write`] in one table, with that of its triggers and cascades.
 #[derive(Clone, Debug)]
 pub struct SideEffect {
     pub table: usize,
