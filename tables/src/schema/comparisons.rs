@@ -1,7 +1,25 @@
 //! Finds the constants that an expression in a schema compares a column with.
 
 use super::{Fragment, Object, Statement};
-use crate::sql::{Cursor, Token, TokenKind};
+use crate::sql::{Cursor, Name, Token, TokenKind};
+
+/// Spellings of a comparison. SQLite keeps a statement as its author wrote it.
+struct Comparison {
+    single: &'static [&'static str],
+    list: &'static str,
+    array: &'static str,
+}
+
+const EQUAL: Comparison = Comparison {
+    single: &["= =", "=", "< = >", "IS NOT DISTINCT FROM", "IS"],
+    list: "IN",
+    array: "ANY",
+};
+const UNEQUAL: Comparison = Comparison {
+    single: &["< >", "! =", "IS DISTINCT FROM", "IS NOT"],
+    list: "NOT IN",
+    array: "ALL",
+};
 
 impl Fragment {
     /// Returns the values to which a condition such as `(tenant_id = 7)` limits a column, or none if it has alternatives.
@@ -9,9 +27,18 @@ impl Fragment {
         compared_values(&self.0, is_column)
     }
 
-    /// Returns all values that a column is tested to equal.
+    /// Returns the constant with which a default begins.
+    #[must_use]
+    pub fn constant(&self) -> Option<&str> {
+        constant(&self.0)
+    }
+
+    /// Returns all values that a column is tested to equal, or to differ from.
     pub fn compared_with(&self, is_column: &dyn Fn(&str) -> bool) -> Vec<&str> {
-        constants(&self.0, is_column)
+        let mut values = constants(&self.0, is_column, &UNEQUAL);
+        values.retain(|value| *value != "0");
+        values.extend(constants(&self.0, is_column, &EQUAL));
+        values
     }
 }
 
@@ -36,30 +63,38 @@ impl Statement {
 
 fn compared_values<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> bool) -> Vec<&'a str> {
     let has_alternative = (0..tokens.len()).any(|at| {
-        ["OR", "XOR", "CASE", "IF (", "NOT (", "! ("]
-            .iter()
-            .any(|words| Cursor(&tokens[at..]).take(words))
+        let mut rest = Cursor(&tokens[at..]);
+        let is_negated =
+            rest.take("NOT") && Name::read(&mut rest).is_some_and(|name| is_column(name.own));
+        is_negated
+            || ["OR", "XOR", "CASE", "IF (", "NOT (", "! ("]
+                .iter()
+                .any(|words| Cursor(&tokens[at..]).take(words))
     });
     match has_alternative {
         true => Vec::new(),
-        false => constants(tokens, is_column),
+        false => constants(tokens, is_column, &EQUAL),
     }
 }
 
-/// Returns the values after `=`, `IN` and `= ANY`, wherever they follow a column.
-fn constants<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> bool) -> Vec<&'a str> {
+/// Returns the values with which a column is compared.
+fn constants<'a>(
+    tokens: &'a [Token],
+    is_column: &dyn Fn(&str) -> bool,
+    comparison: &Comparison,
+) -> Vec<&'a str> {
     let values = |at: usize| -> Option<Vec<&'a str>> {
         let mut rest = Cursor(&tokens[at + 1..]);
         rest.take(") : : text");
-        if rest.take("IN") {
+        if rest.take(comparison.list) {
             return Cursor(rest.group()?)
                 .items()
                 .into_iter()
                 .map(constant)
                 .collect();
         }
-        rest.take("=").then_some(())?;
-        if !rest.take("ANY") {
+        rest.take_any(comparison.single).then_some(())?;
+        if !rest.take(comparison.array) {
             return Some(vec![constant(rest.0)?]);
         }
         let list = rest.group()?;
@@ -71,10 +106,17 @@ fn constants<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> bool) -> Vec<&
         let items = list.get(1..list.iter().position(|token| token.is("]"))?)?;
         items.split(|token| token.is(",")).map(constant).collect()
     };
+    let before_column = |at: usize| {
+        let value = constant(&tokens[at..=at])?;
+        let mut rest = Cursor(&tokens[at + 1..]);
+        rest.take_any(comparison.single).then_some(())?;
+        is_column(Name::read(&mut rest)?.own).then_some(value)
+    };
     (0..tokens.len())
         .filter(|&at| tokens[at].is_name() && is_column(&tokens[at].text))
         .filter_map(values)
         .flatten()
+        .chain((0..tokens.len()).filter_map(before_column))
         .collect()
 }
 

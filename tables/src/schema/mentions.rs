@@ -115,7 +115,8 @@ impl Mentions {
     /// Reads a statement of an engine without schemas, in which any name in a view or in code can be that of an object.
     fn without_schemas(statement: &Statement) -> Self {
         let mut cursor = statement.body.cursor();
-        let is_definition = cursor.take("CREATE") && cursor.next().is_some();
+        let is_definition =
+            cursor.take_any(&["CREATE UNIQUE", "CREATE"]) && cursor.next().is_some();
         let subject = cursor
             .name()
             .filter(|_| is_definition)

@@ -2,7 +2,7 @@
 
 use tables::schema::{Edit, Schema, Statement, Table};
 
-use super::Hidden;
+use super::{Hidden, defaults::is_of_other};
 use crate::subset::{Scope, Subset};
 
 /// Returns the edits that remove the counters, and the partitions whose bounds are no dates. Such bounds and the names of their
@@ -33,28 +33,5 @@ pub(super) fn hide(schema: &Schema, subset: &mut Subset, hidden: &mut Hidden) ->
                 .extend(others.map(|(name, _)| name.clone()));
         }
     }
-    let naming = schema.tables.iter().filter_map(|table| {
-        let column = subset.scope.columns.by_table[table.index]?;
-        schema
-            .definition(table, column)?
-            .texts()
-            .any(|text| {
-                text.contains(char::is_alphabetic) && is_of_other(&subset.scope, table, text)
-            })
-            .then(|| table.label(column))
-    });
-    let naming = Vec::from_iter(naming).join(", ");
-    subset.cautions.extend((!naming.is_empty()).then(|| {
-        format!("the labels or defaults of these columns may name other tenants: {naming}")
-    }));
     edits
-}
-
-/// Returns true if a value in the tenant column of a table is not that of the tenant.
-fn is_of_other(scope: &Scope, table: &Table, value: &str) -> bool {
-    let own = scope.columns.by_table[table.index].zip(scope.value_in(table.index));
-    own.is_some_and(|(column, own)| {
-        let domain = &table.columns[column].domain;
-        domain.canonical(own) != domain.canonical(value)
-    })
 }

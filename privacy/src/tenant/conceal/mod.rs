@@ -56,7 +56,7 @@ impl Concealment {
         let has_database = schema.name.is_some()
             && subset.scope.own_schema == schema.name
             && subset.scope.tenant.is_none();
-        if schema.syntax.sequences().is_none() || has_database || !subset.scope.is_limited() {
+        if !schema.syntax.features().has_sql || has_database || !subset.scope.is_limited() {
             return Ok(Self::default());
         }
         let unread = schema.unread_tables.iter().map(|table| {
@@ -72,6 +72,8 @@ impl Concealment {
         };
         let mut edits = if schema.syntax.features().has_inline_definitions {
             inline::hide(schema, subset, &mut hidden)
+        } else if !schema.syntax.features().has_schemas {
+            Vec::new()
         } else {
             let edits = partitions::hide(input, schema, subset, &mut hidden)?;
             let doubt = partitions::doubt(schema, subset, &hidden);
@@ -81,6 +83,9 @@ impl Concealment {
             unused::hide(schema, model, subset, &mut hidden);
             edits
         };
+        subset
+            .cautions
+            .extend(defaults::naming_others(schema, &subset.scope));
         let removal = statements::remove(schema, &subset.scope, &hidden)?;
         subset.cautions.extend(removal.cautions);
         let statements = schema.statements().iter().zip(&removal.is_removed);

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use tables::schema::{Content, Mentions, Object, Schema, Statement};
+use tables::{
+    rows::RowSyntax,
+    schema::{Content, Mentions, Object, Schema, Statement},
+};
 
 use super::Hidden;
 use crate::{PrivacyError, Problem, subset::Scope};
@@ -275,6 +278,7 @@ impl<'a> Dependencies<'a> {
 
 /// Finds comparisons of a tenant column with the values of other tenants.
 struct TenantTest<'a> {
+    syntax: RowSyntax,
     columns: HashSet<&'a str>,
     own: &'a str,
 }
@@ -284,6 +288,7 @@ impl<'a> TenantTest<'a> {
         let columns = schema.tables.iter().zip(&scope.columns.by_table);
         let columns = columns.filter_map(|(table, column)| Some((table, (*column)?)));
         Self {
+            syntax: schema.syntax,
             columns: (columns.filter(|(table, column)| table.primary != [*column]))
                 .filter(|(table, _)| {
                     scope.value_in(table.index) == scope.tenant.as_ref().map(|own| &*own.value)
@@ -294,9 +299,15 @@ impl<'a> TenantTest<'a> {
         }
     }
 
+    fn is_column(&self, name: &str) -> bool {
+        self.columns
+            .iter()
+            .any(|column| self.syntax.is_same_name(column, name))
+    }
+
     /// Returns true for a partial index, a simple view or a policy of a role that covers only the rows of other tenants.
     fn covers_only_others(&self, statement: &Statement) -> bool {
-        let values = statement.limits(&|name| self.columns.contains(name));
+        let values = statement.limits(&|name| self.is_column(name));
         !values.is_empty()
             && !values
                 .iter()
@@ -304,9 +315,7 @@ impl<'a> TenantTest<'a> {
     }
 
     fn names_others(&self, statement: &Statement) -> bool {
-        let values = statement
-            .body
-            .compared_with(&|name| self.columns.contains(name));
+        let values = statement.body.compared_with(&|name| self.is_column(name));
         values
             .iter()
             .any(|value| !value.is_empty() && !value.eq_ignore_ascii_case(self.own))

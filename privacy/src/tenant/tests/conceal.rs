@@ -153,3 +153,73 @@ fn refuses_a_table_or_a_bound_in_an_unknown_form() {
         assert_parts(&error, &["events_bolt has an unknown form"], &[]);
     }
 }
+
+#[test]
+fn sqlite_loses_the_views_and_indexes_of_others_in_any_spelling() {
+    for condition in [
+        "tenant_id = 2",
+        "TENANT_ID==2",
+        "2 = [tenant_id]",
+        "tenant_id IS '2'",
+        "tenant_id in (2, 3)",
+    ] {
+        let script = format!(
+            "CREATE TABLE orders (id, tenant_id);
+CREATE VIEW bolt_view AS SELECT id FROM orders WHERE {condition};
+CREATE INDEX bolt_index ON orders (id) WHERE {condition};
+CREATE UNIQUE INDEX needed ON orders (id) WHERE {condition};
+CREATE VIEW ours AS SELECT id FROM orders WHERE tenant_id = 1;"
+        );
+        let (sql, cautions) = export("sqlite", &script).unwrap();
+        assert_parts(&sql, &["ours", "needed"], &["bolt"]);
+        assert_parts(
+            &cautions,
+            &["objects: bolt_index, bolt_view", "tenants: needed"],
+            &["ours"],
+        );
+    }
+}
+
+#[test]
+fn view_that_excludes_another_tenant_stays_with_a_caution() {
+    for condition in [
+        "tenant_id <> 2",
+        "NOT tenant_id = 2",
+        "tenant_id NOT IN (2)",
+        "2 != tenant_id",
+    ] {
+        let script = format!(
+            "CREATE TABLE orders (id, tenant_id);\nCREATE VIEW paying AS SELECT id FROM orders WHERE {condition};"
+        );
+        let (sql, cautions) = export("sqlite", &script).unwrap();
+        assert_parts(&sql, &["paying"], &[]);
+        assert_parts(&cautions, &["may name other tenants: paying"], &[]);
+    }
+}
+
+#[test]
+fn default_with_the_key_of_another_tenant_gives_a_caution() {
+    for (engine, table) in [
+        ("postgres", "public.orders"),
+        ("mysql", "orders"),
+        ("sqlite", "orders"),
+    ] {
+        for (default, is_of_other) in [
+            ("2", true),
+            ("'2'", true),
+            ("(2)", true),
+            ("1", false),
+            ("0", false),
+            ("NULL", false),
+        ] {
+            let script =
+                format!("CREATE TABLE {table} (id bigint, tenant_id bigint DEFAULT {default});");
+            let (_, cautions) = export(engine, &script).unwrap();
+            assert_eq!(
+                cautions.contains("orders.tenant_id"),
+                is_of_other,
+                "{engine} {default}: {cautions}"
+            );
+        }
+    }
+}
