@@ -119,6 +119,35 @@ fn wrong_names_and_rules_have_their_codes() {
 }
 
 #[test]
+fn failed_masking_has_its_codes() {
+    let sandbox = Sandbox::new();
+    sandbox.sqlite(
+        "shop.db",
+        "CREATE TABLE users (name TEXT); INSERT INTO users VALUES ('Ottilie')",
+    );
+    for program in ["false", "no-such-program"] {
+        sandbox.write(
+            &format!("{program}.toml"),
+            &format!("[tables.users]\nname = {{ rule = 'command', run = ['{program}'] }}"),
+        );
+    }
+    assert_codes(
+        &sandbox,
+        &[
+            (
+                "anonymize sqlite:shop.db --rules missing.toml",
+                "no-such-file",
+            ),
+            (
+                "anonymize sqlite:shop.db --rules no-such-program.toml",
+                "missing-program",
+            ),
+            ("anonymize sqlite:shop.db --rules false.toml", "row-refused"),
+        ],
+    );
+}
+
+#[test]
 fn failed_restores_have_their_codes() {
     let sandbox = sandbox_with_tree();
     let cid = sandbox.ok(&["export", "tree"]);

@@ -85,14 +85,30 @@ pub(crate) struct Origin {
     pub(crate) constraint: Option<String>,
     /// Name of an enumerated type.
     pub(crate) enumeration: Option<String>,
-    pub(crate) lacks_tenant: bool,
+    reason: Option<Reason>,
+}
+
+/// Cause of a problem that programs can act on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    NoTenant,
+    NoPerson,
+    SeveralPersons,
+    SeveralTenants,
+    NoPersonalColumn,
+    NoProgram,
+    /// A file with rules cannot be opened or read.
+    Unreadable(io::ErrorKind),
 }
 
 impl Problem {
-    /// Returns true if the database has no row of the chosen tenant.
     #[must_use]
-    pub fn lacks_tenant(&self) -> bool {
-        self.origin.lacks_tenant
+    pub fn reason(&self) -> Option<Reason> {
+        self.origin.reason
+    }
+
+    pub(crate) fn because(self, reason: Reason) -> Self {
+        self.about(|origin| origin.reason = Some(reason))
     }
 
     pub(crate) fn new(what: impl Into<String>, hint: impl Into<String>) -> Self {

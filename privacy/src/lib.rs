@@ -37,4 +37,4 @@ mod tests;
 mod toml_file;
 pub mod transform;
 
-pub use error::{PrivacyError, Problem};
+pub use error::{PrivacyError, Problem, Reason};

@@ -1,11 +1,11 @@
 //! Reads the files with rules, maps and conventions.
 
-use std::{fmt, fs::File, path::Path};
+use std::{fmt, fs::File, io, path::Path};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tables::rows::memory;
 
-use crate::Problem;
+use crate::{Problem, Reason};
 
 /// Maximum size in bytes of a file with rules, a map or a hierarchy. A draft has about 70 bytes for each column.
 const FILE_SIZE_MAX: u64 = 32 << 20;
@@ -15,14 +15,18 @@ const VALUE_SIZE: u64 = 400;
 
 pub(crate) fn read_file(path: &Path) -> Result<String, Problem> {
     let read = File::open(path).and_then(|file| protocol::text::read(file, FILE_SIZE_MAX as usize));
-    let reason = match read {
-        Ok(text) => return check_memory(path, &text).map(|()| text.to_string()),
-        Err(cause) => cause.to_string(),
-    };
-    Err(Problem::new(
-        format!("cannot read {}: {reason}", path.display()),
-        "name a text file in UTF-8",
-    ))
+    let text = read.map_err(|cause| {
+        let hint = match cause.kind() {
+            io::ErrorKind::NotFound => "check the path",
+            io::ErrorKind::PermissionDenied => {
+                "run as a user with access, or change the permissions"
+            }
+            _ => "name a text file in UTF-8",
+        };
+        Problem::new(format!("cannot read {}: {cause}", path.display()), hint)
+            .because(Reason::Unreadable(cause.kind()))
+    })?;
+    check_memory(path, &text).map(|()| text.to_string())
 }
 
 /// Refuses a file whose values do not fit the memory of the process.

@@ -97,7 +97,7 @@ codes! {
     TooManyOpenFiles = "too-many-open-files",
     /// A clock shows the wrong time.
     WrongClock = "wrong-clock",
-    /// A plugin of age or a program of a database is not installed.
+    /// A plugin of age, or a program of a database or of a rule, is not installed.
     MissingProgram = "missing-program",
 
     /// A database or bucket that is a source or a target cannot be used.
@@ -131,6 +131,18 @@ codes! {
     ForeignRows = "foreign-rows",
     /// The masked copy would contain identifiers of the original.
     Leak = "leak",
+    /// A row or its masked values do not fit the rules or the constraints.
+    RowRefused = "row-refused",
+    /// The tenant cannot be put back as the database is now. Nothing was changed.
+    PutBackRefused = "put-back-refused",
+    /// No database has a row of this person.
+    NoSuchPerson = "no-such-person",
+    /// No table with personal data has the column that is to name the person.
+    NoSuchColumn = "no-such-column",
+    /// The value fits several persons.
+    SeveralPersons = "several-persons",
+    /// The person has rows in several tenants, and the request names none.
+    SeveralTenants = "several-tenants",
     /// A log has signed two different histories.
     LogForked = "log-forked",
     /// A log lacks, or may lack, entries that others have seen.

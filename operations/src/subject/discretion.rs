@@ -3,12 +3,11 @@
 use std::path::PathBuf;
 
 use super::Who;
-use crate::Error;
+use crate::{Error, ErrorCode, error::Shortage};
 
 const PLACEHOLDER: &str = "[person]";
 /// Number of digits below which a value is too common to be replaced: errors have counts and codes.
 const DIGITS_MIN: usize = 5;
-const DISK_FULL: [&str; 3] = ["No space left", "disk is full", "Disk quota exceeded"];
 
 /// Filter for the texts about one person.
 #[derive(Clone)]
@@ -100,21 +99,31 @@ pub enum Cause {
 }
 
 impl Cause {
-    /// Recognises an error by its words. Any other error is shown to no tenant.
+    /// Recognises an error by its code. Any other error is shown to no tenant.
     pub(super) fn of(error: &Error) -> Option<Self> {
-        let text = error.to_string();
-        let causes = [
-            ("no database has a row", Self::PersonNotFound),
-            ("belongs to another tenant", Self::PersonNotFound),
-            ("rows have this value", Self::SeveralPersons),
-            ("seem to be different persons", Self::SeveralPersons),
-            ("has rows in several tenants", Self::SeveralTenants),
-            ("personal data has the column", Self::UnknownColumn),
-            ("no database has the tenant", Self::UnknownTenant),
+        let all = [
+            Self::PersonNotFound,
+            Self::SeveralPersons,
+            Self::SeveralTenants,
+            Self::UnknownColumn,
+            Self::UnknownTenant,
+            Self::DiskFull,
         ];
-        let full = DISK_FULL.map(|words| (words, Self::DiskFull));
-        let mut causes = causes.into_iter().chain(full);
-        causes.find_map(|(words, cause)| text.contains(words).then_some(cause))
+        let is_full = error.shortage() == Some(Shortage::Space);
+        all.into_iter()
+            .find(|cause| cause.code() == error.code())
+            .or(is_full.then_some(Self::DiskFull))
+    }
+
+    fn code(self) -> ErrorCode {
+        match self {
+            Self::PersonNotFound => ErrorCode::NoSuchPerson,
+            Self::SeveralPersons => ErrorCode::SeveralPersons,
+            Self::SeveralTenants => ErrorCode::SeveralTenants,
+            Self::UnknownColumn => ErrorCode::NoSuchColumn,
+            Self::UnknownTenant => ErrorCode::NoSuchTenant,
+            Self::DiskFull => ErrorCode::DiskFull,
+        }
     }
 
     /// Returns the error in the words of the API. It is the same for all persons, tenants and databases.
@@ -142,6 +151,6 @@ impl Cause {
                 "ask the operator to free space, and send the request again",
             ),
         };
-        Error::failed(error).with_hint(hint)
+        Error::failed(error).with_code(self.code()).with_hint(hint)
     }
 }

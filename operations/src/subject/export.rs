@@ -120,7 +120,7 @@ impl Options {
         drop(bar);
         warn_of_all(session, &data.warnings)?;
         if !data.is_known {
-            return Err(Error::failed("no database has a row of this person").with_code(ErrorCode::NotFound).with_hint(
+            return Err(Error::failed("no database has a row of this person").with_code(ErrorCode::NoSuchPerson).with_hint(
                 "check the spelling and the maps; if you hold no data, tell the person, and run `souverain subject requests close ID`",
             ));
         }

@@ -9,11 +9,12 @@ use super::{
     StoredMap, TenantScope, Who, failure,
     files::{self, Pattern},
     person::{self, Person},
+    refusal,
     search::{Positions, Search},
     tenants::Coverage,
 };
 use crate::{
-    PrivacyError,
+    PrivacyError, Reason,
     spelling::letters::{composed, fold},
 };
 
@@ -56,7 +57,8 @@ impl Inquiry<'_> {
         match self.who.column().map(count) {
             None | Some(1) => {}
             Some(0) => {
-                return Err(failure(
+                return Err(refusal(
+                    Reason::NoPersonalColumn,
                     "no table with personal data has the column before `=`",
                     "write TABLE.COLUMN=VALUE, with a table that the map lists under `personal`",
                 ));
@@ -92,7 +94,8 @@ impl Inquiry<'_> {
     pub(super) fn check_tenant(&self, searches: &[Search<'_>]) -> Result<(), PrivacyError> {
         match self.tenants.limit() {
             Some(tenant) if searches.iter().all(|search| search.tenants.is_unknown) => {
-                Err(failure(
+                Err(refusal(
+                    Reason::NoTenant,
                     format!("no database has the tenant {:?}", tenant.to_string()),
                     "check the value of `--tenant` or `--tenant-schema`",
                 ))
@@ -240,12 +243,14 @@ impl Search<'_> {
         let found = if found.is_empty() { equivalent } else { found };
         let found = self.without_hidden(who, found)?;
         match found.values().map(BTreeSet::len).sum() {
-            0 if is_foreign && !who.is_from_tenant() => Err(failure(
+            0 if is_foreign && !who.is_from_tenant() => Err(refusal(
+                Reason::NoPerson,
                 format!("the row with this value in the column {name} belongs to another tenant"),
                 "check the key of the person, and the tenant",
             )),
             0 | 1 => Ok(found),
-            count @ 2_usize.. => Err(failure(
+            count @ 2_usize.. => Err(refusal(
+                Reason::SeveralPersons,
                 format!("{count} rows have this value in the column {name}"),
                 "name one person by the primary key, or by the value of an identity column alone",
             )),

@@ -37,8 +37,12 @@ pub use requests::{
 };
 pub use tenants::{TenantName, TenantScope};
 
-use crate::{PrivacyError, Problem};
+use crate::{PrivacyError, Problem, Reason};
 
 fn failure(what: impl Into<String>, hint: impl Into<String>) -> PrivacyError {
     PrivacyError::Subject(Problem::new(what, hint))
+}
+
+fn refusal(reason: Reason, what: impl Into<String>, hint: impl Into<String>) -> PrivacyError {
+    PrivacyError::Subject(Problem::new(what, hint).because(reason))
 }

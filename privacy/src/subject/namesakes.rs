@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use tables::schema::Table;
 
-use super::{failure, search::Search};
+use super::{refusal, search::Search};
 use crate::{
-    PrivacyError,
+    PrivacyError, Reason,
     detect::column::Category,
     error::printable,
     model::names::{category, words},
@@ -55,7 +55,8 @@ fn several_persons(table: &Table, column: usize, count: usize) -> PrivacyError {
         [key] => format!(", such as {}=VALUE", table.label(key)),
         _ => String::new(),
     };
-    failure(
+    refusal(
+        Reason::SeveralPersons,
         printable(&format!(
             "{count} rows of {} have this identifier, but seem to be different persons: {} differs",
             table.name(),

@@ -8,9 +8,9 @@ use std::{
 use serde::{Deserialize, Serialize};
 use tables::{schema::Schema, values::Type};
 
-use super::{failure, limit::Claims, map::TableRule};
+use super::{limit::Claims, map::TableRule, refusal};
 use crate::{
-    PrivacyError, Problem,
+    PrivacyError, Problem, Reason,
     error::printable,
     input::Input,
     map::Map,
@@ -128,7 +128,8 @@ impl Coverage {
             TenantName::Schema(name) => format!("--tenant-schema {name}"),
         };
         let names: Vec<String> = several.iter().map(ToString::to_string).collect();
-        Err(failure(
+        Err(refusal(
+            Reason::SeveralTenants,
             printable(&format!(
                 "the person has rows in several tenants: {}",
                 names.join(", ")

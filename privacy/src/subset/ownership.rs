@@ -15,7 +15,7 @@ use super::{
     select::SIMILAR_ROWS,
     settled::Extent,
 };
-use crate::{PrivacyError, Problem, input::Input, map::Reference};
+use crate::{PrivacyError, Problem, Reason, input::Input, map::Reference};
 
 /// Rows by their tenant.
 #[derive(Debug, Default)]
@@ -159,7 +159,7 @@ impl Subset {
                     tenant.value, tenant.column
                 ),
                 "check the value of `--tenant`, or correct an invited tenant with `souverain tenant set NAME --id VALUE`",
-            ).about(|origin| origin.lacks_tenant = true)),
+            ).because(Reason::NoTenant)),
         }
     }
 

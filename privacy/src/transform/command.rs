@@ -16,7 +16,7 @@ use serde::Deserialize;
 use snapshot::progress::Progress;
 use tables::rows::{Value, tab_separated};
 
-use crate::Problem;
+use crate::{Problem, Reason};
 
 /// Maximum time for one batch.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
@@ -58,7 +58,13 @@ impl Command {
         let (expected, output) = (
             values.iter().flatten().count(),
             self.run(input, progress)
-                .map_err(|cause| failed(cause.to_string()))?,
+                .map_err(|cause| match cause.kind() {
+                    io::ErrorKind::NotFound => Problem {
+                        hint: "install the program, or give its full path in `run`".to_owned(),
+                        ..failed(cause.to_string()).because(Reason::NoProgram)
+                    },
+                    _ => failed(cause.to_string()),
+                })?,
         );
         let lines = output.split_inclusive(|&byte| byte == b'\n');
         if lines.clone().count() != expected {

@@ -1,6 +1,6 @@
 //! Hints for errors of selecting and masking rows.
 
-use privacy::{PrivacyError, Problem};
+use privacy::{PrivacyError, Problem, Reason};
 
 use crate::{
     ErrorCode,
@@ -56,13 +56,30 @@ impl Explain for PrivacyError {
             Self::File { cause, .. } => cause.code(),
             Self::Home(error) => error.code(),
             Self::Encrypt(error) => error.code(),
-            Self::Rules(problems) if problems.iter().any(Problem::lacks_tenant) => {
-                Some(ErrorCode::NoSuchTenant)
-            }
-            Self::Rules(_) | Self::NoPath(_) => Some(ErrorCode::InvalidRules),
+            Self::Rules(problems) => problems
+                .iter()
+                .find_map(code_of)
+                .or(Some(ErrorCode::InvalidRules)),
+            Self::Program(problem) => code_of(problem).or(Some(ErrorCode::RowRefused)),
+            Self::Row { .. } => Some(ErrorCode::RowRefused),
+            Self::Subject(problem) => code_of(problem),
+            Self::PutBack(_) => Some(ErrorCode::PutBackRefused),
+            Self::NoPath(_) => Some(ErrorCode::InvalidRules),
             Self::ForeignRows { .. } => Some(ErrorCode::ForeignRows),
             Self::Leak { .. } => Some(ErrorCode::Leak),
             _ => None,
         }
     }
+}
+
+fn code_of(problem: &Problem) -> Option<ErrorCode> {
+    Some(match problem.reason()? {
+        Reason::NoTenant => ErrorCode::NoSuchTenant,
+        Reason::NoPerson => ErrorCode::NoSuchPerson,
+        Reason::SeveralPersons => ErrorCode::SeveralPersons,
+        Reason::SeveralTenants => ErrorCode::SeveralTenants,
+        Reason::NoPersonalColumn => ErrorCode::NoSuchColumn,
+        Reason::NoProgram => ErrorCode::MissingProgram,
+        Reason::Unreadable(kind) => ErrorCode::of_io(&kind.into())?,
+    })
 }

@@ -1,9 +1,9 @@
 //! Conceals other tenants in an engine whose tables contain their partitions and counters.
 
-use tables::schema::{Edit, Schema, Statement, Table};
+use tables::schema::{Edit, Schema, Statement};
 
 use super::{Hidden, defaults::is_of_other};
-use crate::subset::{Scope, Subset};
+use crate::subset::Subset;
 
 /// Returns the edits that remove the counters, and the partitions whose bounds are no dates. Such bounds and the names of their
 /// partitions can name or count tenants. A table without a counter continues after its highest value.
