@@ -1,6 +1,8 @@
 //! Evaluates conditions on single rows in an empty database in memory. It is one of SQLite, and imitates other engines.
 
 pub(crate) mod functions;
+#[cfg(test)]
+mod tests;
 pub(crate) mod translate;
 
 use rusqlite::{

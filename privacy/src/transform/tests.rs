@@ -19,7 +19,7 @@ fn keys() -> Keys {
 
 #[test]
 fn published_vectors_hold() {
-    let (keys, domain) = (&keys(), &Domain::default());
+    let (keys, domain) = (&keys(), &Type::default());
     for Vector {
         mut rule,
         input,
