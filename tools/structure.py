@@ -18,10 +18,11 @@ BARRED = {
     "privacy": {"connectors", "rusqlite"},
     "tables": {"connectors", "privacy", "rusqlite", "store", "tempfile"},
 }
-SQL_IN_RULES = re.compile(r'\b(TokenKind|first_token|nextval|AUTO_?INCREMENT)\b|\.tokens\(|"(CREATE|ALTER) ')
+SQL_IN_RULES = re.compile(r'\b(TokenKind|first_token|nextval|tsvector|AUTO_?INCREMENT)\b|\.(tokens|significant)\(|"(CREATE|ALTER) ')
 ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sqlite|mysql|mariadb)(:|://)?"')
 # The folders `csv` and `json` also have readers of these formats, which everybody may use.
 ENGINE_FOLDERS = {"mysql", "postgres", "sqlite"}
+ENGINE_TRAITS = ("Syntax", "Codec", "Writer", "SchemaReader", "SchemaWriter")
 MAY_NAME_ENGINES = (
     *(f"connectors/src/{name}" for name in ("mysql/", "postgres/", "sqlite/", "csv/", "json/", "registry.rs")),
     # Stored manifests have their names.
@@ -132,12 +133,24 @@ def faults(source: Path) -> Iterator[str]:
         yield f"{source} has a loop of imports: {' uses '.join(found)}"
 
 
+def doubles(code: str) -> list[str]:
+    """Returns the traits that the code of an engine does not implement exactly once.
+
+    >>> doubles("impl Codec for A impl Codec for B impl Syntax for A impl SchemaReader for A impl SchemaWriter for A")
+    ['Codec', 'Writer']
+    """
+    return [name for name in ENGINE_TRAITS if code.count(f"impl {name} for ") != 1]
+
+
 def main() -> int:
     sources = [source for source in sorted(Path().glob("*/src")) if source.parent.name not in AROUND]
     found = [fault for source in sources for fault in faults(source)]
     for crate, barred in BARRED.items():
         dependencies = Path(crate, "Cargo.toml").read_text().split("[dependencies]")[1].split("\n[")[0]
         found += [f"{crate} must not depend on {name}" for name in sorted(barred & set(re.findall(r"(?m)^\w+", dependencies)))]
+    for engine in sorted(ENGINE_FOLDERS):
+        code = "".join(code_of(file) for file in Path("connectors/src", engine).rglob("*.rs"))
+        found += [f"{engine} must implement {name} exactly once" for name in doubles(code)]
     print(*found, sep="\n")
     return int(bool(found or doctest.testmod().failed))
 
