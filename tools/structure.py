@@ -18,7 +18,7 @@ BARRED = {
     "privacy": {"connectors", "rusqlite"},
     "tables": {"connectors", "privacy", "rusqlite", "store", "tempfile"},
 }
-SQL_IN_RULES = re.compile(r'\b(TokenKind|first_token|nextval|tsvector|AUTO_?INCREMENT)\b|\.(tokens|significant)\(|"(CREATE|ALTER) ')
+SQL_IN_RULES = re.compile(r'\b(TokenKind|first_token|nextval|tsvector|AUTO_?INCREMENT)\b|\.(tokens|significant|unmarked)\(|"(CREATE|ALTER) ')
 ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sqlite|mysql|mariadb)(:|://)?"')
 # The folders `csv` and `json` also have readers of these formats, which everybody may use.
 ENGINE_FOLDERS = {"mysql", "postgres", "sqlite"}

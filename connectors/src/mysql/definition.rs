@@ -59,8 +59,12 @@ pub(crate) struct Item {
 impl Definition {
     /// Parses a statement without its `;`.
     pub(crate) fn parse(sql: &str) -> Option<Self> {
-        let tokens = tokens(sql);
-        let sql::Definition::Table(table) = sql::Definition::parse(&GRAMMAR, &tokens) else {
+        Self::of(&tokens(sql), |part| &sql[span(part)])
+    }
+
+    /// Reads the tokens of a statement. `text` returns the SQL of some of them.
+    pub(crate) fn of<'a>(tokens: &[Token], text: impl Fn(&[Token]) -> &'a str) -> Option<Self> {
+        let sql::Definition::Table(table) = sql::Definition::parse(&GRAMMAR, tokens) else {
             return None;
         };
         // A name with a database would reach beyond the target.
@@ -70,12 +74,12 @@ impl Definition {
         let item = |element: Element<'_>| Item {
             kind: element.kind,
             name: element.name.map(|name| name.text.clone()),
-            sql: sql[span(element.body)].to_owned(),
+            sql: text(element.body).to_owned(),
         };
         Some(Self {
             name: table.name.own.to_owned(),
             items: table.elements()?.into_iter().map(item).collect(),
-            options: sql[span(table.options)].to_owned(),
+            options: text(table.options).to_owned(),
         })
     }
 
@@ -146,7 +150,14 @@ impl Definition {
 impl Item {
     /// Returns true if the item has these keywords outside of parentheses, such as `ON UPDATE`.
     pub(crate) fn has(&self, words: &str) -> bool {
-        Cursor(&tokens(&self.sql)).find(words)
+        // Most items lack even the letters, and need not be split.
+        let has_letters = |word: &str| {
+            self.sql
+                .as_bytes()
+                .windows(word.len())
+                .any(|part| part.eq_ignore_ascii_case(word.as_bytes()))
+        };
+        words.split(' ').all(has_letters) && Cursor(&tokens(&self.sql)).find(words)
     }
 
     /// Describes a column, without its collation.

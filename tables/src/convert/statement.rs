@@ -1,5 +1,7 @@
 //! Adds the definitions of tables and indexes to a draft, and lists their clauses that have no neutral form.
 
+use std::ops::Range;
+
 use super::{
     LeftOut,
     draft::{Constraint, Draft, DraftColumn, DraftName, DraftTable, Rule, Term, quoted},
@@ -28,8 +30,9 @@ const HARMLESS: [&str; 9] = [
 #[derive(Clone, Copy, Debug)]
 pub struct Statement<'a> {
     pub syntax: RowSyntax,
-    /// Text to which the positions of the tokens refer.
     pub sql: &'a str,
+    /// Position of `sql` in the text to which the tokens refer.
+    pub start: usize,
 }
 
 /// Content of the definition of a column, or of constraints of a table.
@@ -42,7 +45,8 @@ pub struct DraftElement {
 
 impl<'a> Statement<'a> {
     pub fn text(self, tokens: &[Token]) -> &'a str {
-        &self.sql[span(tokens)]
+        let Range { start, end } = span(tokens);
+        &self.sql[start.saturating_sub(self.start)..end.saturating_sub(self.start)]
     }
 
     pub fn name(self, name: Name<'_>) -> DraftName {

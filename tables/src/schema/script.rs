@@ -1,9 +1,13 @@
 //! SQL of a schema as statements, and the text that edits make of it.
 
-use std::{cmp::Reverse, collections::HashMap, ops::Range, sync::OnceLock};
+use std::{borrow::Cow, cmp::Reverse, collections::HashMap, ops::Range, sync::OnceLock};
 
 use super::{Fragment, Object, Schema, Statement};
-use crate::{database::Description, rows::RowSyntax, sql::span};
+use crate::{
+    database::Description,
+    rows::RowSyntax,
+    sql::{Token, span},
+};
 
 /// Error for SQL that no export can have written.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -44,6 +48,21 @@ impl Schema {
     #[must_use]
     pub fn sql(&self, statement: &Statement) -> &str {
         &self.script.text[statement.span.clone()]
+    }
+
+    /// Returns the tokens of a statement without its `;`, and the position of its start among them. `sql` is the statement as the
+    /// engine gets it. It is only split again if an export has put marks into it.
+    #[must_use]
+    pub fn unmarked<'a>(&self, statement: &'a Statement, sql: &str) -> (Cow<'a, [Token]>, usize) {
+        if let [tokens @ .., last] = statement.tokens()
+            && last.is(";")
+            && self.sql(statement).starts_with(sql)
+        {
+            return (tokens.into(), statement.span.start);
+        }
+        let mut tokens = self.syntax.significant(sql);
+        tokens.pop_if(|last| last.is(";"));
+        (tokens.into(), 0)
     }
 
     /// Returns the SQL of a fragment of this schema.

@@ -12,7 +12,7 @@ use tables::{
     },
     database::Database,
     schema::Schema,
-    sql::{Cursor, Element, ElementKind, span},
+    sql::{Cursor, Element, ElementKind, Token, span},
 };
 
 use super::{
@@ -47,7 +47,18 @@ impl SchemaReader for Reader {
             comments: Vec::new(),
         };
         for statement in source.statements() {
-            script.read(&script::unmarked(source.sql(statement)));
+            let whole = script::unmarked(source.sql(statement));
+            let (sql, _) = script::content(&whole);
+            let (tokens, start) = source.unmarked(statement, sql);
+            let statement = Statement {
+                syntax: SYNTAX,
+                sql,
+                start,
+            };
+            match Definition::of(&tokens, |part| statement.text(part)) {
+                Some(table) => script.table(&table, &whole),
+                None => script.read(&whole, &tokens),
+            }
         }
         let mut collations = BTreeSet::new();
         for table in &description.tables {
@@ -114,7 +125,8 @@ struct Script {
 }
 
 impl Script {
-    fn read(&mut self, statement: &str) {
+    /// Reads a statement that creates no table.
+    fn read(&mut self, statement: &str, tokens: &[Token]) {
         let (sql, _) = script::content(statement);
         if let Some(object) = Object::parse(sql, Context::default()) {
             let kind = object.kind.keyword().to_lowercase();
@@ -122,9 +134,7 @@ impl Script {
                 table: object.table,
                 ..LeftOut::new(&kind, object.name, NOT_CONVERTED, statement)
             });
-        } else if let Some(table) = Definition::parse(sql) {
-            self.table(&table, statement);
-        } else if self.setting(Cursor(&tokens(sql)), statement).is_none() {
+        } else if self.setting(Cursor(tokens), statement).is_none() {
             (self.draft.left_out).push(LeftOut::new("statement", "", NOT_CONVERTED, statement));
         }
     }
@@ -226,6 +236,7 @@ impl Script {
         if let Some(element) = Element::parse(&GRAMMAR, &tokens(sql)) {
             Statement {
                 syntax: SYNTAX,
+                start: 0,
                 sql,
             }
             .add(&mut self.draft, at, element);
@@ -269,6 +280,7 @@ impl Script {
         let name = key.name.map(str::to_owned);
         let terms = Statement {
             syntax: SYNTAX,
+            start: 0,
             sql: &item.sql,
         }
         .terms(&key);

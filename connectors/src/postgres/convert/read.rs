@@ -40,7 +40,16 @@ impl SchemaReader for Reader {
             comments: Vec::new(),
         };
         for statement in source.statements() {
-            script.read(source.sql(statement));
+            let sql = source.sql(statement);
+            let (tokens, start) = source.unmarked(statement, sql);
+            script.read(
+                Statement {
+                    syntax: SYNTAX,
+                    sql,
+                    start,
+                },
+                &tokens,
+            );
         }
         for table in &description.tables {
             let name = name_in(&table.name).unwrap_or_default();
@@ -85,15 +94,9 @@ struct Sequence {
 }
 
 impl Script {
-    fn read(&mut self, sql: &str) {
-        let mut tokens = SYNTAX.significant(sql);
-        tokens.pop_if(|last| last.is(";"));
-        let statement = Statement {
-            syntax: SYNTAX,
-            sql,
-        };
-        if self.statement(statement, Cursor(&tokens)).is_none() {
-            self.list(statement, Cursor(&tokens));
+    fn read(&mut self, statement: Statement<'_>, tokens: &[Token]) {
+        if self.statement(statement, Cursor(tokens)).is_none() {
+            self.list(statement, Cursor(tokens));
         }
     }
 
@@ -341,6 +344,7 @@ impl Sequence {
 fn name_in(sql: &str) -> Option<DraftName> {
     let statement = Statement {
         syntax: SYNTAX,
+        start: 0,
         sql,
     };
     Name::read(&mut Cursor(&SYNTAX.significant(sql))).map(|name| statement.name(name))

@@ -13,7 +13,7 @@ use tables::{
     expression::Expression,
     rows::{RowCodec, TableDescription},
     schema::Schema,
-    sql::{Cursor, Definition, Name},
+    sql::{Cursor, Definition, Name, Token},
 };
 
 use super::{
@@ -51,9 +51,16 @@ impl SchemaReader for Reader {
         };
         for statement in source.statements() {
             // The shell drops a carriage return at the end of a line.
-            script.read(&unmark(
-                &source.sql(statement).trim_end().replace("\r\n", "\n"),
-            ));
+            let sql = &unmark(&source.sql(statement).trim_end().replace("\r\n", "\n"));
+            let (tokens, start) = source.unmarked(statement, sql);
+            script.read(
+                Statement {
+                    syntax: source.syntax,
+                    sql,
+                    start,
+                },
+                &tokens,
+            );
         }
         let Script {
             mut draft,
@@ -113,11 +120,9 @@ struct Script {
 }
 
 impl Script {
-    fn read(&mut self, sql: &str) {
-        let syntax = self.draft.syntax;
-        let mut tokens = syntax.significant(sql);
-        tokens.pop_if(|last| last.is(";"));
-        let (statement, mut cursor) = (Statement { syntax, sql }, Cursor(&tokens));
+    fn read(&mut self, statement: Statement<'_>, tokens: &[Token]) {
+        let Statement { syntax, sql, .. } = statement;
+        let mut cursor = Cursor(tokens);
         if sql.starts_with(&Table::schema().prefix()) {
             let object = self.virtual_table(sql);
             return self.draft.left_out.push(object);
@@ -138,7 +143,7 @@ impl Script {
         let Some((kind, name)) = parse_create(sql).filter(|_| cursor.take("CREATE")) else {
             return;
         };
-        let converted = match syntax.parse(&tokens) {
+        let converted = match syntax.parse(tokens) {
             Definition::Table(table) => statement.create_table(&mut self.draft, table).map(|at| {
                 let has_rowid = !Cursor(table.options).find("WITHOUT ROWID");
                 self.with_rowid.extend(has_rowid.then_some(at));
