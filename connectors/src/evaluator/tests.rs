@@ -70,6 +70,9 @@ fn postgres_keeps_its_own_meanings() {
         POSTGRES,
         &[
             "n / 2 = 3",
+            "CAST(born AS date) = born AND CAST(mail AS char(2)) = 'Ad'",
+            "CAST(n / 4.0 AS integer) = 2 AND CAST(n / 3.0 AS decimal(5,1)) = 2.3",
+            "n::text > '10'",
             "n / 2::numeric = 3.5",
             "n = ANY ((ARRAY[6, 7])::bigint[])",
             "mail !~~ 'ada%'::text AND mail ~* '^ada'",
@@ -87,6 +90,7 @@ fn mysql_keeps_its_own_meanings() {
         MYSQL,
         &[
             "n / 2 = 3.5",
+            "left(mail, 3) = 'ADA'",
             "n MOD 4 <=> 3 || n = 0",
             "!(n = 1) && n",
             "`mail` like _utf8mb4'ada%'",

@@ -116,7 +116,12 @@ fn call(translator: Translator<'_>, name: &str, arguments: &[Expression]) -> Tra
         ) => name,
         _ => return Err(format!("it uses the function {name}")),
     };
-    translator.call(function, arguments)
+    let call = translator.call(function, arguments)?;
+    // The result of a function keeps the collation of its text. In SQLite, it would lose it.
+    if ignores_case(translator, &[]) == Ok(true) {
+        return Ok(format!("({call} COLLATE NOCASE)"));
+    }
+    Ok(call)
 }
 
 /// Compares a text with a pattern. The collation decides if case counts.

@@ -1,7 +1,10 @@
 //! Functions, casts and operators of PostgreSQL that the evaluator imitates.
 
 use rusqlite::Connection;
-use tables::expression::{Expression, Native};
+use tables::{
+    expression::{Expression, Native},
+    values::{TypeKind, type_numbers},
+};
 
 use super::SYNTAX;
 use crate::evaluator::{
@@ -30,7 +33,7 @@ impl Dialect for Conditions {
             (Native::Call(name), _) => call(translator, name, operands),
             (Native::Typed(type_sql), [value]) => cast(translator, value, type_sql),
             (Native::Cast(type_sql), [value]) => {
-                Ok(format!("CAST({} AS {type_sql})", translator.sql(value)?))
+                Ok(standard_cast(&translator.sql(value)?, type_sql))
             }
             (Native::Pattern("ILIKE"), _) => translator.pattern("MATCH", operands),
             (Native::Pattern("~"), _) => translator.pattern("REGEXP", operands),
@@ -79,8 +82,31 @@ fn cast(translator: Translator<'_>, value: &Expression, type_sql: &str) -> Trans
         _ if type_sql.contains(['(', '[']) => Err(format!("it converts a value to {type_sql}")),
         "numeric" | "double" | "real" => Ok(format!("({sql}*1.0)")),
         "smallint" | "integer" | "bigint" => Ok(format!("({sql}*1)")),
+        "text" | "character"
+            if translator
+                .input(value)
+                .is_some_and(|input| matches!(input.domain.kind, TypeKind::Integer { .. })) =>
+        {
+            Ok(format!("CAST({sql} AS TEXT)"))
+        }
         "text" | "character" | "bpchar" | "citext" => Ok(sql),
         _ if value.as_text().is_some() && name != "interval" => Ok(sql),
         _ => Err(format!("it converts a value to {name}")),
+    }
+}
+
+/// Translates `CAST`. SQLite would take a date for its year, and ignore sizes.
+fn standard_cast(sql: &str, type_sql: &str) -> String {
+    match (
+        &*SYNTAX.plain_name(type_sql).to_ascii_lowercase(),
+        type_numbers::<u32>(type_sql),
+    ) {
+        ("date", _) => format!("substr({sql}, 1, 10)"),
+        ("char" | "character" | "varchar", [Some(len), _]) => format!("substr({sql}, 1, {len})"),
+        ("numeric" | "decimal", [Some(_), scale]) => {
+            format!("round({sql}, {})", scale.unwrap_or(0))
+        }
+        ("smallint" | "int" | "integer", _) => format!("CAST(round({sql}) AS INTEGER)"),
+        _ => format!("CAST({sql} AS {type_sql})"),
     }
 }
