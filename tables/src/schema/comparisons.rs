@@ -1,136 +1,159 @@
-//! Finds the constants that an expression in a schema compares a column with.
+//! Finds the constants that a statement compares a column with. These only lead to warnings, so in doubt a constant counts.
 
-use super::{Fragment, Object, Statement};
+use super::{Fragment, Schema, Statement};
 use crate::sql::{Cursor, Name, Token, TokenKind};
 
-/// Spellings of a comparison. SQLite keeps a statement as its author wrote it.
-struct Comparison {
-    single: &'static [&'static str],
-    list: &'static str,
-    array: &'static str,
-}
+/// Function that recognises the wanted column by its name.
+pub(super) type IsColumn<'a> = &'a dyn Fn(&str) -> bool;
 
-const EQUAL: Comparison = Comparison {
-    single: &["= =", "=", "< = >", "IS NOT DISTINCT FROM", "IS"],
-    list: "IN",
-    array: "ANY",
-};
-const UNEQUAL: Comparison = Comparison {
-    single: &["< >", "! =", "IS DISTINCT FROM", "IS NOT"],
-    list: "NOT IN",
-    array: "ALL",
-};
+/// Each operator comes before those that are its start.
+const OPERATORS: [&str; 16] = [
+    "= =",
+    "=",
+    "< = >",
+    "< >",
+    "! =",
+    "IS NOT DISTINCT FROM",
+    "IS DISTINCT FROM",
+    "IS NOT",
+    "IS",
+    "LIKE",
+    "ILIKE",
+    "GLOB",
+    "~ ~ *",
+    "~ ~",
+    "BETWEEN",
+    "WHEN",
+];
+/// Starts of the expressions that keep a key recognisable.
+const WRAPPERS: [&str; 9] = [
+    "(",
+    "CAST (",
+    "lower (",
+    "upper (",
+    "lcase (",
+    "ucase (",
+    "trim (",
+    "coalesce (",
+    "ifnull (",
+];
+/// Maximum number of these around a column.
+const WRAPPERS_MAX: usize = 6;
 
-impl Fragment {
-    /// Returns the values to which a condition such as `(tenant_id = 7)` limits a column, or none if it has alternatives.
-    pub fn limits(&self, is_column: &dyn Fn(&str) -> bool) -> Vec<&str> {
-        compared_values(&self.0, is_column)
+impl Schema {
+    /// Returns all values that a column is tested to equal, or to differ from.
+    pub fn compared_with<'a>(
+        &self,
+        statement: &'a Statement,
+        is_column: IsColumn<'_>,
+    ) -> Vec<&'a str> {
+        let tokens = statement.tokens();
+        if statement.is_comment() || !tokens.iter().any(|token| is_column(&token.text)) {
+            return Vec::new();
+        }
+        let mut values = Vec::new();
+        for (at, token) in tokens.iter().enumerate() {
+            let mut rest = Cursor(&tokens[at..]);
+            if take_column(&mut rest, is_column, WRAPPERS_MAX) {
+                // Before a parenthesis, another function gives something else than a key.
+                let is_measured = token.is("(")
+                    && tokens[..at].last().is_some_and(|name| {
+                        name.is_any(&["length", "char_length", "count", "typeof"])
+                    });
+                values.extend(
+                    self.operands(rest)
+                        .into_iter()
+                        .flatten()
+                        .filter(|_| !is_measured),
+                );
+            } else if let mut rest = Cursor(&tokens[at + 1..])
+                && rest.take_any(&OPERATORS[..9])
+                && take_column(&mut rest, is_column, WRAPPERS_MAX)
+            {
+                values.extend(self.constant(&tokens[at..=at]));
+            }
+        }
+        values
     }
 
     /// Returns the constant with which a default begins.
     #[must_use]
-    pub fn constant(&self) -> Option<&str> {
-        constant(&self.0)
-    }
-
-    /// Returns all values that a column is tested to equal, or to differ from.
-    pub fn compared_with(&self, is_column: &dyn Fn(&str) -> bool) -> Vec<&str> {
-        let mut values = constants(&self.0, is_column, &UNEQUAL);
-        values.retain(|value| *value != "0");
-        values.extend(constants(&self.0, is_column, &EQUAL));
-        values
-    }
-}
-
-impl Statement {
-    /// Returns the values of a column to which a partial index, a simple view or event, or the policy of a role is limited.
-    pub fn limits(&self, is_column: &dyn Fn(&str) -> bool) -> Vec<&str> {
-        let count = |word: &str| self.tokens().iter().filter(|token| token.is(word)).count();
-        let is_view = self.creates(Object::View) || self.creates(Object::MaterializedView);
-        let is_simple = (is_view && count("SELECT") == 1)
-            || (self.creates(Object::Event) && count("BEGIN") + count("SELECT") == 0);
-        let mut rest = self.body.cursor();
-        if self.creates(Object::PlainIndex)
-            || (is_simple && rest.find("WHERE"))
-            || (self.creates(Object::Policy) && rest.find("TO"))
-        {
-            compared_values(rest.0, is_column)
-        } else {
-            Vec::new()
+    pub fn default_constant<'a>(&self, default: &'a Fragment) -> Option<&'a str> {
+        match &default.0[..] {
+            // SQLite takes a word for a text.
+            [word] if !self.syntax.features().is_strict && !word.is("NULL") => Some(&word.text),
+            tokens => self.constant(tokens),
         }
     }
-}
 
-fn compared_values<'a>(tokens: &'a [Token], is_column: &dyn Fn(&str) -> bool) -> Vec<&'a str> {
-    let has_alternative = (0..tokens.len()).any(|at| {
-        let mut rest = Cursor(&tokens[at..]);
-        let is_negated =
-            rest.take("NOT") && Name::read(&mut rest).is_some_and(|name| is_column(name.own));
-        is_negated
-            || ["OR", "XOR", "CASE", "IF (", "NOT (", "! ("]
-                .iter()
-                .any(|words| Cursor(&tokens[at..]).take(words))
-    });
-    match has_alternative {
-        true => Vec::new(),
-        false => constants(tokens, is_column, &EQUAL),
-    }
-}
-
-/// Returns the values with which a column is compared.
-fn constants<'a>(
-    tokens: &'a [Token],
-    is_column: &dyn Fn(&str) -> bool,
-    comparison: &Comparison,
-) -> Vec<&'a str> {
-    let values = |at: usize| -> Option<Vec<&'a str>> {
-        let mut rest = Cursor(&tokens[at + 1..]);
-        rest.take(") : : text");
-        if rest.take(comparison.list) {
-            return Cursor(rest.group()?)
+    /// Returns the constants after an operator.
+    fn operands<'a>(&self, mut rest: Cursor<'a>) -> Option<Vec<&'a str>> {
+        let list = if rest.take_any(&["IN", "NOT IN"]) {
+            rest.group()?
+        } else if rest.take_any(&["= ANY", "< > ALL"]) {
+            let array = rest.group()?;
+            if let Some(text) = self.constant(array) {
+                return Some(elements(text).collect());
+            }
+            &array[array.iter().position(|token| token.is("["))? + 1..]
+        } else {
+            rest.take("NOT");
+            rest.take_any(&OPERATORS).then_some(())?;
+            return Some(vec![self.constant(rest.0)?]);
+        };
+        Some(
+            Cursor(list)
                 .items()
                 .into_iter()
-                .map(constant)
-                .collect();
-        }
-        rest.take_any(comparison.single).then_some(())?;
-        if !rest.take(comparison.array) {
-            return Some(vec![constant(rest.0)?]);
-        }
-        let list = rest.group()?;
-        if let Some(array) = constant(list) {
-            let items = array.trim_matches(['{', '}']).split(',');
-            return Some(items.map(|item| item.trim_matches('"')).collect());
-        }
-        let list = &list[list.iter().position(|token| token.is("ARRAY"))? + 1..];
-        let items = list.get(1..list.iter().position(|token| token.is("]"))?)?;
-        items.split(|token| token.is(",")).map(constant).collect()
-    };
-    let before_column = |at: usize| {
-        let value = constant(&tokens[at..=at])?;
-        let mut rest = Cursor(&tokens[at + 1..]);
-        rest.take_any(comparison.single).then_some(())?;
-        is_column(Name::read(&mut rest)?.own).then_some(value)
-    };
-    (0..tokens.len())
-        .filter(|&at| tokens[at].is_name() && is_column(&tokens[at].text))
-        .filter_map(values)
-        .flatten()
-        .chain((0..tokens.len()).filter_map(before_column))
-        .collect()
+                .filter_map(|item| self.constant(item))
+                .collect(),
+        )
+    }
+
+    /// Returns the constant at the start of some tokens, such as `7`, `(7)::bigint` or `lower('A')`.
+    fn constant<'a>(&self, tokens: &'a [Token]) -> Option<&'a str> {
+        let mut cursor = Cursor(tokens);
+        while cursor.take_any(&WRAPPERS) {}
+        let value = match cursor.0 {
+            [charset, value, ..]
+                if charset.is_name() && charset.text.starts_with('_') && value.is_literal() =>
+            {
+                value
+            }
+            [name, dot, ..] if name.kind == TokenKind::QuotedName && dot.is(".") => return None,
+            all => all.first()?,
+        };
+        // SQLite takes a name in quotes for a text if no column has it.
+        let is_text = value.kind == TokenKind::QuotedName
+            && !self.syntax.features().is_strict
+            && self
+                .script
+                .mentioning(&value.text)
+                .all(|other| !other.defines_columns());
+        (value.is_literal() || is_text || value.text.bytes().all(|byte| byte.is_ascii_digit()))
+            .then_some(&value.text)
+    }
 }
 
-/// Returns the constant at the start of some tokens, such as `7`, `(7)::bigint` or `'a'::text`.
-fn constant(tokens: &[Token]) -> Option<&str> {
-    let value = match tokens {
-        [open, value, close, ..] if open.is("(") && close.is(")") => value,
-        [charset, value, ..]
-            if charset.text.starts_with('_') && value.kind == TokenKind::Literal =>
-        {
-            value
-        }
-        _ => tokens.first()?,
+/// Iterates over the keys in an array such as `{2,3}`.
+pub(super) fn elements(array: &str) -> impl Iterator<Item = &str> {
+    array
+        .trim_matches(['{', '}'])
+        .split(',')
+        .map(|item| item.trim_matches('"'))
+}
+
+/// Skips the column with its cast and its collation, or a wrapper that begins with it.
+fn take_column(cursor: &mut Cursor<'_>, is_column: IsColumn<'_>, wrappers: usize) -> bool {
+    let is_found = if wrappers > 0 && cursor.take_any(&WRAPPERS) {
+        take_column(cursor, is_column, wrappers - 1)
+            && (cursor.take(")") || cursor.take_any(&[",", "AS"]) && cursor.find(")"))
+    } else {
+        cursor.0.first().is_some_and(Token::is_name)
+            && Name::read(cursor).is_some_and(|name| is_column(name.own))
     };
-    let is_number = value.text.bytes().all(|byte| byte.is_ascii_digit());
-    (value.kind == TokenKind::Literal || is_number).then_some(value.text.as_str())
+    while is_found && cursor.take_any(&[": :", "COLLATE"]) {
+        Name::read(cursor);
+    }
+    is_found
 }

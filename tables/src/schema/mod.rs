@@ -1,7 +1,7 @@
 //! The schema of a database: its statements, what they declare, and edits of them.
 //!
 //! Each item keeps its place in the SQL, so that an edit leaves all other text as it is. Statements that the parser does not know
-//! stay opaque text. Callers ask questions and request edits, and get no tokens.
+//! stay opaque text. Rules ask questions and request edits. Only engines get tokens.
 //!
 //! Names have no quotes, and lack the namespace `public`.
 
@@ -11,6 +11,7 @@ mod condition;
 mod constraint;
 mod editor;
 mod fragment;
+mod limits;
 mod lookup;
 mod manifest;
 mod mentions;

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use tables::schema::{ColumnDefinition, Fragment, Schema, Table};
 
+use super::conditions::can_be_key;
 use crate::subset::Scope;
 
 /// Columns, each as the position of its table and its own.
@@ -74,11 +75,11 @@ pub(super) fn naming_others(schema: &Schema, scope: &Scope) -> Option<String> {
             .labels()
             .iter()
             .map(String::as_str);
-        // Zeros and empty texts stand for no tenant.
+
         let mut keys = words
             .chain(labels)
-            .chain(default.constant())
-            .filter(|key| !key.trim_matches(['0', '-']).is_empty());
+            .chain(schema.default_constant(&default))
+            .filter(|key| can_be_key(key));
         keys.any(|key| is_of_other(scope, table, key))
             .then(|| table.label(column))
     });

@@ -1,5 +1,6 @@
 //! Removes from the schema of a copy what would tell a tenant of the others: their schemas and partitions, and global counts.
 
+mod conditions;
 mod defaults;
 mod inline;
 mod partitions;

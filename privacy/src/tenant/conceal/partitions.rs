@@ -246,8 +246,12 @@ impl<'a> Judge<'a> {
         };
         let checks = self.schema.constraints(table);
         let checks = checks.filter(|constraint| matches!(constraint.kind, ConstraintKind::Check));
-        let is_own = |value: &&str| column.domain.canonical(value) == column.domain.canonical(own);
-        (checks.map(|check| check.expression.limits(&|name| name == column.name)))
-            .any(|values| !values.is_empty() && !values.iter().any(is_own))
+        let is_own =
+            |value: &String| column.domain.canonical(value) == column.domain.canonical(own);
+        (checks.map(|check| {
+            self.schema
+                .limits(&check.expression, &|name| name == column.name)
+        }))
+        .any(|values| !values.is_empty() && !values.iter().any(is_own))
     }
 }

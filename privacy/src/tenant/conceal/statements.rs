@@ -2,18 +2,17 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use tables::{
-    rows::RowSyntax,
-    schema::{Content, Mentions, Object, Schema, Statement},
-};
+use tables::schema::{Content, Mentions, Object, Schema, Statement};
 
-use super::Hidden;
+use super::{Hidden, conditions::TenantTest};
 use crate::{PrivacyError, Problem, subset::Scope};
 
 /// Minimum length of a name that means a tenant wherever it appears. Shorter ones can be aliases.
 const DISTINCT_LEN_MIN: usize = 4;
 /// Maximum number of words in the name of a schema or a partition that is found inside other names and texts.
 const WORDS_MAX: usize = 6;
+/// Maximum number of removed objects that a caution names. Each of thousands of tenants can have its own.
+const TITLES_MAX: usize = 20;
 /// Objects that the application can do without.
 const DISPENSABLE: [Object; 10] = [
     Object::View,
@@ -80,16 +79,15 @@ pub(super) fn remove(
     let lists = [
         (
             "left out of the schema, because they name other tenants or their objects",
-            lost.map(|at| graph.title(at)).collect(),
+            abridged(lost.map(|at| graph.title(at)).collect()),
         ),
         (
             "the copy needs these objects, although they may name other tenants",
-            naming,
+            Vec::from_iter(naming),
         ),
     ];
     let lists = lists.into_iter().filter(|(_, titles)| !titles.is_empty());
-    let cautions =
-        lists.map(|(what, titles)| format!("{what}: {}", Vec::from_iter(titles).join(", ")));
+    let cautions = lists.map(|(what, titles)| format!("{what}: {}", titles.join(", ")));
     Ok(Removal {
         cautions: cautions.collect(),
         is_removed: graph.is_removed,
@@ -276,52 +274,6 @@ impl<'a> Dependencies<'a> {
     }
 }
 
-/// Finds comparisons of a tenant column with the values of other tenants.
-struct TenantTest<'a> {
-    syntax: RowSyntax,
-    columns: HashSet<&'a str>,
-    own: &'a str,
-}
-
-impl<'a> TenantTest<'a> {
-    fn new(schema: &'a Schema, scope: &'a Scope) -> Self {
-        let columns = schema.tables.iter().zip(&scope.columns.by_table);
-        let columns = columns.filter_map(|(table, column)| Some((table, (*column)?)));
-        Self {
-            syntax: schema.syntax,
-            columns: (columns.filter(|(table, column)| table.primary != [*column]))
-                .filter(|(table, _)| {
-                    scope.value_in(table.index) == scope.tenant.as_ref().map(|own| &*own.value)
-                })
-                .map(|(table, column)| table.columns[column].name.as_str())
-                .collect(),
-            own: scope.tenant.as_ref().map_or("", |tenant| &tenant.value),
-        }
-    }
-
-    fn is_column(&self, name: &str) -> bool {
-        self.columns
-            .iter()
-            .any(|column| self.syntax.is_same_name(column, name))
-    }
-
-    /// Returns true for a partial index, a simple view or a policy of a role that covers only the rows of other tenants.
-    fn covers_only_others(&self, statement: &Statement) -> bool {
-        let values = statement.limits(&|name| self.is_column(name));
-        !values.is_empty()
-            && !values
-                .iter()
-                .any(|value| value.eq_ignore_ascii_case(self.own))
-    }
-
-    fn names_others(&self, statement: &Statement) -> bool {
-        let values = statement.body.compared_with(&|name| self.is_column(name));
-        values
-            .iter()
-            .any(|value| !value.is_empty() && !value.eq_ignore_ascii_case(self.own))
-    }
-}
-
 /// Returns true if a statement has one of some names, alone or as a part of a name or a string.
 fn mentions_any<'t>(
     mut contents: impl Iterator<Item = Content<'t>>,
@@ -343,4 +295,13 @@ fn phrases(text: &str) -> impl Iterator<Item = String> {
     let runs = (0..count)
         .flat_map(move |start| (start..count.min(start + WORDS_MAX)).map(move |end| start..=end));
     runs.map(move |run| parts[run].join("_"))
+}
+
+fn abridged(titles: BTreeSet<String>) -> Vec<String> {
+    let more = titles.len().saturating_sub(TITLES_MAX);
+    titles
+        .into_iter()
+        .take(TITLES_MAX)
+        .chain((more > 0).then(|| format!("and {more} more")))
+        .collect()
 }

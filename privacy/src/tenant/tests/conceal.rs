@@ -162,6 +162,7 @@ fn sqlite_loses_the_views_and_indexes_of_others_in_any_spelling() {
         "2 = [tenant_id]",
         "tenant_id IS '2'",
         "tenant_id in (2, 3)",
+        "(tenant_id) = (2) OR id & 1 AND tenant_id = 3",
     ] {
         let script = format!(
             "CREATE TABLE orders (id, tenant_id);
@@ -181,12 +182,22 @@ CREATE VIEW ours AS SELECT id FROM orders WHERE tenant_id = 1;"
 }
 
 #[test]
-fn view_that_excludes_another_tenant_stays_with_a_caution() {
+fn view_that_may_have_own_rows_stays_with_a_caution() {
     for condition in [
         "tenant_id <> 2",
         "NOT tenant_id = 2",
         "tenant_id NOT IN (2)",
         "2 != tenant_id",
+        "tenant_id = 2 IS FALSE",
+        "id + tenant_id = 2",
+        "tenant_id = 2 - 1",
+        "tenant_id = 0",
+        "tenant_id = 2 OR id > 3",
+        "tenant_id IN (id, 2)",
+        "tenant_id = \"bolt\"",
+        "lower(orders.tenant_id) LIKE 'bolt'",
+        "CAST(tenant_id AS text) COLLATE NOCASE = '2'",
+        "CASE tenant_id WHEN 2 THEN 0 END",
     ] {
         let script = format!(
             "CREATE TABLE orders (id, tenant_id);\nCREATE VIEW paying AS SELECT id FROM orders WHERE {condition};"
@@ -222,4 +233,29 @@ fn default_with_the_key_of_another_tenant_gives_a_caution() {
             );
         }
     }
+}
+
+#[test]
+fn objects_that_name_no_other_tenant_stay_silently() {
+    let (sql, cautions) = postgres(
+        "COMMENT ON COLUMN public.orders.tenant_id IS 'the owner';
+CREATE VIEW public.built_in AS SELECT id FROM public.orders WHERE (tenant_id <> 0);
+CREATE VIEW public.padded AS SELECT id FROM public.orders WHERE (tenant_id = '01');
+CREATE VIEW public.short AS SELECT id FROM public.orders WHERE (length((tenant_id)::text) = 2);",
+    );
+    assert_parts(&sql, &["the owner", "built_in", "padded", "short"], &[]);
+    assert_eq!(cautions, "");
+}
+
+#[test]
+fn view_stays_if_a_trigger_names_it_in_single_quotes() {
+    let (sql, cautions) = export(
+        "sqlite",
+        "CREATE TABLE orders (id, tenant_id);
+CREATE VIEW b AS SELECT * FROM orders WHERE tenant_id = 2;
+CREATE TRIGGER g INSTEAD OF INSERT ON 'B' BEGIN SELECT 1; END;",
+    )
+    .unwrap();
+    assert_parts(&sql, &["VIEW b", "TRIGGER g"], &[]);
+    assert_parts(&cautions, &["may name other tenants: b"], &[]);
 }

@@ -1,0 +1,94 @@
+//! Finds comparisons of a tenant column with the keys of other tenants.
+
+use std::collections::BTreeMap;
+
+use tables::{
+    schema::{Schema, Statement},
+    values::Type,
+};
+
+use crate::subset::Scope;
+
+pub(super) struct TenantTest<'a> {
+    schema: &'a Schema,
+    /// Tenant columns that are no primary keys.
+    columns: BTreeMap<&'a str, &'a Type>,
+    /// Names of the table of tenants, without its schema, and of its key.
+    key: Option<(&'a str, &'a str)>,
+    own: &'a str,
+}
+
+impl<'a> TenantTest<'a> {
+    pub(super) fn new(schema: &'a Schema, scope: &'a Scope) -> Self {
+        let own = scope.tenant.as_ref().map(|tenant| tenant.value.as_str());
+        let columns = schema.tables.iter().filter_map(|table| {
+            let position = scope.columns.by_table[table.index]?;
+            let column = &table.columns[position];
+            (table.primary != [position] && scope.value_in(table.index) == own)
+                .then_some((column.name.as_str(), &column.domain))
+        });
+        let key = scope
+            .columns
+            .key
+            .filter(|(table, _)| scope.value_in(*table) == own)
+            .and_then(|(table, column)| {
+                let table = &schema.tables[table];
+                Some((
+                    table.name().rsplit('.').next()?,
+                    table.columns[column].name.as_str(),
+                ))
+            });
+        Self {
+            schema,
+            columns: columns.collect(),
+            key,
+            own: own.unwrap_or_default(),
+        }
+    }
+
+    /// Returns true for a partial index, a simple view or a policy of a role that covers only the rows of other tenants.
+    pub(super) fn covers_only_others(&self, statement: &Statement) -> bool {
+        let values = self
+            .schema
+            .limits_of_object(statement, &|name| self.is_column(name));
+        // A collation that the types do not show can ignore case.
+        let may_be_own =
+            |value: &String| value.eq_ignore_ascii_case(self.own) || self.is_own(value);
+        values.iter().any(|value| can_be_key(value)) && !values.iter().any(may_be_own)
+    }
+
+    pub(super) fn names_others(&self, statement: &Statement) -> bool {
+        let key = self
+            .key
+            .filter(|(table, _)| !statement.defines_columns() && statement.body.mentions(table));
+        let is_column = |name: &str| {
+            self.is_column(name) || key.is_some_and(|(_, key)| key.eq_ignore_ascii_case(name))
+        };
+        let values = self.schema.compared_with(statement, &is_column);
+        // An object for the key 0 alone can still be that of a tenant.
+        let limits = self.schema.limits_of_object(statement, &is_column);
+        values
+            .iter()
+            .any(|value| can_be_key(value) && !self.is_own(value))
+            || !limits.is_empty() && !limits.iter().any(|value| self.is_own(value))
+    }
+
+    fn is_column(&self, name: &str) -> bool {
+        self.columns
+            .keys()
+            .any(|column| self.schema.syntax.is_same_name(column, name))
+    }
+
+    fn is_own(&self, value: &str) -> bool {
+        value == self.own
+            || self
+                .columns
+                .values()
+                .any(|domain| domain.canonical(value) == domain.canonical(self.own))
+    }
+}
+
+/// Returns false for zeros and the empty text, which usually mark rows without a tenant.
+pub(super) fn can_be_key(value: &str) -> bool {
+    !value.trim_matches(['0', '-']).is_empty()
+}
