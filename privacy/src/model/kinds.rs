@@ -210,22 +210,32 @@ impl Model<'_> {
         }
     }
 
-    /// Returns the only name such as `tenant_id` that several tables of one schema have.
+    /// Returns the only name such as `tenant_id` that several tables of one schema have, or else a table of persons.
     fn tenant_column(&self) -> Option<Reasoned<String>> {
         let mut found = BTreeMap::<(&str, &str), usize>::new();
+        let mut of_persons = BTreeSet::new();
         for table in &self.index.tables {
             for (column, name) in table.columns.iter().zip(&self.index.columns[table.index]) {
                 if has_word(TENANT_COLUMNS, name) {
                     *found.entry((&column.name, namespace(table))).or_default() += 1;
+                    of_persons.extend(
+                        self.is(table, TableKind::Persons)
+                            .then_some(column.name.as_str()),
+                    );
                 }
             }
         }
-        found.retain(|_, count| *count >= 2);
+        let has_several = found.values().any(|count| *count >= 2);
+        found.retain(|(name, _), count| *count >= 2 || !has_several && of_persons.contains(name));
         let names: BTreeSet<&str> = found.keys().map(|(name, _)| *name).collect();
         let name = names.first().filter(|_| names.len() == 1)?;
         Some(Reasoned {
             value: (*name).to_owned(),
-            reason: format!("{} tables have this column", found.values().sum::<usize>()),
+            reason: if has_several {
+                format!("{} tables have this column", found.values().sum::<usize>())
+            } else {
+                "a table of persons has this column".to_owned()
+            },
         })
     }
 }
