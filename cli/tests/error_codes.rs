@@ -148,6 +148,28 @@ fn failed_masking_has_its_codes() {
 }
 
 #[test]
+fn refused_requests_of_persons_have_their_codes() {
+    let sandbox = Sandbox::new();
+    sandbox.sqlite(
+        "shop.db",
+        "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1), (2);
+         CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT REFERENCES tenants, email TEXT);
+         INSERT INTO users VALUES (1, 1, 'ann@corp.test'), (2, 2, 'ann@corp.test')",
+    );
+    assert_codes(&sandbox, &[("subject export ann@corp.test", "not-found")]);
+    sandbox.ok(&["subject", "map", "sqlite:shop.db"]);
+    assert_codes(
+        &sandbox,
+        &[
+            ("subject erase ann@corp.test --yes", "several-tenants"),
+            ("subject export bob@corp.test", "no-such-person"),
+            ("subject export users.age=1", "no-such-column"),
+            ("subject requests close 99", "not-found"),
+        ],
+    );
+}
+
+#[test]
 fn failed_restores_have_their_codes() {
     let sandbox = sandbox_with_tree();
     let cid = sandbox.ok(&["export", "tree"]);

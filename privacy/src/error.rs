@@ -97,6 +97,7 @@ pub enum Reason {
     SeveralTenants,
     NoPersonalColumn,
     NoProgram,
+    NoRequest,
     /// A file with rules cannot be opened or read.
     Unreadable(io::ErrorKind),
 }

@@ -58,7 +58,7 @@ pub(crate) fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
         };
         Problem::new(
             format!("line {line}: {what}"),
-            "docs/anonymize.md describes rules, and docs/tenants.md maps",
+            "docs/anonymize.md describes rules, and docs/map.md maps",
         )
     })
 }

@@ -100,7 +100,7 @@ codes! {
     /// A plugin of age, or a program of a database or of a rule, is not installed.
     MissingProgram = "missing-program",
 
-    /// A database or bucket that is a source or a target cannot be used.
+    /// A database or bucket that is a source or a target cannot be used, or refused a statement.
     DatabaseFailed = "database-failed",
     /// The server of a database does not answer, or the connection was lost.
     DatabaseUnreachable = "database-unreachable",
@@ -131,9 +131,9 @@ codes! {
     ForeignRows = "foreign-rows",
     /// The masked copy would contain identifiers of the original.
     Leak = "leak",
-    /// A row or its masked values do not fit the rules or the constraints.
+    /// A row or its masked values do not fit the rules or the constraints, or the program of a rule failed.
     RowRefused = "row-refused",
-    /// The tenant cannot be put back as the database is now. Nothing was changed.
+    /// A check of the snapshot or of the rows stopped a put-back. Nothing was changed.
     PutBackRefused = "put-back-refused",
     /// No database has a row of this person.
     NoSuchPerson = "no-such-person",

@@ -24,7 +24,7 @@ pub use privacy::{
 use snapshot::{home::Home, location};
 
 use self::discretion::Censor;
-use crate::{Error, Session, text::Printable};
+use crate::{Error, ErrorCode, Session, text::Printable};
 
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]
@@ -143,9 +143,11 @@ impl PersonOptions {
     /// Returns the maps of the databases to search, at least one.
     fn maps(&self, home: &Home) -> Result<Vec<StoredMap>, Error> {
         let missing = |what: String, database: &str| {
-            Error::failed(what).with_hint(format!(
-                "run `souverain subject map {database}`, and check the map"
-            ))
+            Error::failed(what)
+                .with_code(ErrorCode::NotFound)
+                .with_hint(format!(
+                    "run `souverain subject map {database}`, and check the map"
+                ))
         };
         let mut maps = StoredMap::all(home, &AllEngines)?;
         let mut chosen = Vec::new();

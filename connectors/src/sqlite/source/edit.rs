@@ -23,7 +23,7 @@ impl SqliteDatabase {
     pub(super) fn edit_rows(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
         let (connection, tables) = (&self.reader.connection, &self.description.tables);
         let failed = |table: usize| {
-            move |cause| database(format!("cannot change table {}", tables[table].name), cause)
+            move |cause| refused(format!("cannot change table {}", tables[table].name), cause)
         };
         // Find all rows first, because each change moves the rows behind it.
         let mut positions = BTreeMap::<usize, BTreeSet<u64>>::new();
@@ -185,4 +185,16 @@ fn to_sql(value: &Value<'_>) -> SqlValue {
         ValueKind::Text | ValueKind::Json => None,
     };
     converted.unwrap_or_else(|| SqlValue::Text(text.to_owned()))
+}
+
+fn refused(what: String, cause: rusqlite::Error) -> SourceError {
+    if cause.sqlite_error_code() != Some(rusqlite::ErrorCode::ConstraintViolation) {
+        return database(what, cause);
+    }
+    let hint = "the database is unchanged; check the constraints and triggers of the table";
+    SourceError::Database {
+        what,
+        hint: Some(hint.to_owned()),
+        cause: Box::new(cause),
+    }
 }

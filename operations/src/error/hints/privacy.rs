@@ -79,6 +79,7 @@ fn code_of(problem: &Problem) -> Option<ErrorCode> {
         Reason::SeveralPersons => ErrorCode::SeveralPersons,
         Reason::SeveralTenants => ErrorCode::SeveralTenants,
         Reason::NoPersonalColumn => ErrorCode::NoSuchColumn,
+        Reason::NoRequest => ErrorCode::NotFound,
         Reason::NoProgram => ErrorCode::MissingProgram,
         Reason::Unreadable(kind) => ErrorCode::of_io(&kind.into())?,
     })

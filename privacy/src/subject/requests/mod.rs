@@ -15,8 +15,9 @@ pub(super) use self::answer::{ErasureState, open_requests};
 use super::{
     ErasureList, TenantName, Who, failure,
     folder::{self, Lock},
+    refusal,
 };
-use crate::{PrivacyError, Problem};
+use crate::{PrivacyError, Problem, Reason};
 
 const FILE: &str = "requests.json";
 /// Months to answer a request, and the months after an extension: GDPR, article 12(3).
@@ -247,7 +248,8 @@ impl<'a> Register<'a> {
         is_open: impl Fn(&Request) -> bool,
     ) -> Result<&mut Request, PrivacyError> {
         let missing = || {
-            failure(
+            refusal(
+                Reason::NoRequest,
                 format!("there is no open request {id}"),
                 "`souverain subject requests` lists the requests",
             )
