@@ -1,6 +1,6 @@
 //! Finds the constants that a statement compares a column with. These only lead to warnings, so in doubt a constant counts.
 
-use super::{Fragment, Schema, Statement};
+use super::{Fragment, Object, Schema, Statement};
 use crate::sql::{Cursor, Name, Token, TokenKind};
 
 /// Function that recognises the wanted column by its name.
@@ -66,7 +66,8 @@ impl Schema {
                         .flatten()
                         .filter(|_| !is_measured),
                 );
-            } else if let mut rest = Cursor(&tokens[at + 1..])
+            } else if !token.is(":")
+                && let mut rest = after_casts(Cursor(&tokens[at + 1..]))
                 && rest.take_any(&OPERATORS[..9])
                 && take_column(&mut rest, is_column, WRAPPERS_MAX)
             {
@@ -97,9 +98,14 @@ impl Schema {
             }
             &array[array.iter().position(|token| token.is("["))? + 1..]
         } else {
+            // PostgreSQL writes `BETWEEN` with these. A start of 1 only says that keys are positive.
+            let is_bound = !{ rest }.take("< = >") && rest.take_any(&["> =", "< ="]);
             rest.take("NOT");
-            rest.take_any(&OPERATORS).then_some(())?;
-            return Some(vec![self.constant(rest.0)?]);
+            (is_bound || rest.take_any(&OPERATORS)).then_some(())?;
+            return Some(vec![
+                self.constant(rest.0)
+                    .filter(|value| !is_bound || *value != "1")?,
+            ]);
         };
         Some(
             Cursor(list)
@@ -126,10 +132,15 @@ impl Schema {
         // SQLite takes a name in quotes for a text if no column has it.
         let is_text = value.kind == TokenKind::QuotedName
             && !self.syntax.features().is_strict
-            && self
-                .script
-                .mentioning(&value.text)
-                .all(|other| !other.defines_columns());
+            && !self.script.mentioning(&value.text).any(|other| {
+                let table = other
+                    .created(Object::Table)
+                    .and_then(|name| self.columns.get(&name));
+                table
+                    .into_iter()
+                    .flatten()
+                    .any(|column| value.names(&column.name))
+            });
         (value.is_literal() || is_text || value.text.bytes().all(|byte| byte.is_ascii_digit()))
             .then_some(&value.text)
     }
@@ -152,8 +163,17 @@ fn take_column(cursor: &mut Cursor<'_>, is_column: IsColumn<'_>, wrappers: usize
         cursor.0.first().is_some_and(Token::is_name)
             && Name::read(cursor).is_some_and(|name| is_column(name.own))
     };
-    while is_found && cursor.take_any(&[": :", "COLLATE"]) {
-        Name::read(cursor);
+    if is_found {
+        *cursor = after_casts(*cursor);
     }
     is_found
+}
+
+fn after_casts(mut cursor: Cursor<'_>) -> Cursor<'_> {
+    while cursor.take_any(&[": :", "COLLATE"]) {
+        Name::read(&mut cursor);
+        cursor.take("varying");
+        cursor.group();
+    }
+    cursor
 }

@@ -129,7 +129,10 @@ fn equal_values(comparison: &Expression, is_column: IsColumn<'_>) -> Option<Vec<
 
 fn without_casts(value: &Expression) -> &Expression {
     match value {
-        Expression::Native(Native::Typed(_), inner) => without_casts(&inner[0]),
+        // A size can cut the key.
+        Expression::Native(Native::Typed(name), inner) if !name.contains('(') => {
+            without_casts(&inner[0])
+        }
         _ => value,
     }
 }

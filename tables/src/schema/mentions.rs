@@ -25,7 +25,21 @@ impl Schema {
         if self.syntax.features().has_schemas {
             Mentions::of(statement)
         } else {
-            Mentions::without_schemas(statement)
+            let mut found = Mentions::without_schemas(statement);
+            if !self.syntax.features().is_strict
+                && statement.is_creation()
+                && !statement.defines_columns()
+            {
+                // SQLite also takes a text for the name of a table.
+                let quoted = statement
+                    .tokens()
+                    .windows(2)
+                    .filter(|pair| pair[1].is_literal() && !pair[0].is("="));
+                found
+                    .needs
+                    .extend(quoted.map(|pair| pair[1].text.to_ascii_lowercase()));
+            }
+            found
         }
     }
 

@@ -202,14 +202,7 @@ impl Statement {
     #[must_use]
     pub fn names(&self) -> BTreeSet<String> {
         let names = self.tokens().iter().filter(|token| token.is_name());
-        // SQLite also takes a text for the name of a table.
-        let quoted = self.tokens().windows(2).filter(|pair| {
-            pair[1].is_literal() && pair[0].is_any(&["ON", "FROM", "JOIN", "INTO", "UPDATE", "BY"])
-        });
-        names
-            .chain(quoted.map(|pair| &pair[1]))
-            .map(|token| token.text.to_ascii_lowercase())
-            .collect()
+        names.map(|token| token.text.to_ascii_lowercase()).collect()
     }
 
     /// Iterates over the words that say what the statement is about, for messages.

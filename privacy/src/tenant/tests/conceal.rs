@@ -253,9 +253,24 @@ fn view_stays_if_a_trigger_names_it_in_single_quotes() {
         "sqlite",
         "CREATE TABLE orders (id, tenant_id);
 CREATE VIEW b AS SELECT * FROM orders WHERE tenant_id = 2;
-CREATE TRIGGER g INSTEAD OF INSERT ON 'B' BEGIN SELECT 1; END;",
+CREATE TRIGGER g INSTEAD OF INSERT ON main.'B' BEGIN SELECT 1; END;",
     )
     .unwrap();
     assert_parts(&sql, &["VIEW b", "TRIGGER g"], &[]);
     assert_parts(&cautions, &["may name other tenants: b"], &[]);
+}
+
+#[test]
+fn comparisons_that_postgres_rewrites_give_a_caution() {
+    for condition in [
+        "((tenant_id)::character(1) = '2'::bpchar)",
+        "((tenant_id >= 2) AND (tenant_id <= 3))",
+        "('2'::text <> (tenant_id)::text)",
+    ] {
+        let (sql, cautions) = postgres(&format!(
+            "CREATE VIEW public.some_rows AS SELECT id FROM public.orders WHERE {condition};"
+        ));
+        assert_parts(&sql, &["some_rows"], &[]);
+        assert_parts(&cautions, &["may name other tenants: some_rows"], &[]);
+    }
 }
