@@ -128,7 +128,7 @@ fn failed_masking_has_its_codes() {
     for program in ["false", "no-such-program"] {
         sandbox.write(
             &format!("{program}.toml"),
-            &format!("[tables.users]\nname = {{ rule = 'command', run = ['{program}'] }}"),
+            format!("[tables.users]\nname = {{ rule = 'command', run = ['{program}'] }}"),
         );
     }
     assert_codes(

@@ -46,6 +46,8 @@ impl InMemory {
         let open = || {
             let connection = Connection::open_in_memory()?;
             connection.set_limit(Limit::SQLITE_LIMIT_LENGTH, VALUE_SIZE_MAX)?;
+            let fold = |text: &str| text.trim_end_matches(' ').to_lowercase();
+            connection.create_collation("NOCASE_RTRIM", move |a, b| fold(a).cmp(&fold(b)))?;
             Ok::<_, rusqlite::Error>(connection)
         };
         Self {
@@ -140,16 +142,26 @@ fn input(column: &Input<'_>) -> String {
     let parameter = match column.domain.kind {
         TypeKind::Integer { .. } => "CAST(? AS NUMERIC)",
         TypeKind::Decimal { .. } | TypeKind::Float { .. } => "CAST(? AS REAL)",
-        TypeKind::Text { .. } if column.domain.ignores_padding => "CAST(rtrim(?) AS TEXT)",
+        // In MySQL, only comparisons ignore these spaces.
+        TypeKind::Text { .. }
+            if column.domain.ignores_padding && column.domain.details.is_none() =>
+        {
+            "CAST(rtrim(?) AS TEXT)"
+        }
         TypeKind::Text { .. } => "CAST(? AS TEXT)",
         _ => "?",
     };
-    let collation = if column.domain.ignores_case {
-        "NOCASE"
-    } else {
-        "BINARY"
-    };
+    let collation = collation(column.domain);
     format!("{parameter} COLLATE {collation} AS {}", quote(column.name))
+}
+
+pub(crate) fn collation(domain: &Type) -> &'static str {
+    match (domain.ignores_case, domain.ignores_padding) {
+        (true, true) => "NOCASE_RTRIM",
+        (true, false) => "NOCASE",
+        (false, true) => "RTRIM",
+        (false, false) => "BINARY",
+    }
 }
 
 fn push_token(sql: &mut String, token: &Token, next: Option<&Token>) {

@@ -3,7 +3,9 @@ use tables::rows::{Input, RowSyntax, Value};
 
 use crate::{mysql::syntax::SYNTAX as MYSQL, postgres::syntax::SYNTAX as POSTGRES};
 
-const ROW: [(&str, &str, &str); 4] = [
+const ROW: [(&str, &str, &str); 6] = [
+    ("half", "double precision", "2.5"),
+    ("spaced", "text", "a "),
     ("n", "bigint", "7"),
     ("mail", "text", "Ada@a.test"),
     ("born", "date", "2000-02-29"),
@@ -18,7 +20,7 @@ fn evaluate(syntax: RowSyntax, condition: &str) -> Result<Option<bool>, String> 
             .map(|(name, sql, text)| {
                 let column = Column {
                     native_type: (*sql).to_owned(),
-                    collation: Some("utf8mb4_0900_ai_ci".to_owned()),
+                    collation: Some("utf8mb4_general_ci".to_owned()),
                     ..Column::default()
                 };
                 (name, syntax.column_type(&column), Value::text(*text))
@@ -70,6 +72,7 @@ fn postgres_keeps_its_own_meanings() {
         POSTGRES,
         &[
             "n / 2 = 3",
+            "CAST(half AS int) = 2 AND CAST(mail AS char) = 'A '",
             "CAST(born AS date) = born AND CAST(mail AS char(2)) = 'Ad'",
             "CAST(n / 4.0 AS integer) = 2 AND CAST(n / 3.0 AS decimal(5,1)) = 2.3",
             "n::text > '10'",
@@ -90,6 +93,7 @@ fn mysql_keeps_its_own_meanings() {
         MYSQL,
         &[
             "n / 2 = 3.5",
+            "length(spaced) = 2 AND spaced = 'A  ' AND lower(spaced) = 'a'",
             "left(mail, 3) = 'ADA'",
             "n MOD 4 <=> 3 || n = 0",
             "!(n = 1) && n",

@@ -5,6 +5,7 @@ use tables::expression::{Expression, Native};
 
 use crate::{
     evaluator::{
+        collation,
         functions::{self, FLAGS, text},
         translate::{Dialect, Translation, Translator},
     },
@@ -118,10 +119,17 @@ fn call(translator: Translator<'_>, name: &str, arguments: &[Expression]) -> Tra
     };
     let call = translator.call(function, arguments)?;
     // The result of a function keeps the collation of its text. In SQLite, it would lose it.
-    if ignores_case(translator, &[]) == Ok(true) {
-        return Ok(format!("({call} COLLATE NOCASE)"));
-    }
-    Ok(call)
+    let mut collations = translator
+        .inputs
+        .iter()
+        .filter(|input| input.domain.is_declared_text())
+        .map(|input| collation(input.domain));
+    Ok(match collations.next() {
+        Some(first) if collations.all(|other| other == first) => {
+            format!("({call} COLLATE {first})")
+        }
+        _ => call,
+    })
 }
 
 /// Compares a text with a pattern. The collation decides if case counts.

@@ -32,9 +32,7 @@ impl Dialect for Conditions {
         match (native, operands) {
             (Native::Call(name), _) => call(translator, name, operands),
             (Native::Typed(type_sql), [value]) => cast(translator, value, type_sql),
-            (Native::Cast(type_sql), [value]) => {
-                Ok(standard_cast(&translator.sql(value)?, type_sql))
-            }
+            (Native::Cast(type_sql), [value]) => standard_cast(translator, value, type_sql),
             (Native::Pattern("ILIKE"), _) => translator.pattern("MATCH", operands),
             (Native::Pattern("~"), _) => translator.pattern("REGEXP", operands),
             (Native::Pattern("~*"), _) => translator.pattern("GLOB", operands),
@@ -96,17 +94,32 @@ fn cast(translator: Translator<'_>, value: &Expression, type_sql: &str) -> Trans
 }
 
 /// Translates `CAST`. SQLite would take a date for its year, and ignore sizes.
-fn standard_cast(sql: &str, type_sql: &str) -> String {
-    match (
-        &*SYNTAX.plain_name(type_sql).to_ascii_lowercase(),
-        type_numbers::<u32>(type_sql),
-    ) {
+fn standard_cast(translator: Translator<'_>, value: &Expression, type_sql: &str) -> Translation {
+    /// Doubles of this size have no fraction, so a sum with it rounds a half to the even number.
+    const WHOLE: i64 = 3 << 51;
+    let sql = translator.sql(value)?;
+    let is_float = translator
+        .input(value)
+        .is_some_and(|input| matches!(input.domain.kind, TypeKind::Float { .. }));
+    let name = type_sql
+        .split('(')
+        .next()
+        .unwrap_or_default()
+        .trim()
+        .to_ascii_lowercase();
+    Ok(match (name.as_str(), type_numbers::<u32>(type_sql)) {
         ("date", _) => format!("substr({sql}, 1, 10)"),
-        ("char" | "character" | "varchar", [Some(len), _]) => format!("substr({sql}, 1, {len})"),
+        ("char" | "character", [len, _]) => {
+            format!("(substr({sql}, 1, {}) COLLATE RTRIM)", len.unwrap_or(1))
+        }
+        ("varchar" | "character varying", [Some(len), _]) => format!("substr({sql}, 1, {len})"),
         ("numeric" | "decimal", [Some(_), scale]) => {
-            format!("round({sql}, {})", scale.unwrap_or(0))
+            format!("CAST(round({sql}, {}) AS REAL)", scale.unwrap_or(0))
+        }
+        ("smallint" | "int" | "integer", _) if is_float => {
+            format!("CAST({sql} + {WHOLE} - {WHOLE} AS INTEGER)")
         }
         ("smallint" | "int" | "integer", _) => format!("CAST(round({sql}) AS INTEGER)"),
         _ => format!("CAST({sql} AS {type_sql})"),
-    }
+    })
 }
