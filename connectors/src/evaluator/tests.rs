@@ -72,6 +72,7 @@ fn postgres_keeps_its_own_meanings() {
         POSTGRES,
         &[
             "n / 2 = 3",
+            "CAST(-half AS int) = -2",
             "CAST(half AS int) = 2 AND CAST(mail AS char) = 'A '",
             "CAST(born AS date) = born AND CAST(mail AS char(2)) = 'Ad'",
             "CAST(n / 4.0 AS integer) = 2 AND CAST(n / 3.0 AS decimal(5,1)) = 2.3",

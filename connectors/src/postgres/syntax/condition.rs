@@ -98,9 +98,12 @@ fn standard_cast(translator: Translator<'_>, value: &Expression, type_sql: &str)
     /// Doubles of this size have no fraction, so a sum with it rounds a half to the even number.
     const WHOLE: i64 = 3 << 51;
     let sql = translator.sql(value)?;
-    let is_float = translator
+    let columns = translator
         .input(value)
-        .is_some_and(|input| matches!(input.domain.kind, TypeKind::Float { .. }));
+        .map_or(translator.inputs, std::slice::from_ref);
+    let is_float = columns
+        .iter()
+        .any(|input| matches!(input.domain.kind, TypeKind::Float { .. }));
     let name = type_sql
         .split('(')
         .next()
