@@ -98,14 +98,15 @@ impl Schema {
             }
             &array[array.iter().position(|token| token.is("["))? + 1..]
         } else {
-            // PostgreSQL writes `BETWEEN` with these. A start of 1 only says that keys are positive.
+            // These only say that a row has a key.
+            if rest.take_any(&["< > 0", "! = 0", "> = 0", "> = 1"]) {
+                return None;
+            }
+            // PostgreSQL writes `BETWEEN` with these.
             let is_bound = !{ rest }.take("< = >") && rest.take_any(&["> =", "< ="]);
             rest.take("NOT");
             (is_bound || rest.take_any(&OPERATORS)).then_some(())?;
-            return Some(vec![
-                self.constant(rest.0)
-                    .filter(|value| !is_bound || *value != "1")?,
-            ]);
+            return Some(vec![self.constant(rest.0)?]);
         };
         Some(
             Cursor(list)

@@ -65,12 +65,9 @@ impl<'a> TenantTest<'a> {
             self.is_column(name) || key.is_some_and(|(_, key)| key.eq_ignore_ascii_case(name))
         };
         let values = self.schema.compared_with(statement, &is_column);
-        // An object for the key 0 alone can still be that of a tenant.
-        let limits = self.schema.limits_of_object(statement, &is_column);
         values
             .iter()
-            .any(|value| can_be_key(value) && !self.is_own(value))
-            || !limits.is_empty() && !limits.iter().any(|value| self.is_own(value))
+            .any(|value| !value.is_empty() && !self.is_own(value))
     }
 
     fn is_column(&self, name: &str) -> bool {

@@ -192,6 +192,7 @@ fn view_that_may_have_own_rows_stays_with_a_caution() {
         "id + tenant_id = 2",
         "tenant_id = 2 - 1",
         "tenant_id = 0",
+        "tenant_id = 0 OR id > 3",
         "tenant_id = 2 OR id > 3",
         "tenant_id IN (id, 2)",
         "tenant_id = \"bolt\"",
