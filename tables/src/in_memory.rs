@@ -36,6 +36,7 @@ impl MemoryDatabase {
             after: String::new(),
             tables: Vec::new(),
             has_large_objects: false,
+            collation: None,
             renaming_hint: None,
         };
         description.tables = Schema::parse(&description)?.bare_tables();

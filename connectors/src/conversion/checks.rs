@@ -3,7 +3,7 @@
 use snapshot::source::SourceError;
 use tables::{
     convert::{Blueprint, Check, LeftOut, Table},
-    rows::{Input, RowCodec},
+    rows::{Input, Query, Role, RowCodec},
     values::{LossKind, Type},
 };
 
@@ -59,9 +59,16 @@ fn failures(
     let inputs = Vec::from_iter(columns.iter().zip(&kinds).map(|(column, domain)| Input {
         name: &table.columns[*column].name,
         domain,
+        collation: None,
     }));
-    let evaluator = syntax.evaluator();
-    let Ok(query) = evaluator.compile(&table.source_name, &check.condition, &inputs) else {
+    let query = Query {
+        table: &table.source_name,
+        condition: &check.condition,
+        inputs: &inputs,
+        collation: None,
+        role: Role::Constraint,
+    };
+    let Ok(predicate) = syntax.compile(&query) else {
         return Ok(rows);
     };
     let (codec, mut fields) = (RowCodec::new(syntax, stream), Vec::new());
@@ -71,8 +78,7 @@ fn failures(
             .iter()
             .map(|at| codec.decode(&line[fields[*at].clone()]));
         let values = values.collect::<Result<Vec<_>, _>>()?;
-        let mut values = values.iter().map(Option::as_ref).zip(&kinds);
-        if evaluator.evaluate(&query, &mut values) == Ok(Some(false)) {
+        if predicate.test(&Vec::from_iter(values.iter().map(Option::as_ref))) == Ok(Some(false)) {
             rows.count(row);
         }
         Ok(())

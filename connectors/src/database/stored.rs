@@ -46,6 +46,7 @@ impl<'a> StoredDatabase<'a> {
             source.name
         );
         let description = Description {
+            collation: None,
             renaming_hint: registry::of(&source.engine)?.about().renaming_hint,
             identity: origin(blocks, snapshot, index),
             syntax: registry::of(&source.engine)?

@@ -1,9 +1,11 @@
 use protocol::manifest::Column;
-use tables::rows::{Input, RowSyntax, Value};
+use tables::rows::{Input, Query, Role, RowSyntax, Value};
 
 use crate::{mysql::syntax::SYNTAX as MYSQL, postgres::syntax::SYNTAX as POSTGRES};
 
-const ROW: [(&str, &str, &str); 6] = [
+const ROW: [(&str, &str, &str); 8] = [
+    ("zip", "text", "01234"),
+    ("on_duty", "boolean", "true"),
     ("half", "double precision", "2.5"),
     ("spaced", "text", "a "),
     ("n", "bigint", "7"),
@@ -26,13 +28,25 @@ fn evaluate(syntax: RowSyntax, condition: &str) -> Result<Option<bool>, String> 
                 (name, syntax.column_type(&column), Value::text(*text))
             }),
     );
-    let inputs = Vec::from_iter(row.iter().map(|(name, domain, _)| Input { name, domain }));
-    let evaluator = syntax.evaluator();
-    let query = evaluator.compile("t", condition, &inputs)?;
-    evaluator.evaluate(
-        &query,
-        &mut row.iter().map(|(_, domain, value)| (Some(value), domain)),
-    )
+    let collation = syntax
+        .features()
+        .has_inline_definitions
+        .then_some("utf8mb4_general_ci");
+    let inputs = &Vec::from_iter(row.iter().map(|(name, domain, _)| Input {
+        name,
+        domain,
+        collation,
+    }));
+    let query = Query {
+        table: "t",
+        condition,
+        inputs,
+        collation: None,
+        role: Role::Selection,
+    };
+    Ok(syntax
+        .compile(&query)?
+        .test(&Vec::from_iter(row.iter().map(|(.., value)| Some(value))))?)
 }
 
 #[track_caller]
@@ -72,6 +86,9 @@ fn postgres_keeps_its_own_meanings() {
         POSTGRES,
         &[
             "n / 2 = 3",
+            "mail::character(2) = 'Ad'",
+            "mail < 'M' AND mail < 'a' COLLATE \"C\"",
+            "strftime('%Y', born) = '2000' AND instr(mail, '@') = 4",
             "CAST(-half AS int) = -2",
             "CAST(half AS int) = 2 AND CAST(mail AS char) = 'A '",
             "CAST(born AS date) = born AND CAST(mail AS char(2)) = 'Ad'",
@@ -111,7 +128,16 @@ fn refusal_names_its_cause() {
         (POSTGRES, "ip < '192.0.2.9'", "a type of PostgreSQL"),
         (POSTGRES, "ip << '192.0.2.0/24'", "a type of PostgreSQL"),
         (MYSQL, "born + 1 > born", "a type of MySQL"),
-        (POSTGRES, "mail::character(2) = 'Ad'", "to character(2)"),
+        (POSTGRES, "born::timestamp(2) = born", "to timestamp(2)"),
+        (POSTGRES, "mail < 'a'", "COLLATE"),
+        (POSTGRES, "mail ->> '$.a' = 'b'", "not a path"),
+        (POSTGRES, r"mail ~ '\bAda'", "regular expression"),
+        (POSTGRES, "n / 0 = 1", "divides by zero"),
+        (POSTGRES, "n = 1e999999999", "out of range"),
+        (MYSQL, "n = 'yes'", "as the number 0"),
+        (MYSQL, "n / 3 = 2.3333", "how many digits"),
+        (MYSQL, "born < date('now')", "the form 2024-02-29"),
+        (MYSQL, "n = 1 /*! OR n = 7 */", "comment"),
         (POSTGRES, "n = 1) OR (n = 7", "near \")\""),
         (POSTGRES, "\"m\" = 'm'", "no such column: m"),
         (MYSQL, "n ^ 1", "the operator ^"),
@@ -131,4 +157,28 @@ fn long_list_passes_and_deep_tree_is_refused() {
     ] {
         assert!(evaluate(POSTGRES, &deep).unwrap_err().contains("levels"));
     }
+}
+
+#[test]
+fn condition_that_doubles_its_work_at_each_level_is_refused() {
+    let nested = "nullif(".repeat(60) + "n" + &", 1)".repeat(60);
+    assert!(evaluate(MYSQL, &nested).unwrap_err().contains("steps"));
+}
+
+#[test]
+fn value_of_a_plain_file_is_a_text_beside_a_text_and_a_number_beside_a_number() {
+    assert_hold(
+        crate::json::syntax::SYNTAX,
+        &[
+            "zip = '01234' AND zip <> '1234'",
+            "zip LIKE '0%' AND length(zip) = 5 AND substr(zip, 1, 2) = '01'",
+            "zip = 1234 AND zip > 999 AND t.zip > n",
+            "n IN (1, '7') AND n BETWEEN 1 AND 10",
+            "on_duty AND on_duty = true AND on_duty = 'true'",
+            "mail <> 0",
+            "zip BETWEEN '00000' AND '09999' AND n NOT BETWEEN '00000' AND '09999'",
+            "n < '10' AND n BETWEEN '5' AND '15' AND born < '2001'",
+            "iif(n > 0, zip, mail) = '01234' AND '01234' = CASE WHEN n > 0 THEN zip END",
+        ],
+    );
 }

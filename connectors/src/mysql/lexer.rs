@@ -87,7 +87,7 @@ pub(crate) fn standard_form(sql: &str) -> String {
 }
 
 /// Returns the number of tokens to replace, and the SQL that has their meaning for the common parser.
-fn standard_tokens(rest: &[Token]) -> Option<(usize, String)> {
+pub(super) fn standard_tokens(rest: &[Token]) -> Option<(usize, String)> {
     let is_next = |words| Cursor(rest).take(words);
     let word = match rest[0].kind {
         TokenKind::Word => &*rest[0].text,

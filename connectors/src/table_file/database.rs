@@ -37,6 +37,7 @@ impl FileDatabase {
         let pass = read(&mut *source, &mut |_| ControlFlow::Continue(()))?
             .expect("the visitor does not end the pass");
         let description = Description {
+            collation: None,
             renaming_hint,
             identity: source.identity(),
             source: pass.meta,

@@ -34,6 +34,7 @@ pub(crate) fn run(input: &[u8]) {
     let syntax = connectors::of(&engine).expect("a connector").syntax().expect("it has tables");
     let columns = [("a", "public.d"), ("email", "text")].map(|(name, kind)| Column { name: name.into(), native_type: kind.into(), ..Column::default() });
     let mut description = Description {
+        collation: None,
         renaming_hint: None,
         identity: Vec::new(),
         source: SourceMeta { engine: Engine::POSTGRES, name: "d".into(), version: None, selection: Default::default(), warnings: Vec::new(), grants: Vec::new(), dialect: None },

@@ -44,6 +44,7 @@ fn read(connector: &dyn Connector, before: &str, after: &str) -> Option<Blueprin
         before: before.to_owned(),
         after: after.to_owned(),
         tables: Vec::new(),
+        collation: None,
         renaming_hint: None,
         has_large_objects: false,
     });

@@ -4,14 +4,10 @@ use std::collections::BTreeMap;
 
 use tables::{
     rows::{Value, ValueKind},
-    schema::Table,
+    schema::{Condition, Table},
 };
 
-use crate::{
-    Problem,
-    schema::{Array, Condition, Evaluator},
-    sort::keyed_hash,
-};
+use crate::{Problem, schema::Array, sort::keyed_hash};
 
 /// Constraint that reads a changed column, so that each new row must be tested.
 #[derive(Clone, Debug)]
@@ -54,15 +50,11 @@ impl Check {
     }
 
     /// Tests a CHECK constraint. `row` has the new value of each column that it reads.
-    pub(super) fn test(
-        &self,
-        evaluator: &Evaluator,
-        row: &[Option<Value<'_>>],
-    ) -> Result<(), Problem> {
+    pub(super) fn test(&self, row: &[Option<Value<'_>>]) -> Result<(), Problem> {
         let is_violated = match &self.test {
             Test::Unique(_) => false,
             Test::Row(condition) => {
-                self.evaluate(evaluator, condition, inputs(condition, row))? == Some(false)
+                self.evaluate(condition, inputs(condition, row))? == Some(false)
             }
             Test::Elements(condition) => {
                 let array = row[condition.columns[0]]
@@ -71,7 +63,7 @@ impl Check {
                 let mut elements = array.iter().flat_map(Array::elements);
                 elements.try_fold(false, |found, element| {
                     let value = Value::text(element);
-                    let result = self.evaluate(evaluator, condition, [Some(&value)].into_iter());
+                    let result = self.evaluate(condition, [Some(&value)].into_iter());
                     result.map(|result| found || result == Some(false))
                 })?
             }
@@ -85,7 +77,7 @@ impl Check {
     /// Returns the hash of the new values of a unique key, unless the key does not count the row.
     pub(super) fn key_hash(
         &self,
-        evaluator: &Evaluator,
+
         table: &Table,
         secret: &[u8; 32],
         row: &[Option<Value<'_>>],
@@ -94,7 +86,7 @@ impl Check {
             return Ok(None);
         };
         if let Some(condition) = &key.condition
-            && self.evaluate(evaluator, condition, inputs(condition, row))? != Some(true)
+            && self.evaluate(condition, inputs(condition, row))? != Some(true)
         {
             return Ok(None);
         }
@@ -145,12 +137,11 @@ impl Check {
 
     fn evaluate<'v>(
         &self,
-        evaluator: &Evaluator,
+
         condition: &Condition,
         values: impl Iterator<Item = Option<&'v Value<'v>>>,
     ) -> Result<Option<bool>, Problem> {
-        let result = evaluator.evaluate(condition, values);
-        // The message of SQLite can contain the value.
+        let result = condition.evaluate(values);
         result.map_err(|_| match self.test {
             Test::Unique(_) => self.conflict("cannot evaluate the condition of"),
             _ => self.conflict("cannot evaluate the CHECK constraint"),

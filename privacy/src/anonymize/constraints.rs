@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use tables::{
     rows::Value,
-    schema::{Constraint, ConstraintKind, Fragment, Schema, Table, Usage},
+    schema::{Condition, Constraint, ConstraintKind, Fragment, Schema, Table, Usage},
     values::{Type, TypeKind},
 };
 
@@ -15,7 +15,6 @@ use super::{
 };
 use crate::{
     Problem,
-    schema::{Condition, Evaluator},
     transform::{Context, Keys, Transformer},
 };
 
@@ -248,7 +247,8 @@ impl RuledTable<'_> {
         {
             table.to_mut().columns[column].domain = Type::clone(element);
         }
-        let condition = Condition::new(self.schema, &table, self.schema.text(expression), value);
+        let condition =
+            Condition::constraint(self.schema, &table, self.schema.text(expression), value);
         let condition = condition.map_err(|reason| {
             conflict(
                 format!("cannot evaluate the CHECK constraint {name}: {reason}"),
@@ -283,7 +283,7 @@ impl RuledTable<'_> {
         let Some(tried) = tried.collect::<Option<Vec<_>>>() else {
             return Ok(());
         };
-        let (keys, evaluator) = (&Keys::derive(&[0; 32]), Evaluator::new(self.schema.syntax));
+        let keys = &Keys::derive(&[0; 32]);
         let mut row = vec![None; self.columns.len()];
         for trial in 0..TRIALS {
             for (position, &(column, transformer, domain)) in tried.iter().enumerate() {
@@ -300,7 +300,7 @@ impl RuledTable<'_> {
                 };
                 row[column] = transformer.apply(Some(Value::text(text)), context)?;
             }
-            check.test(&evaluator, &row)?;
+            check.test(&row)?;
         }
         Ok(())
     }

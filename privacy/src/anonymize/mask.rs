@@ -20,7 +20,7 @@ use crate::{
     PrivacyError, Problem, detect,
     input::Row,
     leak::{Filter, Place, Searcher, Suspect},
-    schema::{Evaluator, kind_of, refusal},
+    schema::{kind_of, refusal},
     transform::{Context, Keys, Rule, Transformer},
 };
 
@@ -91,7 +91,7 @@ impl Masker<'_> {
             self.task(batch, column, position, &mut masked.promises)
         });
         let mut tasks = tasks.collect::<Result<Vec<_>, _>>()?;
-        let evaluator = (!self.plan.checks.is_empty()).then(|| Evaluator::new(self.syntax));
+        let has_checks = !self.plan.checks.is_empty();
         let mut searcher = self.identifiers.map(|(filter, _)| Searcher::new(filter));
         let (mut fields, mut values) = (Vec::new(), vec![None; tasks.len()]);
         let plain_lines = PlainLines::new(self.syntax, self.table, self.plan.columns);
@@ -125,13 +125,13 @@ impl Masker<'_> {
                 if let Some(slot) = slot.filter(|_| findings(task, &searcher) == before) {
                     task.harmless[slot] = field;
                 }
-                if evaluator.is_some() {
+                if has_checks {
                     values[column] = value.map(Value::into_owned);
                 }
             }
             self.plan.copy.codec.end_row(&mut masked.lines);
-            if let Some(evaluator) = &evaluator {
-                self.test_row(evaluator, &values, &mut masked.keys)
+            if has_checks {
+                self.test_row(&values, &mut masked.keys)
                     .map_err(|problem| row.error(problem))?;
             }
         }
@@ -192,13 +192,13 @@ impl Masker<'_> {
     /// Tests the new values of a row, and adds the hashes of its unique keys.
     fn test_row(
         &self,
-        evaluator: &Evaluator,
+
         values: &[Option<Value<'_>>],
         keys: &mut Vec<KeyHash>,
     ) -> Result<(), Problem> {
         for (position, check) in (0..).zip(self.plan.checks) {
-            check.test(evaluator, values)?;
-            let hash = check.key_hash(evaluator, self.table, self.secret, values)?;
+            check.test(values)?;
+            let hash = check.key_hash(self.table, self.secret, values)?;
             keys.extend(hash.map(|[high, low]| [high, low, position]));
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! Decides if unique keys stay unique: by the properties of the rules, or else by a test of the new rows.
 
-use tables::schema::{Fragment, Usage};
+use tables::schema::{Condition, Fragment, Usage};
 
 use super::{
     check::{Check, Test, UniqueKey, conflict},
@@ -8,7 +8,6 @@ use super::{
 };
 use crate::{
     Problem,
-    schema::Condition,
     transform::{Rule, Transformer},
 };
 
@@ -102,7 +101,7 @@ impl RuledTable<'_> {
     fn key_test(self, unique: Unique<'_>, key: &[usize], parts: &[Fragment]) -> Option<UniqueKey> {
         let (schema, table) = (self.schema, self.table);
         let condition = (!unique.condition.is_empty())
-            .then(|| Condition::new(schema, table, schema.text(unique.condition), None));
+            .then(|| Condition::constraint(schema, table, schema.text(unique.condition), None));
         let folding = parts.iter().filter(|part| part.ignores_case());
         let folded: Vec<usize> = folding
             .flat_map(|part| schema.mentioned(table, part))

@@ -1,10 +1,10 @@
 //! Evaluates the options `when` and `unless` on the original rows.
 
-use std::{cell::RefCell, collections::BTreeMap};
+use std::collections::BTreeMap;
 
 use tables::{
-    rows::{RowSyntax, Value},
-    schema::{Schema, Table},
+    rows::Value,
+    schema::{Condition, Schema, Table},
     values::{Type, TypeKind, truth},
 };
 
@@ -14,15 +14,10 @@ use crate::{
     input::{Input, Row},
     map::Role,
     model::names::short_name,
-    schema::{Condition, Evaluator, refusal},
+    schema::refusal,
     toml_file::Scalar,
     transform::{Criterion, Rule},
 };
-
-thread_local! {
-    /// Opening an evaluator takes longer than testing a hundred rows, and threads cannot share one.
-    static EVALUATOR: RefCell<Option<(RowSyntax, Evaluator)>> = const { RefCell::new(None) };
-}
 
 /// Rule for some rows of a table.
 #[derive(Clone, Debug)]
@@ -34,7 +29,7 @@ pub(super) struct Branch {
 
 #[derive(Clone, Debug)]
 enum Test {
-    Sql(RowSyntax, Condition),
+    Sql(Condition),
     Values(Vec<(usize, Vec<Wanted>)>),
 }
 
@@ -142,7 +137,7 @@ impl Branch {
     /// Returns the columns that [`Branch::selects`] reads.
     pub(super) fn columns(&self) -> impl Iterator<Item = usize> {
         self.tests.iter().flat_map(|(test, _)| match test {
-            Test::Sql(_, condition) => condition.columns.clone(),
+            Test::Sql(condition) => condition.columns.clone(),
             Test::Values(columns) => columns.iter().map(|(column, _)| *column).collect(),
         })
     }
@@ -153,8 +148,8 @@ impl Test {
         let named = match criterion {
             Criterion::Values(named) => named,
             Criterion::Sql(sql) => {
-                let condition = Condition::new(schema, table, sql, None);
-                return Ok(Self::Sql(schema.syntax, condition.map_err(unusable)?));
+                let condition = Condition::selection(schema, table, sql);
+                return Ok(Self::Sql(condition.map_err(unusable)?));
             }
         };
         let mut columns = Vec::new();
@@ -176,7 +171,7 @@ impl Test {
 
     fn holds(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
         let columns = match self {
-            Self::Sql(syntax, condition) => return evaluate(*syntax, condition, row),
+            Self::Sql(condition) => return evaluate(condition, row),
             Self::Values(columns) => columns,
         };
         for (column, wanted) in columns {
@@ -217,22 +212,28 @@ impl Wanted {
     }
 }
 
-fn evaluate(syntax: RowSyntax, condition: &Condition, row: Row<'_>) -> Result<bool, PrivacyError> {
+fn evaluate(condition: &Condition, row: Row<'_>) -> Result<bool, PrivacyError> {
     let values = condition.columns.iter().map(|&column| row.value(column));
     let values = values.collect::<Result<Vec<_>, _>>()?;
-    let result = EVALUATOR.with_borrow_mut(|known| {
-        known.take_if(|(other, _)| !std::ptr::eq(*other, syntax));
-        let (_, evaluator) = known.get_or_insert_with(|| (syntax, Evaluator::new(syntax)));
-        evaluator.evaluate(condition, values.iter().map(Option::as_ref))
-    });
-    // The message of SQLite can contain a value.
-    let failed = |_| row.error(unusable("it fails for the values of the row".to_owned()));
+    let result = condition.evaluate(values.iter().map(Option::as_ref));
+    let failed = |reason: &str| {
+        let names = Vec::from_iter(
+            condition
+                .columns
+                .iter()
+                .map(|&column| &*row.table.columns[column].name),
+        );
+        row.error(unusable(format!(
+            "{reason} (the condition on {})",
+            names.join(", ")
+        )))
+    };
     Ok(result.map_err(failed)? == Some(true))
 }
 
 fn unusable(reason: String) -> Problem {
     Problem::new(
         format!("cannot evaluate `when` or `unless`: {reason}"),
-        "a condition can only compare the columns of its row",
+        "docs/conditions.md lists what a condition can use",
     )
 }

@@ -1,11 +1,9 @@
-//! Checks values against a [`tables::schema::Schema`]: its types, its conditions and its periods.
+//! Checks values against a [`tables::schema::Schema`]: its types and its periods.
 
-mod condition;
 mod fit;
 pub mod hstore;
 mod period;
 
-pub(crate) use condition::{Condition, Evaluator};
 pub(crate) use fit::{kind_of, refusal, starts_with_date};
 pub use period::Timeline;
 pub use tables::rows::Array;

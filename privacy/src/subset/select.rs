@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use protocol::manifest::{SourceWarning, WarningKind};
-use tables::schema::{Schema, Table};
+use tables::schema::{Condition, Schema, Table};
 
 use super::{
     Filter, ForeignRows, Request, RowSet, Subset,
@@ -15,11 +15,7 @@ use super::{
     paths::{self, Path},
     settled::Extent,
 };
-use crate::{
-    PrivacyError, Problem,
-    input::Input,
-    schema::{Condition, Evaluator},
-};
+use crate::{PrivacyError, Problem, input::Input};
 
 pub(crate) const SIMILAR_ROWS: &str =
     "rows that are left out although their tenant differs only in case, spaces or decimals";
@@ -217,19 +213,19 @@ fn evaluate_here(
                 "cannot evaluate the condition for table {}: {reason}",
                 table.name()
             ),
-            "without a live database, a condition can only compare the columns of a row",
+            "docs/conditions.md lists what a condition can use without a live database",
         )
     };
-    let condition = Condition::new(schema, table, sql, None).map_err(failed)?;
-    let evaluator = Evaluator::new(schema.syntax);
+    let condition = Condition::selection(schema, table, sql).map_err(failed)?;
+
     let read = input.rows(table, &condition.columns, |row| {
         let values = condition
             .columns
             .iter()
             .map(|&column| row.value(column))
             .collect::<Result<Vec<_>, _>>()?;
-        let result = evaluator.evaluate(&condition, values.iter().map(Option::as_ref));
-        visit(result.map_err(|error| row.error(failed(error)))? == Some(true));
+        let result = condition.evaluate(values.iter().map(Option::as_ref));
+        visit(result.map_err(|error| row.error(failed(error.to_owned())))? == Some(true));
         Ok(())
     });
     read.map(drop)

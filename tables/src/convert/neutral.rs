@@ -135,6 +135,14 @@ impl Resolver<'_> {
             (Native::Number(digits), _) => {
                 self.dialect.typed_literal(digits.strip_prefix("0x")?, "0x")
             }
+            (Native::Member { element }, [value, items @ ..])
+                if element.as_ref().is_none_or(|name| name == "text") =>
+            {
+                Some(Expression::In(
+                    self.neutral(value)?.into(),
+                    self.all(items)?,
+                ))
+            }
             (Native::Minus, [value]) => self.neutral(value).map(negative),
             (Native::Typed(type_sql), [value]) => self.typed(value, type_sql),
             (Native::Cast(type_sql), [value]) => {

@@ -164,6 +164,8 @@ pub struct Description {
     pub after: String,
     pub tables: Vec<TableDescription>,
     pub has_large_objects: bool,
+    /// Collation of the texts that name none. A snapshot does not record it.
+    pub collation: Option<String>,
     /// Advice for a column whose name identifies a person, if a new name may not be the remedy.
     pub renaming_hint: Option<&'static str>,
 }

@@ -1,7 +1,7 @@
 //! Expressions of defaults, checks, indexes, generated columns and users' conditions.
 //!
 //! The parser leaves as [`Native`] all that engines can understand differently. A conversion replaces these parts by
-//! neutral ones, and an [`Evaluator`](crate::rows::Evaluator) imitates them.
+//! neutral ones, and a [`Predicate`](crate::rows::Predicate) imitates them.
 
 mod constant;
 mod operand;
@@ -65,6 +65,11 @@ pub enum Native {
     Chain(Operator),
     Minus,
     Between,
+    /// `= ANY (ARRAY[…])`, with the value and the items.
+    Member {
+        /// Type to which a cast of the array converts the items.
+        element: Option<String>,
+    },
     /// `CASE` with a subject, pairs of a value and a result, and the result for other values.
     Switch,
     /// `value::type`, or a type before a constant.

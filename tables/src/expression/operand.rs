@@ -2,10 +2,7 @@
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 
-use super::{
-    Clock, Constant, Expression, Native,
-    parse::{EQUALITY, Parser},
-};
+use super::{Clock, Constant, Expression, Native, parse::Parser};
 use crate::sql::{Name, Token, TokenKind};
 
 /// Words that continue the name of a type.
@@ -133,7 +130,7 @@ impl Parser<'_> {
                 self.expect("FROM")?;
             }
             "position" if !is_quoted => {
-                last = Some(self.expression(EQUALITY)?);
+                last = Some(self.expression(self.ranks.predicate)?);
                 self.cursor.take_any(&["IN", ","]).then_some(())?;
             }
             _ => {}

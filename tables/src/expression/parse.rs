@@ -3,43 +3,42 @@
 use super::{Constant, Expression, Native, Operator};
 use crate::{
     rows::RowSyntax,
-    sql::{Cursor, TokenKind, span},
+    sql::{Cursor, Precedence, TokenKind, span},
 };
 
 /// Maximum number of operators and parentheses around a value. The code that walks an expression is recursive.
 const DEPTH_MAX: usize = 100;
-/// Precedence of `=`, `IS`, `IN`, `LIKE` and `BETWEEN`.
-pub(super) const EQUALITY: u8 = 4;
-const TIGHTEST: u8 = 9;
+/// Precedence of `NOT`.
+const NEGATION: u8 = 3;
 
-/// Operators with their precedence. Each comes before those that are its start.
-const OPERATORS: [(&str, Operator, u8); 17] = [
-    ("OR", Operator::Or, 1),
-    ("AND", Operator::And, 2),
-    ("= =", Operator::Equal, EQUALITY),
-    ("=", Operator::Equal, EQUALITY),
-    ("< >", Operator::NotEqual, EQUALITY),
-    ("! =", Operator::NotEqual, EQUALITY),
-    ("< =", Operator::LessOrEqual, 5),
-    ("<", Operator::Less, 5),
-    ("> =", Operator::GreaterOrEqual, 5),
-    (">", Operator::Greater, 5),
-    ("+", Operator::Add, 7),
-    ("-", Operator::Subtract, 7),
-    ("*", Operator::Multiply, 8),
-    ("/", Operator::Divide, 8),
-    ("%", Operator::Remainder, 8),
-    ("MOD", Operator::Remainder, 8),
-    ("| |", Operator::Concatenate, TIGHTEST),
+/// Each operator comes before those that are its start.
+const OPERATORS: [(&str, Operator); 17] = [
+    ("OR", Operator::Or),
+    ("AND", Operator::And),
+    ("= =", Operator::Equal),
+    ("=", Operator::Equal),
+    ("< >", Operator::NotEqual),
+    ("! =", Operator::NotEqual),
+    ("< =", Operator::LessOrEqual),
+    ("<", Operator::Less),
+    ("> =", Operator::GreaterOrEqual),
+    (">", Operator::Greater),
+    ("+", Operator::Add),
+    ("-", Operator::Subtract),
+    ("*", Operator::Multiply),
+    ("/", Operator::Divide),
+    ("%", Operator::Remainder),
+    ("MOD", Operator::Remainder),
+    ("| |", Operator::Concatenate),
 ];
 
-/// Operators without a neutral form, as tokens and as text, with their precedence.
-const NATIVE_OPERATORS: [(&str, &str, u8); 5] = [
-    ("- > >", "->>", TIGHTEST),
-    ("- >", "->", TIGHTEST),
-    ("< <", "<<", 6),
-    ("> >", ">>", 6),
-    ("|", "|", 6),
+/// Operators without a neutral form, as tokens and as text.
+const NATIVE_OPERATORS: [(&str, &str); 5] = [
+    ("- > >", "->>"),
+    ("- >", "->"),
+    ("< <", "<<"),
+    ("> >", ">>"),
+    ("|", "|"),
 ];
 
 /// Operators that compare a text with a pattern, as tokens and by their usual name.
@@ -76,6 +75,8 @@ impl Expression {
         let mut parser = Parser {
             sql,
             cursor: Cursor(&tokens),
+            ranks: syntax.features().precedence,
+            is_strict: syntax.features().is_strict,
             depth: 0,
         };
         match (parser.expression(0), parser.cursor.0.first()) {
@@ -105,6 +106,9 @@ impl Expression {
 pub(super) struct Parser<'a> {
     pub(super) sql: &'a str,
     pub(super) cursor: Cursor<'a>,
+    pub(super) ranks: Precedence,
+    /// `IS` takes a keyword, and no expression.
+    is_strict: bool,
     depth: usize,
 }
 
@@ -119,18 +123,18 @@ impl Parser<'_> {
                 .iter()
                 .find(|(words, ..)| is_next(words) && !is_next("| |"));
             left = match (native, OPERATORS.iter().find(|(words, ..)| is_next(words))) {
-                (Some(&(words, symbol, precedence)), _) if precedence > above => {
+                (Some(&(words, symbol)), _) if self.ranks.of_native(symbol) > above => {
                     self.cursor.take(words);
                     Expression::Native(
                         Native::Infix(symbol),
-                        vec![left, self.expression(precedence)?],
+                        vec![left, self.expression(self.ranks.of_native(symbol))?],
                     )
                 }
-                (None, Some(&(words, operator, precedence))) if precedence > above => {
+                (None, Some(&(words, operator))) if self.ranks.of(operator) > above => {
                     self.cursor.take(words);
-                    self.operation(left, operator, precedence)?
+                    self.operation(left, operator, self.ranks.of(operator))?
                 }
-                (None, None) if above < EQUALITY && self.has_predicate() => self.predicate(left)?,
+                (None, None) if self.predicate_rank() > above => self.predicate(left)?,
                 _ => break,
             };
             self.descend()?;
@@ -163,7 +167,7 @@ impl Parser<'_> {
     fn prefixed(&mut self) -> Option<Expression> {
         self.descend()?;
         if self.cursor.take("NOT") {
-            return Some(Expression::Not(self.expression(EQUALITY - 1)?.into()));
+            return Some(Expression::Not(self.expression(NEGATION)?.into()));
         }
         if self.cursor.take("-") {
             return Some(Expression::Native(Native::Minus, vec![self.prefixed()?]));
@@ -205,29 +209,40 @@ impl Parser<'_> {
 
     /// Reads an array and a closing parenthesis. Returns the test whether the array has a value.
     fn member(&mut self, value: Expression) -> Option<Expression> {
-        let (array, is_converted) = match self.expression(0)? {
-            Expression::Native(Native::Typed(name), mut inner) => (inner.pop()?, name != "text[]"),
-            array => (array, false),
+        let (array, element) = match self.expression(0)? {
+            Expression::Native(Native::Typed(name), mut inner) => (
+                inner.pop()?,
+                Some(name.trim_end_matches(['[', ']', ' ']).to_owned()),
+            ),
+            array => (array, None),
         };
         self.expect(")")?;
         Some(match array {
-            Expression::Native(Native::Array, items) if is_converted => Expression::Native(
-                Native::Infix("IN"),
-                vec![value, Expression::Native(Native::Row, items)],
-            ),
-            Expression::Native(Native::Array, items) => Expression::In(value.into(), items),
+            Expression::Native(Native::Array, items) => {
+                Expression::Native(Native::Member { element }, [vec![value], items].concat())
+            }
             other => Expression::Native(Native::Call("ANY".to_owned()), vec![value, other]),
         })
     }
 
-    fn has_predicate(&self) -> bool {
+    /// Returns the precedence of the predicate that comes next, or 0.
+    fn predicate_rank(&self) -> u8 {
         let mut cursor = self.cursor;
-        cursor.take_any(&[
-            "IS", "ISNULL", "NOTNULL", "NOT", "IN", "BETWEEN", "! ~", "OPERATOR",
-        ]) || PATTERNS.iter().any(|(words, _)| cursor.take(words))
+        if cursor.take_any(&["IS", "ISNULL", "NOTNULL"]) {
+            self.ranks.is
+        } else if cursor.take_any(&["~", "! ~", "OPERATOR"]) {
+            self.ranks.symbol
+        } else if cursor.take_any(&["NOT", "IN", "BETWEEN"])
+            || PATTERNS.iter().any(|(words, _)| cursor.take(words))
+        {
+            self.ranks.predicate
+        } else {
+            0
+        }
     }
 
     fn predicate(&mut self, left: Expression) -> Option<Expression> {
+        let rank = self.predicate_rank();
         if self.cursor.take("ISNULL") {
             return Some(Expression::IsNull(left.into()));
         }
@@ -235,24 +250,30 @@ impl Parser<'_> {
             return Some(negated(Expression::IsNull(left.into()), true));
         }
         if self.cursor.take("IS") {
-            let is_negated = self.cursor.take("NOT") != self.cursor.take("DISTINCT FROM");
-            let same = match self.expression(EQUALITY)? {
+            let has_not = self.cursor.take("NOT");
+            let is_distinct = self.cursor.take("DISTINCT FROM");
+            let right = if self.is_strict && !is_distinct {
+                self.prefixed()?
+            } else {
+                self.expression(rank)?
+            };
+            let same = match right {
                 Expression::Constant(Constant::Null) => Expression::IsNull(left.into()),
                 right => Expression::binary(Operator::Same, left, right),
             };
-            return Some(negated(same, is_negated));
+            return Some(negated(same, has_not != is_distinct));
         }
         let is_negated = self.cursor.take_any(&["NOT", "!"]);
         let holds = if self.cursor.take("IN (") {
             Expression::In(left.into(), self.list(")")?)
         } else {
-            self.comparison(left)?
+            self.comparison(left, rank)?
         };
         Some(negated(holds, is_negated))
     }
 
     /// Reads `BETWEEN`, the operator of an extension, or that of a pattern.
-    fn comparison(&mut self, left: Expression) -> Option<Expression> {
+    fn comparison(&mut self, left: Expression, rank: u8) -> Option<Expression> {
         let native = if self.cursor.take("BETWEEN") {
             Native::Between
         } else if self.cursor.take("OPERATOR") {
@@ -265,12 +286,13 @@ impl Parser<'_> {
                     .1,
             )
         };
-        let mut operands = vec![left, self.expression(EQUALITY)?];
+        let mut operands = vec![left, self.expression(rank)?];
         if native == Native::Between {
             self.expect("AND")?;
-        }
-        if native == Native::Between || self.cursor.take("ESCAPE") {
-            operands.push(self.expression(EQUALITY)?);
+            // In a server, the upper bound can be a predicate itself.
+            operands.push(self.expression(rank - u8::from(self.is_strict))?);
+        } else if self.cursor.take("ESCAPE") {
+            operands.push(self.expression(rank)?);
         }
         Some(Expression::Native(native, operands))
     }
@@ -281,5 +303,31 @@ fn negated(expression: Expression, is_negated: bool) -> Expression {
         Expression::Not(expression.into())
     } else {
         expression
+    }
+}
+
+impl Precedence {
+    fn of(self, operator: Operator) -> u8 {
+        match operator {
+            Operator::Or => 1,
+            Operator::And => 2,
+            Operator::Same => self.is,
+            Operator::Equal | Operator::NotEqual => self.equality,
+            Operator::Less
+            | Operator::LessOrEqual
+            | Operator::Greater
+            | Operator::GreaterOrEqual => self.order,
+            Operator::Add | Operator::Subtract => 9,
+            Operator::Multiply | Operator::Divide | Operator::Remainder => 10,
+            Operator::Concatenate => self.concatenation,
+        }
+    }
+
+    fn of_native(self, symbol: &str) -> u8 {
+        match symbol {
+            "->" | "->>" => self.concatenation,
+            "<<" | ">>" => self.shift,
+            _ => self.symbol,
+        }
     }
 }

@@ -5,6 +5,7 @@ pub mod cell;
 mod codec;
 pub mod decode;
 pub mod memory;
+mod predicate;
 mod row;
 pub mod stand_ins;
 mod syntax;
@@ -14,10 +15,11 @@ use protocol::manifest::{Column, StreamMeta, TableKeys};
 
 pub use array::{Array, read_quoted, write_quoted};
 pub use codec::{Buffers, Codec, Slot, TypedRows};
+pub use predicate::{Failure, Input, Predicate, Query, Role};
 pub use row::{Frame, MalformedRow, RowCodec, Value, ValueKind};
 pub use syntax::{
-    Evaluator, Features, Input, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TextVector,
-    VectorSources, VectorTrigger,
+    Features, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TextVector, VectorSources,
+    VectorTrigger,
 };
 
 /// Table with rows of its own.

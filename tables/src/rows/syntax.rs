@@ -1,12 +1,12 @@
 //! Questions about the rows and the SQL of an engine. No answer has a default: a wrong one could leave rows in a copy.
 
-use std::{collections::HashMap, fmt::Debug, ops::Range};
+use std::{collections::HashMap, fmt::Debug, ops::Range, sync::Arc};
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 
-use super::{Codec, TableDescription, Value};
+use super::{Codec, Predicate, Query, TableDescription};
 use crate::{
-    sql::{Cursor, Definition, FirstToken, Grammar, Name, Token, TokenKind},
+    sql::{Cursor, Definition, FirstToken, Grammar, Name, Precedence, Token, TokenKind},
     values::Type,
 };
 
@@ -48,7 +48,8 @@ pub trait Syntax: Codec + Debug + Sync {
     /// Returns the type of a column. Only a [`Schema`](crate::schema::Schema) knows the types that a database defines itself.
     fn column_type(&self, column: &Column) -> Type;
 
-    fn evaluator(&self) -> Box<dyn Evaluator>;
+    /// Compiles a condition, or returns the reason why only the database can evaluate it.
+    fn compile(&self, query: &Query<'_>) -> Result<Arc<dyn Predicate>, String>;
 
     /// Returns `None` if the engine has no sequences, and its schemas say nothing about the rows.
     fn sequences(&self) -> Option<&'static dyn SequenceSyntax>;
@@ -170,29 +171,9 @@ pub struct Features {
     pub caseless_collation: Option<&'static str>,
     /// Collation that ignores spaces at the end.
     pub unpadded_collation: Option<&'static str>,
+    pub precedence: Precedence,
     /// First tokens of the statements that an export writes itself, and that contain nothing of the user.
     pub own_statements: &'static [&'static str],
-}
-
-/// Evaluates conditions on single rows without their database.
-pub trait Evaluator: Send {
-    /// Returns the query for a condition on a row of `table`, or the reason why only the database can evaluate it.
-    fn compile(&self, table: &str, condition: &str, inputs: &[Input<'_>])
-    -> Result<String, String>;
-
-    /// Returns the result of a query for the values of its inputs, or `None` for NULL. An error can contain a value.
-    fn evaluate<'v>(
-        &self,
-        query: &str,
-        values: &mut dyn Iterator<Item = (Option<&'v Value<'v>>, &Type)>,
-    ) -> Result<Option<bool>, String>;
-}
-
-/// Column that a condition reads.
-#[derive(Clone, Copy, Debug)]
-pub struct Input<'a> {
-    pub name: &'a str,
-    pub domain: &'a Type,
 }
 
 /// SQL for the values of sequences.

@@ -26,6 +26,7 @@ pub struct ColumnDefinition {
 pub struct DomainDefinition {
     /// The other type, in SQL.
     pub base: String,
+    pub collation: Option<String>,
     pub is_required: bool,
     pub default: Option<Fragment>,
 }

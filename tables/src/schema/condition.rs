@@ -1,61 +1,97 @@
-//! Prepares conditions for the evaluator of their engine.
+//! Conditions on single rows: CHECK constraints, `when`, and `--where` for snapshots.
 
-use super::Schema;
-use crate::{
-    rows::Input,
-    sql::Token,
-    values::{TypeKind, truth},
-};
+use std::{fmt, sync::Arc};
 
-impl Schema {
-    /// Returns the query with which [`crate::rows::Evaluator`] tests a condition on a row of `table`.
-    ///
-    /// # Errors
-    /// Returns the reason why only the database can evaluate the condition.
-    pub fn compile(
+use super::{Fragment, Schema, Table};
+use crate::rows::{Failure, Input, Predicate, Query, Role, Value};
+
+#[derive(Clone)]
+pub struct Condition {
+    /// Positions of the columns that the condition reads.
+    pub columns: Vec<usize>,
+    predicate: Arc<dyn Predicate>,
+}
+
+impl Condition {
+    /// Compiles a user's choice of rows, or returns the reason why only the database can evaluate it.
+    pub fn selection(schema: &Schema, table: &Table, sql: &str) -> Result<Self, String> {
+        Self::new(schema, table, sql, None, Role::Selection)
+    }
+
+    /// Compiles a condition of the schema. In the check of a domain, `VALUE` is the column `value`.
+    pub fn constraint(
+        schema: &Schema,
+        table: &Table,
+        sql: &str,
+        value: Option<usize>,
+    ) -> Result<Self, String> {
+        Self::new(schema, table, sql, value, Role::Constraint)
+    }
+
+    /// Returns the result for the values of [`Condition::columns`], or `None` for NULL.
+    pub fn evaluate<'v>(
         &self,
-        table: &str,
-        condition: &str,
-        inputs: &[Input<'_>],
-    ) -> Result<String, String> {
-        let tokens = self.syntax.significant(condition);
-        if tokens
-            .iter()
-            .any(|token| token.is_any(&["select", "values"]))
-        {
+        values: impl Iterator<Item = Option<&'v Value<'v>>>,
+    ) -> Result<Option<bool>, Failure> {
+        self.predicate.test(&Vec::from_iter(values))
+    }
+
+    fn new(
+        schema: &Schema,
+        table: &Table,
+        sql: &str,
+        value: Option<usize>,
+        role: Role,
+    ) -> Result<Self, String> {
+        let fragment = Fragment::parse(schema.syntax, sql);
+        if fragment.has_any(&["select", "values"]) {
             return Err("it contains a query".to_owned());
         }
-        self.syntax.evaluator().compile(
-            table,
-            &with_numeric_truths(condition, &tokens, inputs),
-            inputs,
-        )
+        if !schema
+            .syntax
+            .significant(&format!("{sql}\n;"))
+            .last()
+            .is_some_and(|last| last.is(";"))
+        {
+            return Err("it is incomplete: a quote or a comment has no end".to_owned());
+        }
+        let columns =
+            value.map_or_else(|| schema.mentioned(table, &fragment), |column| vec![column]);
+        let input = |&position: &usize| {
+            let column = &table.columns[position];
+            let own = table
+                .description
+                .row_columns()
+                .nth(position)
+                .and_then(|column| column.collation.as_deref());
+            let inherited = || {
+                column
+                    .domain
+                    .named
+                    .iter()
+                    .find_map(|name| schema.domains.get(name)?.collation.as_deref())
+            };
+            Input {
+                name: value.map_or(column.name.as_str(), |_| "VALUE"),
+                domain: &column.domain,
+                collation: own.or_else(inherited),
+            }
+        };
+        let predicate = schema.syntax.compile(&Query {
+            table: table.name().rsplit('.').next().unwrap_or_default(),
+            condition: sql,
+            inputs: &Vec::from_iter(columns.iter().map(input)),
+            collation: schema.collation.as_deref(),
+            role,
+        })?;
+        Ok(Self { columns, predicate })
     }
 }
 
-/// Replaces the literal in comparisons such as `is_staff = 't'`. The evaluator passes truth values as numbers.
-fn with_numeric_truths(condition: &str, tokens: &[Token], inputs: &[Input<'_>]) -> String {
-    let is_boolean = |token: &Token| {
-        inputs
-            .iter()
-            .any(|column| column.domain.kind == TypeKind::Boolean && token.names(column.name))
-    };
-    let is_operand = |token: &&Token| !token.is_any(&["=", "<", ">", "!"]);
-    let mut sql = String::new();
-    let mut copied = 0;
-    for (at, token) in tokens.iter().enumerate() {
-        if token.is_literal()
-            && let Some(value) = truth(&token.text)
-            && let before = tokens[..at].iter().rfind(is_operand)
-            && let after = tokens[at + 1..].iter().find(is_operand)
-            && before.into_iter().chain(after).any(is_boolean)
-        {
-            sql.extend([
-                &condition[copied..token.span.start],
-                if value { " 1 " } else { " 0 " },
-            ]);
-            copied = token.span.end;
-        }
+impl fmt::Debug for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Condition")
+            .field("columns", &self.columns)
+            .finish_non_exhaustive()
     }
-    sql + &condition[copied..]
 }

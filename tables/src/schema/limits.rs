@@ -112,9 +112,7 @@ fn equal_values(comparison: &Expression, is_column: IsColumn<'_>) -> Option<Vec<
         Expression::In(value, list) if is_wanted(value) => list.iter().map(constant).collect(),
         Expression::Native(native, operands) if is_wanted(operands.first()?) => {
             match (native, operands.get(1)?) {
-                (Native::Infix("IN"), Expression::Native(Native::Row, list)) => {
-                    list.iter().map(constant).collect()
-                }
+                (Native::Member { .. }, _) => operands[1..].iter().map(constant).collect(),
                 (Native::Call(name), array) if name == "ANY" => Some(
                     super::comparisons::elements(array.as_text()?)
                         .map(str::to_owned)

@@ -31,6 +31,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 pub use self::{
     column::{ColumnDefinition, DefaultValue, DomainDefinition, Label},
+    condition::Condition,
     constraint::{Constraint, ConstraintKind, Index},
     editor::Editor,
     fragment::Fragment,
@@ -81,6 +82,8 @@ pub struct Schema {
     /// Statement that declares each virtual table.
     virtual_tables: BTreeMap<String, Range<usize>>,
     partition_of: BTreeMap<String, String>,
+    /// See [`Description::collation`](crate::database::Description::collation).
+    collation: Option<String>,
     script: Script,
     lookup: Lookup,
 }
@@ -108,6 +111,7 @@ impl Schema {
             syntax,
             script: Script::default(),
             name: None,
+            collation: None,
             tables: Vec::new(),
             lookup: Lookup::default(),
         }

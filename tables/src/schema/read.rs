@@ -196,11 +196,15 @@ impl Reader<'_> {
     fn domain(&mut self, name: String, base: Element<'_>) {
         let mut domain = DomainDefinition {
             base: self.text[span(base.declared_type())].to_owned(),
+            collation: None,
             is_required: false,
             default: None,
         };
         for clause in self.clauses(&name, base) {
             match clause.kind {
+                ClauseKind::Collation(name) => {
+                    domain.collation = Some(self.text[span(name.tokens)].to_owned())
+                }
                 ClauseKind::NotNull => domain.is_required = true,
                 ClauseKind::Default(value) => domain.default = Some(Fragment::of(value)),
                 _ => {}

@@ -56,6 +56,7 @@ impl Schema {
             .features()
             .is_one_schema
             .then(|| database.source.name.clone());
+        schema.collation.clone_from(&database.collation);
         schema.tables = database
             .tables
             .iter()

@@ -6,6 +6,7 @@ mod definition;
 mod element;
 mod key;
 pub mod lexer;
+mod precedence;
 
 use std::ops::Range;
 
@@ -13,6 +14,7 @@ pub use self::{
     definition::{Change, Definition, Index, Name, Sequence, Table},
     element::{Clause, ClauseKind, Element, ElementKind, Grammar},
     key::{Action, Key, Part, Reference, ReferenceRules},
+    precedence::Precedence,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

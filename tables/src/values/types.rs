@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, ops::RangeInclusive};
 
-use super::{ColumnDetails, Folding, Purpose, TypeKind, collation};
+use super::{ColumnDetails, Folding, Purpose, TypeKind};
 
 /// Type of a column: the engine's own, and its meaning in terms that all engines share.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -175,7 +175,7 @@ impl Type {
             return format!("\\x{}", digits.replace('-', "").to_ascii_lowercase()).into();
         }
         if let Some(folding) = self.folding() {
-            return collation::fold(self.without_padding(text), folding).into();
+            return folding.apply(self.without_padding(text)).into();
         }
         match self.ignores_case {
             // A date can refer to a timestamp.

@@ -3,19 +3,19 @@
 mod codec;
 mod decoder;
 
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        Evaluator, Features, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TableDescription,
-        decode::size_without,
+        Features, Predicate, Query, RowSyntax, SchemaObjects, SequenceSyntax, Syntax,
+        TableDescription, decode::size_without,
     },
-    sql::{FirstToken, Grammar, Token, lexer::common_token},
+    sql::{FirstToken, Grammar, Precedence, Token, lexer::common_token},
     values::{Type, TypeKind},
 };
 
-use crate::evaluator::InMemory;
+use crate::evaluator::embedded;
 
 pub(crate) const SYNTAX: RowSyntax = &Objects;
 
@@ -38,6 +38,7 @@ impl Syntax for Objects {
             row_number_names: &[],
             caseless_collation: None,
             unpadded_collation: None,
+            precedence: Precedence::STANDARD,
             own_statements: &[],
         }
     }
@@ -94,8 +95,8 @@ impl Syntax for Objects {
         }
     }
 
-    fn evaluator(&self) -> Box<dyn Evaluator> {
-        Box::new(InMemory::new(SYNTAX))
+    fn compile(&self, query: &Query<'_>) -> Result<Arc<dyn Predicate>, String> {
+        embedded::compile(SYNTAX, query)
     }
 
     fn objects(&self) -> Option<&'static dyn SchemaObjects> {

@@ -82,6 +82,7 @@ impl Transaction {
             dialect: None,
         };
         let description = Description {
+            collation: None,
             renaming_hint: None,
             identity: endpoint.identity(),
             source,

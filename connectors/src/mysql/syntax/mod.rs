@@ -8,20 +8,20 @@ mod sequences;
 mod types;
 mod values;
 
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        Evaluator, Features, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TableDescription,
-        decode::size_without,
+        Features, Predicate, Query, RowSyntax, SchemaObjects, SequenceSyntax, Syntax,
+        TableDescription, decode::size_without,
     },
-    sql::{FirstToken, Token},
+    sql::{FirstToken, Precedence, Token},
     values::Type,
 };
 
 use super::{definition::GRAMMAR, literal, script, table};
-use crate::evaluator::InMemory;
+use crate::evaluator::compiler;
 
 pub(crate) const SYNTAX: RowSyntax = &Inserts;
 
@@ -44,6 +44,12 @@ impl Syntax for Inserts {
             row_number_names: &[],
             caseless_collation: None,
             unpadded_collation: None,
+            precedence: Precedence {
+                is: 5,
+                shift: 8,
+                concatenation: 11,
+                ..Precedence::STANDARD
+            },
             own_statements: &[
                 "SET",
                 "ALTER DATABASE",
@@ -103,8 +109,8 @@ impl Syntax for Inserts {
         Some(&sequences::Sequences)
     }
 
-    fn evaluator(&self) -> Box<dyn Evaluator> {
-        Box::new(InMemory::imitating(SYNTAX, &condition::Conditions))
+    fn compile(&self, query: &Query<'_>) -> Result<Arc<dyn Predicate>, String> {
+        compiler::compile(SYNTAX, &condition::Conditions, query)
     }
 
     fn objects(&self) -> Option<&'static dyn SchemaObjects> {

@@ -113,8 +113,7 @@ fn column_details(column: &Column) -> ColumnDetails {
         },
         // Only in MariaDB does JSON have a collation.
         keeps_json: column.collation.is_some(),
-        ignores_padding: collation
-            .is_some_and(|name| !name.contains("_0900_") && !name.contains("_nopad_")),
+        ignores_padding: collation.is_some_and(ignores_padding),
         folding: collation.and_then(folding),
         neutral: neutral(sql),
         times: (kind == Kind::Timestamp).then_some("1970-01-01 00:00:01".."2038-01-19 03:14:08"),
@@ -171,8 +170,12 @@ fn neutral(sql: &str) -> Option<String> {
     })
 }
 
+pub(super) fn ignores_padding(collation: &str) -> bool {
+    !collation.contains("_0900_") && !collation.contains("_nopad_")
+}
+
 /// Returns the equal letters of a collation. In that of a language, all accents count here, because each has its own rules.
-fn folding(collation: &str) -> Option<Folding> {
+pub(super) fn folding(collation: &str) -> Option<Folding> {
     let name = collation.strip_suffix("_ci")?.replace("_nopad", "");
     let (charset, rules) = name.split_once('_')?;
     let is_unicode = charset.starts_with("utf") || charset == "ucs2";

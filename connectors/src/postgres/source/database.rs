@@ -24,6 +24,12 @@ pub(super) const STABLE_ORDER: &str = "SET LOCAL enable_seqscan = on; SET LOCAL 
 
 /// First version that hashes a long list of values. Older ones compare each row with each value.
 const LOOKUPS_VERSION_MIN: u32 = 14;
+/// Finds the default collation. The columns differ between versions, and some C libraries order all texts by their bytes.
+const COLLATION: &str = "SELECT 'pg_catalog.' || CASE
+        WHEN 'B' > 'a' THEN coalesce(own || '-x-icu', datcollate::text)
+        WHEN coalesce(own, datctype::text) IN ('C', 'POSIX') THEN 'C' ELSE 'C.utf8' END
+    FROM pg_database d, coalesce(to_json(d) ->> 'datlocale', to_json(d) ->> 'daticulocale') AS own
+    WHERE datname = current_database()";
 
 pub(super) struct PostgresDatabase {
     pub(super) client: Client,
@@ -67,6 +73,9 @@ impl PostgresDatabase {
             keys: table.keys.clone(),
         };
         let description = Description {
+            collation: client
+                .optional(COLLATION)
+                .map_err(failed("cannot read the locale"))?,
             renaming_hint: None,
             identity: source.identity(),
             source: source.meta(catalog.warnings, Vec::new()),

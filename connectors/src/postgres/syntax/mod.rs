@@ -7,14 +7,15 @@ mod decoder;
 mod objects;
 mod values;
 
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        Evaluator, Features, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TableDescription,
+        Features, Predicate, Query, RowSyntax, SchemaObjects, SequenceSyntax, Syntax,
+        TableDescription,
     },
-    sql::{FirstToken, Grammar, Token, TokenKind, lexer::common_token},
+    sql::{FirstToken, Grammar, Precedence, Token, TokenKind, lexer::common_token},
     values::Type,
 };
 
@@ -22,7 +23,7 @@ use super::{
     name::{COPY_TAIL, CopyHead, TableName, literal},
     restore, script, types,
 };
-use crate::evaluator::InMemory;
+use crate::evaluator::compiler;
 
 pub(crate) const SYNTAX: RowSyntax = &CopySyntax;
 
@@ -45,6 +46,7 @@ impl Syntax for CopySyntax {
             row_number_names: &[],
             caseless_collation: None,
             unpadded_collation: None,
+            precedence: Precedence::STANDARD,
             own_statements: &[
                 "SET",
                 objects::SET_SEQUENCE,
@@ -114,8 +116,8 @@ impl Syntax for CopySyntax {
         types::of(column)
     }
 
-    fn evaluator(&self) -> Box<dyn Evaluator> {
-        Box::new(InMemory::imitating(SYNTAX, &condition::Conditions))
+    fn compile(&self, query: &Query<'_>) -> Result<Arc<dyn Predicate>, String> {
+        compiler::compile(SYNTAX, &condition::Conditions, query)
     }
 
     fn objects(&self) -> Option<&'static dyn SchemaObjects> {

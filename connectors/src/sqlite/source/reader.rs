@@ -90,6 +90,7 @@ impl Reader {
             dialect: None,
         };
         let description = Description {
+            collation: None,
             renaming_hint: None,
             identity: self.source.identity(),
             source,

@@ -6,19 +6,20 @@ mod decoder;
 mod fields;
 mod values;
 
-use std::ops::Range;
+use std::{ops::Range, sync::Arc};
 
 use protocol::manifest::{Column, StreamKind, StreamMeta};
 use tables::{
     rows::{
-        Evaluator, Features, RowSyntax, SchemaObjects, SequenceSyntax, Syntax, TableDescription,
+        Features, Predicate, Query, RowSyntax, SchemaObjects, SequenceSyntax, Syntax,
+        TableDescription,
     },
-    sql::{FirstToken, Grammar, Token, lexer::common_token},
+    sql::{FirstToken, Grammar, Precedence, Token, lexer::common_token},
     values::Type,
 };
 
 use super::{Encoding, collation, restore, script, table::Table, types};
-use crate::evaluator;
+use crate::evaluator::embedded;
 
 /// Returns the syntax of a database with this encoding.
 pub(crate) fn of(encoding: Encoding) -> RowSyntax {
@@ -48,6 +49,12 @@ impl Syntax for Statements {
             row_number_names: &["rowid", "_rowid_", "oid"],
             caseless_collation: Some("nocase"),
             unpadded_collation: Some("rtrim"),
+            precedence: Precedence {
+                equality: 4,
+                predicate: 4,
+                concatenation: 11,
+                ..Precedence::STANDARD
+            },
             own_statements: &["PRAGMA"],
         }
     }
@@ -117,8 +124,8 @@ impl Syntax for Statements {
         }
     }
 
-    fn evaluator(&self) -> Box<dyn Evaluator> {
-        Box::new(evaluator::InMemory::new(of(self.0)))
+    fn compile(&self, query: &Query<'_>) -> Result<Arc<dyn Predicate>, String> {
+        embedded::compile(of(self.0), query)
     }
 
     /// SQLite counts again while it inserts the rows.

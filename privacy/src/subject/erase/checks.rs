@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tables::{
     rows::Value,
-    schema::{ConstraintKind, Schema, Table},
+    schema::{Condition, ConstraintKind, Schema, Table},
 };
 
 use super::plan::Plan;
 use crate::{
     PrivacyError,
     input::Row,
-    schema::{Condition, Evaluator},
     subject::{
         map::TableRule,
         search::{Search, all_columns},
@@ -32,7 +31,7 @@ pub(super) fn satisfy(
     search: &mut Search<'_>,
     plan: &mut Plan,
 ) -> Result<BTreeMap<String, u64>, PrivacyError> {
-    let (evaluator, mut kept) = (Evaluator::new(search.schema.syntax), BTreeMap::new());
+    let mut kept = BTreeMap::new();
     for (index, edits) in &mut plan.edits {
         let table = &search.schema.tables[*index];
         let checks = checks(&search.schema, table);
@@ -47,7 +46,7 @@ pub(super) fn satisfy(
                 return Ok(());
             };
             let mut tried = BTreeSet::new();
-            while let Some(refused) = first_refused(&evaluator, &checks, rule, row, values)? {
+            while let Some(refused) = first_refused(&checks, rule, row, values)? {
                 for column in refused {
                     let is_new = table.columns[column].domain.is_text() && tried.insert(column);
                     if let Some(old) = row.value(column)?.filter(|_| is_new) {
@@ -89,15 +88,19 @@ fn checks(schema: &Schema, table: &Table) -> Vec<Check> {
                 || schema.mentioned(table, &constraint.expression),
                 |column| vec![column],
             ),
-            condition: Condition::new(schema, table, schema.text(&constraint.expression), value)
-                .ok(),
+            condition: Condition::constraint(
+                schema,
+                table,
+                schema.text(&constraint.expression),
+                value,
+            )
+            .ok(),
         })
         .collect()
 }
 
 /// Returns the changed columns of the first constraint that the changed row may violate.
 fn first_refused(
-    evaluator: &Evaluator,
     checks: &[Check],
     rule: &TableRule,
     row: Row<'_>,
@@ -123,8 +126,8 @@ fn first_refused(
                     .iter()
                     .map(value)
                     .collect::<Result<Vec<_>, _>>()?;
-                evaluator
-                    .evaluate(condition, new.iter().map(Option::as_ref))
+                condition
+                    .evaluate(new.iter().map(Option::as_ref))
                     .is_ok_and(|result| result != Some(false))
             }
             // The operator chose the value, or it is NULL, which a check of one column accepts.

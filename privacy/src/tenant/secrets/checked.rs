@@ -2,17 +2,12 @@
 
 use tables::{
     rows::{Value, ValueKind},
-    schema::{Constraint, ConstraintKind, Schema, Table},
+    schema::{Condition, Constraint, ConstraintKind, Schema, Table},
     values::TypeKind,
 };
 
 use super::{Blank, Changes, refusal};
-use crate::{
-    PrivacyError,
-    input::Row,
-    schema::{Condition, Evaluator},
-    sort::random_key,
-};
+use crate::{PrivacyError, input::Row, sort::random_key};
 
 /// Characters of random values: those of hexadecimal tokens, of Base32, and of codes.
 const ALPHABETS: [&[u8]; 3] = [b"0123456789abcdef", b"ABCDEF234567", b"0123456789"];
@@ -63,7 +58,8 @@ impl Checks {
             value,
         ) in constraints(schema, table, column)
         {
-            let condition = Condition::new(schema, table, schema.text(expression), value).ok();
+            let condition =
+                Condition::constraint(schema, table, schema.text(expression), value).ok();
             checks
                 .conditions
                 .push(condition.filter(|_| matches!(kind, ConstraintKind::Check))?);
@@ -81,13 +77,13 @@ impl Checks {
     /// Returns the first replacement that suits a row with its earlier changes. It tries `preferred` before all others.
     pub(super) fn replacement(
         &self,
-        evaluator: &Evaluator,
+
         row: Row<'_>,
         changed: &Changes,
         old: &Value<'_>,
         preferred: Option<Value<'static>>,
     ) -> Result<Option<Value<'static>>, PrivacyError> {
-        if preferred.is_some() && self.accept(evaluator, row, changed, preferred.as_ref())? {
+        if preferred.is_some() && self.accept(row, changed, preferred.as_ref())? {
             return Ok(preferred);
         }
         let domain = &row.table.columns[self.column].domain;
@@ -112,7 +108,7 @@ impl Checks {
             let is_old = new
                 .as_ref()
                 .is_some_and(|new| new.text == old.text && !["{}", "[]"].contains(&&*old.text));
-            if !is_old && self.accept(evaluator, row, changed, new.as_ref())? {
+            if !is_old && self.accept(row, changed, new.as_ref())? {
                 return Ok(new);
             }
         }
@@ -147,7 +143,7 @@ impl Checks {
 
     fn accept(
         &self,
-        evaluator: &Evaluator,
+
         row: Row<'_>,
         changed: &Changes,
         new: Option<&Value<'static>>,
@@ -162,7 +158,7 @@ impl Checks {
                     None => row.value(*column),
                 });
             let values = values.collect::<Result<Vec<_>, _>>()?;
-            let result = evaluator.evaluate(condition, values.iter().map(Option::as_ref));
+            let result = condition.evaluate(values.iter().map(Option::as_ref));
             if !matches!(result, Ok(None | Some(true))) {
                 return Ok(false);
             }

@@ -26,7 +26,6 @@ use crate::{
     json::Json,
     map::{Map, Reference},
     model::{Model, SecretKind, TableKind},
-    schema::Evaluator,
     sort::random_key,
     subset::{Subset, columns::is_unique},
 };
@@ -87,7 +86,6 @@ pub(super) struct Blanks {
     settings: BTreeMap<usize, Settings>,
     /// Constraints of the columns with [`Blank::Checked`], by table and column.
     checks: BTreeMap<(usize, usize), Checks>,
-    evaluator: Option<Evaluator>,
 }
 
 impl Finding {
@@ -276,8 +274,6 @@ impl Blanks {
         if blank == Blank::Checked {
             let checks = Checks::new(schema, table, column).expect("they were compiled before");
             self.checks.insert((table.index, column), checks);
-            self.evaluator
-                .get_or_insert_with(|| Evaluator::new(schema.syntax));
         }
     }
 
@@ -343,14 +339,8 @@ impl Blanks {
                     rest = without_secret_members(&old.text).map(|text| Value::new(old.kind, text));
                 }
             }
-            let new = match self
-                .checks
-                .get(&(table.index, column))
-                .zip(self.evaluator.as_ref())
-            {
-                Some((checks, evaluator)) => {
-                    checks.replacement(evaluator, row, &changed, &old, rest)?
-                }
+            let new = match self.checks.get(&(table.index, column)) {
+                Some(checks) => checks.replacement(row, &changed, &old, rest)?,
                 None if rest.is_some() => rest,
                 None => blank.value(&table.columns[column].domain, &old)?,
             };
