@@ -26,6 +26,7 @@ targets! {
     car
     class_key
     cluster
+    condition
     csv
     database
     delivery

@@ -37,6 +37,7 @@ tests! {
     car
     class_key
     cluster
+    condition
     csv
     database
     delivery

@@ -1,6 +1,7 @@
 //! Behaviour that all database engines share. Each test runs as a table over the engines.
 
 mod anonymize;
+mod conditions;
 mod convert;
 mod drill;
 mod merge;

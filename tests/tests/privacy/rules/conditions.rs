@@ -58,6 +58,16 @@ fn refuses_conditions_that_would_leak_or_break_the_copy() {
             "holds the same key",
         ),
         (
+            "note = { rule = 'null', when = \"login = 'quimby\" }",
+            2,
+            "a quote or a comment has no end",
+        ),
+        (
+            "note = { rule = 'null', when = \"login < 'M'\" }",
+            1,
+            "only the server knows the order",
+        ),
+        (
             "note = { rule = 'drop', when = 'id > 1' }",
             2,
             "only on all rows",
