@@ -12,6 +12,7 @@ use super::{
     columns::{Groups, Search, TenantColumns},
     excluded::ExcludedOwners,
     guests::Guests,
+    mentioned::{self, MentionedKeys},
     paths,
     schemas::{Registry, Schemas},
     transient,
@@ -42,6 +43,7 @@ pub(crate) struct Scope {
     pub(crate) unlinked: Vec<usize>,
     pub(crate) excluded_owners: ExcludedOwners,
     pub(crate) guests: Guests,
+    pub(crate) mentioned_keys: MentionedKeys,
     pub(crate) cautions: Vec<String>,
 }
 
@@ -125,6 +127,7 @@ impl Scope {
             exclude(map, scope.unlinked.iter().copied());
         }
         scope.excluded_owners = ExcludedOwners::find(input, schema, &model, map, &scope, request)?;
+        scope.mentioned_keys = mentioned::find(input, schema, &scope.columns, map)?;
         scope.guests = Guests::find(schema, &model, &request.map, map, &scope);
         Ok(scope)
     }

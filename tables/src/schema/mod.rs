@@ -8,6 +8,7 @@
 mod column;
 mod comparisons;
 mod condition;
+mod constants;
 mod constraint;
 mod editor;
 mod fragment;
@@ -32,6 +33,7 @@ use std::{collections::BTreeMap, ops::Range};
 pub use self::{
     column::{ColumnDefinition, DefaultValue, DomainDefinition, Label},
     condition::Condition,
+    constants::{Code, Meaning},
     constraint::{Constraint, ConstraintKind, Index},
     editor::Editor,
     fragment::Fragment,

@@ -110,6 +110,10 @@ pub enum Usage {
 }
 
 impl Fragment {
+    pub fn function_names(&self) -> impl Iterator<Item = &str> {
+        self.functions().map(|name| &*name.text)
+    }
+
     /// Returns true if values that differ in more than their case have different results.
     #[must_use]
     pub fn keeps_differences(&self) -> bool {

@@ -277,3 +277,38 @@ fn rows_and_erasures_reach_a_tenant_under_each_spelling_of_its_key() {
     let copy = restore(&sandbox, engine, &delivery("acme"));
     assert_eq!(copy.query("SELECT email FROM users"), "lou@home.test");
 }
+
+#[test]
+fn view_with_any_key_of_another_tenant_is_named() {
+    for engine in Engine::ALL {
+        let sandbox = Sandbox::new();
+        let database = engine.create(&sandbox, "CREATE TABLE tenants (id {id}, slug varchar(9) NOT NULL); INSERT INTO tenants VALUES (1, 'acme'), (2, 'bolt');
+            CREATE TABLE orders (id {id}, tenant_id integer, FOREIGN KEY (tenant_id) REFERENCES tenants (id));
+            CREATE VIEW by_id AS SELECT id FROM orders WHERE tenant_id <> 2;
+            CREATE VIEW by_slug AS SELECT id FROM tenants WHERE slug <> 'bolt';
+            CREATE VIEW ours AS SELECT id FROM tenants WHERE slug = 'acme' AND id = 1;");
+        let part = if engine == Engine::Mariadb {
+            "slug"
+        } else {
+            "(lower(slug))"
+        };
+        database.execute(&format!("CREATE UNIQUE INDEX slugs ON tenants ({part})"));
+        let prefix = if engine == Engine::Sqlite {
+            "sqlite:"
+        } else {
+            ""
+        };
+        let source = format!("{prefix}{}", database.url);
+        for tenant in ["tenants.id=1", "tenants.slug=acme"] {
+            let warnings = sandbox
+                .run(&["export", &source, "--tenant", tenant])
+                .succeeded()
+                .stderr;
+            assert!(
+                warnings.contains("may name other tenants: by_id, by_slug")
+                    && !warnings.contains(", ours"),
+                "{warnings}"
+            );
+        }
+    }
+}

@@ -7,7 +7,7 @@ use tables::{
     values::Type,
 };
 
-use crate::subset::Scope;
+use crate::subset::{Scope, mentioned::MentionedKeys};
 
 pub(super) struct TenantTest<'a> {
     schema: &'a Schema,
@@ -16,6 +16,7 @@ pub(super) struct TenantTest<'a> {
     /// Names of the table of tenants, without its schema, and of its key.
     key: Option<(&'a str, &'a str)>,
     own: &'a str,
+    mentioned: &'a MentionedKeys,
 }
 
 impl<'a> TenantTest<'a> {
@@ -43,6 +44,7 @@ impl<'a> TenantTest<'a> {
             columns: columns.collect(),
             key,
             own: own.unwrap_or_default(),
+            mentioned: &scope.mentioned_keys,
         }
     }
 
@@ -68,6 +70,15 @@ impl<'a> TenantTest<'a> {
         values
             .iter()
             .any(|value| !value.is_empty() && !self.is_own(value))
+    }
+
+    /// Returns true if the statement at a position has the key of another tenant that exists.
+    pub(super) fn has_other_key(&self, statement: usize) -> bool {
+        self.mentioned
+            .get(&statement)
+            .into_iter()
+            .flatten()
+            .any(|key| can_be_key(key) && !self.is_own(key))
     }
 
     fn is_column(&self, name: &str) -> bool {

@@ -5,7 +5,10 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use tables::schema::{Content, Mentions, Object, Schema, Statement};
 
 use super::{Hidden, conditions::TenantTest};
-use crate::{PrivacyError, Problem, subset::Scope};
+use crate::{
+    PrivacyError, Problem,
+    subset::{Scope, mentioned::parts},
+};
 
 /// Minimum length of a name that means a tenant wherever it appears. Shorter ones can be aliases.
 const DISTINCT_LEN_MIN: usize = 4;
@@ -59,12 +62,14 @@ pub(super) fn remove(
             graph.remove(at);
             continue;
         }
-        if !mentions_any(
+        let is_of_other = mentions_any(
             statement.contents_without_partitions(&hidden.unpartitioned),
             &names,
-        ) && !tenant.covers_only_others(statement)
-        {
-            naming.extend(tenant.names_others(statement).then(|| graph.title(at)));
+        ) || tenant.covers_only_others(statement)
+            || statement.is_comment() && tenant.has_other_key(at);
+        if !is_of_other {
+            let may_name = tenant.has_other_key(at) || tenant.names_others(statement);
+            naming.extend(may_name.then(|| graph.title(at)));
             continue;
         }
         if statement.is_comment() || (!is_own && graph.is_dispensable(at)) {
@@ -281,11 +286,6 @@ fn mentions_any<'t>(
 ) -> bool {
     !names.is_empty()
         && contents.any(|content| phrases(content.text).any(|phrase| names.contains(&phrase)))
-}
-
-fn parts(text: &str) -> Vec<String> {
-    let parts = text.split(|letter: char| !letter.is_alphanumeric());
-    (parts.filter(|part| !part.is_empty()).map(str::to_lowercase)).collect()
 }
 
 /// Returns each run of consecutive words in a text, joined by underscores.

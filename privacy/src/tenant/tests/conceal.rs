@@ -14,8 +14,12 @@ const ORDERS: &str =
 
 /// Returns the SQL and the cautions. The first table has the rows 5 of tenant 1, and 900 of tenant 2.
 fn export(engine: &'static str, sql: &str) -> Result<(String, String), String> {
+    export_beside("2", engine, sql)
+}
+
+fn export_beside(other: &str, engine: &'static str, sql: &str) -> Result<(String, String), String> {
     let mut database = database(engine, sql);
-    for row in [["5", "1"], ["900", "2"]] {
+    for row in [["5", "1"], ["900", other]] {
         database.insert(0, &row.map(|text| Some(Value::text(text))));
     }
     let request = Request {
@@ -274,4 +278,83 @@ fn comparisons_that_postgres_rewrites_give_a_caution() {
         assert_parts(&sql, &["some_rows"], &[]);
         assert_parts(&cautions, &["may name other tenants: some_rows"], &[]);
     }
+}
+
+#[test]
+fn key_of_another_tenant_gives_a_caution_however_it_reaches_the_column() {
+    for (other, constant) in [("2", "2"), ("b", "'b'"), ("bolt", "'Bolt'")] {
+        for object in [
+            "VIEW x AS SELECT tenant_id t FROM orders WHERE t = KEY",
+            "VIEW x AS SELECT * FROM renamed WHERE id = KEY",
+            "VIEW x AS SELECT * FROM orders WHERE tenant_id IN (VALUES (KEY))",
+            "VIEW x AS SELECT * FROM orders WHERE (tenant_id, id) = (KEY, 7)",
+            "VIEW x AS SELECT id FROM orders WHERE (SELECT tenant_id FROM orders ORDER BY id LIMIT 9) = KEY",
+            "VIEW x AS WITH k (id) AS (SELECT tenant_id FROM orders) SELECT * FROM k WHERE id = KEY",
+            "VIEW x AS SELECT * FROM (SELECT id FROM orders UNION SELECT tenant_id FROM orders) WHERE id = KEY",
+            "VIEW x AS SELECT * FROM orders WHERE tenant_id = id AND id = KEY",
+            "VIEW x AS SELECT * /* tenant_id = KEY */ FROM orders",
+            "VIEW x AS WITH k (a, id) AS (SELECT * FROM orders) SELECT a FROM k WHERE id = KEY",
+            "TABLE x (id, tenant_id /* KEY is the largest */)",
+            "VIEW x AS SELECT coalesce(tenant_id, KEY) FROM orders",
+            "VIEW x AS WITH k AS (SELECT KEY AS v) SELECT id FROM orders JOIN k ON v = tenant_id",
+            "TRIGGER x AFTER DELETE ON orders BEGIN INSERT INTO orders (tenant_id) VALUES (KEY); END",
+            "TRIGGER x AFTER DELETE ON orders BEGIN INSERT INTO orders VALUES (old.id, KEY); END",
+            "TRIGGER x AFTER DELETE ON orders BEGIN INSERT INTO orders SELECT old.id, KEY; END",
+        ] {
+            for (key, warns) in [(constant, true), ("1", false)] {
+                let script = format!(
+                    "CREATE TABLE orders (id, tenant_id);\nCREATE VIEW renamed AS SELECT tenant_id AS id FROM orders;\nCREATE {};",
+                    object.replace("KEY", key)
+                );
+                let (_, cautions) = export_beside(other, "sqlite", &script).unwrap();
+                assert_eq!(
+                    cautions.ends_with("may name other tenants: x"),
+                    warns,
+                    "{script}: {cautions}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn key_in_the_body_of_a_function_gives_a_caution() {
+    for (body, warns) in [
+        ("DECLARE t int := 2; BEGIN NEW.tenant_id := t; END", true),
+        ("EXECUTE 'DELETE FROM orders WHERE tenant_id = 2'", true),
+        ("PERFORM set_config('app.current_tenant', '2', true)", true),
+        (r"EXECUTE E'DELETE FROM orders WHERE\ntenant_id = 2'", true),
+        ("CALL purge(0x2)", true),
+        ("EXECUTE 'DELETE FROM orders WHERE tenant_id = $2'", false),
+        (
+            "INSERT INTO orders (tenant_id, id) VALUES (NEW.tenant_id, 2)",
+            false,
+        ),
+    ] {
+        let (_, cautions) = postgres(&format!("CREATE FUNCTION public.f() RETURNS trigger LANGUAGE plpgsql AS $$ {body} $$;
+            CREATE PROCEDURE public.purge(t integer) LANGUAGE sql AS $$ DELETE FROM orders WHERE tenant_id = t $$;"));
+        assert_eq!(
+            cautions.ends_with("may name other tenants: f"),
+            warns,
+            "{body}: {cautions}"
+        );
+    }
+}
+
+#[test]
+fn comment_with_the_key_of_another_tenant_goes() {
+    let script = ORDERS.replace("tenant_id integer", "tenant_id text")
+        + "COMMENT ON TABLE public.orders IS 'Bolt-Ltd pays late';";
+    assert_parts(
+        &export_beside("bolt-ltd", "postgres", &script).unwrap().0,
+        &["orders"],
+        &["late"],
+    );
+}
+
+#[test]
+fn amount_that_equals_a_key_gives_no_caution() {
+    let (_, cautions) = postgres("CREATE VIEW public.x AS SELECT tenant_id, round(id, 2), CASE id WHEN 2 THEN 2 END, (0)::numeric(9,2) FROM public.orders
+        WHERE id BETWEEN 1 AND 2 AND id IN (7, 2) AND EXISTS (SELECT 2 FROM public.orders) GROUP BY 2 HAVING count(*) > 2 LIMIT 2;");
+    assert_eq!(cautions, "");
 }
