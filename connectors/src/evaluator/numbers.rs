@@ -15,6 +15,8 @@ use super::{
 
 /// Maximum number of digits of a decimal, and maximum size of its exponent.
 const DIGITS_MAX: u64 = 2000;
+/// Maximum length of a decimal whose sums and products fit in 128 bits.
+const SHORT_LEN_MAX: usize = 18;
 const ZERO: &Constant = &Constant::Integer(0);
 
 pub(crate) fn parse(kind: &Kind, text: &str) -> Outcome {
@@ -23,6 +25,7 @@ pub(crate) fn parse(kind: &Kind, text: &str) -> Outcome {
         (Kind::Single, _) => Ok(Constant::Float((float as f32).into())),
         (Kind::Double, _) => Ok(Constant::Float(float)),
         (_, Ok(integer)) => Ok(Constant::Integer(integer)),
+        _ if is_plain(text) => Ok(Constant::Decimal(text.to_owned())),
         // NaN, or an infinity.
         _ if text.ends_with(char::is_alphabetic) => Ok(Constant::Float(float)),
         _ if text.len() as u64 > DIGITS_MAX => Err(OUT_OF_RANGE),
@@ -73,6 +76,14 @@ pub(super) fn order(pair: [&Constant; 2]) -> Ordering {
     let rough = left
         .partial_cmp(&right)
         .unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()));
+    // A double keeps short numbers apart.
+    if pair
+        .iter()
+        .all(|value| text(value).len() <= f64::DIGITS as usize)
+        && left.abs() < 1e15
+    {
+        return rough;
+    }
     rough.then_with(|| match pair.map(decimal) {
         [Some(left), Some(right)] => left.cmp(&right),
         _ => Ordering::Equal,
@@ -85,6 +96,9 @@ pub(crate) fn compute(operator: Operator, pair: [&Constant; 2]) -> Outcome {
         && let Ok(result) = apply(operator, i128::from(*left), i128::from(*right)).try_into()
     {
         return Ok(Constant::Integer(result));
+    }
+    if let Some(result) = compute_short(operator, pair) {
+        return Ok(result);
     }
     let [Some(left), Some(right)] = pair.map(decimal) else {
         return Ok(Constant::Float(apply(
@@ -208,6 +222,53 @@ pub(super) fn write(kind: &Kind, value: &Constant) -> Result<String, Failure> {
         Constant::Float(number) => Ok(number.to_string()),
         _ => Ok(value.value().text(&mut Vec::new()).to_owned()),
     }
+}
+
+/// Returns true for a short number without a sign that [`exact`] would write in the same way.
+fn is_plain(text: &str) -> bool {
+    text.len() <= SHORT_LEN_MAX
+        && !text.contains(['e', 'E'])
+        && matches!(
+            text.as_bytes(),
+            [b'1'..=b'9', .., b'0'..=b'9'] | [b'0', b'.', .., b'0'..=b'9']
+        )
+}
+
+/// Computes with short decimals as integers, which is several times faster.
+fn compute_short(operator: Operator, pair: [&Constant; 2]) -> Option<Constant> {
+    let scaled = |value: &Constant| match value {
+        Constant::Integer(integer) => Some((i128::from(*integer), 0)),
+        Constant::Decimal(text) if text.len() <= SHORT_LEN_MAX => {
+            let units = text
+                .bytes()
+                .filter(u8::is_ascii_digit)
+                .fold(0, |units, digit| 10 * units + i128::from(digit - b'0'));
+            Some((
+                if text.starts_with('-') { -units } else { units },
+                text.split_once('.')?.1.len() as u32,
+            ))
+        }
+        _ => None,
+    };
+    let (left, left_scale) = scaled(pair[0])?;
+    let (right, right_scale) = scaled(pair[1])?;
+    let scale = left_scale.max(right_scale);
+    let (units, scale) = match operator {
+        _ if operator == Operator::Divide || scale == 0 => return None,
+        Operator::Multiply => (left * right, left_scale + right_scale),
+        _ => (
+            apply(
+                operator,
+                left * 10_i128.pow(scale - left_scale),
+                right * 10_i128.pow(scale - right_scale),
+            ),
+            scale,
+        ),
+    };
+    let width = scale as usize + 1 + usize::from(units < 0);
+    let mut digits = format!("{units:0width$}");
+    digits.insert(digits.len() - scale as usize, '.');
+    Some(Constant::Decimal(digits))
 }
 
 /// Returns the number of digits that a floating-point type always keeps.
