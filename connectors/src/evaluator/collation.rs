@@ -53,11 +53,11 @@ pub(crate) enum Order {
 pub(crate) enum Equality {
     #[default]
     Exact,
-    /// Those with characters that [`Folding`] does not know.
+    /// Texts with characters that [`Folding`] does not know.
     RareLetters,
-    /// Those with characters outside of ASCII.
+    /// Texts with characters outside of ASCII.
     Accents,
-    /// All that differ only in case, accents or punctuation.
+    /// Texts that differ only in case, accents or punctuation.
     Unknown,
 }
 
