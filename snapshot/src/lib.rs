@@ -26,6 +26,7 @@ pub mod listing;
 pub mod location;
 pub mod name;
 pub mod objects;
+pub mod omission;
 pub mod open;
 pub mod places;
 pub mod progress;

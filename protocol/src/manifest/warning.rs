@@ -72,6 +72,10 @@ pub enum WarningKind {
     OwnCopies,
     UntestedExtension,
     Other,
+    /// The map does not explain why some rows have no tenant. No manifest stores this kind.
+    Unowned,
+    /// The map does not decide on a table or a type, which is withheld. No manifest stores this kind.
+    Undecided,
 }
 
 impl WarningKind {
@@ -107,6 +111,8 @@ impl WarningKind {
             Self::OwnCopies => "own-copies",
             Self::UntestedExtension => "untested-extension",
             Self::Other => "source-differs",
+            Self::Unowned => "unowned-rows",
+            Self::Undecided => "undecided-owner",
         }
     }
 

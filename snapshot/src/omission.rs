@@ -1,0 +1,86 @@
+//! Records in a manifest what the export of a tenant has left out.
+//!
+//! The records are among the warnings of the source, because older programs refuse new members. Snapshots keep their texts
+//! for ever, so the wording may not change.
+
+use protocol::manifest::{SourceWarning, WarningKind};
+
+/// Start of the record of each kind.
+const STARTS: [(OmissionKind, &str); 8] = [
+    (OmissionKind::Tables, "the operator withholds tables: "),
+    (
+        OmissionKind::Undecided,
+        "the operator has yet to decide on: ",
+    ),
+    (OmissionKind::Columns, "the operator withholds columns: "),
+    (
+        OmissionKind::ColumnsOfOthers,
+        "rows of others lack columns: ",
+    ),
+    (
+        OmissionKind::Rows,
+        "rows that concern others are withheld: ",
+    ),
+    (
+        OmissionKind::OwnerlessRows,
+        "rows without a tenant are withheld: ",
+    ),
+    (OmissionKind::Links, "links to withheld rows are empty: "),
+    (OmissionKind::Files, "files of the tenant are missing: "),
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OmissionKind {
+    /// The items are tables of which the tenant gets no rows. The name is empty.
+    Tables,
+    /// The map does not decide on a table, or on the types of its rows that the items name.
+    Undecided,
+    /// The items are columns that have placeholders, even in the tenant's own rows.
+    Columns,
+    /// The items are columns that have placeholders in the rows of persons, of the operator or of other tenants.
+    ColumnsOfOthers,
+    /// The items are keys of some rows that are left out because they refer to others.
+    Rows,
+    /// The items are tables whose rows without a tenant are left out. The name is empty.
+    OwnerlessRows,
+    /// The items are columns that are NULL where they would refer to a withheld row.
+    Links,
+    /// The items are some paths of a source that rows of the tenant name, and that were not found.
+    Files,
+}
+
+/// Something that the snapshot of a tenant lacks.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Omission {
+    pub kind: OmissionKind,
+    /// Table or source.
+    pub name: String,
+    /// Keys of rows and paths of files must stay encrypted.
+    pub items: Vec<String>,
+    /// Number of the tenant's rows or files, or 0 if it does not apply.
+    pub count: u64,
+}
+
+impl Omission {
+    #[must_use]
+    pub fn record(&self) -> SourceWarning {
+        let start = STARTS.iter().find(|(kind, _)| *kind == self.kind);
+        let (_, start) = start.expect("each kind has a start");
+        let json = serde_json::json!([self.name, self.items, self.count]);
+        WarningKind::Other.with(format!("{start}{json}"))
+    }
+
+    /// Returns `None` for another warning.
+    #[must_use]
+    pub fn parse(warning: &str) -> Option<Self> {
+        STARTS.iter().find_map(|&(kind, start)| {
+            let (name, items, count) = serde_json::from_str(warning.strip_prefix(start)?).ok()?;
+            Some(Self {
+                kind,
+                name,
+                items,
+                count,
+            })
+        })
+    }
+}
