@@ -96,6 +96,22 @@ impl PathList {
         next.is_some_and(|path| path.starts_with(&start))
     }
 
+    /// Returns the sorted names in a directory that lead to a path of the list. They need not exist.
+    pub(super) fn names_in(&self, directory: &[u8]) -> Vec<Box<[u8]>> {
+        let mut start = directory.to_vec();
+        start.extend((!directory.is_empty()).then_some(b'/'));
+        let below = self
+            .paths
+            .range(start.clone()..)
+            .map_while(|path| path.strip_prefix(&start[..]));
+        let names = below.filter_map(|path| path.split(|&byte| byte == b'/').next());
+        let names = names.filter(|name| !matches!(*name, b"" | b"..") && !name.contains(&0));
+        BTreeSet::from_iter(names)
+            .into_iter()
+            .map(Box::from)
+            .collect()
+    }
+
     /// Checks that at least one path exists below `root`.
     pub(super) fn check(&self, root: &Path) -> Result<(), SourceError> {
         let Some(first) = self.paths.first() else {

@@ -220,6 +220,8 @@ impl<'a> Walk<'a> {
             Ok(stat) => Meta::of(&stat),
             // The file was deleted after its directory was read. Treat it as if it had never existed.
             Err(rustix::io::Errno::NOENT) => return Ok(None),
+            // The list reports its paths that do not exist.
+            Err(rustix::io::Errno::NAMETOOLONG) if self.rules.only.is_some() => return Ok(None),
             Err(cause) => return warnings.add_unreadable(&path, cause.into()).map(|()| None),
         };
         let is_on_other_device = *self.device.get_or_insert(meta.dev) != meta.dev;
@@ -305,6 +307,7 @@ impl<'a> Walk<'a> {
         SIDE_FILES.into_iter().find(|ending| {
             let side_file = [name, ending.as_bytes()].concat();
             let exists = self.is_single_file
+                || self.rules.only.is_some()
                 || listed
                     .binary_search_by(|name| (**name).cmp(&side_file))
                     .is_ok();
@@ -316,7 +319,11 @@ impl<'a> Walk<'a> {
 
     fn descend(&mut self, dir: &OwnedFd, name: &[u8], path: &[u8]) -> io::Result<()> {
         let fd = open_list(dir, name)?;
-        let mut names = names(&fd)?;
+        // Each of many tenants lists a few files of one large directory.
+        let mut names = match &self.rules.only {
+            Some(list) if !list.contains(path) => list.names_in(path),
+            _ => names(&fd)?,
+        };
         if !path.is_empty() {
             self.rules.retain_names(&fd, &mut names);
         }
