@@ -12,7 +12,7 @@ use privacy::tenant::{FileDigests, TenantSource};
 use protocol::manifest::SourceWarning;
 use serde::{Serialize, de::DeserializeOwned};
 use snapshot::{
-    catalog::{self, circumstances},
+    catalog::{self, circumstances, delivered},
     clock,
     disk::durable_file,
     export::ExportReport,
@@ -20,7 +20,7 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{one_time::AcceptedLosses, uploads::Folder};
+use super::{one_time::AcceptedLosses, spared::LOST_BYTES_MIN, uploads::Folder};
 use crate::{Error, Session, text::Printable};
 
 /// Extension of the file with the losses that the operator has accepted.
@@ -56,18 +56,28 @@ pub(super) fn mark_hidden(
     Ok(())
 }
 
-/// Returns the sources that a delivery lacks, and that the one before it had.
+/// Returns the sources of files that the delivery before this one had, and that are gone or have lost three quarters of their size.
 pub(super) fn lost_sources(store: &Store, root: &Cid) -> Result<Vec<String>, Error> {
-    let snapshots = catalog::snapshots(store)?;
-    let mut earlier = snapshots.into_iter().rev();
-    let Some((_, new)) = earlier.find(|(cid, _)| cid == root) else {
+    let mut earlier = catalog::listed(store)?.into_iter().rev();
+    let Some(new) = earlier.find(|one| one.root == *root) else {
         return Ok(Vec::new());
     };
-    let old =
-        earlier.find(|(_, old)| old.tags == new.tags && old.sources.first() == new.sources.first());
-    let mut lost = old.map(|(_, old)| old.sources).unwrap_or_default();
-    lost.retain(|name| !new.sources.contains(name));
-    Ok(lost)
+    let own = &new.record;
+    let Some(old) = earlier.find(|old| {
+        old.record.tags == own.tags && old.record.sources.first() == own.sources.first()
+    }) else {
+        return Ok(Vec::new());
+    };
+    let sizes = BTreeMap::from_iter(delivered::sizes(&new));
+    let shrunk = delivered::sizes(&old).skip(1).filter(|(name, before)| {
+        *before >= LOST_BYTES_MIN && sizes.get(name).is_some_and(|now| *now < before / 4)
+    });
+    let gone = old
+        .record
+        .sources
+        .iter()
+        .filter(|name| !own.sources.contains(name));
+    Ok(gone.cloned().chain(shrunk.map(|(name, _)| name)).collect())
 }
 
 /// Folders of a tenant in a plan. Other files can hide from a comparison of sizes that one is gone or empty.
@@ -256,6 +266,6 @@ fn take_moved(
     Some(folder)
 }
 
-fn read<T: DeserializeOwned + Default>(path: &Path) -> T {
+pub(super) fn read<T: DeserializeOwned + Default>(path: &Path) -> T {
     serde_json::from_slice(&fs::read(path).unwrap_or_default()).unwrap_or_default()
 }

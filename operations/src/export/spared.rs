@@ -3,7 +3,7 @@
 //! The server cannot tell a clean-up from a failing disk. So the run succeeds, and the rules apply to all other deliveries.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     io::ErrorKind,
     path::{Path, PathBuf},
@@ -13,13 +13,15 @@ use cid::Cid;
 use privacy::tenant::FileDigests;
 use serde::{Deserialize, Serialize};
 use snapshot::{
-    catalog::{self, ListedSnapshot, delivered},
+    catalog::{self, ListedSnapshot, SourceId, delivered},
     home::Home,
 };
 use store::Store;
 
 use super::{
-    gaps::{accepting_command, write_record},
+    Options,
+    gaps::{self, accepting_command, write_record},
+    one_time::AcceptedLosses,
     uploads::{FEW, Present},
 };
 use crate::{Error, Session, text::Printable};
@@ -28,7 +30,7 @@ const EXTENSION: &str = "spared";
 /// Bounds the deliveries of a tenant that deletes many files each day. The first and the latest ones stay.
 const SPARED_MAX: usize = 8;
 /// A source that shrinks by fewer bytes has not lost data for that reason alone.
-const LOST_BYTES_MIN: u64 = 64 << 10;
+pub(super) const LOST_BYTES_MIN: u64 = 64 << 10;
 
 /// Export that is about to become a delivery.
 pub(super) struct Newest<'a> {
@@ -65,6 +67,51 @@ pub(crate) fn roots(home: &Path) -> Result<Vec<Cid>, Error> {
         }
     }
     Ok(all.iter().filter_map(|one| one.root.parse().ok()).collect())
+}
+
+/// Returns the sources in which a tenant no longer has files, as far as the operator has accepted that. The rules keep the last
+/// deliveries of any other source. `session` is that of the tenant, after a complete delivery.
+pub(crate) fn retired_sources(
+    session: &Session,
+    plan: &str,
+    options: &Options,
+) -> Result<BTreeSet<SourceId>, Error> {
+    let snapshots = catalog::snapshots(&session.open_store_to_read("run")?)?;
+    let own = snapshots
+        .iter()
+        .map(|(_, one)| one)
+        .filter(|one| one.tags.iter().any(|tag| tag == plan));
+    let all = Vec::from_iter(own.map(|one| &one.source_ids));
+    let [.., previous, newest] = all[..] else {
+        return Ok(BTreeSet::new());
+    };
+    let related = all.iter().filter(|ids| ids.first() == newest.first());
+    let mut retired = BTreeSet::from_iter(
+        related
+            .flat_map(|ids| ids.iter())
+            .filter(|id| !newest.contains(id))
+            .cloned(),
+    );
+    let home = session.home()?;
+    let path = home.join(format!("plans/{plan}.retired"));
+    let accepted: BTreeSet<SourceId> = gaps::read(&path);
+    let consent = options.one_time.accepted_losses();
+    let text = format!(
+        "its last delivery with files stays, because it has no files left in a folder; if that is intended, run `{}`",
+        accepting_command(&home, plan)
+    );
+    if consent != AcceptedLosses::All && !session.reporter.would_accept("smaller", &text) {
+        retired.retain(|id| {
+            !previous.contains(id) && (consent == AcceptedLosses::Reported || accepted.contains(id))
+        });
+        if previous.len() > newest.len() {
+            session.caution("smaller", Printable(&text))?;
+        }
+    }
+    if retired != accepted {
+        write_record(&path, &retired)?;
+    }
+    Ok(retired)
 }
 
 impl Newest<'_> {

@@ -33,6 +33,7 @@ impl Options {
                     .any(|own| delivered::is_in_series(&one.record, own))
             });
         }
+        series::remove_sources(&mut listed, &self.retired);
         let (rules, now) = (self.rules.rules(self.tag.as_ref()), clock::now());
         if self.accept_gap {
             circumstances::accept_times_in(&mut listed, now, |snapshot| rules.covers(snapshot));

@@ -66,6 +66,10 @@ pub struct Options {
     #[arg(skip)]
     #[serde(skip)]
     pub(crate) spared: Vec<(cid::Cid, String)>,
+    /// Sources that have ended, so that no snapshot stays for their sake.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) retired: std::collections::BTreeSet<snapshot::catalog::SourceId>,
 }
 
 impl Options {

@@ -1,5 +1,7 @@
 //! Lets the rules count the deliveries of a plan together, although a delivery without files has fewer sources.
 
+use std::collections::BTreeSet;
+
 use snapshot::{
     catalog::{ListedSnapshot, SourceId},
     retention::Rules,
@@ -22,4 +24,15 @@ pub(super) fn widened(deliveries: &[ListedSnapshot], rules: &Rules) -> Vec<Liste
         }
     }
     widened
+}
+
+/// Lets the rules see deliveries as if they had never had some sources.
+pub(super) fn remove_sources(deliveries: &mut [ListedSnapshot], retired: &BTreeSet<SourceId>) {
+    for ListedSnapshot { record, .. } in deliveries {
+        let mut ids = record.source_ids.iter();
+        record
+            .sources
+            .retain(|_| ids.next().is_none_or(|id| !retired.contains(id)));
+        record.source_ids.retain(|id| !retired.contains(id));
+    }
 }

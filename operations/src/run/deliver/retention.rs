@@ -8,7 +8,7 @@ use delivery::roster::{Cause, Tenant};
 use snapshot::catalog;
 
 use super::turn::{Step, Turn};
-use crate::{Error, Session, copy, forget, plan::Plan, prune, workers::Worker};
+use crate::{Error, Session, copy, export::spared, forget, plan::Plan, prune, workers::Worker};
 
 pub(super) struct Retention<'a> {
     plan: &'a Plan,
@@ -60,8 +60,10 @@ impl<'a> Retention<'a> {
         if self.knowledge == Knowledge::LacksData || turn.unaccepted().is_some() {
             return;
         }
-        let is_in_doubt =
-            self.knowledge == Knowledge::Partial && misses_files && !turn.has_accepted_loss;
+        let is_in_doubt = self.knowledge == Knowledge::Partial
+            && misses_files
+            && !turn.has_accepted_loss
+            && !export.one_time.accept_smaller;
         turn.in_session(worker, self.plan, |turn, session| {
             let apply = || -> Result<(), Error> {
                 if is_in_doubt && self.warn_of_lost_files(session, &turn.tenant)? {
@@ -70,7 +72,9 @@ impl<'a> Retention<'a> {
                 let Some(rules) = rules.filter(|_| !turn.lacks_files) else {
                     return Ok(());
                 };
-                forget(session, rules)?;
+                let mut rules = rules.clone();
+                rules.retired = spared::retired_sources(session, &self.plan.name, export)?;
+                forget(session, &rules)?;
                 // No data is at risk, and the next run tries again.
                 if let Err(error) = copy::lost::forget(session, &turn.tenant.path, &self.plan.name)
                 {

@@ -274,8 +274,7 @@ fn hint_ends_the_failure_of_a_tenant_that_has_no_files_left() {
         run(sandbox, "status").succeeded();
         let retried = run(sandbox, "run nightly --only acme").succeeded();
         assert!(!retried.stderr.contains("Warning"), "{retried:#?}");
-        // Without the folder, the newest delivery of that source stays too.
-        assert_eq!(service.snapshots("acme"), 1 + usize::from(is_folder_gone));
+        assert_eq!(service.snapshots("acme"), 1);
     }
 }
 
