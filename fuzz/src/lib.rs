@@ -56,6 +56,7 @@ targets! {
     neutral
     note
     objects
+    omission
     packs
     parquet
     password_format
@@ -73,6 +74,7 @@ targets! {
     spelling
     text
     unixfs_node
+    uploads
     value
     variables
 }

@@ -67,6 +67,7 @@ tests! {
     neutral
     note
     objects
+    omission
     packs
     parquet
     password_format
@@ -84,6 +85,7 @@ tests! {
     spelling
     text
     unixfs_node
+    uploads
     value
     variables
 }

@@ -1,6 +1,10 @@
 //! Options of an export of one tenant, and the sources that result from them.
 
-use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    ffi::OsString,
+    path::{self, PathBuf},
+};
 
 use connectors::{AllEngines, SourceOptions, files::source::StoredTree, has_prefix, is_bucket};
 use privacy::{
@@ -40,8 +44,8 @@ pub struct TenantOptions {
     #[arg(skip)]
     #[serde(skip)]
     pub(crate) only: Vec<String>,
-    /// Print a complete map for the tenant, with the reason beside each line, and export nothing
-    #[arg(long, requires = "any_tenant", conflicts_with_all = ["car", "dry_run"])]
+    /// Print a map with the owner of each table and the questions that matter, and export nothing
+    #[arg(long, conflicts_with_all = ["car", "dry_run"])]
     pub draft: bool,
     /// Select the files of the tenant, as in 'uploads/{tenant_id}/**', or in 'uploads/{TABLE.COLUMN}' for paths in a column; can be repeated
     #[arg(long, value_name = "PATTERN", requires = "any_tenant")]
@@ -100,7 +104,6 @@ impl TenantOptions {
         let each = ("each-tenant", self.each_tenant.is_some());
         conflict(each, self.rows.any_tenant())?;
         requires(("tenants", self.tenants.is_some()), each)?;
-        requires(("draft", self.draft), tenant)?;
         requires(("files", !self.files.is_empty()), tenant)?;
         requires(("shared-files", !self.shared_files.is_empty()), tenant)?;
         requires((from.0, from.1 && !self.is_for_file), tenant)?;
@@ -176,8 +179,17 @@ impl TenantOptions {
         f: impl for<'a> FnOnce(Box<dyn Database + 'a>, &[Tree<'a>]) -> Result<T, Error>,
     ) -> Result<T, Error> {
         self.with_database(session, given, options, |database, stored| {
+            let (request, _) = self.request(session, &*database, options)?;
+            let uploads = super::tenant_files::uploads(&request.map, None)?;
             let trees = match &self.from {
-                None => self.live_trees(given, options)?,
+                None => self.open_trees(given, &uploads, options)?,
+                Some(_) if stored.is_empty() && !self.has_files() && !uploads.is_empty() => {
+                    session.warn(
+                        "missing-file",
+                        "the map has `uploads`, but the snapshot has no files",
+                    )?;
+                    Vec::new()
+                }
                 Some(_) if stored.is_empty() && self.has_files() => {
                     return Err(Error::usage("cannot select files: the snapshot has none")
                         .with_hint("leave out `--files`"));
@@ -196,6 +208,16 @@ impl TenantOptions {
         given: &[OsString],
         options: &SourceOptions,
     ) -> Result<Vec<Tree<'a>>, Error> {
+        self.open_trees(given, &self.uploads_of_map_file()?, options)
+    }
+
+    /// `uploads` are the patterns of the map.
+    fn open_trees<'a>(
+        &self,
+        given: &[OsString],
+        uploads: &[FilePattern],
+        options: &SourceOptions,
+    ) -> Result<Vec<Tree<'a>>, Error> {
         let directories = given.iter().filter(|source| !has_prefix(source));
         let open = |root: PathBuf| {
             if is_bucket(root.as_os_str()) {
@@ -206,7 +228,7 @@ impl TenantOptions {
             }
             Ok(Tree::Live(root, Box::new(Disk(options.clone()))))
         };
-        self.roots(directories.collect())?
+        self.roots(directories.collect(), uploads)?
             .into_iter()
             .map(open)
             .collect()
@@ -278,13 +300,26 @@ impl TenantOptions {
             references: self.references.clone(),
             ..Map::default()
         });
-        Ok((self.rows.request(map)?, file))
+        let mut request = self.rows.request(map)?;
+        request.map.is_lenient = self.is_of_plan && self.each_tenant.is_some();
+        let uploads = super::tenant_files::uploads(&request.map, file.as_deref())?;
+        // A plain file takes only rows, and a draft repeats the patterns as they are.
+        if self.is_for_file {
+            request.map.uploads.clear();
+        } else if !self.draft {
+            request.map.uploads = uploads.iter().map(|one| one.as_str().to_owned()).collect();
+        }
+        Ok((request, file))
     }
 
     /// Returns the directories and buckets among the sources or, if there are none, those with which the patterns begin. A
-    /// pattern that begins with a bucket always counts.
-    fn roots(&self, directories: Vec<&OsString>) -> Result<Vec<PathBuf>, Error> {
-        if !directories.is_empty() && !self.has_files() {
+    /// pattern that begins with a bucket always counts, and so do the `uploads` of the map.
+    fn roots(
+        &self,
+        directories: Vec<&OsString>,
+        uploads: &[FilePattern],
+    ) -> Result<Vec<PathBuf>, Error> {
+        if !directories.is_empty() && !self.has_files() && uploads.is_empty() {
             let name = match (&self.each_tenant, &self.rows.tenant) {
                 (Some(each), _) => each.to_string(),
                 (None, Some(tenant)) => tenant.column.clone(),
@@ -292,7 +327,7 @@ impl TenantOptions {
             };
             return Err(
                 Error::usage("cannot tell which files belong to the tenant").with_hint(format!(
-                    "add a pattern, such as `--files 'uploads/{{{name}}}/**'`"
+                    "add a pattern, such as `--files 'uploads/{{{name}}}/**'`; `souverain export DATABASE FOLDER --draft` proposes patterns"
                 )),
             );
         }
@@ -300,11 +335,24 @@ impl TenantOptions {
         let starts = starts.filter(|start| directories.is_empty() || is_bucket(start.as_os_str()));
         let roots: BTreeSet<PathBuf> = starts
             .chain(directories.iter().map(PathBuf::from))
+            .chain(uploads.iter().map(FilePattern::directory))
             .collect();
-        let outermost = roots
-            .iter()
-            .filter(|root| !root.ancestors().skip(1).any(|above| roots.contains(above)));
-        Ok(outermost.cloned().collect())
+        let absolute = |root: &PathBuf| match path::absolute(root) {
+            Ok(path) if !is_bucket(root.as_os_str()) => path,
+            _ => root.clone(),
+        };
+        let all = BTreeSet::from_iter(roots.iter().map(absolute));
+        let mut seen = BTreeSet::new();
+        let outermost = roots.into_iter().filter(|root| {
+            let root = absolute(root);
+            // `a/../b` is not in `a`.
+            let mut above = root
+                .ancestors()
+                .take_while(|step| step.file_name().is_some())
+                .filter_map(|step| step.parent());
+            !above.any(|step| all.contains(step)) && seen.insert(root.clone())
+        });
+        Ok(outermost.collect())
     }
 
     pub(super) fn select<'a>(

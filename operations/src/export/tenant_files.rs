@@ -1,10 +1,15 @@
 //! Checks of `--files` that need no tenant's rows.
 
+use std::path::{self, Path};
+
+use connectors::is_bucket;
 use privacy::{
+    map::Map,
     subset::Request,
     tenant::{FileClaims, FilePattern, SelectedFiles},
 };
 use snapshot::source::Source;
+use tables::database::Database;
 
 use super::TenantOptions;
 use crate::{Error, Session, text::Printable};
@@ -17,6 +22,22 @@ impl TenantOptions {
     /// Returns the patterns of `files` and `shared-files`.
     pub(crate) fn file_patterns(&self) -> impl Iterator<Item = &FilePattern> {
         self.files.iter().chain(&self.shared_files)
+    }
+
+    /// Returns the patterns of the options, and those in the file of `map`.
+    pub(crate) fn all_file_patterns(&self) -> Result<Vec<FilePattern>, Error> {
+        Ok(self
+            .file_patterns()
+            .cloned()
+            .chain(self.uploads_of_map_file()?)
+            .collect())
+    }
+
+    pub(super) fn uploads_of_map_file(&self) -> Result<Vec<FilePattern>, Error> {
+        match self.rows.map_file() {
+            Some(file) => uploads(&Map::read(file)?, Some(file)),
+            None => Ok(Vec::new()),
+        }
     }
 
     pub(super) fn has_files(&self) -> bool {
@@ -64,6 +85,46 @@ impl TenantOptions {
         let unnamed = self.files.iter().filter(|pattern| pattern.is_unnamed());
         unnamed.map(FilePattern::as_str)
     }
+}
+
+/// Returns the patterns of a map. A relative one starts at the folder of its `file`, because a plan runs in any directory.
+pub(super) fn uploads(map: &Map, file: Option<&Path>) -> Result<Vec<FilePattern>, Error> {
+    let file = file.map(path::absolute).transpose()?;
+    let pattern = |text: &String| {
+        let pattern = text
+            .parse::<FilePattern>()
+            .ok()
+            .filter(|one| !one.is_unnamed());
+        let pattern = pattern.ok_or_else(|| {
+            Error::usage(format!(
+                "the pattern '{}' in `uploads` of the map names no tenant",
+                Printable(text)
+            ))
+            .with_hint(UNNAMED_HINT)
+        })?;
+        match file.as_deref().and_then(Path::parent) {
+            Some(folder) if !is_bucket(text.as_ref()) => Ok(pattern.within(folder)),
+            _ => Ok(pattern),
+        }
+    };
+    map.uploads.iter().map(pattern).collect()
+}
+
+/// Lets a saved plan go on without the patterns that a migration has broken.
+pub(super) fn skip_dropped(
+    session: &Session,
+    claims: &mut FileClaims,
+    database: &dyn Database,
+    request: &Request,
+) -> Result<(), Error> {
+    for (text, lacks_files) in claims.skip_dropped(database.description(), request)? {
+        if lacks_files {
+            session.warn("missing-file", Printable(&text))?;
+        } else {
+            session.caution("tenant-files", Printable(&text))?;
+        }
+    }
+    Ok(())
 }
 
 /// Warns of the disputed and the withheld files, and returns the others.

@@ -1,8 +1,9 @@
 //! Finds the files that the patterns give to more than one tenant, also to one that gets no export.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     path::{Path, PathBuf},
+    sync::{Arc, Mutex, PoisonError},
 };
 
 use protocol::paths::PathKind;
@@ -13,7 +14,10 @@ use tables::{
 };
 
 use super::{
-    FilePattern, Tree, split_column,
+    FilePattern, Tree,
+    listing::Listing,
+    mentions::Mentions,
+    row_pattern::{RowPattern, Target},
     template::{Ids, Template},
 };
 use crate::{
@@ -25,12 +29,16 @@ use crate::{
 };
 
 /// Columns in the table of tenants after which applications name files.
-const LABELS: [&str; 5] = ["slug", "subdomain", "handle", "uuid", "name"];
+pub(super) const LABELS: [&str; 5] = ["slug", "subdomain", "handle", "uuid", "name"];
 
 /// Patterns for the files of tenants, with the facts about all tenants that show which files are disputed.
 #[derive(Debug, Default)]
 pub struct FileClaims {
     pub(super) patterns: Vec<FilePattern>,
+    /// Those of the patterns that are not from the map.
+    pub(super) given: Vec<FilePattern>,
+    /// Former patterns whose table has lost their column.
+    pub(super) without_column: Vec<FilePattern>,
     /// Patterns for files that several tenants may get.
     pub(super) shared: Vec<FilePattern>,
     /// True if a pattern that names no tenant does not fail at the directory of another one.
@@ -39,11 +47,15 @@ pub struct FileClaims {
     pub(super) names: Vec<String>,
     /// True if the patterns serve each tenant.
     pub(super) is_for_all: bool,
+    /// True if each tenant has a database, which is read at another time.
+    has_databases: bool,
     pub(super) ids: Ids,
     /// Ids of the tenants by their slugs and names, in lower case.
     pub(super) labels: HashMap<String, Vec<String>>,
-    /// Number of the rows of all tenants that name a file, by the hash of its tree and its path.
-    mentions: HashMap<blake3::Hash, u64>,
+    /// Paths in the rows of all tenants, by the name of their tree.
+    mentions: HashMap<String, Mentions>,
+    /// Directories that were searched for the rows of any tenant, by their tree and their path.
+    listings: Mutex<HashMap<(String, PathBuf), Arc<Listing>>>,
 }
 
 /// The other tenants, as one tenant meets them in one tree.
@@ -54,13 +66,18 @@ pub(super) struct Rivals<'a> {
 }
 
 impl FileClaims {
-    /// `request` names any one tenant.
+    /// `request` names any one tenant. The `uploads` of its map count as patterns too.
     #[must_use]
     pub fn new(patterns: &[FilePattern], request: &Request) -> Self {
         let column = request.tenant.iter().map(|tenant| tenant.column.as_str());
         let names = column.chain(["schema", "id"]);
         Self {
-            patterns: patterns.to_vec(),
+            patterns: patterns
+                .iter()
+                .cloned()
+                .chain(request.map.uploads.iter().cloned().map(FilePattern))
+                .collect(),
+            given: patterns.to_vec(),
             names: names.map(|name| format!("{{{name}}}")).collect(),
             ..Self::default()
         }
@@ -85,10 +102,22 @@ impl FileClaims {
         self
     }
 
+    /// Returns true if an option asks for files. A map also describes uploads that no tenant has yet.
+    #[must_use]
+    pub fn expects_files(&self) -> bool {
+        !self.given.is_empty() || !self.shared.is_empty()
+    }
+
+    /// Returns true if a pattern has the id or the schema of the tenant.
+    pub(in crate::tenant) fn names_tenant(&self, pattern: &str) -> bool {
+        self.names.iter().any(|name| pattern.contains(name))
+    }
+
     /// Takes the place of [`FileClaims::read`] if each tenant has a database. There can be more tenants than these.
     pub fn assume(&mut self, ids: &[String]) {
         ids.iter().for_each(|id| self.ids.insert(id));
         self.ids.is_open = true;
+        self.has_databases = true;
     }
 
     /// Reads the ids and the paths of all tenants, as far as the patterns need them. `uploads/{id}/**` needs neither.
@@ -107,9 +136,12 @@ impl FileClaims {
             let templates = self.templates(&patterns);
             needs_ids |= may_overlap(&templates);
             for pattern in patterns {
-                if pattern.contains('{') && Template::new(&pattern, &self.names).is_none() {
-                    let start = super::normal(&FilePattern(pattern.clone()).directory());
-                    needs_ids |= templates.iter().any(|one| one.reaches(&start));
+                // The selection reports an invalid pattern.
+                if !self.names_tenant(&pattern)
+                    && super::is_inside(Path::new(&pattern))
+                    && let Ok(Some(pattern)) = RowPattern::parse(&pattern, &[])
+                {
+                    needs_ids |= templates.iter().any(|one| one.reaches(&pattern.start()));
                     by_column.push((tree, pattern));
                 }
             }
@@ -158,28 +190,93 @@ impl FileClaims {
             }
         }
         for (tree, pattern) in by_column {
-            // The selection reports an invalid pattern.
-            let Some((before, name, after)) = split_column(&pattern) else {
-                continue;
-            };
-            let names = schemas.names().map(|own| format!("{own}.{name}"));
-            let names = names.chain([name.to_owned()]);
-            let columns = names.flat_map(|name| schema.find_column(&name).unwrap_or_default());
-            let columns = columns.filter(is_read).map(|(table, at)| (table.index, at));
-            let tree_name = tree.name();
-            for (table, column) in BTreeSet::from_iter(columns) {
-                input.rows(&schema.tables[table], &[column], |row| {
-                    let value = row.value(column)?;
-                    if let Some(path) =
-                        value.and_then(|value| tree.path_of(before, &value.text, after))
-                    {
-                        *self.mentions.entry(key(&tree_name, &path)).or_default() += 1;
-                    }
-                    Ok(())
-                })?;
+            let names = schemas
+                .names()
+                .map(|own| format!("{own}.{}", pattern.table));
+            let tables = names
+                .chain([pattern.table.clone()])
+                .flat_map(|name| schema.named(&name));
+            for table in BTreeSet::from_iter(tables.map(|table| table.index)) {
+                if roles[table] != Role::Excluded {
+                    self.count_mentions(&mut input, &schema.tables[table], tree, &pattern)?;
+                }
             }
         }
         Ok(())
+    }
+
+    fn count_mentions(
+        &mut self,
+        input: &mut Input<'_>,
+        table: &Table,
+        tree: &Tree<'_>,
+        pattern: &RowPattern,
+    ) -> Result<(), PrivacyError> {
+        let Ok(columns) = pattern.columns(table) else {
+            return Ok(());
+        };
+        let mut mentions = self.mentions.remove(&tree.name()).unwrap_or_default();
+        // Many rows with the same value need one search.
+        let mut searches = BTreeMap::<Target, u64>::new();
+        input.rows(
+            table,
+            &Vec::from_iter(BTreeSet::from_iter(columns.clone())),
+            |row| {
+                for target in pattern.targets_of(row, &columns)? {
+                    if pattern.has_wildcards() {
+                        *searches.entry(target).or_default() += 1;
+                    } else if let Some(path) = pattern.path(tree, &target) {
+                        mentions.add(&path, pattern.is_folder, 1);
+                    }
+                }
+                Ok(())
+            },
+        )?;
+        for (target, rows) in searches {
+            for path in self.locate(tree, pattern, &target)? {
+                mentions.add(&path, pattern.is_folder, rows);
+            }
+        }
+        self.mentions.insert(tree.name(), mentions);
+        Ok(())
+    }
+
+    /// Discards a listing that is older than the rows of a tenant, and lacks one of their targets.
+    pub(super) fn refresh<'t>(
+        &self,
+        tree: &Tree<'_>,
+        pattern: &RowPattern,
+        mut targets: impl Iterator<Item = &'t Target>,
+    ) {
+        let key = (tree.name(), pattern.start());
+        let mut listings = self.listings.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.has_databases
+            && pattern.has_wildcards()
+            && let Some(listing) = listings.get(&key)
+            && targets.any(|target| listing.find(&target.parts, pattern.is_folder).is_empty())
+        {
+            listings.remove(&key);
+        }
+    }
+
+    /// Returns the matches of a target with wildcards, or else its path, which need not exist.
+    pub(super) fn locate(
+        &self,
+        tree: &Tree<'_>,
+        pattern: &RowPattern,
+        target: &Target,
+    ) -> Result<Vec<PathBuf>, PrivacyError> {
+        if !pattern.has_wildcards() || !target.is_valid {
+            return Ok(Vec::from_iter(pattern.path(tree, target)));
+        }
+        let key = (tree.name(), pattern.start());
+        let mut listings = self.listings.lock().unwrap_or_else(PoisonError::into_inner);
+        if !listings.contains_key(&key) {
+            listings.insert(key.clone(), Arc::new(Listing::read(tree, &key.1)?));
+        }
+        let listing = Arc::clone(&listings[&key]);
+        drop(listings);
+        Ok(listing.find(&target.parts, pattern.is_folder))
     }
 
     /// `patterns` are relative to a tree, and `own` has the values that name the tenant.
@@ -191,9 +288,11 @@ impl FileClaims {
         }
     }
 
-    /// Counts the rows of all tenants that name a file by a pattern without the tenant.
-    pub(super) fn mentions(&self, tree: &str, path: &Path) -> u64 {
-        self.mentions.get(&key(tree, path)).copied().unwrap_or(0)
+    /// Counts the rows of all tenants that name a path by a pattern without the tenant.
+    pub(super) fn mentions(&self, tree: &str, path: &Path, is_folder: bool) -> u64 {
+        self.mentions
+            .get(tree)
+            .map_or(0, |all| all.count(path, is_folder))
     }
 
     fn templates(&self, patterns: &[String]) -> Vec<Template> {
@@ -308,10 +407,6 @@ fn with_directories(path: &Path, kind: PathKind) -> impl Iterator<Item = (&Path,
 
 fn may_overlap(templates: &[Template]) -> bool {
     (templates.iter()).any(|one| templates.iter().any(|other| one.may_overlap(other)))
-}
-
-fn key(tree: &str, path: &Path) -> blake3::Hash {
-    blake3::hash(&[tree.as_bytes(), b"\0", path.as_os_str().as_encoded_bytes()].concat())
 }
 
 fn disputed(tree: &Tree<'_>, path: &Path, id: &str) -> PrivacyError {

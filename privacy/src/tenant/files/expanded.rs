@@ -4,9 +4,12 @@ use std::{fs, path::Path};
 
 use protocol::paths::PathKind;
 use snapshot::source::SourceError;
-use tables::{database::Description, schema::Schema};
+use tables::{
+    database::Description,
+    schema::{Schema, UnknownName},
+};
 
-use super::{FileClaims, FilePattern, SPECIAL, Tree, Wanted, is_inside, split_column, tree::Glob};
+use super::{FileClaims, FilePattern, Tree, is_inside, row_pattern::RowPattern, tree::Glob};
 use crate::{PrivacyError, Problem, subset::Request};
 
 /// Maximum number of paths for which a check compares every path with every id.
@@ -17,11 +20,13 @@ const COMPARED_TENANTS_MAX: usize = 100;
 /// Pattern for one tenant.
 pub(super) enum Expanded {
     Glob(Glob),
-    Column {
-        before: String,
-        column: String,
-        after: String,
-    },
+    Rows(RowPattern),
+}
+
+/// Name in a pattern that a database lacks.
+enum Absence {
+    Table(UnknownName),
+    Column(UnknownName),
 }
 
 impl Expanded {
@@ -32,12 +37,6 @@ impl Expanded {
         names: &[(String, String)],
     ) -> Result<Self, Problem> {
         let name = &names[0].0;
-        let replaced = |encode: fn(&str) -> String| {
-            let start = pattern.to_owned();
-            (names.iter()).fold(start, |text, (name, value)| {
-                text.replace(name, &encode(value))
-            })
-        };
         let invalid = |what: &str| {
             Problem::new(
                 format!("cannot select files with {pattern:?}: {what}"),
@@ -55,27 +54,86 @@ impl Expanded {
         if !is_inside(Path::new(pattern)) {
             return Err(invalid(&format!("it is not below {}", tree.name())));
         }
-        let plain = replaced(str::to_owned);
-        let Some((before, column, after)) = split_column(&plain) else {
-            let glob = Glob::new(&replaced(globset::escape));
-            return glob
-                .map(Self::Glob)
-                .map_err(|error| invalid(&error.kind().to_string()));
-        };
-        if !column.contains('.') || before.contains(SPECIAL) || after.contains(SPECIAL) {
-            return Err(invalid(
-                "it has an unknown name, or a column and another wildcard",
-            ));
+        if let Some(rows) = RowPattern::parse(pattern, names).map_err(|what| invalid(&what))? {
+            return Ok(Self::Rows(rows));
         }
-        Ok(Self::Column {
-            before: before.to_owned(),
-            column: column.to_owned(),
-            after: after.to_owned(),
-        })
+        let escaped = names
+            .iter()
+            .fold(pattern.to_owned(), |text, (name, value)| {
+                text.replace(name, &globset::escape(value))
+            });
+        Glob::new(&escaped)
+            .map(Self::Glob)
+            .map_err(|error| invalid(&error.kind().to_string()))
     }
 }
 
+impl Absence {
+    fn find(pattern: &RowPattern, schema: &Schema, request: &Request) -> Option<Self> {
+        let mut tables = schema.named(&pattern.table);
+        if has_schemas(request) {
+            tables.extend(schema.matching(&format!("*.{}", pattern.table)));
+        }
+        match tables.first() {
+            None => schema.find(&pattern.table).err().map(Self::Table),
+            Some(_) if tables.iter().any(|table| pattern.columns(table).is_ok()) => None,
+            Some(table) => pattern.columns(table).err().map(Self::Column),
+        }
+    }
+}
+
+/// Returns true if each tenant may have a schema.
+fn has_schemas(request: &Request) -> bool {
+    (request.tenant.as_ref())
+        .is_none_or(|tenant| tenant.column.to_ascii_lowercase().contains("schema"))
+}
+
 impl FileClaims {
+    /// Removes the patterns whose table or column a migration has dropped. Returns a warning for each, with true if files may be
+    /// missing: the rows of a table that has only lost a column can still have files.
+    pub fn skip_dropped(
+        &mut self,
+        database: &Description,
+        request: &Request,
+    ) -> Result<Vec<(String, bool)>, PrivacyError> {
+        let names = Vec::from_iter(
+            self.names
+                .iter()
+                .map(|name| (name.clone(), "ID".to_owned())),
+        );
+        let parse = |text: &FilePattern| {
+            Some((
+                text.clone(),
+                RowPattern::parse(text.as_str(), &names).ok()??,
+            ))
+        };
+        let patterns = Vec::from_iter(self.patterns.iter().chain(&self.shared).filter_map(parse));
+        let mut warnings = Vec::new();
+        if patterns.is_empty() || !request.map.is_lenient {
+            return Ok(warnings);
+        }
+        let schema = Schema::read(database)?;
+        for (text, pattern) in patterns {
+            let (unknown, lacks_files) = match Absence::find(&pattern, &schema, request) {
+                None => continue,
+                Some(Absence::Table(unknown)) => (unknown, false),
+                Some(Absence::Column(unknown)) => (unknown, true),
+            };
+            for list in [&mut self.patterns, &mut self.shared, &mut self.given] {
+                list.retain(|one| one.as_str() != text.as_str());
+            }
+            warnings.push((
+                format!(
+                    "the pattern '{}' selects no files: {unknown}; correct or remove it",
+                    text.as_str()
+                ),
+                lacks_files,
+            ));
+            self.without_column.extend(lacks_files.then_some(text));
+        }
+        Ok(warnings)
+    }
+
     /// Returns the errors that the folders and patterns would cause for any tenant. `request` names one.
     #[must_use]
     pub fn problems(
@@ -84,20 +142,22 @@ impl FileClaims {
         request: &Request,
         trees: &[Tree<'_>],
     ) -> Vec<PrivacyError> {
-        let has_schema = (request.tenant.as_ref())
-            .is_none_or(|tenant| tenant.column.to_ascii_lowercase().contains("schema"));
+        let has_schema = has_schemas(request);
         let names = self
             .names
             .iter()
             .filter(|name| has_schema || *name != "{schema}");
         let names = Vec::from_iter(names.map(|name| (name.clone(), "ID".to_owned())));
         let check = |tree: &Tree<'_>, pattern: &str| -> Result<(), PrivacyError> {
-            if let Expanded::Column { column, .. } = Expanded::new(tree, pattern, &names)?
+            if let Expanded::Rows(rows) = Expanded::new(tree, pattern, &names)?
                 && let Some(database) = database
             {
-                let schema = Schema::read(database)?;
-                if !has_schema || schema.columns_named(&format!("*.{column}")).is_empty() {
-                    schema.find_column(&column)?;
+                match Absence::find(&rows, &Schema::read(database)?, request) {
+                    Some(Absence::Table(_)) if request.map.is_lenient => {}
+                    Some(Absence::Table(unknown) | Absence::Column(unknown)) => {
+                        return Err(unknown.into());
+                    }
+                    None => {}
                 }
             }
             Ok(())
@@ -125,7 +185,7 @@ impl FileClaims {
     #[must_use]
     pub fn unmatched(&self, ids: &[&str], trees: &[Tree<'_>]) -> Vec<String> {
         let mut unmatched = Vec::new();
-        for pattern in self.patterns.iter().chain(&self.shared) {
+        for pattern in self.given.iter().chain(&self.shared) {
             let is_used = trees.iter().any(|tree| {
                 let relative = tree.relative(std::slice::from_ref(pattern), trees);
                 relative
@@ -160,14 +220,14 @@ impl FileClaims {
         let names = self.names.iter().filter(|name| *name != "{schema}");
         let names = Vec::from_iter(names.map(|name| (name.clone(), id.to_owned())));
         let find = |patterns: &[FilePattern]| {
-            let mut wanted = Wanted::default();
+            let mut globs = Vec::new();
             for pattern in tree.relative(patterns, trees) {
                 match Expanded::new(tree, &pattern, &names).ok()? {
-                    Expanded::Glob(glob) => wanted.globs.push(glob),
-                    Expanded::Column { .. } => return None,
+                    Expanded::Glob(glob) => globs.push(glob),
+                    Expanded::Rows(_) => return None,
                 }
             }
-            tree.find(&wanted).ok()
+            tree.find(&globs).ok()
         };
         let mut own = self.patterns.clone();
         own.retain(|pattern| {
@@ -195,11 +255,7 @@ impl FileClaims {
         if any.contains('{') || !is_inside(Path::new(pattern)) || matches!(tree, Tree::Bucket(_)) {
             return None;
         }
-        let wanted = Wanted {
-            globs: vec![Glob::new(&any).ok()?],
-            ..Wanted::default()
-        };
-        let found = tree.find(&wanted).ok()?;
+        let found = tree.find(&[Glob::new(&any).ok()?]).ok()?;
         // The name of a schema need not be the id.
         if any == pattern
             || pattern.contains("{schema}")

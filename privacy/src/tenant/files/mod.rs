@@ -3,7 +3,15 @@
 mod claims;
 mod digests;
 mod expanded;
+pub(super) mod field;
+mod folder_index;
+mod listing;
+mod mentions;
+mod named;
 mod neighbours;
+mod propose;
+pub(super) mod row_pattern;
+mod sample;
 mod template;
 mod tree;
 
@@ -21,12 +29,19 @@ use protocol::{
 use snapshot::{
     catalog::series::{FileSizes, Mount},
     source::{Source, SourceError},
+    source_names::unique_names,
     writing::SnapshotWriter,
 };
 
 pub use self::digests::{FileDigest, FileDigests};
+pub(super) use self::propose::{Proposal, propose};
 pub use self::{claims::FileClaims, tree::Tree};
-use self::{expanded::Expanded, tree::Glob};
+use self::{
+    expanded::Expanded,
+    named::Named,
+    row_pattern::{RowPattern, Target},
+    tree::Glob,
+};
 use super::TenantSource;
 use crate::PrivacyError;
 
@@ -59,6 +74,31 @@ impl FilePattern {
         !self.0.contains('{')
     }
 
+    /// Returns the paths that a row names if each column of the pattern has this value. Wildcards stay as they are.
+    #[must_use]
+    pub fn paths(&self, value: &str) -> Vec<String> {
+        let Ok(Some(pattern)) = RowPattern::parse(&self.0, &[]) else {
+            return Vec::new();
+        };
+        let targets = pattern.targets(&vec![value.to_owned(); pattern.fields.len()]);
+        targets
+            .iter()
+            .filter(|target| target.is_valid)
+            .map(Target::text)
+            .collect()
+    }
+
+    /// Returns the pattern below a directory, unless it is absolute.
+    #[must_use]
+    pub fn within(&self, directory: &Path) -> Self {
+        Self(
+            directory
+                .join(self.0.trim_start_matches("./"))
+                .to_string_lossy()
+                .into_owned(),
+        )
+    }
+
     /// Returns the directory before the first special character.
     #[must_use]
     pub fn directory(&self) -> PathBuf {
@@ -74,10 +114,15 @@ impl FilePattern {
 #[derive(Default)]
 struct Wanted {
     globs: Vec<Glob>,
-    /// Paths from columns, each with the number of the rows that name it.
-    files: BTreeMap<PathBuf, u64>,
-    /// Number of paths from columns that lead out of the tree.
-    outside: usize,
+    named: Named,
+}
+
+impl Wanted {
+    fn find(&self, tree: &Tree<'_>) -> Result<BTreeSet<PathBuf>, SourceError> {
+        let mut found = tree.find(&self.globs)?;
+        found.extend(self.named.paths());
+        Ok(found)
+    }
 }
 
 /// Files of a tenant.
@@ -101,14 +146,18 @@ impl<'a> TenantSource<'a> {
         claims: &FileClaims,
     ) -> Result<SelectedFiles<'a>, PrivacyError> {
         let mut selected = SelectedFiles::default();
-        for tree in trees {
+        // A name must not depend on the trees in which the tenant has files today.
+        let mut names = vec![self.input.database.description().source.name.clone()];
+        names.extend(trees.iter().map(Tree::source_name));
+        let names = unique_names(names.iter().map(String::as_str));
+        for (tree, name) in trees.iter().zip(names.into_iter().skip(1)) {
             let withheld = selected.withheld;
-            let found = self.find_files(tree, trees, claims, &mut selected)?;
+            let found = self.find_files(tree, &name, trees, claims, &mut selected)?;
             if found.is_empty() {
                 let name = tree.name();
                 let what = format!("{name} is left out: no `--files` pattern matches a file in it");
                 // Among all tenants, some have no files.
-                if !self.is_divided && selected.withheld == withheld {
+                if !self.is_divided && claims.expects_files() && selected.withheld == withheld {
                     self.subset.warnings.push(WarningKind::Other.with(what));
                 }
                 continue;
@@ -121,41 +170,51 @@ impl<'a> TenantSource<'a> {
             };
             selected.sources.push(Box::new(TenantFiles {
                 inner,
+                name,
                 scope: self.scope(),
             }));
         }
         Ok(selected)
     }
 
-    /// Returns the paths of the tenant in one of the `trees`.
+    /// Returns the paths of the tenant in one of the `trees`, which the snapshot calls `source`.
     ///
     /// A wildcard that reaches the files of others is a mistake of the operator, and fails. Users can write a column, and must
     /// not stop an export with it, so a disputed path in a row only gives a warning.
     fn find_files(
         &mut self,
         tree: &Tree<'a>,
+        source: &str,
         trees: &[Tree<'a>],
         claims: &FileClaims,
         selected: &mut SelectedFiles<'a>,
     ) -> Result<BTreeSet<PathBuf>, PrivacyError> {
         let names = self.placeholders();
         let patterns = tree.relative(&claims.patterns, trees);
+        // Without its disk, each tenant would seem to have no folder yet.
+        if let Tree::Live(root, _) = tree
+            && patterns
+                .iter()
+                .any(|pattern| pattern.contains('*') || pattern.contains("|optional"))
+        {
+            root.metadata().map_err(SourceError::unreadable(root))?;
+        }
         let mut wanted: [Wanted; 3] = Default::default();
         let [shared, by_id, by_column] = &mut wanted;
         for pattern in tree.relative(&claims.shared, trees) {
-            self.expand(tree, &pattern, shared)?;
+            self.expand(tree, claims, &pattern, shared)?;
         }
         for pattern in &patterns {
             if names.iter().any(|(name, _)| pattern.contains(name)) {
-                self.expand(tree, pattern, by_id)?;
+                self.expand(tree, claims, pattern, by_id)?;
             } else if pattern.contains('{') {
-                self.expand(tree, pattern, by_column)?;
+                self.expand(tree, claims, pattern, by_column)?;
             }
         }
         let mut rivals =
             claims.rivals(&patterns, names.iter().map(|(_, id)| id.as_str()).collect());
-        let mut found = tree.find(shared)?;
-        let mut own = tree.find(by_id)?;
+        let mut found = shared.find(tree)?;
+        let mut own = by_id.find(tree)?;
         rivals.refuse_overlap(tree, &own, &found)?;
         let name = tree.name();
         for glob in &by_id.globs {
@@ -172,45 +231,53 @@ impl<'a> TenantSource<'a> {
         let mut withheld = BTreeSet::new();
         for pattern in patterns.iter().filter(|pattern| !pattern.contains('{')) {
             let mut unnamed = Wanted::default();
-            self.expand(tree, pattern, &mut unnamed)?;
-            let mut common = tree.find(&unnamed)?;
+            self.expand(tree, claims, pattern, &mut unnamed)?;
+            let mut common = unnamed.find(tree)?;
             common.retain(|path| !covers(&found, path));
             let whole = format!("{name}/{pattern}");
             if claims.is_for_all || !(rivals.has_own_id(&whole) || self.is_named_in(&whole)?) {
                 if !claims.tolerates_unnamed {
                     rivals.refuse_neighbours(tree, pattern, &common, &found)?;
                 }
-                withheld.extend(rivals.withhold(tree, pattern, &mut common, &by_column.files)?);
+                withheld.extend(rivals.withhold(
+                    tree,
+                    pattern,
+                    &mut common,
+                    &by_column.named.mentions,
+                )?);
             }
             found.append(&mut common);
         }
-        let mut disputed = BTreeSet::new();
-        for path in tree.find(by_column)? {
-            if !covers(&found, &path)
-                && (claims.mentions(&name, &path) > by_column.files[&path]
-                    || rivals.of(&path, PathKind::File).is_some())
-            {
-                disputed.insert(path);
-            } else {
-                found.insert(path);
-            }
+        let disputed = by_column.named.settle(tree, &mut rivals, &mut found)?;
+        for (pattern, paths) in by_id.named.watched.iter().chain(&by_column.named.watched) {
+            selected
+                .folders
+                .insert((name.clone(), pattern.clone()), tree.path_digests(paths)?);
         }
         selected.withheld += withheld.iter().filter(|path| !covers(&found, path)).count();
         for file in self.input.database.files() {
             tree.leave_out(&file, &mut found)?;
         }
-        let named = BTreeSet::from_iter(wanted.iter().flat_map(|one| one.files.keys()));
-        let missing =
-            (named.into_iter()).filter(|path| !found.contains(*path) && !disputed.contains(*path));
-        let missing = missing.count() + wanted.iter().map(|one| one.outside).sum::<usize>();
-        if missing > 0 {
-            self.subset
-                .warnings
-                .push(WarningKind::MissingFile.with(format!(
-                    "paths in rows of the tenant that are not files in {name}: {missing}"
-                )));
+        let mut missing = BTreeMap::new();
+        for Wanted { named, .. } in wanted {
+            missing.extend(named.missing);
+            let databases = named
+                .files
+                .into_iter()
+                .filter(|(path, _)| !covers(&found, path) && !disputed.contains_key(path));
+            missing.extend(databases.map(|(_, text)| (text, "the database itself".to_owned())));
         }
-        if let Some(first) = disputed.first() {
+        // A wildcard can select a directory or a link that a row names.
+        missing.retain(|text, _| !found.contains(Path::new(text)));
+        let dropped = tree.relative(&claims.without_column, trees).into_iter();
+        let dropped = dropped.map(|pattern| (PathBuf::from(&pattern), pattern));
+        self.report_missing(
+            tree,
+            source,
+            &missing,
+            &dropped.chain(disputed.clone()).collect(),
+        );
+        if let Some(first) = disputed.keys().next() {
             selected.disputes.push(format!(
                 "files in {name} that are left out because `--files` gives them to others too: {}, such as {first:?}; if several \
                  tenants may have them, name them with `--shared-files`",
@@ -270,47 +337,18 @@ impl<'a> TenantSource<'a> {
     fn expand(
         &mut self,
         tree: &Tree<'_>,
+        claims: &FileClaims,
         pattern: &str,
         wanted: &mut Wanted,
     ) -> Result<(), PrivacyError> {
-        let (before, column, after) = match Expanded::new(tree, pattern, &self.placeholders())? {
-            Expanded::Glob(glob) => {
-                wanted.globs.push(glob);
-                return Ok(());
+        match Expanded::new(tree, pattern, &self.placeholders())? {
+            Expanded::Glob(glob) => wanted.globs.push(glob),
+            Expanded::Rows(rows) => {
+                self.add_named(tree, claims, pattern, &rows, &mut wanted.named)?
             }
-            Expanded::Column {
-                before,
-                column,
-                after,
-            } => (before, column, after),
-        };
-        // A table of the tenant's schema needs no qualifier, so that a pattern serves each tenant.
-        let own = self.subset.scope.own_schema.iter();
-        let mut own =
-            own.filter_map(|own| self.schema.find_column(&format!("{own}.{column}")).ok());
-        for (table, column) in own
-            .next()
-            .map_or_else(|| self.schema.find_column(&column), Ok)?
-        {
-            self.subset.rows(&mut self.input, table, &[column], |row| {
-                if let Some(value) = row.value(column)? {
-                    match tree.path_of(&before, &value.text, &after) {
-                        Some(path) => *wanted.files.entry(path).or_default() += 1,
-                        None => wanted.outside += 1,
-                    }
-                }
-                Ok(())
-            })?;
         }
         Ok(())
     }
-}
-
-/// Returns the text before the first name in braces, that name, and the rest.
-fn split_column(pattern: &str) -> Option<(&str, &str, &str)> {
-    let (before, rest) = pattern.split_once('{')?;
-    let (column, after) = rest.split_once('}')?;
-    Some((before, column, after))
 }
 
 /// Returns true if a path is one of `paths`, or below one.
@@ -332,6 +370,7 @@ fn normal(path: &Path) -> PathBuf {
 /// Files of one tenant, as a source that shares nothing with other exports of the tree.
 struct TenantFiles<'a> {
     inner: Box<dyn Source + 'a>,
+    name: String,
     scope: String,
 }
 
@@ -365,6 +404,7 @@ impl Source for TenantFiles<'_> {
 
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {
         Ok(SourceMeta {
+            name: self.name.clone(),
             selection: self.selection(),
             ..self.inner.read(output)?
         })

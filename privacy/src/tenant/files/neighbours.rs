@@ -7,7 +7,7 @@ use std::{
 
 use protocol::paths::PathKind;
 
-use super::{Tree, claims::Rivals, covers};
+use super::{Tree, claims::Rivals, covers, mentions::Mentions};
 use crate::PrivacyError;
 
 /// Characters between the words of a name.
@@ -21,7 +21,7 @@ impl Rivals<'_> {
         tree: &Tree<'_>,
         pattern: &str,
         found: &mut BTreeSet<PathBuf>,
-        named: &BTreeMap<PathBuf, u64>,
+        named: &Mentions,
     ) -> Result<Vec<PathBuf>, PrivacyError> {
         let mut entries = BTreeMap::new();
         tree.visit(found, true, |path, kind| {
@@ -34,9 +34,11 @@ impl Rivals<'_> {
         let mut removed = BTreeSet::<&Path>::new();
         let mut files = Vec::new();
         for (path, &kind) in &entries {
+            let is_folder = kind == PathKind::Directory;
             if self.is_foreign(&root, pattern, path, &numbered)
                 || self.of(path, kind).is_some()
-                || (self.claims.mentions(&root, path) > 0 && !named.contains_key(path))
+                || (self.claims.mentions(&root, path, is_folder) > 0
+                    && named.count(path, is_folder) == 0)
             {
                 removed.extend(path.ancestors());
                 files.extend((kind != PathKind::Directory).then(|| path.clone()));

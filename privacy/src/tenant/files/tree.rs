@@ -12,7 +12,7 @@ use globset::{GlobBuilder, GlobMatcher};
 use protocol::paths::PathKind;
 use snapshot::source::SourceError;
 
-use super::{FileDigest, FileDigests, FilePattern, SPECIAL, Wanted, covers, is_inside, normal};
+use super::{FileDigest, FileDigests, FilePattern, SPECIAL, covers, normal};
 use crate::files::{BucketFiles, DiskFiles, StoredFiles};
 
 /// Directory with the files of all tenants.
@@ -25,7 +25,7 @@ pub enum Tree<'a> {
 
 impl Tree<'_> {
     /// Returns a path or a pattern relative to the tree, if it begins with the path of the tree. A snapshot knows only the name.
-    fn below<'p>(&self, path: &'p Path) -> Option<&'p Path> {
+    pub(super) fn below<'p>(&self, path: &'p Path) -> Option<&'p Path> {
         let is_root = |start: &&Path| match self {
             Self::Live(root, _) => std::path::absolute(start)
                 .is_ok_and(|start| std::path::absolute(root).is_ok_and(|root| root == start)),
@@ -56,13 +56,79 @@ impl Tree<'_> {
             .collect()
     }
 
-    /// Returns the path that the value of a column makes with the texts around it, unless it leads out of the tree.
-    pub(super) fn path_of(&self, before: &str, value: &str, after: &str) -> Option<PathBuf> {
-        let path = PathBuf::from([before, value, after].concat());
-        // The value must not replace the start of the pattern, which can name the tenant.
-        let relative = before.is_empty().then(|| self.below(&path));
-        let relative = relative.flatten().unwrap_or(&path);
-        (is_inside(relative) && !value.contains('\0')).then(|| normal(relative))
+    /// Returns the name that an export gives the tree, unless another source has it too.
+    pub(super) fn source_name(&self) -> String {
+        let path = match self {
+            Self::Live(root, _) => root.canonicalize().unwrap_or_else(|_| root.clone()),
+            Self::Bucket(_) | Self::Stored(_) => self.name().into(),
+        };
+        path.file_name()
+            .map_or("root".into(), OsStr::to_string_lossy)
+            .into_owned()
+    }
+
+    /// Returns a symbolic link on a disk that is at a path, or above it. An export follows none.
+    pub(super) fn link_in<'p>(&self, path: &'p Path) -> Option<&'p Path> {
+        let Self::Live(root, _) = self else {
+            return None;
+        };
+        path.ancestors()
+            .find(|step| !step.as_os_str().is_empty() && root.join(step).is_symlink())
+    }
+
+    /// Returns the regular files among some paths. A row that names a directory must not bring in the files of others.
+    pub(super) fn regular_files(
+        &self,
+        paths: &BTreeSet<PathBuf>,
+    ) -> Result<BTreeSet<PathBuf>, SourceError> {
+        let mut found = BTreeSet::new();
+        match self {
+            Self::Live(root, _) => {
+                let is_file =
+                    |path: &&PathBuf| self.link_in(path).is_none() && root.join(path).is_file();
+                found.extend(paths.iter().filter(is_file).cloned());
+            }
+            Self::Bucket(tree) => {
+                for path in paths {
+                    found.extend(tree.has_file(path)?.then(|| path.clone()));
+                }
+            }
+            Self::Stored(_) => self.visit(paths, false, |path, kind| {
+                found.extend(is_regular(kind).then(|| path.to_owned()));
+            })?,
+        }
+        Ok(found)
+    }
+
+    /// Returns the directories among some paths that contain a file.
+    pub(super) fn folders_with_files(
+        &self,
+        paths: &BTreeSet<PathBuf>,
+    ) -> Result<BTreeSet<PathBuf>, SourceError> {
+        let mut paths = paths.clone();
+        paths.retain(|path| self.link_in(path).is_none());
+        let mut found = BTreeSet::new();
+        self.visit(&paths, true, |path, kind| {
+            if kind != PathKind::Directory {
+                found.extend(
+                    path.ancestors()
+                        .skip(1)
+                        .filter_map(|above| paths.get(above))
+                        .cloned(),
+                );
+            }
+        })?;
+        if let Self::Live(root, _) = self {
+            // An unreadable folder must not pass for an empty one.
+            for path in paths.difference(&found).map(|path| root.join(path)) {
+                if let Err(cause) = fs::read_dir(&path)
+                    && cause.kind() == io::ErrorKind::PermissionDenied
+                {
+                    return Err(SourceError::Io { path, cause });
+                }
+            }
+        }
+        Ok(found)
     }
 
     /// Passes some paths to `visit` and, if the visit `is_deep`, everything below them.
@@ -98,6 +164,7 @@ impl Tree<'_> {
             Self::Bucket(tree) => paths
                 .iter()
                 .try_for_each(|path| tree.visit(path, &mut offer)),
+            Self::Stored(_) if paths.is_empty() => Ok(()),
             Self::Stored(tree) => tree.list(&mut offer),
         }
     }
@@ -126,30 +193,20 @@ impl Tree<'_> {
         Ok(digests)
     }
 
-    /// Returns the existing paths among those that are wanted.
-    pub(super) fn find(&self, wanted: &Wanted) -> Result<BTreeSet<PathBuf>, SourceError> {
+    /// Returns the paths that any of some patterns selects.
+    pub(super) fn find(&self, globs: &[Glob]) -> Result<BTreeSet<PathBuf>, SourceError> {
         let (mut found, mut refusal) = (BTreeSet::new(), None);
-        if wanted.globs.is_empty() && wanted.files.is_empty() {
+        if globs.is_empty() {
             return Ok(found);
         }
         match self {
             Self::Live(root, _) => {
-                // A row that names a directory must not bring in the files of others.
-                let is_file = |path: &&PathBuf| {
-                    root.join(path)
-                        .symlink_metadata()
-                        .is_ok_and(|found| found.is_file())
-                };
-                found.extend(wanted.files.keys().filter(is_file).cloned());
-                for glob in &wanted.globs {
+                for glob in globs {
                     walk(root, glob, &mut found)?;
                 }
             }
             Self::Bucket(tree) => {
-                for path in wanted.files.keys() {
-                    found.extend(tree.has_file(path)?.then(|| path.clone()));
-                }
-                for glob in &wanted.globs {
+                for glob in globs {
                     tree.visit(&glob.fixed_start(), &mut |path, kind| {
                         // A bucket has no symbolic links, which alone are refused.
                         if matches!(glob.selects(path, kind), Ok(true)) {
@@ -159,14 +216,11 @@ impl Tree<'_> {
                 }
             }
             Self::Stored(tree) => tree.list(&mut |path, kind| {
-                let is_file = matches!(kind, PathKind::File | PathKind::HardLink);
-                if (is_file && wanted.files.contains_key(path))
-                    || wanted.globs.iter().any(|glob| {
-                        glob.selects(path, kind)
-                            .map_err(|error| refusal = Some(error))
-                            == Ok(true)
-                    })
-                {
+                if globs.iter().any(|glob| {
+                    glob.selects(path, kind)
+                        .map_err(|error| refusal = Some(error))
+                        == Ok(true)
+                }) {
                     found.insert(path.to_owned());
                 }
             })?,
@@ -183,6 +237,9 @@ impl Tree<'_> {
         let Self::Live(root, _) = self else {
             return Ok(());
         };
+        if found.is_empty() {
+            return Ok(());
+        }
         let failed = |path: &Path, cause| SourceError::Io {
             path: path.to_owned(),
             cause,
@@ -325,6 +382,10 @@ fn add_digests(root: &Path, path: &Path, found: &fs::Metadata, digests: &mut Fil
 fn digest(path: &Path) -> u64 {
     let hash = blake3::hash(path.as_os_str().as_encoded_bytes());
     u64::from_le_bytes(std::array::from_fn(|index| hash.as_bytes()[index]))
+}
+
+pub(super) fn is_regular(kind: PathKind) -> bool {
+    matches!(kind, PathKind::File | PathKind::HardLink)
 }
 
 fn kind_of(kind: fs::FileType) -> PathKind {
