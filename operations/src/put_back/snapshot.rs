@@ -3,14 +3,18 @@
 use std::path::Path;
 
 use cid::Cid;
-use connectors::{database::StoredDatabase, may_have_erasures};
+use connectors::{database::StoredDatabase, files::source::StoredTree, may_have_erasures};
 use delivery::homes;
 use privacy::{
     PrivacyError,
     subset::Request,
     tenant::put_back::{BlankedTables, Wanted},
 };
-use protocol::log::entry::{Action, EntryFields, Outcome};
+use protocol::{
+    log::entry::{Action, EntryFields, Outcome},
+    manifest::StreamKind,
+    paths::PathKind,
+};
 use snapshot::{home::Home, open::OpenSnapshot};
 use store::Store;
 use tables::database::Database;
@@ -115,6 +119,17 @@ pub(super) fn read<T>(
         Wanted::read(Box::new(&mut stored), size, request, &session.progress).map_err(explain)?;
     if let Some(after) = after {
         wanted.compare_erased(&before, &after)?;
+    }
+    for stream in &snapshot.manifest.streams {
+        if options.new_ids && stream.meta.kind == StreamKind::Tree {
+            StoredTree::new(blocks, &snapshot, stream, &session.progress).list(|path, found| {
+                if found.entry.kind != PathKind::Directory {
+                    wanted
+                        .files
+                        .insert(String::from_utf8_lossy(path).into_owned());
+                }
+            })?;
+        }
     }
     drop(step);
     if snapshot
