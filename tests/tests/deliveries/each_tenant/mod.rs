@@ -9,6 +9,7 @@ mod roster;
 mod rows;
 mod schemas;
 mod shards;
+mod uploads;
 
 use std::{collections::BTreeMap, fs};
 
