@@ -34,6 +34,11 @@ pub fn is_hidden(warning: &str) -> bool {
 }
 
 #[must_use]
+pub fn is_lost_folder(warning: &str) -> bool {
+    warning.starts_with(LOST_FOLDER)
+}
+
+#[must_use]
 pub fn is_record(warning: &str) -> bool {
-    is_hidden(warning) || warning.starts_with(LOST_FOLDER) || warning == WITHHELD
+    is_hidden(warning) || is_lost_folder(warning) || warning == WITHHELD
 }

@@ -36,6 +36,7 @@ pub use self::{
         contents::{Contents, Table},
         entries::Promise,
         fingerprint::Fingerprint,
+        omitted::{Omitted, OmittedKind},
         ticket::{Address, Ticket},
     },
     history::History,

@@ -23,3 +23,12 @@ pub fn in_json(name: &str) -> SourceWarning {
 pub fn is_record(warning: &SourceWarning) -> bool {
     warning.starts_with(START)
 }
+
+/// Returns the `TABLE.COLUMN` of a record.
+#[must_use]
+pub fn column_of(warning: &str) -> Option<&str> {
+    let place = warning.strip_prefix(START)?;
+    place
+        .strip_prefix("the column ")
+        .or_else(|| place.strip_prefix("the JSON of "))
+}

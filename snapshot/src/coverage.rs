@@ -34,7 +34,7 @@ impl Coverage {
             for warning in source
                 .warnings
                 .iter()
-                .filter(|one| !crate::blanks::is_record(one))
+                .filter(|one| !crate::omission::is_record(one))
             {
                 coverage.count(warning.kind);
             }

@@ -29,6 +29,13 @@ const STARTS: [(OmissionKind, &str); 8] = [
     (OmissionKind::Files, "files of the tenant are missing: "),
 ];
 
+/// Maximum number of characters of a recorded key, type or path. These are values of rows, and a manifest has a limited size.
+const VALUE_LEN_MAX: usize = 500;
+/// Maximum number of bytes of the keys or types in the record of a table.
+const KEYS_SIZE_MAX: usize = 2 << 10;
+/// Maximum number of bytes of the paths in the record of a source.
+const PATHS_SIZE_MAX: usize = 64 << 10;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum OmissionKind {
     /// The items are tables of which the tenant gets no rows. The name is empty.
@@ -61,12 +68,19 @@ pub struct Omission {
     pub count: u64,
 }
 
+/// Returns true for the record of an omission or of [blanks](crate::blanks). The export that wrote it has told the operator.
+#[must_use]
+pub fn is_record(warning: &SourceWarning) -> bool {
+    crate::blanks::is_record(warning) || Omission::parse(warning).is_some()
+}
+
 impl Omission {
+    /// Returns the record. It has all names of tables and columns, but only the first keys, types or paths.
     #[must_use]
     pub fn record(&self) -> SourceWarning {
         let start = STARTS.iter().find(|(kind, _)| *kind == self.kind);
         let (_, start) = start.expect("each kind has a start");
-        let json = serde_json::json!([self.name, self.items, self.count]);
+        let json = serde_json::json!([self.name, self.recorded_items(), self.count]);
         WarningKind::Other.with(format!("{start}{json}"))
     }
 
@@ -82,5 +96,47 @@ impl Omission {
                 count,
             })
         })
+    }
+
+    fn recorded_items(&self) -> Vec<String> {
+        let size_max = match self.kind {
+            OmissionKind::Files => PATHS_SIZE_MAX,
+            OmissionKind::Rows | OmissionKind::Undecided => KEYS_SIZE_MAX,
+            _ => return self.items.clone(),
+        };
+        let mut size = 0;
+        self.items
+            .iter()
+            .map(|item| String::from_iter(item.chars().take(VALUE_LEN_MAX)))
+            .take_while(|item| {
+                size += item.len() + 1;
+                size <= size_max
+            })
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn record_of_many_long_values_is_small_and_keeps_their_number() {
+        for kind in [
+            OmissionKind::Files,
+            OmissionKind::Rows,
+            OmissionKind::Undecided,
+        ] {
+            let omission = Omission {
+                kind,
+                name: "media".to_owned(),
+                items: vec!["𝄞".repeat(1000); 1000],
+                count: 1000,
+            };
+            let record = omission.record();
+            let parsed = Omission::parse(&record).expect("is a record");
+            assert!(record.len() < 2 * PATHS_SIZE_MAX && !parsed.items.is_empty());
+            assert_eq!(parsed.count, 1000);
+        }
     }
 }

@@ -4,6 +4,8 @@ use std::{collections::BTreeMap, fmt};
 
 use serde::{Deserialize, Serialize};
 
+use super::omitted::Omitted;
+
 /// Maximum number of rows whose loss from one table can be routine, whatever its name is.
 const ROUTINE_ROWS_MAX: u64 = 10;
 /// Words in the names of tables whose rows come and go.
@@ -24,6 +26,9 @@ pub struct Contents {
     pub tables: Vec<Table>,
     /// Names of the tables of which the tenant gets no rows.
     pub withheld: Vec<String>,
+    /// All that is withheld or missing, without keys and paths.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omissions: Vec<Omitted>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -164,7 +169,7 @@ mod tests {
                 name: name.to_owned(),
                 rows,
             })),
-            withheld: Vec::new(),
+            ..Contents::default()
         }
     }
 

@@ -5,6 +5,7 @@ pub mod contents;
 pub mod entries;
 pub mod fingerprint;
 mod mail;
+pub mod omitted;
 pub mod ticket;
 pub mod wire;
 

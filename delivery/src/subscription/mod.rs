@@ -23,7 +23,7 @@ pub use self::{
     routes::Learned,
 };
 use crate::{
-    Address, Contents, DeliveryError, Fingerprint, History, Ticket, files,
+    Address, Contents, DeliveryError, Fingerprint, History, Omitted, Ticket, files,
     format::{contents::Loss, fingerprint},
     periods::{self, Horizon, OpenPromise, time},
 };
@@ -85,6 +85,8 @@ pub struct Health {
     pub is_forked: bool,
     /// Tables that are gone or much smaller in the newest deliveries.
     pub losses: Vec<Loss>,
+    /// Data that the newest deliveries lack, as their contents say.
+    pub omissions: Vec<Omitted>,
     pub problem: Option<Problem>,
 }
 
@@ -213,9 +215,15 @@ impl Subscription {
         let mut history = self.history(home)?;
         let (has_left, logged) = (history.left.is_some(), history.deliveries.clone());
         let mut lost = Vec::new();
+        let mut omissions = Vec::new();
         for delivery in &logged {
             if (self.received.get(&delivery.plan)).is_some_and(|one| one.seq == delivery.seq) {
                 lost.extend(self.shrinkage(home, &history, delivery)?.lost);
+                omissions.extend(
+                    kept_contents(home, &delivery.contents)?
+                        .unwrap_or_default()
+                        .omissions,
+                );
             }
         }
         // Only a delivery that is here keeps the promise, and no date of the operator makes it newer than its arrival.
@@ -257,6 +265,7 @@ impl Subscription {
             has_left,
             is_forked,
             losses: lost,
+            omissions,
             problem,
         })
     }

@@ -30,7 +30,9 @@ impl<'a> Gap<'a> {
     /// Returns the gaps in a source.
     pub fn all(source: &'a SourceMeta) -> impl Iterator<Item = Self> {
         let warnings = source.warnings.iter();
-        let warnings = warnings.filter(|warning| warning.kind.is_about_data());
+        // A path in a record can have the words of another warning.
+        let warnings = warnings
+            .filter(|warning| warning.kind.is_about_data() && !crate::omission::is_record(warning));
         warnings.map(|warning| {
             let path = |text: &&str| warning.strip_prefix("./")?.rsplit_once(text);
             let found = UNREADABLE.iter().find_map(path).map(|(path, _)| path);
