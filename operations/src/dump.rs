@@ -143,7 +143,7 @@ pub fn run(session: &Session, options: &Options, open: &OpenWriter<'_>) -> Resul
             Some(table) => table,
             None => {
                 let (into, files) = (Targets::Common("-".into()), slice::from_ref(item));
-                warn_of_gaps(session, sources, files)?;
+                warn_of_gaps(session, &snapshot.manifest, sources, files)?;
                 let progress = &session.progress;
                 match PLANNER.plan_files(blocks, snapshot, &into, &selection, files, progress) {
                     Ok(files) => return output.write_file(&files),
@@ -183,7 +183,7 @@ pub fn rows(
         };
         let stream = found.ok_or_else(unknown)?.stream;
         let source = source_of(sources, stream);
-        warn_of_gaps(session, source, &[])?;
+        warn_of_gaps(session, &snapshot.manifest, source, &[])?;
         options.apply_erasures(session, blocks, snapshot, source)?;
 
         let source = stream.meta.source as usize;

@@ -70,6 +70,7 @@ pub mod ls;
 pub mod migrate;
 pub mod mount;
 mod observer;
+pub mod omissions;
 #[doc(hidden)]
 pub mod output_file;
 mod own_sql;

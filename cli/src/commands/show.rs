@@ -3,6 +3,7 @@
 use operations::{
     Error,
     export::{describe, describe_dialect},
+    omissions,
     show::{self, Report},
     text::{Printable, Size},
 };
@@ -112,7 +113,14 @@ fn format_source(source: &SourceMeta, name: &str) -> String {
         }
     }
     for warning in &source.warnings {
-        out.push_str(&format!("  warning: {}\n", Printable(warning)));
+        let (label, text) = match omissions::parse(warning) {
+            Some(omitted) if omissions::is_loss(&omitted) => {
+                ("warning", omissions::describe(&omitted))
+            }
+            Some(omitted) => ("note", omissions::describe(&omitted)),
+            None => ("warning", Printable(warning).to_string()),
+        };
+        out.push_str(&format!("  {label}: {text}\n"));
     }
     out
 }

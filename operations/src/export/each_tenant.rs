@@ -11,7 +11,7 @@ use privacy::{
     subset::Request,
     tenant::{self, Division, EachTenant, ExportableTable, FileClaims, TenantSource, Tree},
 };
-use protocol::log::entry::Action;
+use protocol::{log::entry::Action, manifest::WarningKind};
 use snapshot::{home::Home, location, source::Source};
 use store::Store;
 use tables::database::Database;
@@ -28,11 +28,14 @@ use super::{
     uploads::Present,
 };
 use crate::{
-    Error, Session,
+    Error, Session, omissions,
     pin::KuboOptions,
     settings::{InvalidOption, conflict},
     text::Printable,
 };
+
+/// Stands for the id in a draft while no tenant is hosted.
+const ANY_ID: &str = "ID";
 
 /// Database whose rows are assigned to tenants. Several threads can export from it.
 pub(crate) struct Divided<'a> {
@@ -96,10 +99,11 @@ impl Options {
         if self.tenant.each_tenant.is_none() {
             return Ok((self.tenant.clone(), self.sources.clone()));
         }
-        let example = self.example(&self.tenant.hosted_ids(&session.open_home()?)?)?;
-        let id = example.id.ok_or_else(|| {
+        let example = self.example(&self.tenant.known_ids(session)?)?;
+        let any = (!self.tenant.each().is_schema()).then(|| ANY_ID.to_owned());
+        let id = example.id.or(any).ok_or_else(|| {
             Error::usage("cannot draft a map: no tenant has an id")
-                .with_hint("add one with `souverain tenant add NAME --id VALUE`, or name one with `--tenant COLUMN=VALUE`")
+                .with_hint("add one with `souverain tenant add NAME --id VALUE`, or name one with `--tenant-schema NAME`")
         })?;
         Ok((self.tenant.of_tenant(&id)?, example.sources))
     }
@@ -158,6 +162,7 @@ impl Options {
             let (request, _) = tenant.request(session, &*database, source_options)?;
             let of_any = tenant.each().request(request.clone(), "");
             let mut claims = tenant.file_claims(session, &of_any)?;
+            super::tenant_files::skip_dropped(session, &mut claims, &*database, &of_any)?;
             if let Some(pattern) = &example.pattern {
                 let mut hosted = tenant.hosted_ids(home)?;
                 hosted.extend(Vec::from_iter(hosted.iter().map(|id| pattern.name(id))));
@@ -236,6 +241,19 @@ impl TenantOptions {
         Ok(hosted.filter_map(|hosted| hosted.state.ok()?.id).collect())
     }
 
+    /// Returns the hosted ids, or none if the home or the directory of the tenants does not exist yet.
+    pub(super) fn known_ids(&self, session: &Session) -> Result<Vec<String>, Error> {
+        match session.open_home_if_any()? {
+            Some(home)
+                if homes::directory(home.path(), self.tenants.as_deref())?
+                    .is_some_and(|path| path.exists()) =>
+            {
+                self.hosted_ids(&home)
+            }
+            _ => Ok(Vec::new()),
+        }
+    }
+
     /// Returns the options with one tenant in place of `each-tenant`.
     fn of_tenant(&self, id: &str) -> Result<Self, Error> {
         let request = self
@@ -254,6 +272,19 @@ impl Divided<'_> {
             Shares::Rows(division) => division.exportable(),
             Shares::Databases(databases) => databases.exportable.clone(),
         }
+    }
+
+    /// Returns the warnings about the open decisions that concern all tenants.
+    pub(crate) fn undecided(&self) -> Vec<String> {
+        let Shares::Rows(division) = &self.shares else {
+            return Vec::new();
+        };
+        division
+            .warnings()
+            .iter()
+            .filter(|warning| warning.kind == WarningKind::Undecided)
+            .map(|warning| Printable(warning).to_string())
+            .collect()
     }
 
     /// Exports the share of the tenant at a position among the ids. `session` and `home` are those of the tenant.
@@ -306,6 +337,12 @@ impl Divided<'_> {
                 false => contents.tables.push(Table { name, rows }),
             }
         }
+        contents.omissions.extend(
+            source
+                .records()
+                .iter()
+                .filter_map(|record| omissions::for_contents(record)),
+        );
         entry.add_tables(
             contents
                 .tables
@@ -320,6 +357,7 @@ impl Divided<'_> {
         let reach = Reach {
             has_foreign_rows: matches!(foreign_rows, Some(ForeignRowsAction::Include)),
             shared: source.shared_tables(),
+            ..Reach::of_omissions(source.omissions())
         };
         let source: Box<dyn Source> = Box::new(source);
         let sources = OpenSources {
@@ -353,7 +391,7 @@ impl Divided<'_> {
             for text in spared.iter().filter(|_| !missing_files.has_any) {
                 session.caution("smaller", text)?;
             }
-            if lost.is_empty() && options.tenant.has_files() {
+            if lost.is_empty() && !self.trees.is_empty() {
                 lost = gaps::lost_sources(&store, &root)?;
             }
         }
@@ -405,7 +443,7 @@ impl Divided<'_> {
 
     /// Warns of patterns that had no effect for any tenant. Call this after all of them were exported.
     pub(crate) fn warn_of_unused(&self, session: &Session, has_files: bool) -> Result<(), Error> {
-        if !has_files && self.options.tenant.has_files() {
+        if !has_files && self.claims.expects_files() {
             session.warn("unused-pattern", super::tenant_files::NO_FILES)?;
         }
         (self.options.selection).warn_of_unused(session, &self.source_options.files.exclude)

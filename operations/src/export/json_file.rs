@@ -193,8 +193,11 @@ impl Options {
         on_event: OnEvent<'_>,
     ) -> Result<(), Error> {
         (self.csv).report(session, &mut |found| on_event(Event::Dialect(found)))?;
+        if !self.tenant.has_tenant() {
+            crate::omissions::warn_of_losses(session, &crate::omissions::of_source(source))?;
+        }
         (source.warnings.iter())
-            .filter(|warning| !snapshot::blanks::is_record(warning))
+            .filter(|warning| !snapshot::omission::is_record(warning))
             .try_for_each(|warning| session.warn(warning.kind.code(), Printable(warning)))
     }
 

@@ -186,7 +186,7 @@ impl<'a> Origin<'a> {
     pub(super) fn record_read(&self, snapshot: &OpenSnapshot) -> Result<(), Error> {
         let session = &brief_session(self.session);
         let sources = PLANNER.select(snapshot, &Selection::default())?;
-        warn_of_gaps(session, &sources, &[])?;
+        warn_of_gaps(session, &snapshot.manifest, &sources, &[])?;
         begin_log_entry(session, &snapshot.root, &self.target)?;
         self.record(session)
     }

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use protocol::manifest::Manifest;
 use snapshot::{
     contents::PathPattern,
     import::{Gap, PlannedSource, may_have_unnamed_copies, only_copies},
 };
 
-use crate::{Error, Session, text::Printable};
+use crate::{Error, Session, omissions, text::Printable};
 
 /// Maximum number of gaps to print for each source.
 const SHOWN_MAX: usize = 20;
@@ -15,9 +16,17 @@ const SHOWN_MAX: usize = 20;
 /// Warns about the gaps in some sources. If there are `patterns`, leaves out unreadable files that they do not select.
 pub(crate) fn warn_of_gaps(
     session: &Session,
+    manifest: &Manifest,
     sources: &[PlannedSource<'_>],
     patterns: &[PathPattern],
 ) -> Result<(), Error> {
+    for source in &manifest.sources {
+        // The database has the records of missing files, also if only their folder is read.
+        let is_read = |name: &str| sources.iter().any(|part| part.source.name == name);
+        let mut omitted = omissions::of_source(source);
+        omitted.retain(|one| is_read(&source.name) || is_read(&one.name));
+        omissions::warn_of_losses(session, &omitted)?;
+    }
     for source in sources.iter().map(|part| part.source) {
         let is_selected = |path: Vec<u8>| {
             let named = [source.name.as_bytes(), b"/", &path].concat();

@@ -2,7 +2,7 @@
 
 use snapshot::import::PlannedSource;
 
-use crate::{Error, Session, export::describe, text::Printable};
+use crate::{Error, Session, export::describe, omissions, text::Printable};
 
 /// Warns about each source of which the snapshot contains only a part, and about the consequences that the export noticed,
 /// such as missing foreign keys.
@@ -20,11 +20,14 @@ pub(super) fn warn_of_parts(session: &Session, planned: &[PlannedSource<'_>]) ->
             // `warn_of_gaps` prints the others.
             let warnings = source.warnings.iter();
             for warning in warnings.filter(|warning| !warning.kind.is_about_data()) {
-                if snapshot::blanks::is_record(warning) {
-                    session.note(Printable(warning).to_string());
-                } else {
+                if omissions::parse(warning).is_none() {
                     session.warn("partial-source", Printable(warning))?;
                 }
+            }
+            let omitted = omissions::of_source(source);
+            for text in omissions::summarize(omitted.iter().filter(|one| !omissions::is_loss(one)))
+            {
+                session.note(text);
             }
         }
     }

@@ -63,7 +63,7 @@ impl<'a> Sequence<'a> {
             false => PLANNER.select(snapshot, selection)?,
         };
         // First, because a gap can be the reason why a path matches nothing.
-        warn_of_gaps(session, &sources, paths)?;
+        warn_of_gaps(session, &snapshot.manifest, &sources, paths)?;
         if !paths.is_empty() {
             sources =
                 PLANNER.plan_files(blocks, snapshot, into, selection, paths, &session.progress)?;

@@ -10,7 +10,12 @@ use serde::Serialize;
 use snapshot::home::Home;
 
 use super::{Event, OnEvent};
-use crate::{Error, Session, subscribed_keys, text::Printable};
+use crate::{
+    Error, Session,
+    omissions::{self, Omitted},
+    subscribed_keys,
+    text::Printable,
+};
 
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
@@ -32,6 +37,8 @@ pub struct Subscribed {
     /// Error of the last attempt to get deliveries.
     pub error: Option<String>,
     pub problem: Option<String>,
+    /// Data that the newest deliveries lack.
+    pub omissions: Vec<Omitted>,
 }
 
 /// Reports each subscription, and returns the first problem.
@@ -57,7 +64,9 @@ pub(super) fn report(
             promises: health.promises,
             error: subscription.error.clone(),
             problem: health.problem.as_ref().map(|one| one.what.clone()),
+            omissions: health.omissions.clone(),
         }))?;
+        report_omissions(session, &subscription.tenant, &health.omissions)?;
         let mut losses = Vec::from_iter(health.losses.iter().map(ToString::to_string));
         if losses.is_empty() && subscription.is_smaller() {
             losses.push("a source is gone, incomplete or much smaller".to_owned());
@@ -75,4 +84,21 @@ pub(super) fn report(
         first = first.or(health.problem);
     }
     Ok(first.map(|Problem { what, hint }| Error::failed(Printable(&what)).with_hint(hint)))
+}
+
+fn report_omissions(session: &Session, tenant: &str, all: &[Omitted]) -> Result<(), Error> {
+    let place = format!("in the newest delivery for {}", Printable(tenant));
+    let (losses, others): (Vec<_>, Vec<_>) = all.iter().partition(|one| omissions::is_loss(one));
+    for text in omissions::summarize(losses) {
+        session.warn(
+            "delivery-incomplete",
+            format!("{place}, {text}; ask the operator"),
+        )?;
+    }
+    if let Some(first) = omissions::summarize(others).first() {
+        session.note(format!(
+            "{place}, {first}; `souverain show CID` lists all that is left out"
+        ));
+    }
+    Ok(())
 }

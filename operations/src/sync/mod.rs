@@ -1,6 +1,7 @@
 //! Gets the new deliveries and erasures of the subscriptions of a home, and confirms them.
 
 mod news;
+mod omitted;
 mod receive;
 mod sizes;
 
@@ -72,6 +73,7 @@ pub struct Received {
     pub delivered: Timestamp,
     pub tables: Vec<delivery::Table>,
     pub withheld: Vec<String>,
+    pub omissions: Vec<crate::omissions::Omitted>,
     /// Number and size of the blocks that the home did not have.
     pub blocks: u64,
     pub bytes: u64,

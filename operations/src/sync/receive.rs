@@ -126,6 +126,7 @@ impl Receiver<'_, '_> {
                         delivered: time(delivery.time_ms),
                         tables: contents.tables,
                         withheld: contents.withheld,
+                        omissions: contents.omissions,
                         blocks: fetched.blocks,
                         bytes: fetched.bytes,
                     }))?;
@@ -164,6 +165,7 @@ impl Receiver<'_, '_> {
         let gaps = self.describe(&store, root, good)?;
         let is_readable = gaps.is_some();
         let gaps = gaps.unwrap_or_default();
+        let has_new_gaps = self.report_omissions(&store, history, delivery)? || !gaps.is_empty();
         let Shrinkage {
             lost: losses,
             routine,
@@ -171,7 +173,7 @@ impl Receiver<'_, '_> {
             .subscription
             .shrinkage(home.path(), history, delivery)?;
         let series = self.series(delivery);
-        let lacks_data = !is_readable || !losses.is_empty() || !gaps.is_empty();
+        let lacks_data = !is_readable || !losses.is_empty() || has_new_gaps;
         let mut smaller = catalog::delivered::join_series(
             &store,
             root,
@@ -211,7 +213,7 @@ impl Receiver<'_, '_> {
         for gap in &gaps {
             session.warn("delivery-smaller", Printable(&quote(root, gap)))?;
         }
-        if !smaller.is_empty() || !losses.is_empty() || !gaps.is_empty() {
+        if !smaller.is_empty() || !losses.is_empty() || has_new_gaps {
             session.note(
                 "the last good delivery stays until you run `souverain sync --accept-smaller`",
             );
