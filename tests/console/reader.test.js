@@ -231,3 +231,15 @@ test('many tables and files are listed in parts, and can be searched', async () 
   await reader.page.locator('#files h3').getByRole('button', { name: 'many' }).click();
   await reader.cell('a/');
 });
+
+test('a tenant reads what is withheld, and is warned only of what is missing', async () => {
+  await shell(`sqlite3 saas.sqlite "CREATE TABLE tenants (id INTEGER PRIMARY KEY, logo TEXT, score INT); CREATE TABLE jobs (x);
+    INSERT INTO tenants VALUES (1, '<b>.png', 7)"
+    printf 'withhold = ["tenants.score"]\n[owners]\ntenants = { column = "id" }\njobs = "operator"' > map.toml
+    souverain export sqlite:saas.sqlite --tenant tenants.id=1 --map map.toml --files 'uploads/{tenants.logo}' --car tenant.car`);
+  const reader = await Reader.open('tenant.car', KEY);
+  await reader.sees('The export has 1 warning.');
+  await reader.sees('1 of your files in uploads is missing at the operator: <b>.png');
+  await reader.sees('You get no rows of these tables: jobs');
+  await reader.sees('These columns of tenants have placeholders: score');
+});

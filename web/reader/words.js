@@ -220,4 +220,34 @@ export const WORDS = {
   saveExactNote: ['The whole export, with scripts that load the tables into a new database.', 'Tout l’export, avec des scripts qui chargent les tables dans une nouvelle base.'],
   warnings: ['Warnings', 'Avertissements'],
   warningsNote: ['What could not be exported unchanged', 'Ce qui n’a pas pu être exporté tel quel'],
+
+  withheld: ['Withheld data', 'Données non livrées'],
+  withheldNote: ['Left out by a decision of the operator', 'Omises par décision de l’opérateur'],
+  hasWithheld: ['The operator withholds some data.', 'L’opérateur ne livre pas certaines données.'],
+  showWithheld: ['See which', 'Voir lesquelles'],
+  'omits-tables': ['You get no rows of these tables: {list}', 'Vous ne recevez aucune ligne de ces tables : {list}'],
+  'omits-columns': ['These columns of {name} have placeholders: {list}', 'Ces colonnes de {name} ont des valeurs de remplacement : {list}'],
+  'omits-columns-of-others': [
+    'In rows that are not yours, these columns of {name} have placeholders: {list}',
+    'Dans les lignes qui ne sont pas les vôtres, ces colonnes de {name} ont des valeurs de remplacement : {list}',
+  ],
+  'omits-secrets': ['Rows that are not yours alone lack the secrets in {list}.', 'Les secrets de {list} sont omis des lignes qui ne sont pas qu’à vous.'],
+  'omits-rows': [
+    '{count} row of {name} is withheld, because it concerns others: {list}|{count} rows of {name} are withheld, because they concern others: {list}',
+    '{count} ligne de {name} est omise, car elle concerne des tiers : {list}|{count} lignes de {name} sont omises, car elles concernent des tiers : {list}',
+  ],
+  'omits-ownerless-rows': ['Rows without a tenant are withheld from these tables: {list}', 'Les lignes sans client sont omises de ces tables : {list}'],
+  'omits-links': ['Links to withheld rows are empty in these columns of {name}: {list}', 'Les liens vers des lignes omises sont vides dans ces colonnes de {name} : {list}'],
+  'omits-undecided': [
+    'The rows of {name} are missing until the operator decides whose they are.',
+    'Les lignes de {name} manquent tant que l’opérateur n’a pas décidé à qui elles sont.',
+  ],
+  'omits-types': [
+    'Rows of {name} with these types are missing until the operator decides whose they are: {list}',
+    'Les lignes de {name} de ces types manquent tant que l’opérateur n’a pas décidé à qui elles sont : {list}',
+  ],
+  'omits-files': [
+    '{count} of your files in {name} is missing at the operator: {list}|{count} of your files in {name} are missing at the operator: {list}',
+    '{count} de vos fichiers dans {name} manque chez l’opérateur : {list}|{count} de vos fichiers dans {name} manquent chez l’opérateur : {list}',
+  ],
 };

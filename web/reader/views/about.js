@@ -3,6 +3,7 @@
 import { element, fill } from '../../common/dom.js';
 import { SQL_ENGINES } from '../../snapshot/engines.js';
 import { currentLanguage, lasting, say, size } from '../text.js';
+import { sourceRemarks } from './omissions.js';
 import { button, note, notesView, part, watch } from './parts.js';
 
 /** @import { Child } from '../../common/dom.js' */
@@ -20,12 +21,16 @@ const SOURCES_MAX = 100;
 export function aboutView(session, saves) {
   const [lines, facts] = [element('div'), element('dl', { class: 'facts' })];
   const warnings = part('warnings', note('warningsNote'), lines);
+  const decisions = element('div');
+  const withheld = part('withheld', note('withheldNote'), decisions);
   watch(session, () => {
     if (!session.unlock.result) return;
     const { root, bytes, tags, program, sources } = session.unlock.result;
-    const texts = sources.flatMap(({ name, warnings = [] }) => warnings.map((text) => `${name}: ${text}`));
-    warnings.hidden = !texts.length;
-    fill(lines, notesView(texts));
+    const remarks = sourceRemarks(sources);
+    warnings.hidden = !remarks.warnings.length;
+    withheld.hidden = !remarks.withheld.length;
+    fill(lines, notesView(remarks.warnings));
+    fill(decisions, notesView(remarks.withheld));
     fill(
       facts,
       fact('cidShort', element('code', {}, root)),
@@ -44,7 +49,7 @@ export function aboutView(session, saves) {
     scripts.hidden = !session.maySaveTables || !commands.size;
     fill(advice, Array.from(commands, (command) => element('p', { class: 'quiet' }, element('code', {}, command))));
   }, () => [session.unlock.result, session.maySaveTables]);
-  return element('div', {}, warnings, part('about', null, facts, scripts));
+  return element('div', {}, warnings, withheld, part('about', null, facts, scripts));
 }
 
 /**

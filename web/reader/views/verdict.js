@@ -3,6 +3,7 @@
 import { element, fill, status } from '../../common/dom.js';
 import { currentLanguage, lasting, longTime, say, time } from '../text.js';
 import { erasureNotes } from './erasures.js';
+import { sourceRemarks } from './omissions.js';
 import { button, jump, notesView, problemView, Progress, watch } from './parts.js';
 
 /** @import { Session } from '../session.js' */
@@ -95,11 +96,12 @@ function alertView(session) {
 function remarks(session) {
   const { unlock: { result: summary }, proof } = session;
   if (!summary) return [];
-  const count = summary.sources.reduce((sum, { warnings }) => sum + (warnings?.length ?? 0), 0);
+  const { warnings: { length: count }, withheld } = sourceRemarks(summary.sources);
   const unsigned = proof.problem || (proof.result && proof.result.signer.status !== 'signed');
   return [
     unsigned && element('p', {}, status('bad', say('notSigned')), ' ', jump('seeWhy', 'signature')),
     count > 0 && element('p', {}, status('warn', say('hasWarnings', { count })), ' ', jump('showWarnings', 'warnings')),
+    withheld.length > 0 && element('p', {}, say('hasWithheld'), ' ', jump('showWithheld', 'withheld')),
     ...erasureNotes(session),
   ];
 }
