@@ -67,6 +67,9 @@ pub struct Table {
     pub columns: Vec<(String, String)>,
     /// Rows that a tenant gets: `own`, `shared`, `needed` or `withheld`.
     pub rows: String,
+    /// Columns that have placeholders in some or all rows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub withheld_columns: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -118,12 +118,13 @@ fn offer(session: &Session, plan: &Plan) -> Result<Offer, Error> {
         name: table.name,
         columns: table.columns,
         rows: table.rows.to_owned(),
+        withheld_columns: table.withheld_columns,
     });
-    let files = plan.export.tenant.file_patterns();
+    let files = plan.export.tenant.all_file_patterns()?;
     Ok(Offer {
         name: plan.name.clone(),
         tables: tables.collect(),
-        files: files.map(public_pattern).collect(),
+        files: files.iter().map(public_pattern).collect(),
     })
 }
 

@@ -95,7 +95,14 @@ fn offer(offer: &Offer) -> Vec<Block> {
     let (withheld, exportable): (Vec<&Table>, Vec<&Table>) =
         (offer.tables.iter()).partition(|table| table.rows == "withheld");
     let mut blocks = vec![Block::Heading(2, format!("Deliveries of {}", offer.name))];
+    let mut columns = Vec::new();
     for table in exportable {
+        columns.extend(
+            table
+                .withheld_columns
+                .iter()
+                .map(|column| format!("{}.{column}", table.name)),
+        );
         let rows = match table.rows.as_str() {
             "shared" => "Each tenant gets all rows.",
             "needed" => "Each tenant gets the rows that its own rows refer to.",
@@ -111,6 +118,7 @@ fn offer(offer: &Offer) -> Vec<Block> {
     for (title, items) in [
         ("Files", offer.files.clone()),
         ("Withheld tables", withheld),
+        ("Withheld columns", columns),
     ] {
         blocks.push(Block::Heading(3, title.to_owned()));
         blocks.push(match items.is_empty() {
@@ -151,6 +159,7 @@ mod tests {
             name: name.clone(),
             columns: vec![(name.clone(), name.clone())],
             rows: rows.to_owned(),
+            withheld_columns: vec![name.clone()],
         };
         let offer = Offer {
             name: name.clone(),
@@ -160,9 +169,9 @@ mod tests {
         let register = Register::new("2026-01-01T00:00:00Z".to_owned(), vec![offer]);
         let (html, markdown) = (register.to_html(), register.to_markdown());
         assert!(!html.contains("<b>"));
-        assert_eq!(html.matches("&lt;b&gt;").count(), 6);
+        assert_eq!(html.matches("&lt;b&gt;").count(), 8);
         let escaped = r"&lt;b&gt;\[x\](y)\| \# \*a_b\*";
-        assert_eq!(markdown.matches(escaped).count(), 6);
+        assert_eq!(markdown.matches(escaped).count(), 8);
         assert!(register.to_json().starts_with(JSON_START));
     }
 }
