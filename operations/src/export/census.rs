@@ -1,11 +1,11 @@
 //! Looks at the database of `each-tenant` without an export: lists its tenants, and finds the settings that cannot work.
 
-use connectors::database::DatabasePattern;
+use connectors::{SourceOptions, database::DatabasePattern};
 use delivery::homes;
 use privacy::{
     PrivacyError,
     subset::Request,
-    tenant::{self, Census, CensusRequest, FileClaims},
+    tenant::{self, Census, CensusRequest, FileClaims, Survey},
 };
 use snapshot::home::Home;
 use tables::database::Database;
@@ -16,7 +16,7 @@ use super::{
     databases,
     tenant_files::NO_FILES,
 };
-use crate::{Error, Session, text::Printable};
+use crate::{Error, ErrorCode, Session, text::Printable};
 
 /// Result of trying the options without a tenant.
 #[derive(Default)]
@@ -29,6 +29,8 @@ pub(crate) struct Trial {
     /// See [`Census::blind_spot`].
     pub(crate) blind_spot: Option<String>,
     customers: Doubts,
+    /// True for a new or changed plan. An unknown name in its map is a typing error, and no trace of a migration.
+    is_new: bool,
 }
 
 impl Trial {
@@ -120,7 +122,57 @@ impl Options {
 
     /// Tries the tables, folders and patterns. Needs no tenant, and reads only few rows.
     pub(crate) fn trial(&self, session: &Session, home: &Home) -> Trial {
-        let mut trial = Trial::default();
+        self.complete_trial(session, home, Trial::default())
+    }
+
+    /// Does the same as [`Options::trial`] for settings that the user has just given.
+    pub(crate) fn first_trial(&self, session: &Session, home: &Home) -> Trial {
+        self.complete_trial(
+            session,
+            home,
+            Trial {
+                is_new: true,
+                ..Trial::default()
+            },
+        )
+    }
+
+    /// Returns the owners of the tables.
+    pub(crate) fn survey(&self, session: &Session) -> Result<Survey, Error> {
+        let tenant = &self.tenant;
+        let options = self.table_options();
+        let example = self.example(&tenant.known_ids(session)?)?;
+        tenant.with_database(session, &example.sources, &options, |database, _| {
+            let (request, _) = tenant.request(session, &*database, &options)?;
+            tenant.survey(session, database, request, example.id.clone())
+        })
+    }
+
+    /// Fails unless the map decides on each table of another database.
+    pub(crate) fn check_decisions(&self, session: &Session, address: &str) -> Result<(), Error> {
+        let options = self.table_options();
+        let database = connectors::open_database_with(address.as_ref(), &options)?;
+        // The home keeps its maps under the identity of the real database.
+        let real = self
+            .sources
+            .iter()
+            .find_map(|source| connectors::database::locate(&source.to_string_lossy()).ok());
+        let identity = real.map(|found| found.identity).unwrap_or_default();
+        let (request, _) = self.tenant.request_for(session, &identity, &options)?;
+        require_decisions(
+            session,
+            self.tenant.survey(session, database, request, None)?,
+        )
+    }
+
+    fn table_options(&self) -> SourceOptions {
+        SourceOptions {
+            tables: self.selection.tables(),
+            ..SourceOptions::default()
+        }
+    }
+
+    fn complete_trial(&self, session: &Session, home: &Home, mut trial: Trial) -> Trial {
         let ids = self.tenant.hosted_ids(home).unwrap_or_else(|error| {
             // A server creates its own directory with the first tenant.
             let is_new = self.tenant.tenants.is_none()
@@ -190,7 +242,8 @@ impl Options {
             &example.sources,
             &options,
             |mut database, trees| {
-                let (request, _) = tenant.request(session, &*database, &options)?;
+                let (mut request, _) = tenant.request(session, &*database, &options)?;
+                request.map.is_lenient &= !trial.is_new;
                 let of_any = each.request(request.clone(), "");
                 let claims =
                     FileClaims::new(&tenant.files, &of_any).with_shared(&tenant.shared_files);
@@ -220,6 +273,12 @@ impl Options {
                         "the tables are not checked: the database has no schema of a tenant yet",
                     );
                     return Ok(());
+                }
+                if request.map.is_lenient {
+                    return require_decisions(
+                        session,
+                        tenant.survey(session, database, request, id.cloned())?,
+                    );
                 }
                 tenant::describe(
                     database,
@@ -253,6 +312,57 @@ impl TenantOptions {
         let name = database_name(&database.description().identity);
         Ok((name, Census::read(database, wanted, &session.progress)?))
     }
+
+    /// Without an `id`, the first schema of a tenant is the example, or else the whole database.
+    fn survey(
+        &self,
+        session: &Session,
+        mut database: Box<dyn Database + '_>,
+        mut request: Request,
+        mut id: Option<String>,
+    ) -> Result<Survey, Error> {
+        request.map.is_lenient = true;
+        let mut lacks_schema = false;
+        if id.is_none() && self.each().is_schema() {
+            let (_, census) = self.census(session, &mut *database, &request, &[], None)?;
+            let first = census.tenants().next().map(|row| &row.id);
+            lacks_schema = first.is_none();
+            id = Some(first.unwrap_or(&database.description().source.name).clone());
+        }
+        match tenant::survey(
+            database,
+            request,
+            self.each(),
+            id.as_deref(),
+            &session.progress,
+        ) {
+            Err(error) if lacks_schema => Err(Error::from(error)
+                .with_hint("the database needs the schema of one tenant, and the map must fit it")),
+            survey => Ok(survey?),
+        }
+    }
+}
+
+fn require_decisions(session: &Session, survey: Survey) -> Result<(), Error> {
+    for note in &survey.notes {
+        session.note(Printable(note));
+    }
+    let Some(first) = survey.undecided.first() else {
+        return Ok(());
+    };
+    let hint = first.hint.clone();
+    let lines = Vec::from_iter(
+        survey
+            .undecided
+            .into_iter()
+            .map(|problem| Printable(&problem.what).to_string()),
+    );
+    Err(Error::failed(format!(
+        "the map leaves decisions open:\n  {}",
+        lines.join("\n  ")
+    ))
+    .with_code(ErrorCode::InvalidRules)
+    .with_hint(hint))
 }
 
 fn of_files(problem: PrivacyError) -> Error {
@@ -265,9 +375,14 @@ fn of_files(problem: PrivacyError) -> Error {
 
 fn warn_of(session: &Session, problems: &[Error]) -> Result<(), Error> {
     problems.iter().try_for_each(|error| {
+        let separator = if error.message().contains('\n') {
+            "\n"
+        } else {
+            "; "
+        };
         let hint = error
             .hint()
-            .map(|hint| format!("; {hint}"))
+            .map(|hint| format!("{separator}{hint}"))
             .unwrap_or_default();
         let text = format!("the plan cannot deliver yet: {error}{hint}");
         session.caution("unworkable-plan", crate::text::printable_lines(&text))

@@ -125,7 +125,7 @@ impl Plan {
         if !self.delivers() || self.export.tenant.from.is_some() {
             return Ok(Vec::new());
         }
-        let trial = self.export.trial(session, &session.open_home()?);
+        let trial = self.export.first_trial(session, &session.open_home()?);
         let mut problems = trial.problems.clone();
         problems.extend(trial.doubts());
         Ok(problems)

@@ -7,6 +7,7 @@ mod edit;
 mod entry;
 mod file;
 mod lines;
+mod owners;
 pub(crate) mod promised;
 mod removal;
 mod rows;
@@ -25,9 +26,11 @@ use std::{
 use jiff::Span;
 use protocol::manifest::WarningKind;
 
+pub(crate) use self::owners::UNDECIDED;
 pub use self::{
     deliveries::DatabaseTenant,
     edit::{Planned, prepare_add, prepare_set},
+    owners::{MigrationOptions, Owners, TableOwner},
     removal::{Removal, prepare_remove},
     rows::{bind_tenants, check_tenant, is_spelling_of_tenant},
     schedule::{Schedule, ScheduleError},

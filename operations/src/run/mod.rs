@@ -307,6 +307,7 @@ impl Run<'_> {
             true => format!(
                 "find out whether data was lost; if not, `souverain run {name} --accept-smaller` accepts the new size"
             ),
+            false if codes.contains(&plan::UNDECIDED) => self.plan.hint_to_decide(),
             false if codes.contains(&"disputed-file") => format!(
                 "if several tenants may have the disputed files, give the plan `--shared-files`: `souverain plan set {name} \
                  export.shared-files=PATTERN`; if not, correct the rows that name them"

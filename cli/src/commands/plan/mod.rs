@@ -30,11 +30,17 @@ pub(crate) enum Command {
 pub(crate) struct ListArgs {}
 
 /// Check plans.toml, and that the sources of the plans can be opened
+///
+/// Also fails if the map of a plan for all tenants gives a table no owner.
 #[derive(Debug, clap::Args)]
+#[command(after_help = "Example, for the CI of an application:\n  \
+    souverain plan check --database postgres://ci@localhost/test --map map.toml")]
 pub(crate) struct CheckArgs {
     /// Plans to check [default: all]
     #[arg(value_name = "NAME")]
     names: Vec<String>,
+    #[command(flatten)]
+    migration: plan::MigrationOptions,
 }
 
 #[derive(Serialize)]
@@ -63,11 +69,32 @@ impl Command {
 
 impl CheckArgs {
     fn run(self, context: &Context) -> Result<(), Error> {
+        let migration = &self.migration;
+        if self.names.is_empty() && migration.replace_plan() {
+            migration.check(context, None)?;
+            return context.ui.print_result(
+                "map_valid",
+                &serde_json::json!({}),
+                "each table has an owner",
+            );
+        }
         let home = context.open_home()?;
-        let plans = plan::find_all(home.path(), &self.names)?;
-        hosted::warn(context, home.path(), plans.iter().map(|plan| &plan.name))?;
+        let mut plans = plan::find_all(home.path(), &self.names)?;
+        if migration.database.is_none() {
+            hosted::warn(context, home.path(), plans.iter().map(|plan| &plan.name))?;
+        } else if self.names.is_empty() {
+            plans.retain(Plan::has_tenants);
+            if plans.is_empty() {
+                return Err(Error::failed("no plan of this home has tenants")
+                    .with_hint("pass `--map FILE` to check a map without a plan"));
+            }
+        }
         for plan in &plans {
-            let checked = plan.check_sources(context);
+            let checked = if migration.database.is_some() {
+                migration.check(context, Some(plan))
+            } else {
+                plan.check_sources(context)
+            };
             checked.map_err(|error| match plans.len() {
                 1 => error,
                 _ => error.with_more_hints(&format!("this concerns the plan {}", plan.name)),

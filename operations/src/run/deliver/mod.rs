@@ -4,6 +4,7 @@
 //! tenants of the roster. The first states the promise, and finds those that need a delivery. After the database was read, the
 //! second runs the stages of the plan in each home. Errors and warnings can name any tenant, so only the operator gets them.
 
+mod alike;
 mod attempts;
 mod copies;
 mod failure;
@@ -146,7 +147,9 @@ impl<'a> Round<'a> {
             .iter()
             .try_for_each(|one| one.begin(session.id));
         begun.map_err(|error| self.fail_all(Cause::Other, error))?;
-        self.read_and_serve(on_event)
+        let served = self.read_and_serve(on_event);
+        served
+            .and(self.tally.report_alike())
             .map_err(|error| self.fail_all(Cause::Database, error))?;
         self.is_complete = true;
         if let Some(attempts) = &self.attempts {
@@ -211,6 +214,7 @@ impl<'a> Round<'a> {
         let mut pass = SecondPass::new(self.plan, self.home.path(), divided, &self.turns);
         // After a warning about the whole database, each tenant can lack data.
         self.tally.common_warnings = session.reporter.unaccepted_codes();
+        self.tally.undecided = divided.map(Divided::undecided).unwrap_or_default();
         if !self.tally.common_warnings.is_empty() {
             pass.retention.knowledge = Knowledge::LacksData;
         }

@@ -1,21 +1,22 @@
 //! Reports the result of each tenant to the operator, and records it in the roster.
 
-use std::sync::atomic::Ordering;
+use std::{mem, sync::atomic::Ordering};
 
 use delivery::roster::{self, Attempt, Cause, Roster};
 use snapshot::clock::now_ms;
 
 use super::{
     Outcome, Summary,
+    alike::Alike,
     failure::Failure,
     is_run, report,
     turn::{Step, Turn},
 };
 use crate::{
     Error, ErrorCode, Session, Warning,
-    plan::Plan,
+    plan::{Plan, UNDECIDED},
     run::{Event, OnEvent},
-    text::Printable,
+    text::{Printable, first_few},
 };
 
 /// Maximum number of tenants that an error names, and that get their own warnings about smaller data.
@@ -28,6 +29,9 @@ pub(super) struct Tally<'a> {
     pub(super) summary: Summary,
     /// Codes of the warnings that concern all tenants, and that the plan does not accept.
     pub(super) common_warnings: Vec<&'static str>,
+    /// Texts of the warnings about open decisions that concern all tenants.
+    pub(super) undecided: Vec<String>,
+    alike: Alike,
     failures: Vec<(String, Error)>,
     /// Tenants whose data has shrunk.
     smaller: Vec<String>,
@@ -47,6 +51,8 @@ impl<'a> Tally<'a> {
                 ..Summary::default()
             },
             common_warnings: Vec::new(),
+            undecided: Vec::new(),
+            alike: Alike::default(),
             failures: Vec::new(),
             smaller: Vec::new(),
             unrecorded: None,
@@ -71,6 +77,13 @@ impl<'a> Tally<'a> {
             {
                 continue;
             }
+            if self.undecided.contains(&warning.text) {
+                continue;
+            }
+            if warning.code == UNDECIDED || !(warning.is_serious || is_smaller(&warning)) {
+                self.alike.add(&report.tenant, &warning);
+                continue;
+            }
             let text = format!("tenant {}: {}", Printable(&report.tenant), warning.text);
             let code = warning.code;
             if warning.is_serious {
@@ -91,6 +104,11 @@ impl<'a> Tally<'a> {
         }
         self.summary.count(report.outcome);
         on_event(Event::Tenant(&report))
+    }
+
+    /// Shows the warnings that have waited for the end of the round.
+    pub(super) fn report_alike(&mut self) -> Result<(), Error> {
+        mem::take(&mut self.alike).report(self.session)
     }
 
     /// Names the tenants with smaller data that have got no warning of their own. One migration or disk can affect them all.
@@ -201,6 +219,9 @@ impl<'a> Tally<'a> {
     fn incomplete(&self, turn: &Turn) -> Option<roster::Failure> {
         let (code, text) = match turn.unaccepted() {
             Some(warning) => (warning.code, warning.text.clone()),
+            None if turn.position.is_some() && self.common_warnings.contains(&UNDECIDED) => {
+                (UNDECIDED, first_few(self.undecided.iter().cloned()))
+            }
             None => {
                 let code = *turn.position.and(self.common_warnings.first())?;
                 (code, format!("the run gave the warning {code}"))
@@ -209,9 +230,11 @@ impl<'a> Tally<'a> {
         Some(roster::Failure {
             cause: Cause::Incomplete,
             text: format!("the delivery may lack data: {text}"),
-            hint: Some(format!(
-                "solve the problem, or add {code} to accept-warnings in plans.toml"
-            )),
+            hint: Some(if code == UNDECIDED {
+                self.plan.hint_to_decide()
+            } else {
+                format!("solve the problem, or add {code} to accept-warnings in plans.toml")
+            }),
         })
     }
 }
