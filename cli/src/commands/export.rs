@@ -13,7 +13,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{each_tenant, pin};
-use crate::context::Context;
+use crate::{context::Context, input::map_advice};
 
 /// Export data into an encrypted snapshot, and print its CID
 ///
@@ -65,6 +65,11 @@ struct JsonDialect<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+        self.export(context)
+            .map_err(|error| map_advice::add(error, &self.options))
+    }
+
+    fn export(&self, context: &Context) -> Result<(), Error> {
         let options = &self.options;
         if self.file.output.is_some() {
             return self.write_file(context);

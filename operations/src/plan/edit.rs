@@ -28,6 +28,8 @@ pub struct Planned {
 }
 
 /// Prepares a new plan. Relative paths in the settings become absolute.
+///
+/// If the plan exists with the same settings but without their map, it gets the map.
 pub fn prepare_add(session: &Session, name: &str, settings: &[Setting]) -> Result<Planned, Error> {
     let (home, mut settings) = (session.open_home()?, settings.to_vec());
     if home.identity_path().is_none() {
@@ -44,21 +46,25 @@ pub fn prepare_add(session: &Session, name: &str, settings: &[Setting]) -> Resul
         .iter()
         .any(|plan| plan.name == name)
     {
+        let (map, others): (Vec<_>, Vec<_>) = settings
+            .into_iter()
+            .partition(|one| one.stage == Some(Stage::Export) && one.key == "map");
+        let (saved, _) = lines::cut(
+            &before,
+            document_with(&path, &before, name)?.as_table(),
+            name,
+        );
+        if !map.is_empty() && saved.trim() == text_of(name, &others)?.trim() {
+            drop(lock);
+            return prepare_set(session, name, &map, &[]);
+        }
         let message = format!("there is already a plan {name}");
         let hint = format!("choose another name, or change it with `souverain plan set {name}`");
         return Err(Error::failed(message)
             .with_code(ErrorCode::NameTaken)
             .with_hint(hint));
     }
-    let (mut text, mut current) = (format!("[{}]\n", quoted_key(name)), None);
-    for setting in &settings {
-        if setting.stage != current {
-            current = setting.stage;
-            let stage = current.map_or("", Stage::name);
-            text.push_str(&format!("\n[{}.{stage}]\n", quoted_key(name)));
-        }
-        text.push_str(&format!("{} = {}\n", setting.key, setting.value()?));
-    }
+    let text = text_of(name, &settings)?;
     let line_end = if before.is_empty() || before.ends_with('\n') {
         ""
     } else {
@@ -152,6 +158,15 @@ impl Planned {
 
     /// Warns of settings that are valid, but probably a mistake.
     pub fn warn_of_doubts(&self, session: &Session) -> Result<(), Error> {
+        self.warn_with_advice(session, &|error| error)
+    }
+
+    /// Does the same as [`Planned::warn_of_doubts`], and lets `advise` change the hint of each reason why the plan cannot deliver.
+    pub fn warn_with_advice(
+        &self,
+        session: &Session,
+        advise: &dyn Fn(Error) -> Error,
+    ) -> Result<(), Error> {
         let paths = self
             .plan
             .sources
@@ -160,10 +175,9 @@ impl Planned {
         let missing = Vec::from_iter(paths.filter(|(_, path)| !Path::new(path).exists()));
         // The snapshot of `from` usually comes later.
         if missing.is_empty() && self.plan.delivers() && self.plan.export.tenant.from.is_none() {
-            self.plan
-                .export
-                .trial(session, &session.open_home()?)
-                .report(session)?;
+            let mut trial = self.plan.export.first_trial(session, &session.open_home()?);
+            trial.problems = trial.problems.into_iter().map(advise).collect();
+            trial.report(session)?;
         }
         for (_, path) in missing {
             let path = Printable(path);
@@ -201,6 +215,21 @@ impl Planned {
         }
         Ok(())
     }
+}
+
+/// Returns the lines of a new plan.
+fn text_of(name: &str, settings: &[Setting]) -> Result<String, Error> {
+    let mut text = format!("[{}]\n", quoted_key(name));
+    let mut current = None;
+    for setting in settings {
+        if setting.stage != current {
+            current = setting.stage;
+            let stage = current.map_or("", Stage::name);
+            text.push_str(&format!("\n[{}.{stage}]\n", quoted_key(name)));
+        }
+        text.push_str(&format!("{} = {}\n", setting.key, setting.value()?));
+    }
+    Ok(text)
 }
 
 /// Locks the file of a home. Returns its path, the lock and its text.

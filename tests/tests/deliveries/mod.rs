@@ -5,6 +5,7 @@ mod erasures;
 mod faults;
 mod gaps;
 mod key_changes;
+mod omissions;
 mod proxies;
 mod readme;
 mod register;

@@ -7,7 +7,7 @@ use operations::{
     plan::{self, Setting, Stage},
 };
 
-use crate::context::Context;
+use crate::{context::Context, input::map_advice};
 
 /// Settings that are not options of another command.
 #[derive(Debug, Args)]
@@ -150,7 +150,8 @@ impl FromArgMatches for AddArgs {
 impl AddArgs {
     pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let planned = plan::prepare_add(context, &self.name, &self.settings)?;
-        super::edit::apply(context, &planned, self.dry_run, "plan_added")?;
+        let advise = |error| map_advice::add(error, &planned.plan().export);
+        super::edit::apply(context, &planned, self.dry_run, "plan_added", &advise)?;
         let (path, name) = (planned.path.display(), &self.name);
         context.note(match (self.dry_run, &planned.plan().schedule) {
             (true, _) => "nothing was changed".to_owned(),
