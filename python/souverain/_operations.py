@@ -75,6 +75,12 @@ class Operations:
         target = with_query(target, {"tenant": tenant, "limit": limit})
         return Page(lambda cursor: self._transport.call("GET", with_query(target, {"cursor": cursor})), cursor)
 
+    def read_owners(self, plan: str) -> schemas.Owners:
+        """Returns the owner of each table of a plan that delivers to all tenants. Only for the operator. Each request reads the schema
+        of the database."""
+        target = path("/api/v1/plans/{}/owners", plan)
+        return cast("schemas.Owners", self._transport.call("GET", target))
+
     def create_portal_link(self, body: schemas.NewPortalLink, *, idempotency_key: str | None = None) -> schemas.PortalLink:
         """Makes a link that opens the portal of a tenant. Needs the scope `portal`. The link works once, for 10 minutes. Give it only to
         somebody who administers the tenant: whoever enters the first key can read the deliveries."""

@@ -775,6 +775,26 @@ class NewToken(TypedDict):
     token: Token
 
 
+class TableOwner(TypedDict):
+    """Owner of the rows of a table."""
+
+    columns: NotRequired[list[str] | None]
+    name: str
+    needs_look: bool
+    owner: str
+    parents: list[str]
+    reason: str
+    withheld: list[str]
+
+
+class Owners(TypedDict):
+    """Tables of the database of a plan, as its map divides them now."""
+
+    notes: list[str]
+    tables: list[TableOwner]
+    undecided: list[Failure]
+
+
 class PersonErasureRequest(TypedDict):
     """Request to erase a person."""
 

@@ -87,3 +87,20 @@ story('the table shows each failure with its remedy, and the overview is not gre
   await user.confirm('Confirm restore');
   await user.verdict('All deliveries were on time.');
 }, [PHONE]);
+
+story('the operator sees 300 tables by owner, and first those that need a look', async (user, context) => {
+  const server = await Server.hosted(context);
+  const tables = Array.from({ length: 296 }, (_, n) =>
+    `CREATE TABLE part_${n} (id INTEGER PRIMARY KEY, parent INT NOT NULL REFERENCES ${n % 4 ? `part_${n - 1}` : 'tenants'});`);
+  await server.shell(`${SHOP}; sqlite3 shop.db "BEGIN; ${tables.join('')} CREATE TABLE countries (x); CREATE TABLE jobs (x); CREATE TABLE [${HOSTILE}] (x); COMMIT"
+    souverain plan add nightly sqlite:shop.db --each-tenant tenants.id --shared countries --exclude-table jobs`);
+  await user.logIn(server, 'deliveries');
+  await user.press('Tables by owner');
+  await user.sees('{n} table', { n: 300 });
+  const shown = () => user.dialog.locator('bdi').allTextContents();
+  const all = await shown();
+  assert.deepEqual([all.length, all[0], all[1], all.at(-1)], [300, HOSTILE, 'countries', 'jobs']);
+  await user.checkAccessibility();
+  await user.dialog.getByRole('searchbox').fill('PART_295');
+  assert.deepEqual(await shown(), ['part_295']);
+}, [PHONE]);

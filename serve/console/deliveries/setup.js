@@ -8,6 +8,7 @@ import { createDeliveryPlan, editDeliveryPlan } from '../screens/plan.js';
 import { addTenantButton } from '../tenants/dialogs.js';
 import { t } from '../text.js';
 import { announce } from '../view.js';
+import { ownersButton } from './owners.js';
 import { deliver } from './remedies.js';
 
 /**
@@ -25,7 +26,7 @@ const deliverButton = ({ plans, running }, look) => plans.length > 0 && !running
 
 /** @param {Summary} summary */
 export const setupButtons = (summary) =>
-  isOperator() && h('p.row.create', { key: 'create' }, deliverButton(summary), addAllButton(summary), addTenantButton());
+  isOperator() && h('p.row.create', { key: 'create' }, deliverButton(summary), addAllButton(summary), addTenantButton(), ownersButton(summary.plans));
 
 /** Shows the steps until a plan has tried to deliver. @param {Summary} summary */
 export function firstSteps(summary) {
@@ -34,7 +35,7 @@ export function firstSteps(summary) {
   const next = done.indexOf(false);
   const steps = [
     [t('Name the database, and the column with the ids of its tenants.'), !done[0] && button(t('Create plan'), createDeliveryPlan, { look: 'main' }),
-      plans.length === 1 && actionButton(t('Edit plan'), () => editDeliveryPlan(plans[0]))],
+      plans.length === 1 && actionButton(t('Edit plan'), () => editDeliveryPlan(plans[0])), ownersButton(plans)],
     [t('Add the tenants.'), addAllButton(summary, next === 1 ? 'main' : ''), addTenantButton()],
     [t('Invite each tenant. It makes its own key, in the portal or on its node.')],
     [t('Make the first delivery, or wait for the schedule.'), next === 3 && deliverButton(summary, 'main')],

@@ -7,6 +7,7 @@ mod downloads;
 mod holders;
 mod jobs;
 mod log;
+mod owners;
 mod page;
 mod plans;
 mod portal;
@@ -68,6 +69,7 @@ fn operations() -> OpenApiRouter {
         holders::routes(),
         jobs::routes(),
         log::routes(),
+        owners::routes(),
         plans::routes(),
         portal::routes(),
         register::routes(),

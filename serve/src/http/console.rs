@@ -13,7 +13,7 @@ const FILES: &[(&str, &str)] = files! {
     "catalogue/deliveries.js" "catalogue/frame.js" "catalogue/plans.js" "catalogue/requests.js" "catalogue/runs.js"
     "catalogue/tenants.js"
     "deliveries/decisions.js" "deliveries/remedies.js" "deliveries/setup.js" "deliveries/states.js" "deliveries/table.js"
-    "deliveries/tenant.js"
+    "deliveries/owners.js" "deliveries/tenant.js"
     "plans/options.js" "plans/preview.js"
     "requests/erasure.js" "requests/export.js" "requests/person.js"
     "screens/access.js" "screens/audit.js" "screens/deliveries.js" "screens/incidents.js" "screens/log.js" "screens/overview.js"

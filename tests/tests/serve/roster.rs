@@ -76,6 +76,11 @@ fn all_tenants_of_a_database_get_free_names_once() {
         host.call("GET tenants/acme-8").ok()["settings"]["quota"]["jobs"],
         3
     );
+    assert_eq!(
+        host.call("GET plans/nightly/owners").ok()["tables"][0]["owner"],
+        "tenant"
+    );
+    host.call("GET plans/weekly/owners").refused(404, "plan");
     host.call("POST roster/tenants {'plan':'weekly'}")
         .refused(409, "no plan weekly");
 }
@@ -162,6 +167,7 @@ fn roster_lists_the_worst_first_and_a_tenant_sees_only_itself() {
     for call in [
         decision,
         "POST roster/tenants {'plan':'nightly'}",
+        "GET plans/nightly/owners",
         "GET roster/restores",
         "POST roster/restores {'tenants':[{'tenant':'dune'}]}",
     ] {
