@@ -14,6 +14,8 @@ pub struct PersonalTable {
     pub(crate) shared: bool,
     #[serde(rename = "names-owner")]
     pub(crate) names_owner: bool,
+    #[serde(rename = "personal-without")]
+    pub(crate) personal_without: Option<String>,
     pub(crate) verified: Option<String>,
     pub(crate) provided: Vec<String>,
     pub(crate) hidden: Vec<String>,

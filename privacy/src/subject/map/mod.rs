@@ -1,5 +1,6 @@
 //! The part of a map that describes personal data, and its meaning for one schema.
 
+mod print;
 mod propose;
 mod stored;
 #[cfg(test)]
@@ -17,7 +18,7 @@ pub(super) use crate::map::Treatment;
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
-    map::{Map, Reference, ResolvedMap, Role},
+    map::{Map, Reference, ReferenceKind, ResolvedMap, Role},
     model::Model,
     spelling::{DateStyle, WrittenDate},
 };
@@ -93,6 +94,8 @@ pub(super) struct TableRule {
     pub(super) identifiers: Vec<usize>,
     pub(super) via: Vec<usize>,
     pub(super) about: Vec<usize>,
+    /// Column that is NULL in the rows that belong to the person in `about`.
+    pub(super) personal_without: Option<usize>,
     pub(super) is_shared: bool,
     /// The identifiers are those of the person whose row it is.
     pub(super) names_owner: bool,
@@ -108,6 +111,17 @@ pub(super) struct TableRule {
     pub(super) replacements: BTreeMap<usize, String>,
     pub(super) retention: Option<Retention>,
     pub(super) declared: PersonalTable,
+}
+
+impl TableRule {
+    /// Returns the columns through which a row without a tenant belongs to a person.
+    pub(super) fn leading_to_person(&self) -> &Vec<usize> {
+        if self.personal_without.is_some() {
+            &self.about
+        } else {
+            &self.via
+        }
+    }
 }
 
 /// A map whose names were found in a schema.
@@ -166,6 +180,19 @@ impl SubjectMap {
         self.uses(reference, |rule| &rule.about)
     }
 
+    /// Does the same as [`SubjectMap::is_via`] for a row without a tenant.
+    pub(super) fn leads_to_person(&self, reference: usize) -> bool {
+        self.links.references[reference].is_owned
+            && self.uses(reference, TableRule::leading_to_person)
+    }
+
+    /// Returns true for a table with rows that persons only entered or worked on.
+    pub(super) fn has_records(&self, table: usize) -> bool {
+        self.rules[table]
+            .as_ref()
+            .is_some_and(|rule| !rule.about.is_empty() && !rule.declared.has_links())
+    }
+
     fn uses(&self, reference: usize, columns: impl Fn(&TableRule) -> &Vec<usize>) -> bool {
         let child = &self.links.references[reference].child;
         let rule = self.rules[child.table].as_ref();
@@ -194,6 +221,11 @@ impl PersonalTable {
             identifiers: columns(&self.identifiers)?,
             via: columns(&self.via)?,
             about: columns(&self.about)?,
+            personal_without: self
+                .personal_without
+                .as_ref()
+                .map(|name| table.column(name))
+                .transpose()?,
             is_shared: self.shared,
             names_owner: self.names_owner,
             verified: (self.verified.iter().map(|name| table.column(name)).next()).transpose()?,
@@ -227,6 +259,14 @@ impl PersonalTable {
                     "declare a [[reference]] from it: docs/map.md",
                 ));
             }
+        }
+        if self.personal_without.is_some()
+            && (self.about.is_empty() || self.shared || self.has_links())
+        {
+            return Err(Problem::new(
+                "`personal-without` needs `about`, and neither `via`, `identifiers` nor `shared`",
+                "name the reference to the person in `about`",
+            ));
         }
         if self.shared && self.has_links() {
             return Err(Problem::new(
@@ -301,6 +341,8 @@ impl PersonalTable {
         }
         self.via.retain(refers);
         self.about.retain(refers);
+        self.personal_without
+            .take_if(|name| !exists(name) || self.about.is_empty());
         self.replacements.retain(|name, _| exists(name));
         (
             self.language,
@@ -346,7 +388,13 @@ pub(super) fn adapted(
         .iter()
         .filter_map(|name| map.personal.remove_entry(name))
         .collect();
-    let proposal = propose::propose(&map, schema, &Model::new(schema, &map)?, &BTreeMap::new())?;
+    let proposal = propose::propose(
+        &map,
+        schema,
+        &Model::new(schema, &map)?,
+        &BTreeMap::new(),
+        propose::Records::OfUsers,
+    )?;
     for (name, proposed) in proposal.personal {
         let (identifiers, via) = (proposed.identifiers.clone(), proposed.via.clone());
         let rule = match lost.get(&name) {
@@ -390,7 +438,26 @@ pub(super) fn unclassified(map: &Map, schema: &Schema) -> Vec<String> {
 
 /// Returns the references between all tables. The tables that no tenant gets can have personal data too.
 pub(super) fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, PrivacyError> {
-    map.with_roles(schema, map.all_references(schema)?.roles)
+    let mut links = map.with_roles(schema, map.all_references(schema)?.roles)?;
+    // A line of `[links]` gives a row to no tenant, but `via` can give it to a person.
+    for reference in links
+        .references
+        .iter_mut()
+        .filter(|one| one.kind != ReferenceKind::Plain)
+    {
+        let table = &schema.tables[reference.child.table];
+        let mut via = map
+            .personal
+            .get(table.name())
+            .into_iter()
+            .flat_map(|rule| &rule.via);
+        reference.is_owned |= via.any(|name| {
+            table
+                .column(name)
+                .is_ok_and(|column| reference.child.columns.contains(&column))
+        });
+    }
+    Ok(links)
 }
 
 fn referring_columns(links: &ResolvedMap) -> Columns {

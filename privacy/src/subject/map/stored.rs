@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    fmt::Write,
     fs, io,
     path::PathBuf,
     thread,
@@ -14,9 +13,13 @@ use tables::{
     database::{Database, Engines},
     schema::Schema,
 };
-use toml_edit::{Array, ArrayOfTables, DocumentMut, Item, Key};
+use toml_edit::{Array, ArrayOfTables, DocumentMut, Item};
 
-use super::{PersonalTable, SubjectMap, Treatment, propose::propose, table_names, unclassified};
+use super::{
+    PersonalTable, SubjectMap,
+    propose::{Records, propose},
+    table_names, unclassified,
+};
 use crate::{
     PrivacyError, Problem,
     error::printable,
@@ -186,7 +189,7 @@ impl StoredMap {
         stored.remember_variable(url)?;
         let (named, mut added) = stored.decide(&schema, decisions)?;
         let model = Model::read(&mut input, &schema, &stored.map)?;
-        let proposal = propose(&stored.map, &schema, &model, &named)?;
+        let proposal = propose(&stored.map, &schema, &model, &named, Records::OfTenants)?;
         let tenant = model.tenant().filter(|_| stored.map.tenant.is_none());
         stored.edit(|document| {
             if let Some(tenant) = &tenant {
@@ -293,7 +296,15 @@ impl StoredMap {
     fn classify(self) -> Result<Classification, PrivacyError> {
         let schema = Schema::read(self.open()?.description())?;
         let proposal = Model::new(&schema, &self.map)
-            .and_then(|model| propose(&self.map, &schema, &model, &BTreeMap::new()))
+            .and_then(|model| {
+                propose(
+                    &self.map,
+                    &schema,
+                    &model,
+                    &BTreeMap::new(),
+                    Records::OfTenants,
+                )
+            })
             .unwrap_or_default();
         let personal = proposal.personal.into_iter().map(|(name, _)| name);
         Ok(Classification {
@@ -414,54 +425,6 @@ fn add_references(document: &mut DocumentMut, references: &[(DeclaredReference, 
 type Decided = (BTreeMap<String, PersonalTable>, Vec<(String, String)>);
 
 const NOT_PERSONAL: &str = "not personal";
-
-impl PersonalTable {
-    /// Encodes the keys that a proposal can have.
-    fn to_toml(&self, name: &str) -> String {
-        let mut text = format!("\n[personal.{}]\n", Key::new(name));
-        if self.shared {
-            text += "shared = true\n";
-        }
-        if self.erase == Some(Treatment::Delete) {
-            text += "erase = \"delete\"\n";
-        }
-        for (key, columns) in [
-            ("identifiers", &self.identifiers),
-            ("via", &self.via),
-            ("about", &self.about),
-            ("provided", &self.provided),
-            ("hidden", &self.hidden),
-        ] {
-            if !columns.is_empty() {
-                let _ = writeln!(text, "{key} = {}", Array::from_iter(columns));
-            }
-        }
-        if self.names_owner {
-            text += "names-owner = true\n";
-        }
-        for (key, column) in [("verified", &self.verified), ("language", &self.language)] {
-            if let Some(column) = column {
-                let _ = writeln!(text, "{key} = {}", toml_edit::Value::from(column));
-            }
-        }
-        text
-    }
-
-    fn summary(&self) -> String {
-        match (self.via.first(), self.identifiers.join(", ")) {
-            _ if self.shared && self.erase.is_some() => {
-                "shared: a row goes with the only person who refers to it".to_owned()
-            }
-            _ if self.shared => "shared: rows of persons refer to it".to_owned(),
-            (Some(via), _) => format!("rows of persons, via {via}"),
-            _ if !self.has_persons() => {
-                format!("rows that persons worked on, by {}", self.about.join(", "))
-            }
-            (None, columns) if columns.is_empty() => "persons".to_owned(),
-            (None, columns) => format!("persons, identified by {columns}"),
-        }
-    }
-}
 
 /// Returns a path for a new map that is named after its database.
 fn free_path(home: &Home, database: &str) -> PathBuf {

@@ -6,6 +6,7 @@ mod links;
 mod names;
 mod others;
 mod owners;
+mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,7 @@ use super::{PersonalTable, unclassified};
 use crate::{
     PrivacyError,
     detect::column_name::has_word,
-    map::{DeclaredReference, Map},
+    map::{DeclaredReference, Map, OwnerLine, ReferenceKind},
     model::{
         Model, TableKind,
         names::{PERSONS, column_names, is_named, short_name, singular, words},
@@ -45,11 +46,28 @@ enum Class {
     Owned,
     /// Rows of persons refer to the rows.
     Shared,
+    /// The rows are records of tenants, which users entered.
+    Records,
     /// The rows belong to no person.
     Other,
 }
 
+/// Treatment of the rows that have both a tenant and a user.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Records {
+    OfTenants,
+    /// The proposal of earlier releases, on which the effect of stored erasures depends.
+    OfUsers,
+}
+
 struct Proposer<'a, 'm> {
+    schema: &'a Schema,
+    map: &'m Map,
+    records: Records,
+    /// Line of each table in `[owners]`, with its key.
+    lines: Vec<Option<(&'m str, &'m OwnerLine)>>,
+    /// Tables whose rows can be records of tenants.
+    of_tenants: BTreeSet<usize>,
     model: &'m Model<'a>,
     links: &'m Links<'a>,
     /// Class of each table, at the position of its first partition.
@@ -65,26 +83,47 @@ pub(super) fn propose<'a>(
     schema: &'a Schema,
     model: &Model<'a>,
     named: &BTreeMap<String, PersonalTable>,
+    records: Records,
 ) -> Result<Proposal, PrivacyError> {
     let first = |name: &String| schema.named(name).first().copied();
-    let links = Links::new(schema, &map.all_references(schema)?.references, model);
+    let mut references = map.all_references(schema)?.references;
+    for reference in &mut references {
+        // A line of `[links]` can lead to the person of a row.
+        reference.is_owned |= reference.kind != ReferenceKind::Plain;
+    }
+    let links = Links::new(schema, &references, model);
     let left = unclassified(map, schema);
     let left: Vec<&Table> = (left.iter().filter_map(first))
         .filter(|table| !table.is_shadow)
         .collect();
     let mut proposer = Proposer {
+        schema,
+        map,
+        records,
+        lines: map.owner_lines(schema),
+        of_tenants: BTreeSet::new(),
         model,
         links: &links,
         classes: vec![Class::Other; schema.tables.len()],
         doubtful: model.open_to_persons().map(|open| open.table).collect(),
         proposal: Proposal::default(),
     };
+    if records == Records::OfTenants {
+        proposer.find_tenant_tables();
+    }
     for table in &left {
         proposer.classes[table.index] = Class::Open;
     }
     for (name, rule) in &map.personal {
         if let Some(table) = first(name) {
-            proposer.classes[table.index] = class_of(rule);
+            let has_records = proposer.of_tenants.contains(&table.index)
+                && !rule.via.is_empty()
+                && !rule.overwrite.is_empty();
+            proposer.classes[table.index] = if has_records {
+                Class::Records
+            } else {
+                class_of(rule)
+            };
             // A polymorphic column gets new types over time.
             let is_used = |link: &&Link<'_>| {
                 rule.via
@@ -112,6 +151,9 @@ pub(super) fn propose<'a>(
     }
     proposer.add_children(&left);
     proposer.add_others(&left);
+    if records == Records::OfTenants {
+        proposer.add_guesses();
+    }
     for (name, rule) in &mut proposer.proposal.personal {
         let named = named.get(name);
         if let Some(named) = named.filter(|named| !named.identifiers.is_empty()) {
@@ -125,7 +167,7 @@ fn class_of(rule: &PersonalTable) -> Class {
     match rule {
         _ if rule.shared => Class::Shared,
         _ if rule.has_persons() => Class::Persons,
-        _ if rule.via.is_empty() => Class::Other,
+        _ if rule.via.is_empty() && rule.personal_without.is_none() => Class::Other,
         _ => Class::Owned,
     }
 }

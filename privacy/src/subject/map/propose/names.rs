@@ -14,6 +14,22 @@ pub(super) const PRIVATE: &str = "order cart basket invoice payment subscription
     delivery refund return transaction account profile session device token credential identity factor address emailaddress wallet \
     card contract loan prescription appointment enrollment enrolment membership wishlist line item header commande facture panier \
     paiement bestellung rechnung";
+/// Words in the names of tables whose rows describe users, or log them in.
+pub(super) const MEMBERS: &str = "user member membership employee staff person personal collaborator utilisateur membre salarie \
+    benutzer verification password login mfa otp totp webauthn twofactor";
+/// Words for rows that are of no use without the account of their user.
+pub(super) const ACCOUNT_PARTS: &str = "session token passkey credential identity factor authenticator secret password key device \
+    login profile avatar preference notification favorite favourite bookmark consent grant access permission assignment \
+    participant watcher follower address emailaddress phone";
+/// Words for rows in which users speak for themselves.
+pub(super) const UTTERANCES: &str = "comment message post reply review rating reaction like vote feedback chat conversation commentaire";
+/// Words for rows whose user is a customer of the tenant, unless they name another customer.
+pub(super) const PURCHASES: &str = "order cart basket wishlist booking reservation appointment visit enrollment enrolment \
+    registration prescription commande panier bestellung";
+/// Words in the names of references to the user who entered a record.
+pub(super) const ENTERERS: &str = "creator created entered editor uploader actor";
+/// Words for the records of what users did.
+pub(super) const LOGS: &str = "log logentry audit activity event history trail";
 /// Words for the parts of what a person wrote. Answers, votes and comments are not among them: others write those.
 pub(super) const PARTS: &str = "item line detail tag tagging version revision translation attachment file image photo setting \
     preference field question option choice section block step meta metadata category label text address token notification";

@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     detect::{column::Category, column_name::has_word},
+    map::Owner,
     model::{
         TableKind,
         names::{category, describes_person, is_named, names_person, short_name, singular, words},
@@ -23,7 +24,9 @@ impl<'a> Proposer<'a, '_> {
     pub(super) fn add_others(&mut self, left: &[&'a Table]) {
         let links = self.links;
         for table in left {
-            let is_used = links.to(table).any(|link| self.has_owners(link.child));
+            let is_used = links
+                .to(table)
+                .any(|link| self.has_owners(link.child) || self.is(link.child, Class::Records));
             if self.is(table, Class::Open) && is_used {
                 self.add_shared(table);
             }
@@ -97,6 +100,9 @@ impl<'a> Proposer<'a, '_> {
         if kind == Some(TableKind::Framework) {
             return true;
         }
+        if matches!(self.owner(table), Some(Owner::Person)) {
+            return false;
+        }
         let may_name_person = |column| {
             let is_key = table.primary == [column] && self.links.to(table).next().is_some();
             names_person(table, column)
@@ -112,7 +118,9 @@ impl<'a> Proposer<'a, '_> {
             return false;
         }
         let is_settled = |link: &Link<'_>| {
-            self.is(link.parent, Class::Other) || self.model.is(link.parent, TableKind::Tenants)
+            self.is(link.parent, Class::Other)
+                || self.is(link.parent, Class::Records)
+                || self.model.is(link.parent, TableKind::Tenants)
         };
         let extends_thing = |link: &Link<'_>| {
             table.primary == [link.column] && self.model.is(link.parent, TableKind::Things)
@@ -140,6 +148,7 @@ impl<'a> Proposer<'a, '_> {
             && !columns().any(|column| describes_person(table, column));
         matches!(kind, Some(TableKind::Things | TableKind::Transient))
             || links.clone().any(extends_thing)
+            || (is_harmless && matches!(self.owner(table), Some(Owner::Everybody)))
             || (is_harmless && self.links.to(table).next().is_some())
             || (is_harmless
                 && links.clone().next().is_some()

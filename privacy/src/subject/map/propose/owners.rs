@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use tables::schema::Table;
 
 use super::{
-    Class, Proposer,
+    Class, Proposer, Records,
     links::Link,
-    names::{OUTSIDERS, PRIVATE, SERVED},
+    names::{LOGS, OUTSIDERS, PRIVATE, PURCHASES, SERVED},
 };
 use crate::{
     detect::column_name::has_word,
+    map::Owner,
     model::{
         TableKind,
-        names::{PERSONS, RECIPIENTS, describes_person, is_named, short_name, words},
+        names::{HELPERS, PERSONS, RECIPIENTS, describes_person, is_named, short_name, words},
     },
+    subject::members::joins_users,
 };
 
 /// Returns true if each row only says that a user belongs to something, as in `members (team_id, user_id, role)`.
@@ -37,7 +39,21 @@ impl<'a, 'm> Proposer<'a, 'm> {
         let has_persons = |parent: &Table| {
             self.model.is(parent, TableKind::Persons) || self.has_own_addresses(parent)
         };
-        let mut links = self.links.from(table);
+        let is_log = is_named(table, LOGS);
+        let mut links = self
+            .links
+            .from(table)
+            .filter(|link| is_log || !self.is_entered_by(link));
+        if links.clone().any(|link| self.is_named_membership(link)) {
+            return false;
+        }
+        if self
+            .links
+            .to(table)
+            .any(|link| self.is_named_membership(link))
+        {
+            return true;
+        }
         if self.model.is(table, TableKind::Persons) {
             // A table such as `employees` can extend `users`. The `owner_id` of a customer names somebody else.
             let is_plain = words(short_name(table)).len() == 1 && is_named(table, PERSONS);
@@ -71,7 +87,16 @@ impl<'a, 'm> Proposer<'a, 'm> {
     }
 
     /// Returns true for a table that the rows of many persons refer to, such as their companies.
-    fn is_group(&self, table: &Table) -> bool {
+    pub(super) fn is_group(&self, table: &Table) -> bool {
+        let has_members = self.records == Records::OfTenants
+            && joins_users(table)
+            && self
+                .links
+                .from(table)
+                .any(|link| self.model.is(link.parent, TableKind::Tenants));
+        if has_members || self.owner(table) == Some(Owner::Person) {
+            return false;
+        }
         let is_member = |link: &Link<'_>| {
             words(short_name(link.child)).len() == 1
                 && is_named(link.child, PERSONS)
@@ -113,11 +138,15 @@ impl<'a, 'm> Proposer<'a, 'm> {
     /// Returns false if no reference says whose rows the table has, or whom they are about.
     fn add_child(&mut self, table: &Table) -> bool {
         let (links, via) = (self.links, self.owner_link(table));
+        if via.is_none() && self.add_records(table) {
+            return true;
+        }
         let is_about = |link: &&Link<'_>| {
             self.stands_for_persons(link.parent)
                 && via.is_none_or(|via| via.column != link.column)
                 && (self.model.is_worked_on(table, link.column)
-                    || (via.is_some() && link.has_word(RECIPIENTS)))
+                    || (via.is_some() && link.has_word(RECIPIENTS))
+                    || (via.is_some() && link.names_owner() && self.is_entered_by(link)))
         };
         let about: Vec<&Link<'_>> = links.from(table).filter(is_about).collect();
         let is_known = via.is_some() || !about.is_empty();
@@ -133,7 +162,14 @@ impl<'a, 'm> Proposer<'a, 'm> {
             return None;
         }
         let links = self.links.from(table);
+        if let Some(link) = links.clone().find(|link| self.is_named_membership(link)) {
+            return Some(link);
+        }
         let links = links.filter(|link| !self.model.is_worked_on(table, link.column));
+        let is_private = matches!(self.owner(table), Some(Owner::Person));
+        let is_record = links
+            .clone()
+            .any(|link| link.names_owner() && self.is_entered_by(link));
         let to_person = |link: &Link<'_>| self.stands_for_persons(link.parent);
         let has_tenant = (links.clone()).any(|link| self.model.is(link.parent, TableKind::Tenants));
         // The owner of an organisation's project is only in charge of it.
@@ -144,7 +180,8 @@ impl<'a, 'm> Proposer<'a, 'm> {
         let is_owner = |link: &Link<'_>| {
             to_person(link)
                 && link.names_owner()
-                && !(has_tenant && link.has_word("owner"))
+                && !self.is_entered_by(link)
+                && (is_private || !(has_tenant && link.has_word("owner")))
                 && (!has_outsider || is_named(link.parent, SERVED))
         };
         let names_others = self.doubtful.contains(&table.index)
@@ -156,6 +193,17 @@ impl<'a, 'm> Proposer<'a, 'm> {
         let rank = |link: &Link<'_>| {
             let (kind, is_preferred) = match self.has_owners(link.parent) {
                 true if is_owner(link) => (0, is_named(link.parent, SERVED)),
+                true if is_private
+                    && link.is_required()
+                    && !link.has_word(RECIPIENTS)
+                    && !link.has_word(HELPERS) =>
+                {
+                    (2, to_person(link))
+                }
+                // The payment for a user's order is no record that the user entered.
+                true if is_record && link.is_part() && is_named(link.parent, PURCHASES) => {
+                    (1, true)
+                }
                 true if !is_part(link) || (to_person(link) && !link.is_polymorphic) => return None,
                 true if !names_others || link.is_polymorphic || link.extends_name() => {
                     (1, link.extends_name())
@@ -177,7 +225,7 @@ impl<'a, 'm> Proposer<'a, 'm> {
         let (best, link) = *ranked.first()?;
         let has_rival =
             (ranked.iter()).any(|(rank, other)| *rank == best && other.column != link.column);
-        (!has_rival || best.0 > 0).then_some(link)
+        (!has_rival || best.0 == 1).then_some(link)
     }
 
     /// Returns true for a table such as `post_tags`, in which nobody can have written anything.
