@@ -12,7 +12,7 @@ use super::{
     forward::{Tenants, name_of},
     log_requests, rows, warn_of_all, warn_of_gaps,
 };
-use crate::{Error, Session, input::KeyOptions};
+use crate::{Error, Session, input::KeyOptions, text::Printable};
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -140,6 +140,9 @@ impl<'a> Planned<'a> {
         for plan in &erasure.plans {
             on_event(Event::Plan(plan))?;
             warn_of_all(session, &plan.warnings)?;
+        }
+        for warning in &erasure.ownerless {
+            session.warn("last-owner", Printable(warning))?;
         }
         if erasure.plans.iter().all(is_empty) {
             session.warn("person-not-found", match erasure.has_unread_erasures() {

@@ -43,6 +43,8 @@ impl Found {
     /// Moves the rows that an erasure for the tenant must not change from `own` to `spared` and `outside`.
     pub(super) fn limit(&mut self, search: &mut Search<'_>) -> Result<(), PrivacyError> {
         let (mut claims, mut tenantless) = (BTreeMap::new(), RowSet::default());
+        let is_member = self.is_member(search)?;
+        let mut in_records = RowSet::default();
         for row in self.own.iter() {
             let mut claim = search.tenants.claims(self.graph.locate(row))?;
             if claim.is_empty() {
@@ -54,7 +56,10 @@ impl Found {
                 if !self.own.contains(child.row) {
                     let of_child = search.tenants.claims(self.graph.locate(child.row))?;
                     self.foreign.extend(of_child.others.then_some(child.row));
-                    if tenantless.contains(row) {
+                    let is_record = search.map.has_records(self.graph.locate(child.row).0);
+                    in_records.extend((is_record && of_child.own).then_some(row));
+                    // The records of a tenant that the person has left need only an overwritten row.
+                    if tenantless.contains(row) && !(is_record && is_member && !of_child.own) {
                         claim.add(of_child);
                     }
                 }
@@ -74,7 +79,7 @@ impl Found {
                 true => self.spared.insert(row),
                 false => self.outside.insert(row),
             }
-            if claim.own && !tenantless.contains(row) {
+            if claim.own && (!tenantless.contains(row) || in_records.contains(row)) {
                 self.bound.insert(row);
             }
         }
@@ -111,6 +116,16 @@ impl Found {
             .into_iter()
             .map(|tenant| tenants.name(tenant).clone())
             .collect())
+    }
+
+    /// Returns true if the person has a membership in the tenant of the request.
+    pub(super) fn is_member(&self, search: &mut Search<'_>) -> Result<bool, PrivacyError> {
+        for place in self.own.iter().map(|row| self.graph.locate(row)) {
+            if search.memberships.contains(&place.0) && search.tenants.claims(place)?.own {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Gives each row the claims on the rows that need it.
@@ -154,7 +169,8 @@ impl Found {
         while let Some(row) = pending.pop() {
             let claim = claims[&row];
             for child in neighbours(&mut self.graph.to_children, row)? {
-                let inherits = tenantless.contains(child.row) && map.is_via(child.reference);
+                let inherits =
+                    tenantless.contains(child.row) && map.leads_to_person(child.reference);
                 let known = claims
                     .get_mut(&child.row)
                     .filter(|known| inherits && (known.own || !known.others));

@@ -17,6 +17,7 @@ use super::{
     files::TablePattern,
     found::{Found, neighbours},
     map::{SubjectMap, unclassified},
+    members,
     person::{self, Digest, KnownRow, Person},
     tenants::{Layout, Tenants},
 };
@@ -39,6 +40,8 @@ pub(super) struct Search<'a> {
     pub(super) tenants: Tenants,
     /// True for each table of organisations. Their rows are no person's, even if they have only one member.
     pub(super) is_tenant_table: Vec<bool>,
+    /// Tables in which each row makes a person a member.
+    pub(super) memberships: BTreeSet<usize>,
     pub(super) patterns: Vec<TablePattern>,
     /// Names of the tables that the map does not classify. A restore knows none.
     unclassified: BTreeSet<String>,
@@ -84,6 +87,7 @@ impl<'a> Search<'a> {
             schema,
             map,
             tenants: Tenants::default(),
+            memberships: BTreeSet::new(),
             patterns: Vec::new(),
             unclassified: BTreeSet::new(),
             omissions: Vec::new(),
@@ -104,6 +108,7 @@ impl<'a> Search<'a> {
             rules: &self.map.rules,
         };
         self.tenants = Tenants::read(&mut self.input, layout, scope)?;
+        self.memberships = members::tables(&self.schema, map);
         let names = self.tenants.synonyms();
         let has_tenants = |table: &Table| {
             model.is(table, TableKind::Tenants)
@@ -210,6 +215,7 @@ impl<'a> Search<'a> {
             .to_children
             .spread(own, |child| map.is_via(child.reference))?;
         naming.retain(|row, _| !own.contains(*row));
+        found.add_private_rows(self)?;
         if self.tenants.is_limited() {
             found.limit(self)?;
         }

@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use tables::{schema::Schema, values::Type};
 
-use super::{limit::Claims, map::TableRule, refusal};
+use super::{limit::Claims, map::TableRule, ownership::Ownership, refusal};
 use crate::{
     PrivacyError, Problem, Reason,
     error::printable,
@@ -145,6 +145,8 @@ impl Coverage {
 #[derive(Default)]
 pub(super) struct Tenants {
     owners: Option<RowTenants>,
+    /// `None` unless the map has `[owners]`.
+    pub(super) ownership: Option<Ownership>,
     /// Tenant of each table, by its schema.
     of_tables: BTreeMap<usize, usize>,
     names: Vec<TenantName>,
@@ -314,10 +316,14 @@ impl Tenants {
             tenant_schema: own_schema.cloned(),
             ..Request::default()
         };
-        (request.map.references).extend(model.guesses.iter().map(|guess| guess.reference.clone()));
+        if !map.has_owners() {
+            (request.map.references)
+                .extend(model.guesses.iter().map(|guess| guess.reference.clone()));
+        }
         let mut references = request.map.all_references(schema)?;
         let scope = Scope::find(input, schema, model, &mut references, &request)?;
         if let Some(Tenant { column, value }) = &scope.tenant {
+            self.ownership = Ownership::apply(&scope, &mut references, rules)?;
             let mut owners = RowTenants::read(input, schema, references, &scope, |table| {
                 rules[table].is_some()
             })?;

@@ -10,7 +10,9 @@ use tables::{
 use super::plan::Plan;
 use crate::{
     PrivacyError,
+    detect::column::Category,
     input::Row,
+    model::names::category,
     subject::{
         map::TableRule,
         search::{Search, all_columns},
@@ -61,6 +63,38 @@ pub(super) fn satisfy(
         })?;
     }
     Ok(kept)
+}
+
+/// Keeps the values of columns such as `week_start` in a live erasure, if a CHECK refuses the new ones. They identify nobody.
+pub(super) fn keep_choices(search: &mut Search<'_>, plan: &mut Plan) -> Result<(), PrivacyError> {
+    for (index, edits) in &mut plan.edits {
+        let table = &search.schema.tables[*index];
+        let Some(rule) = &search.map.rules[*index] else {
+            continue;
+        };
+        let is_choice = |column: usize| {
+            !matches!(category(table, column), kind if kind.is_identifier() || kind == Category::Sensitive)
+                && !rule.identifiers.contains(&column)
+                && !rule.overwrite.contains(&column)
+                && !rule.replacements.contains_key(&column)
+        };
+        let mut checks = checks(&search.schema, table);
+        checks.retain(|check| {
+            check.condition.is_some() && matches!(check.columns[..], [column] if is_choice(column))
+        });
+        if checks.is_empty() || edits.values().all(Option::is_none) {
+            continue;
+        }
+        search.input.rows(table, &all_columns(table), |row| {
+let Some(Some(values)) = edits.get_mut(&row.number) else { return Ok(()); };
+while let Some(refused) = first_refused(&checks, rule, row, values)? {
+values.remove(&refused[0]);
+plan.warnings.insert(format!("{} keeps its value, because of a CHECK constraint: give it one in `replacements`", table.label(refused[0])));
+}
+Ok(())
+})?;
+    }
+    Ok(())
 }
 
 fn checks(schema: &Schema, table: &Table) -> Vec<Check> {

@@ -82,7 +82,7 @@ impl PlannedErasure<'_> {
             forwarding.add(before, &self.coverage);
             let mut changed = self.change(stored, &part, &mut *database, progress)?;
             gaps.append(&mut changed.gaps);
-            let entry = self.entry(stored, &part, &changed, &*database, &history, &recipients)?;
+            let entry = self.entry(&part, &changed, &*database, &history, &recipients)?;
             let prepared =
                 self.prepare(database, shown.database, part.pending, changed, &mut gaps)?;
             if is_exact
@@ -125,7 +125,6 @@ impl PlannedErasure<'_> {
     /// Returns the entry for the list of erasures, unless it could recognise nobody.
     fn entry(
         &self,
-        stored: &StoredMap,
         part: &Part,
         changed: &Changed,
         database: &dyn Writer,
@@ -142,7 +141,7 @@ impl PlannedErasure<'_> {
         }
         let schema = Schema::read(description)?;
         let erasure = Erasure {
-            map: stored.text.clone(),
+            map: changed.map.clone(),
             tables: table_names(&schema)
                 .into_iter()
                 .map(str::to_owned)

@@ -11,10 +11,12 @@ use snapshot::{home::Home, progress::Progress};
 use tables::database::Writer;
 
 use super::{
+    entry_map,
     held::{Dependents, Reach},
     list::{Entry, Erasure, ErasureList},
     origin::{Exports, History},
     own_map::OwnTables,
+    withheld,
 };
 use crate::{
     PrivacyError,
@@ -147,13 +149,15 @@ impl<'a> Forwarding<'a> {
         known: Person,
         limit: Option<&TenantName>,
     ) {
-        let erasure = before.erasure_for(&addressee.tenant, known, limit);
-        let packed = erasure.and_then(|mut erasure| {
-            self.pack(before, addressee, &erasure)?;
-            if limit == Some(&addressee.tenant) {
-                for id in &addressee.former_ids {
-                    erasure.tenant = Some(addressee.tenant.with_value(id));
-                    self.pack(before, addressee, &erasure)?;
+        let erasures = before.erasures_for(addressee, known, limit);
+        let packed = erasures.and_then(|erasures| {
+            for mut erasure in erasures {
+                self.pack(before, addressee, &erasure)?;
+                if limit == Some(&addressee.tenant) {
+                    for id in &addressee.former_ids {
+                        erasure.tenant = Some(addressee.tenant.with_value(id));
+                        self.pack(before, addressee, &erasure)?;
+                    }
                 }
             }
             Ok(())
@@ -245,29 +249,46 @@ impl Before<'_> {
     }
 
     /// Returns the erasure as far as one tenant may know it. `person` has references that the tenant is known to hold.
-    fn erasure_for(
+    fn erasures_for(
         &mut self,
-        tenant: &TenantName,
+        addressee: &Addressee,
         mut person: Person,
         limit: Option<&TenantName>,
-    ) -> Result<Erasure, PrivacyError> {
+    ) -> Result<Vec<Erasure>, PrivacyError> {
+        let tenant = &addressee.tenant;
+        // The tenant that received a request knows the name in it.
+        let named = (limit == Some(tenant)).then(|| person.clone());
         let (whole, stored) = (self.person.clone(), self.stored);
         let mut search = self.search(tenant)?;
         let found = search.find(whole)?;
         if limit.is_none_or(|limit| limit == tenant) {
             person.extend(visible_part(&mut search, &found)?);
         }
+        let keyed = withheld::remove(
+            &mut search,
+            &found,
+            &stored.map,
+            &addressee.reach,
+            &mut person,
+        )?;
+        person.extend(named.unwrap_or_default());
         let tables = OwnTables::new(&search, &stored.map, &found, tenant)?;
         for by_table in [&mut person.traces.keys, &mut person.traces.left] {
             by_table.retain(|table, _| tables.has(table));
         }
-        Ok(Erasure {
-            map: tables.reduce_map(&stored.text)?,
+        let main = Erasure {
+            map: tables.reduce_map(&entry_map::encode(stored, &search)?)?,
             tables: tables.names(),
             person,
             exports: Exports::default(),
             tenant: limit.cloned(),
-        })
+        };
+        let mut all = keyed
+            .into_iter()
+            .map(|rows| rows.erasure(&main))
+            .collect::<Result<Vec<_>, _>>()?;
+        all.push(main);
+        Ok(all)
     }
 }
 
@@ -313,7 +334,10 @@ fn references_in(
 ) -> Result<Person, PrivacyError> {
     let (mut part, mut identifiers) = (Person::default(), BTreeSet::new());
     for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
-        let Some(rule) = rule else { continue };
+        // Personal rows without a tenant are in no delivery.
+        let Some(rule) = rule.as_ref().filter(|rule| rule.personal_without.is_none()) else {
+            continue;
+        };
         let known = found.person.rows.get(table.name());
         Search::read(&mut search.input, &found.graph, table, rows, |_, row| {
             identifiers.extend(person::matching_identifiers(row, &rule.identifiers)?);

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use snapshot::omission::{Omission, OmissionKind};
 
 use crate::{
     PrivacyError,
@@ -24,12 +25,41 @@ pub struct Reach {
     pub has_foreign_rows: bool,
     /// Tables of which a delivery has all rows.
     pub shared: BTreeSet<String>,
+    /// Columns, as `TABLE.COLUMN`, with placeholders in all rows of a delivery.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub withheld: BTreeSet<String>,
+    /// Columns with placeholders in the rows of others.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unlisted: BTreeSet<String>,
 }
 
 impl Reach {
+    /// Returns the columns that a delivery with these omissions lacks.
+    #[must_use]
+    pub fn of_omissions(omissions: &[Omission]) -> Self {
+        let labels = |kind| {
+            omissions
+                .iter()
+                .filter(|one| one.kind == kind)
+                .flat_map(|one| {
+                    one.items
+                        .iter()
+                        .map(|column| format!("{}.{column}", one.name))
+                })
+                .collect()
+        };
+        Self {
+            withheld: labels(OmissionKind::Columns),
+            unlisted: labels(OmissionKind::ColumnsOfOthers),
+            ..Self::default()
+        }
+    }
+
     pub fn extend(&mut self, other: Self) {
         self.has_foreign_rows |= other.has_foreign_rows;
         self.shared.extend(other.shared);
+        self.withheld.extend(other.withheld);
+        self.unlisted.extend(other.unlisted);
     }
 }
 

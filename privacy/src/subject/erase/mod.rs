@@ -5,6 +5,7 @@ mod bystanders;
 mod checks;
 mod commit;
 mod earlier;
+mod entry_map;
 mod forward;
 mod gaps;
 mod held;
@@ -14,9 +15,11 @@ mod outcome;
 mod own_map;
 mod plan;
 mod recognise;
+mod remains;
 mod restore;
 mod step;
 mod transaction;
+mod withheld;
 
 use std::{collections::BTreeSet, path::PathBuf};
 
@@ -29,12 +32,14 @@ pub use step::{Action, Step};
 
 use self::{
     earlier::{Earlier, Pending, Recalled},
+    remains::Remains,
     transaction::Survey,
 };
 use super::{
     Inquiry, RequestKind,
     files::{Files, Kind},
     identify::share_identifiers,
+    members::last_owners,
     person::Person,
     requests::{open_requests, tag},
     search::Search,
@@ -86,6 +91,8 @@ pub struct PlannedErasure<'a> {
     pub plans: Vec<DatabasePlan>,
     /// Reasons for which the request would stay open, as far as a dry run can know them.
     pub gaps: Vec<Problem>,
+    /// Warnings about the tenants that lose their last owner.
+    pub ownerless: Vec<String>,
     inquiry: Inquiry<'a>,
     coverage: Coverage,
     earlier: Earlier,
@@ -122,6 +129,7 @@ impl<'a> PlannedErasure<'a> {
         let mut planned = Self {
             plans: Vec::new(),
             gaps: Vec::new(),
+            ownerless: Vec::new(),
             inquiry,
             coverage,
             earlier,
@@ -180,7 +188,15 @@ impl<'a> PlannedErasure<'a> {
             .zip(surveys)
             .zip(&self.parts)
             .zip(self.inquiry.maps);
-        for (((search, (survey, files)), part), stored) in databases {
+        for (((mut search, (mut survey, files)), part), stored) in databases {
+            self.ownerless.extend(last_owners(
+                &mut search,
+                &mut survey.found,
+                &survey.released,
+            )?);
+            let remains = Remains::find(&mut search, &mut survey)?;
+            search.warnings.extend(remains.warning());
+            self.gaps.extend(remains.gap());
             let mut changed = survey.changed_tables(&search);
             changed.extend(part.pending.views.iter().cloned());
             self.gaps.extend(gaps::of_rows(

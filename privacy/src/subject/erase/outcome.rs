@@ -10,7 +10,7 @@ use tables::{
 };
 
 use super::{
-    checks,
+    checks, entry_map,
     plan::{Plan, RowEdit},
     recognise::{Rows, recognise},
 };
@@ -26,7 +26,6 @@ use crate::{
         search::Search,
     },
     subset::edges::ABSENT,
-    toml_file::from_toml,
 };
 
 /// Changes by table and position.
@@ -200,7 +199,10 @@ fn search<'a>(
     Rules { map, tables, .. }: &Rules,
     progress: &Progress,
 ) -> Result<(Search<'a>, Map, Vec<usize>), PrivacyError> {
-    let (schema, declared): (_, Map) = (Schema::read(database.description())?, from_toml(map)?);
+    let (schema, declared): (_, Map) = (
+        Schema::read(database.description())?,
+        entry_map::decode(map)?,
+    );
     let adapted = adapted(declared.clone(), &schema, tables)?;
     let mut map = SubjectMap::resolve(&adapted, &schema)?;
     let is_partial = !database.description().source.selection.is_everything();

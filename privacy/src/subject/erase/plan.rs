@@ -154,7 +154,13 @@ impl Plan {
                 continue;
             };
             if columns.is_fixed(column) {
-                if rule.identifiers.contains(&column) || rule.overwrite.contains(&column) {
+                // An entry for deliveries with placeholders has the serial number of a row among the identifiers.
+                let is_serial = row.table.primary == [column]
+                    && row.table.columns[column].name == "id"
+                    && !row.table.columns[column].domain.is_text();
+                if (rule.identifiers.contains(&column) && !is_serial)
+                    || rule.overwrite.contains(&column)
+                {
                     self.warnings
                         .insert(format!("{label} keeps its value, because it is a key"));
                 }

@@ -8,7 +8,7 @@ use tables::{
     schema::{Schema, View},
 };
 
-use super::{Action, Step, bystanders::Bystanders, earlier::Pending, plan::Plan};
+use super::{Action, Step, bystanders::Bystanders, earlier::Pending, plan::Plan, remains::Remains};
 use crate::{
     PrivacyError, Problem,
     subject::{
@@ -35,6 +35,8 @@ pub(super) struct Survey {
 
 /// Result of the first search in a transaction.
 pub(super) struct Changed {
+    /// Text of the map for the list of erasures.
+    pub(super) map: String,
     pub(super) steps: Vec<Step>,
     pub(super) person: Person,
     pub(super) tenants: BTreeSet<TenantName>,
@@ -57,10 +59,9 @@ pub(super) struct Task<'a> {
 impl Survey {
     pub(super) fn new(search: &mut Search<'_>, person: Person) -> Result<Self, PrivacyError> {
         let mut found = search.find(person)?;
-        let (plan, mut released) = (
-            Plan::new(search, &mut found, clock::now())?,
-            RowSet::default(),
-        );
+        let mut plan = Plan::new(search, &mut found, clock::now())?;
+        super::checks::keep_choices(search, &mut plan)?;
+        let mut released = RowSet::default();
         let erased = plan.actions.iter().filter(|(_, action)| action.erases());
         released.extend(erased.map(|(row, _)| *row));
         Ok(Self {
@@ -196,6 +197,7 @@ impl Task<'_> {
         let files = survey.files(search, self.pending)?;
         let histories = super::gaps::of_histories(&search.schema, &survey.changed_tables(search));
         Ok(Changed {
+            map: super::entry_map::encode(self.stored, search)?,
             steps: survey.plan.steps.clone(),
             person: survey.record(search)?,
             tenants: survey.found.tenants(&mut search.tenants)?,
@@ -206,6 +208,7 @@ impl Task<'_> {
             gaps: [
                 super::gaps::of_rows(self.stored, search, &survey.found, self.unsearched),
                 histories,
+                Vec::from_iter(Remains::find(search, survey)?.gap()),
             ]
             .concat(),
         })

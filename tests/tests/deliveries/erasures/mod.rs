@@ -3,6 +3,7 @@
 mod foreign_rows;
 mod hand_on;
 mod new_ids;
+mod withheld;
 
 use std::{fs, sync::Arc};
 

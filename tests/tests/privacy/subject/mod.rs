@@ -7,6 +7,7 @@ mod erase;
 mod files;
 mod map;
 mod plain_files;
+mod records;
 mod restore;
 mod spellings;
 mod tenants;

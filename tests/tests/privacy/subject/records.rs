@@ -1,0 +1,131 @@
+//! The records of a tenant outlive the user who entered them.
+
+use std::fs;
+
+use super::{Engine, Shop};
+
+/// Ann owns the first company, and is the only administrator of the second.
+const COMPANIES: &str = "
+    CREATE TABLE users (id integer PRIMARY KEY, email text, name text);
+    CREATE TABLE companies (id integer PRIMARY KEY, user_id int NOT NULL);
+    CREATE TABLE members (company_id int NOT NULL REFERENCES companies, user_id int NOT NULL REFERENCES users, role text);
+    CREATE TABLE passkeys (user_id int NOT NULL REFERENCES users, label text);
+    CREATE TABLE products (id integer PRIMARY KEY, company_id int NOT NULL REFERENCES companies, user_id int NOT NULL, label text);
+    CREATE TABLE sites (id integer PRIMARY KEY, company_id int REFERENCES companies, user_id int REFERENCES users, label text);
+    CREATE TABLE audit_logs (id integer PRIMARY KEY, company_id int NOT NULL REFERENCES companies, user_id int REFERENCES users, ip text);
+    INSERT INTO users VALUES (1, 'ann@corp.test', 'Ann Archer'), (2, 'bob@corp.test', 'Bob Baker'), (3, 'cy@corp.test', 'Cy Cook');
+    INSERT INTO companies VALUES (1, 1), (2, 2);
+    INSERT INTO members VALUES (1, 1, 'member'), (2, 1, 'ADMIN'), (2, 2, 'member'), (2, 3, 'member');
+    INSERT INTO passkeys VALUES (1, 'phone');
+    INSERT INTO products VALUES (1, 1, 1, 'lamp'), (2, 2, 1, 'desk');
+    INSERT INTO sites VALUES (1, 1, 1, 'shop'), (2, NULL, 1, 'diary'), (3, NULL, 1, 'blog'), (4, NULL, 2, 'garden');
+    INSERT INTO audit_logs VALUES (1, 1, 1, '192.0.2.1')";
+
+const OWNERS: &str = r#"
+[owners]
+companies = { column = "id" }  # checked
+members = { column = "company_id" }
+products = { column = "company_id" }
+audit_logs = { column = "company_id" }
+sites = { column = "company_id", missing = "personal" }
+users = { owner = "person", members = "members.user_id" }
+passkeys = "person"
+[links]
+"products.user_id" = "users.id"
+"#;
+
+const CONTENT: &str = "SELECT * FROM users WHERE id = 1; SELECT user_id FROM members; SELECT label FROM passkeys; \
+    SELECT label FROM products; SELECT label FROM sites; SELECT id, ip FROM audit_logs";
+const ERASED: &str = "1||\n2\n3\nlamp\ndesk\nshop\ngarden\n1|\n";
+
+fn assert_erased(shop: &Shop, snapshot: &str) {
+    let target = shop.new_target("restored");
+    shop.ok(&format!("import {snapshot} --into {target}"));
+    assert_eq!(shop.sql(CONTENT), ERASED);
+    assert_eq!(shop.sql_in(&target, CONTENT), ERASED);
+}
+
+#[test]
+fn records_stay_and_personal_rows_go() {
+    let shop = Shop::with(Engine::Sqlite, COMPANIES);
+    assert!(shop.map_text().contains("from = \"companies.user_id\""));
+    let old = shop.ok("export DB");
+    shop.sql("DELETE FROM sites WHERE id = 3");
+    shop.ok("subject erase ann@corp.test --all-tenants --yes");
+    assert_erased(&shop, &old);
+}
+
+#[test]
+fn last_tenant_erases_the_account_with_a_map_of_owners() {
+    let map = format!("tenant = 'companies.id'\nwithhold = ['sites.label']\n{OWNERS}");
+    let shop = Shop::with_map(Engine::Sqlite, COMPANIES, &map);
+    shop.ok("subject map DB --not-personal companies");
+    assert!(shop.map_text().contains(OWNERS), "{}", shop.map_text());
+    let old = shop.ok("export DB");
+    let first = shop
+        .run("subject erase ann@corp.test --tenant company_id=2 --yes")
+        .succeeded();
+    first.assert_stderr_has("this tenant keeps rows of the person in users");
+    assert!(
+        shop.sql(CONTENT)
+            .starts_with("1|ann@corp.test|Ann Archer\n1\n2\n3\nphone\n")
+    );
+    shop.ok("subject erase ann@corp.test --tenant company_id=1 --yes");
+    assert_erased(&shop, &old);
+
+    fs::write(
+        &shop.map,
+        shop.map_text().replace("passkeys = \"person\"", ""),
+    )
+    .expect("writes");
+    shop.run("subject erase cy@corp.test --tenant company_id=2 --yes")
+        .failed(2, "passkeys no owner");
+}
+
+#[test]
+fn warns_of_the_last_owner_also_in_a_dry_run() {
+    let shop = Shop::with(Engine::Sqlite, COMPANIES);
+    let erase = |who: &str, option: &str| {
+        shop.run(&format!(
+            "subject erase {who}@corp.test --all-tenants {option}"
+        ))
+        .succeeded()
+    };
+    assert!(!erase("cy", "--dry-run").stderr.contains("the person is"));
+    for option in ["--dry-run", "--yes"] {
+        let ann = erase("ann", option);
+        ann.assert_stderr_has("is the owner of companies.id=1");
+        ann.assert_stderr_has("is the last administrator of companies.id=2");
+    }
+    erase("bob", "--yes");
+    erase("cy", "--dry-run").assert_stderr_has("is the last member of companies.id=2");
+}
+
+#[test]
+fn data_of_the_person_in_kept_records_is_named() {
+    let shop = Shop::with(Engine::Sqlite, COMPANIES);
+    shop.ok("subject map DB --not-personal companies");
+    shop.sql("UPDATE products SET label = 'Ask Ann@corp.test.'; UPDATE sites SET label = 'by Ann Archer'");
+    let erased = shop
+        .run("subject erase ann@corp.test --all-tenants --yes")
+        .succeeded();
+    erased.assert_stderr_has("the person's address in products.label");
+    erased.assert_stderr_has("data of the person in sites.label");
+    assert_eq!(shop.open_requests(), [1]);
+}
+
+#[test]
+fn membership_goes_whatever_its_name_and_a_checked_choice_stops_nothing() {
+    let more = "ALTER TABLE members RENAME TO users_companies;
+        ALTER TABLE users ADD week_start text NOT NULL DEFAULT 'monday' CHECK (week_start IN ('monday', 'sunday'))";
+    let shop = Shop::with(Engine::Sqlite, &format!("{COMPANIES}; {more}"));
+    let erased = shop
+        .run("subject erase ann@corp.test --all-tenants --yes")
+        .succeeded();
+    erased.assert_stderr_has("users.week_start keeps its value");
+    erased.assert_stderr_has("is the last administrator of companies.id=2");
+    assert_eq!(
+        shop.sql("SELECT * FROM users WHERE id = 1; SELECT user_id FROM users_companies"),
+        "1|||monday\n2\n3\n"
+    );
+}
