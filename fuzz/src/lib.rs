@@ -51,6 +51,7 @@ targets! {
     log_tile
     log_witness
     manifest
+    map
     migration
     mysql
     neutral

@@ -62,6 +62,7 @@ tests! {
     log_tile
     log_witness
     manifest
+    map
     migration
     mysql
     neutral

@@ -102,3 +102,10 @@ impl fmt::Display for Scalar {
         }
     }
 }
+
+/// Reads a text, or a list of texts.
+pub(crate) fn one_or_many<'de, D: serde::Deserializer<'de>>(
+    value: D,
+) -> Result<Vec<String>, D::Error> {
+    Ok(OneOrMany::<String>::deserialize(value)?.as_slice().to_vec())
+}

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use tables::schema::Schema;
 
-use super::{Map, Reference};
+use super::{Map, Reference, ReferenceKind};
 use crate::{PrivacyError, Problem};
 
 type ColumnId = (usize, usize);
@@ -28,7 +28,9 @@ impl Map {
         let columns = (tenant.map(|name| ("tenant", name)))
             .chain(self.not_tenant.iter().map(|name| ("not-tenant", name)))
             .chain(self.secret.iter().map(|name| ("secret", name)))
-            .chain(self.not_secret.iter().map(|name| ("not-secret", name)));
+            .chain(self.not_secret.iter().map(|name| ("not-secret", name)))
+            .chain(self.withhold.iter().map(|name| ("withhold", name)))
+            .filter(|(key, _)| *key == "tenant" || !self.is_lenient);
         let mut problems: Vec<Problem> = columns
             .filter(|(_, name)| schema.columns_named(name).is_empty())
             .filter_map(|(key, name)| {
@@ -39,7 +41,11 @@ impl Map {
         if !self.references.is_empty() {
             let constraints = Self::default().all_references(schema)?.references;
             let keys = ForeignKeys::new(&constraints);
-            for declared in &self.references {
+            for declared in self
+                .references
+                .iter()
+                .filter(|one| one.kind != ReferenceKind::TenantColumn)
+            {
                 let resolved = declared.resolve(schema).unwrap_or_default();
                 let found = (resolved.iter()).find_map(|own| keys.contradiction(schema, own));
                 problems.extend(found.map(|problem| declared.locate(problem)));

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tables::{schema::Schema, values::TypeKind};
 use toml_edit::ser::ValueSerializer;
 
-use super::{Key, Reference};
+use super::{Key, Reference, ReferenceKind};
 use crate::{
     Problem,
     error::printable,
@@ -29,6 +29,8 @@ pub struct DeclaredReference {
     /// True if this reference may give a row to a second tenant.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) joint: bool,
+    #[serde(skip)]
+    pub(crate) kind: ReferenceKind,
     /// File and line.
     #[serde(skip)]
     pub(super) place: Option<String>,
@@ -44,6 +46,7 @@ impl DeclaredReference {
             when: BTreeMap::new(),
             owned: None,
             joint: false,
+            kind: ReferenceKind::Plain,
             place: None,
         }
     }
@@ -82,7 +85,11 @@ impl DeclaredReference {
 
     /// Puts the line of the reference before a problem.
     pub(crate) fn locate(&self, problem: Problem) -> Problem {
-        let problem = problem.at("[[reference]]");
+        let problem = problem.at(if self.kind == ReferenceKind::Plain {
+            "[[reference]]"
+        } else {
+            "[links]"
+        });
         match &self.place {
             Some(place) => problem.at(place),
             None => problem,
@@ -117,15 +124,14 @@ impl DeclaredReference {
                 .iter()
                 .map(|(column, value)| Ok((table.column(column)?, value.to_string())));
             Ok(Reference {
-                child,
-                parents: parents.clone(),
+                kind: self.kind,
                 path: self.path.as_deref().map(str::parse).transpose()?,
                 when: when.collect::<Result<_, Problem>>()?,
                 is_owned: self.owned.unwrap_or(true),
-                is_constraint: false,
-                is_cut: false,
+
                 is_joint: self.joint,
                 place: self.place.clone(),
+                ..Reference::new(child, parents.clone())
             })
         };
         keys(schema, from)?.into_iter().map(reference).collect()

@@ -2,8 +2,13 @@
 
 mod check;
 mod declared;
+mod drift;
+mod lines;
+mod links;
+mod owners;
 mod personal;
 mod places;
+mod reference;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -12,22 +17,22 @@ use std::{
 
 use protocol::manifest::ForeignKey;
 use serde::{Deserialize, Serialize};
-use tables::{
-    rows::Value,
-    schema::{Schema, Table},
-};
+use tables::schema::{Schema, Table};
 
 pub use self::declared::DeclaredReference;
 pub use self::personal::PersonalTable;
 pub(crate) use self::personal::Treatment;
 pub use self::places::Places;
-use crate::{
-    PrivacyError, Problem,
-    input::Row,
-    json::{Json, JsonPath},
-    schema::by_table,
-    toml_file,
+pub(crate) use self::{
+    drift::Drift,
+    links::NO_TABLE,
+    reference::{Key, Reference, ReferenceKind, has_values},
 };
+pub use self::{
+    links::{Foreign, LinkLine},
+    owners::{Missing, Owner, OwnerLine},
+};
+use crate::{PrivacyError, Problem, schema::by_table, toml_file};
 
 /// Facts about a database that its schema does not contain.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -45,6 +50,15 @@ pub struct Map {
     /// Columns that have the name of a tenant column, but name no tenant.
     #[serde(skip_serializing_if = "Vec::is_empty", rename = "not-tenant")]
     pub not_tenant: Vec<String>,
+    /// Owner of each table, by its name or a pattern.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub owners: Option<BTreeMap<String, OwnerLine>>,
+    /// Links by their `TABLE.COLUMN`. Parsing adds them to `references`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub links: BTreeMap<String, LinkLine>,
+    /// Columns of which no tenant gets the values.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub withhold: Vec<String>,
     /// URL of the database, in the maps of a home. This field and the next ones do not change the selection of a tenant.
     #[serde(skip_serializing)]
     pub database: Option<String>,
@@ -71,34 +85,17 @@ pub struct Map {
     /// Tables and columns that a draft could not decide.
     #[serde(skip_serializing)]
     pub open: Vec<String>,
+    /// Patterns for the files of tenants.
+    #[serde(skip_serializing)]
+    pub uploads: Vec<String>,
+    /// A migration must not stop the command: missing names give a note, and undecided tables are withheld.
+    #[serde(skip)]
+    pub is_lenient: bool,
+    /// Columns of each table that the last round delivered. They show which names are new.
+    #[serde(skip)]
+    pub delivered: Option<std::sync::Arc<BTreeMap<String, BTreeSet<String>>>>,
     #[serde(skip)]
     pub places: Places,
-}
-
-/// Reference from the rows of one table to a key of another.
-#[derive(Clone, Debug)]
-pub(crate) struct Reference {
-    pub(crate) child: Key,
-    /// Key in the parent table, or in each of its partitions.
-    pub(crate) parents: Vec<Key>,
-    pub(crate) path: Option<JsonPath>,
-    pub(crate) when: Vec<(usize, String)>,
-    pub(crate) is_owned: bool,
-    /// The database declares the reference, so each key has one parent.
-    pub(crate) is_constraint: bool,
-    /// A rule removes the values, so the copy does not need the parents.
-    pub(crate) is_cut: bool,
-    /// A row can belong to several tenants through this reference.
-    pub(crate) is_joint: bool,
-    /// File and line of a declared reference.
-    pub(crate) place: Option<String>,
-}
-
-/// Columns of a table.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Key {
-    pub(crate) table: usize,
-    pub(crate) columns: Vec<usize>,
 }
 
 /// Treatment of the rows of a table.
@@ -132,10 +129,11 @@ impl ResolvedMap {
 
     /// Returns the columns that references lead to, each with its table.
     pub(crate) fn key_columns(&self) -> BTreeSet<(usize, usize)> {
-        let keys = self
+        let forward = self
             .references
             .iter()
-            .flat_map(|reference| &reference.parents);
+            .filter(|one| one.kind != ReferenceKind::Part);
+        let keys = forward.flat_map(|reference| &reference.parents);
         keys.flat_map(|key| key.columns.iter().map(|column| (key.table, *column)))
             .collect()
     }
@@ -147,10 +145,18 @@ impl Map {
     }
 
     /// Parses the text of the file at `path`.
-    pub(crate) fn parse(text: &str, path: &Path) -> Result<Self, PrivacyError> {
+    pub fn parse(text: &str, path: &Path) -> Result<Self, PrivacyError> {
         let mut map: Self =
             toml_file::from_toml(text).map_err(|problem| problem.at(path.display()))?;
         map.record_lines(text, &path.display().to_string());
+        map.expand_lines();
+        if let Some(name) = map.withhold.iter().find(|name| !name.contains('.')) {
+            let problem = Problem::new(
+                format!("{name:?} is not the name of a column"),
+                "write TABLE.COLUMN, or *.COLUMN for all tables",
+            );
+            return Err(map.places.locate("withhold", name, problem).into());
+        }
         Ok(map)
     }
 
@@ -167,6 +173,13 @@ impl Map {
         self.not_secret.extend(other.not_secret);
         self.files.extend(other.files);
         self.open.extend(other.open);
+        if let Some(owners) = other.owners {
+            self.owners.get_or_insert_default().extend(owners);
+        }
+        self.links.extend(other.links);
+        self.withhold.extend(other.withhold);
+        self.uploads.extend(other.uploads);
+        self.is_lenient |= other.is_lenient;
         self.places.extend(other.places);
     }
 
@@ -209,11 +222,12 @@ impl Map {
         // A declared reference replaces an equal one.
         let mut references: Vec<Option<Reference>> = references.into_iter().map(Some).collect();
         for declared in &self.references {
-            for reference in declared
-                .resolve(schema)
-                .map_err(|problem| declared.locate(problem))?
-            {
-                let is_same = |known: &mut Reference| {
+            let resolved = match declared.resolve(schema) {
+                Err(_) if self.can_skip(schema, declared) => continue,
+                resolved => resolved.map_err(|problem| declared.locate(problem))?,
+            };
+            for mut reference in resolved {
+                let is_same = |known: &Reference| {
                     (&known.child, &known.parents, &known.path, &known.when)
                         == (
                             &reference.child,
@@ -223,7 +237,17 @@ impl Map {
                         )
                 };
                 let own = &mut by_child[reference.child.table];
-                own.retain(|&known| references[known].take_if(is_same).is_none());
+                let only_links = self.has_owners() || declared.kind != ReferenceKind::Plain;
+                if only_links
+                    && own
+                        .iter()
+                        .any(|&known| references[known].as_ref().is_some_and(is_same))
+                {
+                    continue;
+                }
+                own.retain(|&known| references[known].take_if(|known| is_same(known)).is_none());
+                // With `[owners]`, the lines choose among the references later.
+                reference.is_owned &= self.has_owners() || !only_links;
                 own.push(references.len());
                 references.push(is_included(reference.child.table).then_some(reference));
             }
@@ -240,7 +264,8 @@ impl Map {
             .tables
             .iter()
             .map(|table| {
-                if table.is_internal {
+                if table.is_internal || (table.is_shadow && (self.has_owners() || self.is_lenient))
+                {
                     Role::Excluded
                 } else {
                     Role::Ordinary
@@ -254,7 +279,7 @@ impl Map {
         ] {
             for text in patterns {
                 let mut tables = schema.matching(text);
-                if tables.is_empty() {
+                if tables.is_empty() && !self.is_lenient {
                     let found = schema.find(text);
                     tables = found.map_err(|name| self.places.locate(key, text, name.into()))?;
                 }
@@ -297,154 +322,4 @@ fn constraints(
         keys.filter_map(|key| Reference::of_constraint(schema, table, key).transpose())
             .collect()
     })
-}
-
-impl Reference {
-    /// Returns `None` if the database does not contain the rows of the parent.
-    fn of_constraint(
-        schema: &Schema,
-        table: &Table,
-        foreign: &ForeignKey,
-    ) -> Result<Option<Self>, Problem> {
-        let parents = schema.named(&schema.syntax.plain_name(&foreign.table));
-        if parents.is_empty() {
-            return Ok(None);
-        }
-        let unusable = || {
-            Problem::new(
-                format!(
-                    "cannot follow the foreign key from {} to {}: a column is generated or missing",
-                    table.name(),
-                    foreign.table
-                ),
-                format!("pass `--exclude-table {}`", table.name()),
-            )
-            .about(|origin| origin.table = Some(table.index))
-        };
-        let key = |table: &Table, names: &[String]| {
-            let names = if names.is_empty() {
-                &table.description.keys.primary
-            } else {
-                names
-            };
-            let columns: Vec<usize> = names
-                .iter()
-                .filter_map(|name| table.column(name).ok())
-                .collect();
-            (!columns.is_empty() && columns.len() == foreign.columns.len())
-                .then_some(Key {
-                    table: table.index,
-                    columns,
-                })
-                .ok_or_else(unusable)
-        };
-        Ok(Some(Self {
-            child: key(table, &foreign.columns)?,
-            parents: parents
-                .into_iter()
-                .map(|parent| key(parent, &foreign.references))
-                .collect::<Result<_, _>>()?,
-            path: None,
-            when: Vec::new(),
-            is_owned: true,
-            is_constraint: true,
-            is_cut: false,
-            is_joint: true,
-            place: None,
-        }))
-    }
-
-    /// Returns the positions of the child and of all parents.
-    pub(crate) fn tables(&self) -> impl Iterator<Item = usize> {
-        self.parents
-            .iter()
-            .chain([&self.child])
-            .map(|key| key.table)
-    }
-
-    /// Returns the part of the key that is a period. A child refers to all parents whose periods overlap its own.
-    pub(crate) fn period(&self, schema: &Schema) -> Option<usize> {
-        let Key { table, columns } = &self.parents[0];
-        let is_same = |key: &&Vec<usize>| {
-            key.len() == columns.len() && key.iter().all(|own| columns.contains(own))
-        };
-        let period = schema.tables[*table]
-            .temporal_keys
-            .iter()
-            .find(is_same)?
-            .last()?;
-        columns.iter().position(|column| column == period)
-    }
-
-    /// Returns true if a column of the child is the period, which does not name the parent.
-    pub(crate) fn is_period(&self, schema: &Schema, column: usize) -> bool {
-        self.period(schema)
-            .is_some_and(|part| self.child.columns[part] == column)
-    }
-
-    /// Returns true for a reference that every row has in whole columns, like a foreign key.
-    pub(crate) fn is_plain(&self) -> bool {
-        self.path.is_none() && self.when.is_empty()
-    }
-
-    /// Returns a text such as `orders.user_id -> users`.
-    pub(crate) fn label(&self, schema: &Schema) -> String {
-        let table = &schema.tables[self.child.table];
-        let names: Vec<&str> = self
-            .child
-            .columns
-            .iter()
-            .map(|&column| table.columns[column].name.as_str())
-            .collect();
-        let path = self
-            .path
-            .as_ref()
-            .map(|path| format!(" {path}"))
-            .unwrap_or_default();
-        format!(
-            "{}.{}{path} -> {}",
-            table.name(),
-            names.join("+"),
-            schema.tables[self.parents[0].table].name()
-        )
-    }
-
-    /// Returns the keys that a row has at the path of this reference.
-    pub(crate) fn keys_in_json(
-        &self,
-        row: Row<'_>,
-        path: &JsonPath,
-    ) -> Result<Vec<Value<'static>>, PrivacyError> {
-        let (column, mut keys) = (self.child.columns[0], Vec::new());
-        if let Some(value) = row.value(column)?.filter(|value| !value.text.is_empty()) {
-            let invalid = || {
-                row.error_in(
-                    column,
-                    Problem::new(
-                        "the value is not valid JSON",
-                        "correct the row, or limit the reference to other rows with `when`",
-                    ),
-                )
-            };
-            let json = Json::parse(&value.text).ok_or_else(invalid)?;
-            json.scalars(&mut Vec::new(), &mut |place, key| {
-                keys.extend(path.matches(place).then(|| key.clone().into_owned()))
-            });
-        }
-        Ok(keys)
-    }
-}
-
-/// Returns true if a row has these values in these columns.
-pub(crate) fn has_values(row: Row<'_>, wanted: &[(usize, String)]) -> Result<bool, PrivacyError> {
-    for (column, text) in wanted {
-        let domain = &row.table.columns[*column].domain;
-        if row
-            .value(*column)?
-            .is_none_or(|value| domain.canonical(&value.text) != domain.canonical(text))
-        {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }

@@ -16,9 +16,13 @@ impl Places {
         self.0.extend(other.0);
     }
 
+    pub(super) fn of(&self, key: &str, name: &str) -> Option<String> {
+        self.0.get(&(key.to_owned(), name.to_owned())).cloned()
+    }
+
     /// Puts the line of an entry before a problem, if the entry comes from a file.
     pub(crate) fn locate(&self, key: &str, name: &str, problem: Problem) -> Problem {
-        match self.0.get(&(key.to_owned(), name.to_owned())) {
+        match self.of(key, name) {
             Some(place) => problem.at(place),
             None => problem,
         }
@@ -47,6 +51,13 @@ impl Map {
             }
             for value in item.as_array().into_iter().flatten() {
                 add(key, value.as_str().unwrap_or_default(), value.span());
+            }
+        }
+        for key in ["owners", "links"] {
+            if let Some(lines) = document.get(key).and_then(Item::as_table_like) {
+                for (name, _) in lines.iter() {
+                    add(key, name, lines.key(name).and_then(toml_edit::Key::span));
+                }
             }
         }
         if let Some(tables) = document.get("personal").and_then(Item::as_table_like) {

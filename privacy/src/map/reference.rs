@@ -1,0 +1,232 @@
+//! References whose names were found in a schema.
+
+use protocol::manifest::ForeignKey;
+use tables::{
+    rows::Value,
+    schema::{Schema, Table},
+};
+
+use super::Foreign;
+use crate::{
+    PrivacyError, Problem,
+    input::Row,
+    json::{Json, JsonPath},
+};
+
+/// Reference from the rows of one table to a key of another.
+#[derive(Clone, Debug)]
+pub(crate) struct Reference {
+    pub(crate) child: Key,
+    /// Key in the parent table, or in each of its partitions.
+    pub(crate) parents: Vec<Key>,
+    pub(crate) path: Option<JsonPath>,
+    pub(crate) when: Vec<(usize, String)>,
+    /// Values that the parents have, in a [`ReferenceKind::Part`] of a polymorphic pair.
+    pub(crate) parent_when: Vec<(usize, String)>,
+    pub(crate) kind: ReferenceKind,
+    pub(crate) foreign: Option<Foreign>,
+    pub(crate) is_owned: bool,
+    /// The database declares the reference, so each key has one parent.
+    pub(crate) is_constraint: bool,
+    /// A rule removes the values, so the copy does not need the parents.
+    pub(crate) is_cut: bool,
+    /// A row can belong to several tenants through this reference.
+    pub(crate) is_joint: bool,
+    /// File and line of a declared reference.
+    pub(crate) place: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum ReferenceKind {
+    /// A foreign key, or a `[[reference]]`.
+    #[default]
+    Plain,
+    /// A line of `[links]`.
+    Link,
+    /// One of several keys in such a line, so most values have no parent here.
+    Alternative,
+    /// The `column` of a line of `[owners]`.
+    TenantColumn,
+    /// Leads from a key to the rows that refer to it, and that own its row.
+    Part,
+}
+
+/// Columns of a table.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Key {
+    pub(crate) table: usize,
+    pub(crate) columns: Vec<usize>,
+}
+
+impl Reference {
+    pub(crate) fn new(child: Key, parents: Vec<Key>) -> Self {
+        Self {
+            child,
+            parents,
+            path: None,
+            when: Vec::new(),
+            parent_when: Vec::new(),
+            kind: ReferenceKind::Plain,
+            foreign: None,
+            is_owned: true,
+            is_constraint: false,
+            is_cut: false,
+            is_joint: false,
+            place: None,
+        }
+    }
+
+    /// Returns `None` if the database does not contain the rows of the parent.
+    pub(super) fn of_constraint(
+        schema: &Schema,
+        table: &Table,
+        foreign: &ForeignKey,
+    ) -> Result<Option<Self>, Problem> {
+        let parents = schema.named(&schema.syntax.plain_name(&foreign.table));
+        if parents.is_empty() {
+            return Ok(None);
+        }
+        let unusable = || {
+            Problem::new(
+                format!(
+                    "cannot follow the foreign key from {} to {}: a column is generated or missing",
+                    table.name(),
+                    foreign.table
+                ),
+                format!("pass `--exclude-table {}`", table.name()),
+            )
+            .about(|origin| origin.table = Some(table.index))
+        };
+        let key = |table: &Table, names: &[String]| {
+            let names = if names.is_empty() {
+                &table.description.keys.primary
+            } else {
+                names
+            };
+            let columns: Vec<usize> = names
+                .iter()
+                .filter_map(|name| table.column(name).ok())
+                .collect();
+            (!columns.is_empty() && columns.len() == foreign.columns.len())
+                .then_some(Key {
+                    table: table.index,
+                    columns,
+                })
+                .ok_or_else(unusable)
+        };
+        let parents = parents
+            .into_iter()
+            .map(|parent| key(parent, &foreign.references));
+        Ok(Some(Self {
+            is_constraint: true,
+            is_joint: true,
+            ..Self::new(
+                key(table, &foreign.columns)?,
+                parents.collect::<Result<_, _>>()?,
+            )
+        }))
+    }
+
+    /// Returns the end whose types decide which values are equal.
+    pub(crate) fn key(&self) -> &Key {
+        if self.kind == ReferenceKind::Part {
+            &self.child
+        } else {
+            &self.parents[0]
+        }
+    }
+
+    /// Returns the positions of the child and of all parents.
+    pub(crate) fn tables(&self) -> impl Iterator<Item = usize> {
+        self.parents
+            .iter()
+            .chain([&self.child])
+            .map(|key| key.table)
+    }
+
+    /// Returns the part of the key that is a period. A child refers to all parents whose periods overlap its own.
+    pub(crate) fn period(&self, schema: &Schema) -> Option<usize> {
+        let Key { table, columns } = &self.parents[0];
+        let is_same = |key: &&Vec<usize>| {
+            key.len() == columns.len() && key.iter().all(|own| columns.contains(own))
+        };
+        let period = schema.tables[*table]
+            .temporal_keys
+            .iter()
+            .find(is_same)?
+            .last()?;
+        columns.iter().position(|column| column == period)
+    }
+
+    /// Returns true if a column of the child is the period, which does not name the parent.
+    pub(crate) fn is_period(&self, schema: &Schema, column: usize) -> bool {
+        self.period(schema)
+            .is_some_and(|part| self.child.columns[part] == column)
+    }
+
+    /// Returns true for a reference that every row has in whole columns, like a foreign key.
+    pub(crate) fn is_plain(&self) -> bool {
+        self.path.is_none() && self.when.is_empty()
+    }
+
+    /// Returns a text such as `orders.user_id -> users`.
+    pub(crate) fn label(&self, schema: &Schema) -> String {
+        let table = &schema.tables[self.child.table];
+        let names: Vec<&str> = self
+            .child
+            .columns
+            .iter()
+            .map(|&column| table.columns[column].name.as_str())
+            .collect();
+        let path = self
+            .path
+            .as_ref()
+            .map(|path| format!(" {path}"))
+            .unwrap_or_default();
+        format!(
+            "{}.{}{path} -> {}",
+            table.name(),
+            names.join("+"),
+            schema.tables[self.parents[0].table].name()
+        )
+    }
+
+    /// Returns the keys that a row has at the path of this reference.
+    pub(crate) fn keys_in_json(
+        &self,
+        row: Row<'_>,
+        path: &JsonPath,
+    ) -> Result<Vec<Value<'static>>, PrivacyError> {
+        let (column, mut keys) = (self.child.columns[0], Vec::new());
+        if let Some(value) = row.value(column)?.filter(|value| !value.text.is_empty()) {
+            let invalid = || {
+                row.error_in(
+                    column,
+                    Problem::new(
+                        "the value is not valid JSON",
+                        "correct the row, or limit the reference to other rows with `when`",
+                    ),
+                )
+            };
+            let json = Json::parse(&value.text).ok_or_else(invalid)?;
+            json.scalars(&mut Vec::new(), &mut |place, key| {
+                keys.extend(path.matches(place).then(|| key.clone().into_owned()))
+            });
+        }
+        Ok(keys)
+    }
+}
+
+/// Returns true if a row has these values in these columns.
+pub(crate) fn has_values(row: Row<'_>, wanted: &[(usize, String)]) -> Result<bool, PrivacyError> {
+    for (column, text) in wanted {
+        let domain = &row.table.columns[*column].domain;
+        if row
+            .value(*column)?
+            .is_none_or(|value| domain.canonical(&value.text) != domain.canonical(text))
+        {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
