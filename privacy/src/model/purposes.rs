@@ -1,0 +1,194 @@
+//! Names that suggest whose a table or a column is. They choose safe defaults, and a map overrules them.
+
+use tables::{schema::Table, values::TypeKind};
+
+use super::names::{short_name, singular, words};
+
+/// Words for what an operator notes about its tenants.
+const OPERATORS: &[&str] = &[
+    "fraud",
+    "abuse",
+    "churn",
+    "impersonation",
+    "backoffice",
+    "superadmin",
+    "kyc",
+    "aml",
+];
+
+/// Words that mean the operator before one of [`JUDGEMENTS`].
+const INSIDERS: &[&str] = &[
+    "internal",
+    "staff",
+    "admin",
+    "operator",
+    "risk",
+    "spam",
+    "trust",
+    "moderation",
+];
+
+const JUDGEMENTS: &[&str] = &[
+    "note", "remark", "comment", "score", "flag", "rating", "review", "level", "session",
+];
+
+/// Last words for rows that a person keeps to herself.
+const PRIVATE: &[&str] = &[
+    "favorite",
+    "favourite",
+    "bookmark",
+    "star",
+    "archive",
+    "preference",
+    "passkey",
+    "session",
+];
+
+/// Last words for lists that are the same for all.
+const PUBLIC_LISTS: &[&str] = &[
+    "country",
+    "currency",
+    "language",
+    "locale",
+    "timezone",
+    "continent",
+    "industry",
+    "format",
+    "bank",
+    "size",
+];
+
+/// Last words for lists that are the same for all, if rows of the application refer to them.
+const CODE_LISTS: &[&str] = &[
+    "type",
+    "status",
+    "kind",
+    "unit",
+    "state",
+    "region",
+    "permission",
+];
+
+/// Last words for rows that exist only as a part of another row.
+const PARTS: &[&str] = &[
+    "address",
+    "blob",
+    "file",
+    "image",
+    "avatar",
+    "upload",
+    "attachment",
+    "meta",
+    "metadata",
+    "data",
+    "datum",
+    "detail",
+    "content",
+];
+
+/// Last words for tables that record events.
+const LOGS: &[&str] = &[
+    "log",
+    "logentry",
+    "audit",
+    "activity",
+    "event",
+    "version",
+    "history",
+    "notification",
+];
+
+/// Last words in the names of columns that refer to a row.
+const KEY_ENDINGS: &[&str] = &["id", "uuid", "guid", "fk", "by"];
+
+/// Returns the words of a name in the singular.
+pub(crate) fn stems(name: &str) -> Vec<String> {
+    words(name).iter().map(|word| singular(word)).collect()
+}
+
+pub(crate) fn has_any(name: &str, list: &[&str]) -> bool {
+    words(name).iter().any(|word| is_in(word, list))
+}
+
+pub(crate) fn ends_with(name: &str, list: &[&str]) -> bool {
+    words(name).last().is_some_and(|word| is_in(word, list))
+}
+
+fn is_in(word: &str, list: &[&str]) -> bool {
+    list.contains(&word) || list.contains(&&*singular(word))
+}
+
+fn is_judgement(name: &str) -> bool {
+    has_any(name, OPERATORS) || (has_any(name, INSIDERS) && ends_with(name, JUDGEMENTS))
+}
+
+pub(crate) fn is_operators(table: &Table) -> bool {
+    is_judgement(short_name(table))
+        || words(short_name(table))
+            .first()
+            .is_some_and(|word| word == "operator")
+}
+
+pub(crate) fn is_operators_column(table: &Table, column: usize) -> bool {
+    is_judgement(&table.columns[column].name)
+}
+
+pub(crate) fn is_private(table: &Table) -> bool {
+    ends_with(short_name(table), PRIVATE) || has_any(short_name(table), &["private", "personal"])
+}
+
+pub(crate) fn is_public_list(table: &Table) -> bool {
+    let joined = stems(short_name(table)).concat();
+    ends_with(short_name(table), PUBLIC_LISTS)
+        || joined.ends_with("exchangerate")
+        || joined.ends_with("timezone")
+}
+
+pub(crate) fn is_code_list(table: &Table) -> bool {
+    ends_with(short_name(table), CODE_LISTS)
+}
+
+pub(crate) fn is_part(table: &Table) -> bool {
+    ends_with(short_name(table), PARTS)
+}
+
+/// Returns true for a table whose rows say something about a row that exists without them.
+pub(crate) fn is_annotation(table: &Table) -> bool {
+    ends_with(
+        short_name(table),
+        &[
+            "comment",
+            "tagging",
+            "like",
+            "reaction",
+            "vote",
+            "mention",
+            "read",
+            "view",
+            "follow",
+            "note",
+            "attachment",
+        ],
+    ) || is_private(table)
+}
+
+pub(crate) fn is_log(table: &Table) -> bool {
+    ends_with(short_name(table), LOGS) || has_any(short_name(table), &["log", "audit"])
+}
+
+/// Returns true for a column such as `order_id` or `created_by`, or with UUIDs, that is not the key of its own row.
+pub(crate) fn looks_like_key(table: &Table, column: usize) -> bool {
+    let own = &table.columns[column];
+    let words = words(&own.name);
+    let has_ending = words
+        .last()
+        .is_some_and(|last| KEY_ENDINGS.contains(&last.as_str()));
+    let is_named = if has_ending {
+        words.len() > 1
+    } else {
+        own.domain.kind == TypeKind::Uuid
+    };
+    is_named
+        && table.primary != [column]
+        && (super::guess::can_be_key(&own.domain) || own.domain.kind == TypeKind::Binary)
+}

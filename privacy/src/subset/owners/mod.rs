@@ -1,0 +1,31 @@
+//! Applies the `[owners]` of a map. `docs/owners.md` describes the rules.
+//!
+//! Both forms of a map become the same model: a tenant column for some tables, and references that own or only link. Without
+//! `[owners]`, each reference owns, and each link brings in its whole parent.
+
+mod closure;
+pub(crate) mod decisions;
+mod lines;
+mod tally;
+pub(crate) mod unowned;
+
+pub(crate) use self::closure::Reduced;
+pub use self::tally::OwnerCount;
+pub(crate) use self::tally::{referrers, unexplained_rows};
+use crate::map::{Missing, Owner};
+
+/// Line of one table, with the positions of its columns.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TableRule {
+    /// `None` if the map does not decide.
+    pub(crate) owner: Option<Owner>,
+    pub(crate) missing: Option<Missing>,
+    /// Columns that a tenant gets of a row that it refers to, but does not own.
+    pub(crate) listed: Option<Vec<usize>>,
+    /// Columns of `column` and `via`.
+    pub(crate) owner_columns: Vec<usize>,
+    /// Tenant column, with the value that means the same as NULL.
+    pub(crate) no_tenant: Option<(usize, String)>,
+    /// Rows belong to those that refer to them.
+    pub(crate) is_part: bool,
+}
