@@ -1,0 +1,218 @@
+//! Decides which columns of a row a tenant does not get.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use snapshot::omission::OmissionKind;
+use tables::schema::{ConstraintKind, Schema, Table};
+
+use super::{
+    ForeignRows, Request, Scope, Subset, columns::ColumnId, nullable_columns,
+    owners::decisions::Undecided, placeholders::Placeholders,
+};
+use crate::{
+    PrivacyError, Problem,
+    input::Input,
+    map::{Drift, Reference, ReferenceKind, ResolvedMap, Role},
+};
+
+/// Part of a row that a tenant gets, apart from the columns in `withhold`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Detail {
+    Keys,
+    /// The keys, and the `columns` of its line.
+    Listed,
+    All,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct ColumnRules {
+    /// Columns without which the copy would not load.
+    fixed: BTreeSet<ColumnId>,
+    pub(crate) withheld: BTreeSet<ColumnId>,
+}
+
+/// Returns the keys, and the other columns that can have no placeholder.
+pub(crate) fn fixed_columns(
+    schema: &Schema,
+    map: &ResolvedMap,
+    tenant_columns: &[Option<usize>],
+) -> BTreeSet<ColumnId> {
+    let keys = map.key_columns();
+    let mut fixed = keys.clone();
+    for reference in map.references.iter().filter(|one| one.is_constraint) {
+        let child = &reference.child;
+        if nullable_columns(schema, &keys, tenant_columns[child.table], reference).is_none() {
+            fixed.extend(child.columns.iter().map(|&column| (child.table, column)));
+        }
+    }
+    for table in &schema.tables {
+        let partitioning = schema
+            .constraints(table)
+            .filter(|one| matches!(one.kind, ConstraintKind::Partitioning));
+        let columns = partitioning
+            .flat_map(|one| schema.mentioned(table, &one.expression))
+            .chain(table.primary.iter().copied())
+            .chain((0..table.columns.len()).filter(|&column| table.columns[column].is_rowid));
+        fixed.extend(columns.map(|column| (table.index, column)));
+    }
+    fixed
+}
+
+/// Returns the columns by which a reference decides on an owner.
+fn deciding_columns(reference: &Reference) -> impl Iterator<Item = ColumnId> {
+    let (key, types) = if reference.kind == ReferenceKind::Part {
+        (&reference.parents[0], &reference.parent_when)
+    } else {
+        (&reference.child, &reference.when)
+    };
+    key.columns
+        .iter()
+        .chain(types.iter().map(|(column, _)| column))
+        .map(|&column| (key.table, column))
+}
+
+impl Scope {
+    /// Finds the columns of `withhold`. A tenant that moves to another database keeps all columns.
+    pub(super) fn choose_withheld(
+        &mut self,
+        schema: &Schema,
+        map: &ResolvedMap,
+        request: &Request,
+        drift: Drift,
+    ) -> Result<(), PrivacyError> {
+        let declared = &request.map;
+        if request.is_moving
+            || (self.rules.is_none()
+                && declared.withhold.is_empty()
+                && drift.suspect_columns.is_empty())
+        {
+            return Ok(());
+        }
+        let fixed = fixed_columns(schema, map, &self.columns.by_table);
+        let mut needed = fixed.clone();
+        needed.extend(
+            map.references
+                .iter()
+                .filter(|one| one.is_owned)
+                .flat_map(deciding_columns),
+        );
+        needed.extend(
+            self.columns
+                .by_table
+                .iter()
+                .enumerate()
+                .filter_map(|(table, column)| Some((table, (*column)?))),
+        );
+        let mut withheld = BTreeSet::new();
+        let mut problems = Vec::new();
+        for name in &declared.withhold {
+            for (table, column) in schema.columns_named(name) {
+                if needed.contains(&(table.index, column))
+                    && map.roles[table.index] != Role::Excluded
+                {
+                    let problem = Problem::new(
+                        format!(
+                            "cannot withhold {}: it is a key, or decides on the owner",
+                            table.label(column)
+                        ),
+                        "remove the entry, or give the whole table to the operator",
+                    );
+                    problems.push(declared.places.locate("withhold", name, problem));
+                }
+                withheld.insert((table.index, column));
+            }
+        }
+        PrivacyError::check(problems)?;
+        for (table, columns, problem) in drift.suspect_columns {
+            if map.roles[table] != Role::Excluded {
+                let columns = columns.into_iter().map(|column| (table, column));
+                withheld.extend(columns.filter(|id| !needed.contains(id)));
+                self.undecided.push(Undecided::table(table, problem));
+            }
+        }
+        self.column_rules = Some(ColumnRules { fixed, withheld }.into());
+        Ok(())
+    }
+
+    /// Returns true if a column has a placeholder in the rows of which a tenant gets this much.
+    pub(crate) fn hides(&self, table: usize, column: usize, detail: Detail) -> bool {
+        let Some(columns) = &self.column_rules else {
+            return false;
+        };
+        let is_listed = || {
+            self.rules
+                .iter()
+                .flat_map(|rules| &rules[table].listed)
+                .any(|listed| listed.contains(&column))
+        };
+        columns.withheld.contains(&(table, column))
+            || !(detail == Detail::All
+                || columns.fixed.contains(&(table, column))
+                || (detail == Detail::Listed && is_listed()))
+    }
+}
+
+impl Subset {
+    /// Prepares the placeholders. Fails before anything is written if a CHECK refuses them.
+    pub(super) fn withhold(
+        &mut self,
+        input: &mut Input<'_>,
+        schema: &Schema,
+        request: &Request,
+    ) -> Result<(), PrivacyError> {
+        if self.scope.column_rules.is_none() || request.foreign_rows == ForeignRows::Tolerate {
+            return Ok(());
+        }
+        let mut all = BTreeMap::new();
+        for table in schema.user_tables() {
+            let selected = self
+                .numbers(table)
+                .filter(|&row| self.selected.contains(row));
+            let Some(least) = selected.map(|row| self.reduced.detail(row)).min() else {
+                continue;
+            };
+            let columns = (0..table.columns.len())
+                .filter(|&column| self.scope.hides(table.index, column, least));
+            let columns = Vec::from_iter(
+                columns.map(|column| (column, self.scope.hides(table.index, column, Detail::All))),
+            );
+            if !columns.is_empty() {
+                all.insert(table.index, Placeholders::new(schema, table, &columns)?);
+            }
+        }
+        self.placeholders = all;
+        for (&table, _) in self.placeholders.iter().filter(|(_, own)| own.can_fail()) {
+            self.read(input, &schema.tables[table], None, |_, _| Ok(()))?;
+        }
+        Ok(())
+    }
+
+    /// Returns true if [`Subset::read`] gives a placeholder for a value.
+    pub(crate) fn hides(&self, table: &Table, position: u64, column: usize) -> bool {
+        self.placeholders.contains_key(&table.index)
+            && self.scope.hides(
+                table.index,
+                column,
+                self.reduced.detail(self.numbers(table).start + position),
+            )
+    }
+
+    /// Returns the columns with placeholders in all rows, and those with placeholders in the rows of others.
+    pub(super) fn hidden_columns(
+        &self,
+        table: &Table,
+    ) -> impl Iterator<Item = (OmissionKind, Vec<usize>)> {
+        let columns = self
+            .placeholders
+            .get(&table.index)
+            .into_iter()
+            .flat_map(Placeholders::columns);
+        let (own, others): (Vec<_>, Vec<_>) =
+            columns.partition(|&column| self.scope.hides(table.index, column, Detail::All));
+        let kinds = [
+            (OmissionKind::Columns, own),
+            (OmissionKind::ColumnsOfOthers, others),
+        ];
+        kinds.into_iter().filter(|(_, columns)| !columns.is_empty())
+    }
+}
