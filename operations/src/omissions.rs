@@ -148,7 +148,7 @@ fn labels(omitted: &Omitted, examples_max: usize) -> Vec<String> {
         return items.clone();
     }
     if items.is_empty() {
-        return vec![format!("the table {name}")];
+        return vec![format!("rows or columns of the table {name}")];
     }
     let label = |item: &String| match kind {
         OmittedKind::Undecided => format!("the rows of {name} with the type {item}"),

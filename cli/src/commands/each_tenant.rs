@@ -14,6 +14,7 @@ use crate::context::Context;
 
 pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
     match event {
+        Event::Export(event) => super::export::print(context, event),
         Event::Tenant(report) => print_tenant(context, report),
         Event::Tenants(summary) => (context.ui).print_result("tenant_deliveries", summary, summary),
         _ => Ok(()),

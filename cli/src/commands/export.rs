@@ -4,7 +4,7 @@ use operations::{
     Error,
     export::{
         self, DetectedDialect, Event, ExportReport, FileOptions, Options, describe_dialect,
-        table_counts,
+        owner_counts, table_counts,
     },
     run::deliver,
     text::{Printable, Size},
@@ -135,6 +135,10 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
             (counts.iter()).try_for_each(|count| ui.print_object("table", count))
         }
         Event::Tables(counts) => ui.print_raw(table_counts(counts).as_bytes()),
+        Event::Owners(counts) if ui.is_json() || counts.is_empty() => counts
+            .iter()
+            .try_for_each(|count| ui.print_object("owners", count)),
+        Event::Owners(counts) => ui.print_raw(owner_counts(counts).as_bytes()),
         Event::Streaming => ui.require_binary_stdout(),
         Event::Exported { report, seconds } => print_report(context, report, seconds),
         Event::Pin(event) => pin::print(context, event, None),

@@ -68,7 +68,7 @@ fn steps(arguments: &[String], sources: &[String], file: &str) -> String {
         ""
     };
     format!(
-        "draft a map, read the questions at its top, and repeat the command with it{hidden}:\n  souverain export {} --draft > {file}\n  souverain {}",
+        "draft a map (for uploads, add their folder after the database), read the questions at its top, and repeat the command with it{hidden}:\n  souverain export {} --draft > {file}\n  souverain {}",
         line(&draft),
         line(&again)
     )

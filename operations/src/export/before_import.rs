@@ -28,6 +28,7 @@ pub(crate) fn save_before_import(
         let sources = OpenSources {
             sources: vec![source],
             counts: Vec::new(),
+            owners: Vec::new(),
         };
         session.progress.reset();
         let (_, exported) =

@@ -5,10 +5,10 @@ use std::{
     fs::{self, File},
     io,
     os::{fd::AsFd, unix::fs::MetadataExt},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
-use connectors::SourceOptions;
+use connectors::{SourceOptions, has_prefix};
 
 use super::tenant::TenantOptions;
 use crate::{Error, Session, text::Printable};
@@ -23,6 +23,12 @@ impl TenantOptions {
         if let Some(path) = self.rows.map_file() {
             check_map_file(session, path)?;
         }
+        let folders = Vec::from_iter(
+            given
+                .iter()
+                .filter(|source| !has_prefix(source))
+                .map(PathBuf::from),
+        );
         let draft = self.with_database(session, given, options, |database, _| {
             let (request, file) = self.request(session, &*database, options)?;
             let _bar = session.step("reading");
@@ -30,6 +36,7 @@ impl TenantOptions {
                 database,
                 request,
                 file.as_deref(),
+                &folders,
                 &session.progress,
             )?)
         })?;

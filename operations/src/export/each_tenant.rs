@@ -176,7 +176,15 @@ impl Options {
                 claims.read(&mut *database, &of_any, trees, &session.progress)?;
             }
             let shares = match example.pattern {
-                None => Shares::Rows(Box::new(tenant.divide(session, database, request, ids)?)),
+                None => Shares::Rows(Box::new(tenant.divide(
+                    session,
+                    database,
+                    Request {
+                        reads_all: self.dry_run,
+                        ..request
+                    },
+                    ids,
+                )?)),
                 Some(pattern) => {
                     let (each, name) = (tenant.each(), example.id.as_deref());
                     let tables =
@@ -225,6 +233,14 @@ impl TenantOptions {
         let division = Division::read(database, request, self.each(), ids, &session.progress)?;
         drop(bar);
         session.progress.reset();
+        if let Some(map) = self.rows.map_file() {
+            super::last_round::refuse_emptied_map(
+                &session.home()?,
+                &self.plan,
+                map,
+                &division.exportable(),
+            )?;
+        }
         for warning in division.warnings() {
             session.warn(warning.kind.code(), Printable(&warning))?;
         }
@@ -267,6 +283,13 @@ impl TenantOptions {
 }
 
 impl Divided<'_> {
+    pub(crate) fn owner_counts(&self) -> &[super::OwnerCount] {
+        match &self.shares {
+            Shares::Rows(division) => division.owner_counts(),
+            Shares::Databases(_) => &[],
+        }
+    }
+
     pub(crate) fn exportable(&self) -> Vec<ExportableTable> {
         match &self.shares {
             Shares::Rows(division) => division.exportable(),
@@ -363,6 +386,7 @@ impl Divided<'_> {
         let sources = OpenSources {
             sources: [source].into_iter().chain(files).collect(),
             counts: Vec::new(),
+            owners: Vec::new(),
         };
         let (store, report) =
             options.to_store(session, home, &recipients, sources, &mut |_| Ok(()))?;

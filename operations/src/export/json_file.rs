@@ -318,9 +318,11 @@ impl Options {
             let OpenSources {
                 mut sources,
                 counts,
+                owners,
             } = tenant.select(session, database, request, &[])?;
             if self.dry_run {
                 on_event(Event::Tables(&counts))?;
+                on_event(Event::Owners(&owners))?;
             }
             write(&mut *sources[0], &engine)
         })

@@ -12,6 +12,7 @@ mod encryption;
 mod folder;
 mod gaps;
 mod json_file;
+mod last_round;
 mod one_time;
 mod options;
 mod report;
@@ -57,7 +58,10 @@ pub use self::{
     selection::{Selection, describe},
     tenant::TenantOptions,
 };
-pub use privacy::{report::table_counts, subset::TableCount};
+pub use privacy::{
+    report::{owner_counts, table_counts},
+    subset::{OwnerCount, TableCount},
+};
 pub use snapshot::export::ExportReport;
 
 /// Result that is known before [`run`] returns.
@@ -76,6 +80,8 @@ pub enum Event<'a> {
         seconds: f64,
     },
     Pin(pin::Event<'a>),
+    /// A dry run has counted the rows of each table by their owner.
+    Owners(&'a [OwnerCount]),
 }
 
 type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
@@ -253,7 +259,11 @@ impl Options {
         &self,
         session: &Session,
         home: Option<&Home>,
-        OpenSources { sources, counts }: OpenSources<'_>,
+        OpenSources {
+            sources,
+            counts,
+            owners,
+        }: OpenSources<'_>,
         (keys, secrets): (&ExportKeys, &ClassSecrets),
         destination: Destination<'_>,
         on_event: OnEvent<'_>,
@@ -321,6 +331,7 @@ impl Options {
         self.one_time.warn_of_shrinkage(session, &report)?;
         if self.dry_run {
             on_event(Event::Tables(&counts))?;
+            on_event(Event::Owners(&owners))?;
         }
         Ok(report)
     }

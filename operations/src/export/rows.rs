@@ -27,10 +27,10 @@ pub struct RowOptions {
     /// Give the tenant all rows of the tables that match this pattern; can be repeated
     #[arg(long, value_name = "TABLE", requires = "any_tenant")]
     pub shared: Vec<String>,
-    /// Read shared tables, excluded tables and references without a constraint from this TOML file
+    /// Read the owners of tables, and references without a constraint, from this TOML file
     #[arg(long, value_name = "FILE")]
     pub map: Option<PathBuf>,
-    /// Choose what happens to references to rows of other tenants or of excluded tables [default: refuse]
+    /// Choose what happens to references to rows of other tenants or of excluded tables [default: as the links of the map say, or refuse]
     #[arg(long, value_enum, value_name = "ACTION")]
     pub foreign_rows: Option<ForeignRowsAction>,
 }
@@ -85,7 +85,8 @@ impl RowOptions {
             map.extend(Map::read(path)?);
         }
         let foreign_rows = match self.foreign_rows {
-            None | Some(ForeignRowsAction::Refuse) => ForeignRows::Refuse,
+            None => ForeignRows::Unspecified,
+            Some(ForeignRowsAction::Refuse) => ForeignRows::Refuse,
             Some(ForeignRowsAction::Unlink) => ForeignRows::Unlink,
             Some(ForeignRowsAction::Include) => ForeignRows::Include,
         };
@@ -95,8 +96,7 @@ impl RowOptions {
             tenant_schema: self.tenant_schema.clone(),
             filters: Vec::new(),
             foreign_rows,
-            reads_all: false,
-            skips_unlinked_tables: false,
+            ..Request::default()
         })
     }
 }

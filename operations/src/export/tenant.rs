@@ -10,7 +10,7 @@ use connectors::{AllEngines, SourceOptions, files::source::StoredTree, has_prefi
 use privacy::{
     map::{DeclaredReference, Map},
     subject::StoredMap,
-    subset::{Request, TableCount},
+    subset::{OwnerCount, Request, TableCount},
     tenant::{EachTenant, FilePattern, TenantSource, Tree},
 };
 use snapshot::source::Source;
@@ -96,6 +96,8 @@ pub struct TenantOptions {
 pub(super) struct OpenSources<'a> {
     pub(super) sources: Vec<Box<dyn Source + 'a>>,
     pub(super) counts: Vec<TableCount>,
+    /// Only a dry run has these.
+    pub(super) owners: Vec<OwnerCount>,
 }
 
 impl TenantOptions {
@@ -148,6 +150,7 @@ impl TenantOptions {
             return f(OpenSources {
                 sources: opened.collect::<Result<_, _>>()?,
                 counts: Vec::new(),
+                owners: Vec::new(),
             });
         }
         self.add_to_log(session);
@@ -302,6 +305,12 @@ impl TenantOptions {
         });
         let mut request = self.rows.request(map)?;
         request.map.is_lenient = self.is_of_plan && self.each_tenant.is_some();
+        if request.map.is_lenient
+            && let Ok(home) = session.home()
+        {
+            request.map.delivered =
+                super::last_round::delivered_columns(&home, &self.plan).map(Into::into);
+        }
         let uploads = super::tenant_files::uploads(&request.map, file.as_deref())?;
         // A plain file takes only rows, and a draft repeats the patterns as they are.
         if self.is_for_file {
@@ -369,7 +378,13 @@ impl TenantOptions {
         let mut claims = self.file_claims(session, &request)?;
         let bar = session.step("selecting rows");
         claims.read(&mut *database, &request, trees, &session.progress)?;
+        let is_dry_run = request.reads_all;
         let mut source = TenantSource::select(database, request, &session.progress)?;
+        let owners = if is_dry_run {
+            source.owner_counts()?
+        } else {
+            Vec::new()
+        };
         super::gaps::record_hidden(session, &mut source);
         let files = source.select_files(trees, &claims)?;
         drop(bar);
@@ -384,6 +399,10 @@ impl TenantOptions {
         let counts = source.counts();
         session.log_entry.add_counts(&counts);
         sources.insert(0, Box::new(source));
-        Ok(OpenSources { sources, counts })
+        Ok(OpenSources {
+            sources,
+            counts,
+            owners,
+        })
     }
 }

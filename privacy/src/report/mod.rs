@@ -2,7 +2,10 @@
 
 mod render;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write,
+};
 
 use serde::Serialize;
 
@@ -10,7 +13,7 @@ use self::render::Section;
 use crate::{
     anonymity::{Inference, Loss, Risk, TableRisk},
     leak::LeakSummary,
-    subset::TableCount,
+    subset::{OwnerCount, TableCount},
 };
 
 #[derive(Clone, Debug, Default, Serialize)]
@@ -38,6 +41,32 @@ pub struct Report {
 #[must_use]
 pub fn table_counts(counts: &[TableCount]) -> String {
     rows_section(counts).table_text("")
+}
+
+/// Returns a table with the rows by their owner.
+#[must_use]
+pub fn owner_counts(counts: &[OwnerCount]) -> String {
+    let mut text = "Rows by owner:\n".to_owned();
+    let width = counts
+        .iter()
+        .map(|count| count.table.chars().count())
+        .max()
+        .unwrap_or_default();
+    for count in counts.iter().filter(|count| !count.rows.is_empty()) {
+        let owners = Vec::from_iter(
+            count
+                .rows
+                .iter()
+                .map(|(owner, rows)| format!("{owner} {rows}")),
+        )
+        .join(", ");
+        let _ = writeln!(
+            text,
+            "  {:width$}  {owners}",
+            crate::error::printable(&count.table)
+        );
+    }
+    text
 }
 
 fn rows_section(counts: &[TableCount]) -> Section {

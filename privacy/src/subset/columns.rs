@@ -122,7 +122,7 @@ pub(crate) fn is_unique(table: &Table, columns: &[usize]) -> bool {
 }
 
 /// Returns true if a column such as `account_id` has the name of a table such as `accounts`.
-pub(super) fn is_named_after(column: &str, table: &Table) -> bool {
+pub(crate) fn is_named_after(column: &str, table: &Table) -> bool {
     let table: String = words(short_name(table))
         .iter()
         .map(|word| singular(word))

@@ -16,19 +16,19 @@ use crate::{
 };
 
 /// Maximum number of rows that a message names.
-const EXAMPLES_MAX: usize = 20;
+pub(super) const EXAMPLES_MAX: usize = 20;
 /// Maximum number of characters that a message shows of a key.
 const KEY_LEN_MAX: usize = 40;
 
 /// References from selected rows to rows that are not the tenant's.
 #[derive(Default)]
-struct Crossings {
-    count: u64,
+pub(super) struct Crossings {
+    pub(super) count: u64,
     examples: Vec<(u64, Neighbour)>,
 }
 
 impl Crossings {
-    fn add(&mut self, child: u64, parent: Neighbour) {
+    pub(super) fn add(&mut self, child: u64, parent: Neighbour) {
         self.count += 1;
         if self.examples.len() < EXAMPLES_MAX {
             self.examples.push((child, parent));
@@ -146,7 +146,7 @@ impl Subset {
     }
 
     /// Names the rows of the examples by their primary keys.
-    fn describe(
+    pub(super) fn describe(
         &self,
         input: &mut Input<'_>,
         schema: &Schema,
@@ -199,7 +199,7 @@ impl Subset {
     }
 }
 
-fn name_of(row: Row<'_>, hides_keys: bool) -> Result<String, PrivacyError> {
+pub(super) fn name_of(row: Row<'_>, hides_keys: bool) -> Result<String, PrivacyError> {
     let mut parts = Vec::new();
     for &column in &row.table.primary {
         let text = row.value(column)?.map_or("NULL".into(), |value| value.text);

@@ -40,7 +40,10 @@ impl ExcludedOwners {
         let is_excluded =
             |table: usize| map.roles[table] == Role::Excluded && !scope.is_of_other(table);
         let mut ends = map.references.iter().flat_map(Reference::tables);
-        if request.foreign_rows != ForeignRows::Unlink || !ends.any(is_excluded) {
+        if scope.rules.is_some()
+            || request.foreign_rows != ForeignRows::Unlink
+            || !ends.any(is_excluded)
+        {
             return Ok(Self::default());
         }
         let mut all = request.map.all_references(schema)?;

@@ -57,7 +57,7 @@ impl<'a> KeyReader<'a> {
         let mut first_with_parents = HashMap::new();
         let targets = (0..).zip(references).map(|(index, reference)| {
             *first_with_parents
-                .entry(&reference.parents)
+                .entry((&reference.parents, &reference.parent_when, reference.key()))
                 .or_insert(index)
         });
         Self {
@@ -129,6 +129,8 @@ impl<'a> KeyReader<'a> {
             {
                 uses.as_parent.push((index, key));
                 uses.columns.extend(&key.columns);
+                uses.columns
+                    .extend(reference.parent_when.iter().map(|(column, _)| column));
             }
         }
         uses
@@ -142,6 +144,9 @@ impl<'a> KeyReader<'a> {
         mut visit: impl FnMut(KeyUse<'_>) -> Result<(), PrivacyError>,
     ) -> Result<(), PrivacyError> {
         for &(index, key) in &uses.as_parent {
+            if !has_values(row, &self.references[index].parent_when)? {
+                continue;
+            }
             let values = key.columns.iter().map(|&column| row.value(column));
             self.encode(index, false, values, &mut visit)?;
         }
@@ -189,7 +194,12 @@ impl<'a> KeyReader<'a> {
         values: impl Iterator<Item = Result<Option<Value<'v>>, PrivacyError>>,
         visit: &mut impl FnMut(KeyUse<'_>) -> Result<(), PrivacyError>,
     ) -> Result<(), PrivacyError> {
-        let Reference { child, parents, .. } = &self.references[reference];
+        let own = &self.references[reference];
+        let end = if is_child {
+            &own.child
+        } else {
+            &own.parents[0]
+        };
         let domain = |key: &Key, part: usize| {
             &self.schema.tables[key.table].columns[key.columns[part]].domain
         };
@@ -203,12 +213,9 @@ impl<'a> KeyReader<'a> {
                 self.buffer.push(PART_END);
                 continue;
             }
-            let text = match is_child {
-                true => domain(child, part).without_padding(&value.text),
-                false => &value.text,
-            };
+            let text = domain(end, part).without_padding(&value.text);
             self.buffer
-                .extend_from_slice(domain(&parents[0], part).canonical(text).as_bytes());
+                .extend_from_slice(domain(own.key(), part).canonical(text).as_bytes());
             self.buffer.push(PART_END);
         }
         let target = self.targets[reference];

@@ -13,9 +13,11 @@ pub(crate) mod keys;
 pub(crate) mod mentioned;
 pub(crate) mod namesakes;
 pub(crate) mod objections;
+pub(crate) mod owners;
 mod ownership;
 pub(crate) mod paths;
 mod periods;
+pub(crate) mod placeholders;
 mod request;
 mod row_set;
 pub(crate) mod row_tenants;
@@ -26,24 +28,34 @@ pub(crate) mod settled;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transient;
-pub(crate) mod trial;
+
 mod undeclared;
+pub(crate) mod withheld;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::manifest::SourceWarning;
 use serde::Serialize;
+use snapshot::omission::Omission;
 use tables::{
     database::Scan,
     schema::{ConstraintKind, Schema, Table},
 };
 
-use self::{graph::Graph, ownership::Owners, paths::Path, settled::Extent};
+use self::{
+    graph::Graph,
+    owners::Reduced,
+    ownership::Owners,
+    paths::Path,
+    placeholders::{Changes, Placeholders},
+    settled::Extent,
+};
 use crate::{
     PrivacyError,
     input::{Input, Row},
     map::{Reference, ResolvedMap},
 };
+pub use owners::OwnerCount;
 pub use request::{Filter, ForeignRows, Request, Tenant};
 pub(crate) use row_set::RowSet;
 pub(crate) use scope::Scope;
@@ -73,6 +85,10 @@ pub(crate) struct Subset {
     graph: Option<Graph>,
     pub(crate) owners: Owners,
     selected: RowSet,
+    reduced: Reduced,
+    /// Placeholders of each table that needs some.
+    placeholders: BTreeMap<usize, Placeholders>,
+    omitted_rows: Vec<Omission>,
     /// Tables of other tenants, whose names the copy does not have.
     hidden: BTreeSet<usize>,
     /// For each table and each of its references, the positions of the rows in which the reference becomes NULL.
@@ -105,6 +121,7 @@ impl Subset {
         }
         let undeclared = undeclared::find(input, schema, &subset.paths, request)?;
         subset.refuse_undeclared(input, schema, &undeclared)?;
+        subset.withhold(input, schema, request)?;
         Ok(subset)
     }
 
@@ -114,7 +131,14 @@ impl Subset {
         let nullable = map
             .references
             .iter()
-            .map(|reference| nullable_columns(schema, &keys, &paths, reference))
+            .map(|reference| {
+                nullable_columns(
+                    schema,
+                    &keys,
+                    paths[reference.child.table].column(),
+                    reference,
+                )
+            })
             .collect();
         Ok(Self {
             is_reverse: paths::reverse_references(schema, &map.references),
@@ -127,6 +151,9 @@ impl Subset {
             graph: None,
             owners: Owners::default(),
             selected: RowSet::default(),
+            reduced: Reduced::default(),
+            placeholders: BTreeMap::new(),
+            omitted_rows: Vec::new(),
             hidden: BTreeSet::new(),
             unlinked: BTreeMap::new(),
             dangling: BTreeSet::new(),
@@ -177,8 +204,9 @@ impl Subset {
         columns: Option<&[usize]>,
         mut visit: impl FnMut(u64, &[u8]) -> Result<(), PrivacyError>,
     ) -> Result<u64, PrivacyError> {
+        let placeholders = self.placeholders.get(&table.index);
         let scan = Scan {
-            columns,
+            columns: columns.filter(|_| placeholders.is_none()),
             ..Scan::all(table.index)
         };
         let rows = match &self.graph {
@@ -191,24 +219,35 @@ impl Subset {
             .range((table.index, 0)..(table.index + 1, 0))
             .collect();
         let (mut fields, mut changed) = (Vec::new(), Vec::new());
+        let mut replaced = 0;
         let count = input.lines(scan, |number, line| {
             if !self.selected.contains(rows.start + number) {
                 return Ok(());
             }
             let references = unlinked.iter().filter(|(_, rows)| rows.contains(number));
-            let nulls: Vec<&usize> = references
-                .flat_map(|((_, index), _)| self.nullable[*index].iter().flatten())
-                .collect();
-            if nulls.is_empty() {
+            let nulls =
+                references.flat_map(|((_, index), _)| self.nullable[*index].iter().flatten());
+            let mut changes: Changes = nulls.map(|&column| (column, None)).collect();
+            if changes.is_empty() && placeholders.is_none() {
                 return visit(number, line);
             }
             let (row, codec) = (Row::split(table, number, line, &mut fields)?, &table.codec);
+            if let Some(placeholders) = placeholders {
+                let mut counted = row;
+                counted.number = replaced;
+                replaced += 1;
+                placeholders.replace(
+                    counted,
+                    |column| self.hides(table, number, column),
+                    &mut changes,
+                )?;
+            }
             changed.clear();
             codec.begin_row(&mut changed);
             for column in 0..table.columns.len() {
-                match nulls.contains(&&column) {
-                    true => codec.write_value(column, None, &mut changed),
-                    false => codec.write_field(column, row.field(column), &mut changed),
+                match changes.get(&column) {
+                    Some(new) => codec.write_value(column, new.as_ref(), &mut changed),
+                    None => codec.write_field(column, row.field(column), &mut changed),
                 }
             }
             codec.end_row(&mut changed);
@@ -278,7 +317,7 @@ impl Subset {
 fn nullable_columns(
     schema: &Schema,
     keys: &BTreeSet<(usize, usize)>,
-    paths: &[Path],
+    tenant_column: Option<usize>,
     reference: &Reference,
 ) -> Option<Vec<usize>> {
     if reference.path.is_some() {
@@ -295,7 +334,7 @@ fn nullable_columns(
     let mut fixed: Vec<usize> = checks
         .flat_map(|check| schema.mentioned(table, &check.expression))
         .collect();
-    fixed.extend(paths[table.index].column());
+    fixed.extend(tenant_column);
     let is_free = |column: &usize| {
         !table.columns[*column].domain.is_required
             && !fixed.contains(column)

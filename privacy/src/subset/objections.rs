@@ -12,7 +12,8 @@ use super::{
 use crate::{
     PrivacyError, Problem,
     detect::column_name::has_word,
-    map::{Reference, ResolvedMap, Role},
+    input::Input,
+    map::{Map, Reference, ResolvedMap, Role},
     model::{Model, TableKind, names::words},
 };
 
@@ -93,6 +94,50 @@ impl Scope {
             }
         }
         PrivacyError::check(problems)
+    }
+
+    /// Fails if the tenant columns are keys of polymorphic pairs with several types, whose equal numbers are different tenants.
+    pub(crate) fn refuse_pairs(
+        &self,
+        input: &mut Input<'_>,
+        schema: &Schema,
+        model: &Model<'_>,
+        request: &Request,
+    ) -> Result<(), PrivacyError> {
+        let names_tenant = |(table, column): ColumnId| self.columns.by_table[table] == Some(column);
+        let is_pair = |table: &Table| {
+            self.columns.by_table[table.index].is_some_and(|column| table.looks_polymorphic(column))
+        };
+        if !schema.user_tables().any(is_pair)
+            && !model
+                .open
+                .iter()
+                .any(|open| open.is_unused && names_tenant((open.table, open.column)))
+        {
+            return Ok(());
+        }
+        let guesses = Model::read(input, schema, &Map::default())?.guesses;
+        let typed = guesses
+            .iter()
+            .filter(|guess| guess.reference.has_condition() && names_tenant(guess.child));
+        let parents = BTreeSet::from_iter(typed.map(|guess| schema.tables[guess.parent].name()));
+        let (Some(tenant), [first, _, ..]) = (&request.tenant, &Vec::from_iter(&parents)[..])
+        else {
+            return Ok(());
+        };
+        let hint = format!(
+            "name one table of tenants, as in `--tenant {first}.id={}`, and draft a map for it",
+            tenant.value
+        );
+        let names = Vec::from_iter(parents).join(" and ");
+        Err(Problem::new(
+            format!(
+                "the column {} names rows of several tables: {names}",
+                tenant.column
+            ),
+            hint,
+        )
+        .into())
     }
 
     /// Fails if a foreign key such as `current_team_id` would give rows to a tenant, and the map does not declare it.

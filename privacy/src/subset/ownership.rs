@@ -11,6 +11,7 @@ use super::{
     ForeignRows, RowSet, Subset,
     edges::{ABSENT, Neighbour},
     graph::Graph,
+    owners::unowned::{Clues, Unowned},
     paths::Path,
     select::SIMILAR_ROWS,
     settled::Extent,
@@ -22,6 +23,13 @@ use crate::{PrivacyError, Problem, Reason, input::Input, map::Reference};
 pub(crate) struct Owners {
     /// Rows that belong to the tenant, alone or with others.
     pub(crate) own: RowSet,
+    /// Rows of the tenant that need no parent for that.
+    pub(super) named: RowSet,
+    /// Rows of the tenant that a link to another one keeps out of its copy.
+    pub(super) omitted: RowSet,
+    /// These rows, and the joint ones that it does not get.
+    pub(super) left_out: RowSet,
+    pub(super) unowned: Unowned,
     /// Rows that belong only to other tenants.
     pub(crate) foreign: RowSet,
     /// Rows of the tenant that belong to another one too.
@@ -67,6 +75,7 @@ impl Subset {
         })?;
         self.find_joint_rows(&mut graph, &mut owners, &named)?;
         self.compare_with_keys(schema, &mut graph, &mut owners)?;
+        owners.named.clone_from(&named);
         if policy != ForeignRows::Tolerate {
             owners.common = self.find_guests(&mut graph, &owners, named)?;
         }
@@ -104,15 +113,19 @@ impl Subset {
         });
         let wanted: Vec<_> = wanted.collect();
         let mut owners = Owners::default();
+        let clues = Clues::of_tables(&self.map, &self.scope, &self.paths);
         let graph = Graph::read(input, schema, &self.map, &columns, |number, row| {
+            owners
+                .unowned
+                .read(&self.scope, &clues[row.table.index], number, row)?;
             if let Some((column, domain, tenant)) = wanted[row.table.index]
-                && let Some(value) = row.value(column)?
+                && let Some(text) = self.scope.tenant_in(row, column)?
             {
-                if domain.canonical(&value.text) == domain.canonical(tenant) {
+                if domain.canonical(&text) == domain.canonical(tenant) {
                     owners.own.insert(number);
                 } else {
                     owners.foreign.insert(number);
-                    let plain = value.text.trim().trim_end_matches(".0");
+                    let plain = text.trim().trim_end_matches(".0");
                     owners
                         .similar
                         .extend(plain.eq_ignore_ascii_case(tenant).then_some(number));
@@ -180,7 +193,7 @@ impl Subset {
                 }
                 let (reference, side) =
                     (&self.map.references[parent.reference], usize::from(is_own));
-                if reference.is_constraint {
+                if reference.is_constraint && self.scope.rules.is_none() {
                     by_key[side] = true;
                 } else {
                     declared[side] = Some(parent.reference);
@@ -191,7 +204,7 @@ impl Subset {
                 owners.joint.insert(row);
                 owners.disputed.extend((!is_accepted).then_some(row));
                 let cause = (0..2).find_map(|side| declared[side].filter(|_| !by_key[side]));
-                if let Some(cause) = cause.filter(|_| !is_accepted) {
+                if let Some(cause) = cause.filter(|_| !is_accepted && self.scope.rules.is_none()) {
                     *owners.conflicts.entry(cause).or_default() += 1;
                 }
             }
@@ -292,6 +305,12 @@ impl Subset {
         self.selected.count_in(self.numbers(table))
     }
 
+    /// Returns the number of rows in a table that are the tenant's alone.
+    pub(crate) fn count_own(&self, table: &Table) -> u64 {
+        self.owners.own.count_in(self.numbers(table))
+            - self.owners.joint.count_in(self.numbers(table))
+    }
+
     pub(crate) fn owns_alone(&self, table: &Table, position: u64) -> bool {
         let rows = self.numbers(table);
         let row = rows.start + position;
@@ -334,7 +353,7 @@ impl Subset {
             .any(|row| self.selected.contains(row) && (!own.contains(row) || joint.contains(row)))
     }
 
-    fn numbers(&self, table: &Table) -> Range<u64> {
+    pub(super) fn numbers(&self, table: &Table) -> Range<u64> {
         (self.graph.as_ref()).map_or(0..0, |graph| graph.rows[table.index].clone())
     }
 }

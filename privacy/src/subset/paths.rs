@@ -7,7 +7,7 @@ use tables::schema::{Schema, Table};
 use super::{Scope, columns::is_unique};
 use crate::{
     PrivacyError,
-    map::{Key, Reference, ResolvedMap, Role},
+    map::{Key, Reference, ReferenceKind, ResolvedMap, Role},
     schema::by_table,
 };
 
@@ -45,6 +45,13 @@ impl Path {
             Self::Schema => "in the schema of the tenant".to_owned(),
             Self::Column(column) => {
                 format!("its column {} names the tenant", table.columns[column].name)
+            }
+            Self::Child(index) if map.references[index].kind == ReferenceKind::Part => {
+                let key = &map.references[index].parents[0];
+                format!(
+                    "part of {}",
+                    schema.tables[key.table].label(key.columns[key.columns.len() - 1])
+                )
             }
             Self::Child(index) => format!("child: {}", map.references[index].label(schema)),
             Self::Parent(index) => format!("parent: {}", map.references[index].label(schema)),
@@ -93,7 +100,9 @@ pub(crate) fn trace(map: &ResolvedMap, scope: &Scope) -> Vec<Option<Path>> {
 
 /// Returns for each reference if it leads from a key to the rows that refer to it. A key needs no such row.
 pub(super) fn reverse_references(schema: &Schema, references: &[Reference]) -> Vec<bool> {
-    let plain = references.iter().filter(|reference| reference.is_plain());
+    let plain = references
+        .iter()
+        .filter(|one| one.is_plain() && one.kind != ReferenceKind::Part);
     let ends: HashSet<(&Key, &Key)> = plain
         .flat_map(|reference| (reference.parents.iter()).map(|key| (&reference.child, key)))
         .collect();
@@ -103,6 +112,9 @@ pub(super) fn reverse_references(schema: &Schema, references: &[Reference]) -> V
     };
     let is_reverse = |reference: &Reference| {
         let (child, parent) = (&reference.child, &reference.parents[0]);
+        if reference.kind != ReferenceKind::Plain {
+            return reference.kind == ReferenceKind::Part;
+        }
         !reference.is_constraint
             && reference.path.is_none()
             && (rank(child) > rank(parent)

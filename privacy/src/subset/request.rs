@@ -22,6 +22,9 @@ pub struct Request {
     /// Excludes the tables that nothing links to a tenant, instead of failing.
     #[serde(skip)]
     pub skips_unlinked_tables: bool,
+    /// The rows go to a database with other tenants, where no key may lead outside them.
+    #[serde(skip)]
+    pub is_moving: bool,
 }
 
 /// A tenant, as in `tenant_id=42` or `tenants.id=42`.
@@ -41,7 +44,10 @@ pub struct Filter {
 /// Treatment of references to rows of other tenants, and of excluded tables.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub enum ForeignRows {
+    /// Each link of a map with `[owners]` decides. Another map refuses.
     #[default]
+    #[serde(rename = "Refuse")]
+    Unspecified,
     Refuse,
     /// Sets the references to NULL.
     Unlink,

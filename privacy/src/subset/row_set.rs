@@ -58,3 +58,11 @@ impl Extend<u64> for RowSet {
         rows.into_iter().for_each(|row| self.insert(row));
     }
 }
+
+impl FromIterator<u64> for RowSet {
+    fn from_iter<I: IntoIterator<Item = u64>>(rows: I) -> Self {
+        let mut set = Self::default();
+        set.extend(rows);
+        set
+    }
+}

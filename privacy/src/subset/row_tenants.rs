@@ -79,9 +79,9 @@ impl RowTenants {
         let domain = domain.unwrap_or_default();
         let (mut numbers, mut keys, mut named) = (HashMap::new(), Vec::new(), Vec::new());
         let graph = Graph::read(input, schema, &map, &columns, |_, row| {
-            let value = columns[row.table.index].map(|column| row.value(column));
+            let value = columns[row.table.index].map(|column| scope.tenant_in(row, column));
             named.push(value.transpose()?.flatten().map_or(NONE, |value| {
-                let key = domain.canonical(&value.text);
+                let key = domain.canonical(&value);
                 numbers.get(&*key).copied().unwrap_or_else(|| {
                     numbers.insert(key.to_string(), keys.len() as u32);
                     keys.push(key.to_string());

@@ -1,6 +1,10 @@
 //! Decides what the options of a tenant mean for each table, before rows are selected.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet, HashSet},
+    sync::Arc,
+};
 
 use tables::{
     database::Scan,
@@ -13,14 +17,16 @@ use super::{
     excluded::ExcludedOwners,
     guests::Guests,
     mentioned::{self, MentionedKeys},
+    owners::{TableRule, decisions::Undecided},
     paths,
     schemas::{Registry, Schemas},
     transient,
+    withheld::ColumnRules,
 };
 use crate::{
     PrivacyError, Problem,
-    input::Input,
-    map::{ResolvedMap, Role},
+    input::{Input, Row},
+    map::{Owner, ReferenceKind, ResolvedMap, Role},
     model::{Model, TableKind, names::short_name},
 };
 
@@ -42,6 +48,13 @@ pub(crate) struct Scope {
     /// Tables that [`Request::skips_unlinked_tables`] has excluded.
     pub(crate) unlinked: Vec<usize>,
     pub(crate) excluded_owners: ExcludedOwners,
+    /// Rule of each table, if the map has `[owners]`.
+    pub(crate) rules: Option<Arc<[TableRule]>>,
+    /// `None` if the tenant gets all columns.
+    pub(crate) column_rules: Option<Arc<ColumnRules>>,
+    pub(crate) undecided: Vec<Undecided>,
+    /// Tables with rows that have no tenant, and that the map does not explain.
+    pub(crate) unexplained: BTreeSet<usize>,
     pub(crate) guests: Guests,
     pub(crate) mentioned_keys: MentionedKeys,
     pub(crate) cautions: Vec<String>,
@@ -70,6 +83,10 @@ impl Scope {
                 map,
                 (0..schema.tables.len()).filter(|&t| scope.is_of_other(t)),
             );
+        }
+        if request.map.has_owners() {
+            scope.apply_lines(schema, model, &request.map, map)?;
+            return Ok(scope);
         }
         let Some(tenant) = &scope.tenant else {
             return Ok(scope);
@@ -116,12 +133,16 @@ impl Scope {
         request.map.refuse_open()?;
         let model = Model::new(schema, &request.map)?;
         let mut scope = Self::find(input, schema, &model, map, request)?;
-        scope.check_map(schema, map, request)?;
-        let doubts = scope.columns.doubts.values();
-        PrivacyError::check(doubts.map(|doubt| doubt.problem.clone()).collect())?;
-        scope.refuse_choices(schema, &model, map)?;
-        scope.apply_conventions(input, schema, &model, map)?;
-        if request.skips_unlinked_tables {
+        if scope.rules.is_none() {
+            scope.check_map(schema, map, request)?;
+            scope.refuse_pairs(input, schema, &model, request)?;
+            let doubts = scope.columns.doubts.values();
+            PrivacyError::check(doubts.map(|doubt| doubt.problem.clone()).collect())?;
+            scope.refuse_choices(schema, &model, map)?;
+            scope.apply_conventions(input, schema, &model, map)?;
+        }
+        scope.decide(input, schema, map, request)?;
+        if request.skips_unlinked_tables && scope.rules.is_none() {
             let paths = paths::trace(map, &scope);
             scope.unlinked = Vec::from_iter((0..paths.len()).filter(|&at| paths[at].is_none()));
             exclude(map, scope.unlinked.iter().copied());
@@ -167,6 +188,50 @@ impl Scope {
             self.tenant = Some(registry.tenant(input, schema, own)?);
         }
         Ok(())
+    }
+
+    /// Returns the owner that a line of `[owners]` gives a table.
+    pub(crate) fn owner(&self, table: usize) -> Option<Owner> {
+        self.rules.as_ref()?[table].owner
+    }
+
+    /// Returns the tenant that a row names in a column, without the padding of its type.
+    pub(crate) fn tenant_in<'r>(
+        &self,
+        row: Row<'r>,
+        column: usize,
+    ) -> Result<Option<Cow<'r, str>>, PrivacyError> {
+        let domain = &row.table.columns[column].domain;
+        let text = row.value(column)?.map(|value| match value.text {
+            Cow::Borrowed(text) => Cow::Borrowed(domain.without_padding(text)),
+            Cow::Owned(text) => Cow::Owned(domain.without_padding(&text).to_owned()),
+        });
+        Ok(text.filter(|text| self.no_tenant(row.table.index, column) != Some(text)))
+    }
+
+    /// Returns the value that means the same as NULL in a tenant column.
+    pub(crate) fn no_tenant(&self, table: usize, column: usize) -> Option<&str> {
+        let (own, value) = self.rules.as_ref()?[table].no_tenant.as_ref()?;
+        (*own == column).then_some(value)
+    }
+
+    pub(crate) fn lists_columns(&self, table: usize) -> bool {
+        self.rules
+            .as_ref()
+            .is_some_and(|rules| rules[table].listed.is_some())
+    }
+
+    /// Returns true if nothing says that the reference at a position may lead from one tenant to another.
+    pub(crate) fn should_stay_inside(&self, map: &ResolvedMap, position: usize) -> bool {
+        let reference = &map.references[position];
+        let is_silent = if self.rules.is_some() {
+            reference.foreign.is_none()
+                && reference.kind != ReferenceKind::Part
+                && !self.lists_columns(reference.parents[0].table)
+        } else {
+            reference.is_owned && (reference.is_constraint || !reference.is_joint)
+        };
+        is_silent && !self.guests.memberships.contains(&position)
     }
 
     /// Returns true if a tenant was chosen.
@@ -287,7 +352,7 @@ pub(crate) fn exclude_other_schemas(
 }
 
 /// Excludes tables, and removes the references that start at them.
-fn exclude(map: &mut ResolvedMap, tables: impl IntoIterator<Item = usize>) {
+pub(super) fn exclude(map: &mut ResolvedMap, tables: impl IntoIterator<Item = usize>) {
     for table in tables {
         map.roles[table] = Role::Excluded;
     }

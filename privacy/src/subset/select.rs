@@ -52,8 +52,7 @@ impl Subset {
         self.refuse_contradictions(schema)?;
         self.consult_excluded(input, schema, &graph)?;
         self.select_roots(&graph);
-        let foreign = std::mem::take(&mut self.owners.foreign);
-        if self.extent == Extent::Whole {
+        if self.extent == Extent::Whole && self.scope.rules.is_none() {
             (self.warnings).extend(graph.unused.iter().map(|label| unused_reference(label)));
         }
         let mut rejected = RowSet::default();
@@ -63,6 +62,11 @@ impl Subset {
             self.add_dependent_rows(&mut graph, filter, &mut rows)?;
             self.selected.remove_all(&rows);
         }
+        if self.scope.rules.is_some() {
+            self.follow_links(input, schema, &mut graph, request)?;
+            return Ok(graph);
+        }
+        let foreign = std::mem::take(&mut self.owners.foreign);
         let (references, includes) = (
             &self.map.references,
             request.foreign_rows == ForeignRows::Include,
@@ -85,6 +89,9 @@ impl Subset {
                 let ownerless = rows
                     .filter(|&row| !self.selected.contains(row) && !foreign.contains(row))
                     .count();
+                self.scope
+                    .unexplained
+                    .extend((ownerless > 0).then_some(table.index));
                 self.warn(ownerless as u64, ownerless_rows(table));
             }
         }

@@ -3,7 +3,7 @@
 //! An excerpt gives the same selection and the same refusals as the whole database if it has:
 //! 1. the rows that name the tenant, and their children over owning references, except for those that name another tenant;
 //! 2. in tables whose tenant column is unproven, also the children that name another tenant; and all memberships of its persons;
-//! 3. the shared tables, and the table of [`Settled::labels`];
+//! 3. the shared tables, the built-in rows, and the table of [`Settled::labels`];
 //! 4. all parents of its rows, also over undeclared references and in excluded owners. Only the labels of other tenants need none.
 
 use std::ops::Range;
@@ -125,20 +125,31 @@ impl Settled {
         if request.foreign_rows != ForeignRows::Tolerate {
             subset.refuse_undeclared(input, schema, &self.undeclared)?;
         }
+        subset.withhold(input, schema, request)?;
         Ok(subset)
     }
 
-    /// Returns the same as [`Settled::select`] without reading a row, because the rule has nothing to decide.
+    /// Returns the same as [`Settled::select`] without reading the keys, because the rule has nothing to decide.
     pub(crate) fn accept(
         &self,
+        input: &mut Input<'_>,
         schema: &Schema,
         request: &Request,
         rows: Undisputed,
     ) -> Result<Subset, PrivacyError> {
         let mut subset = self.subset(schema, request, Extent::Share)?;
+        if self.scope.rules.is_some() {
+            let lent = rows
+                .rows
+                .iter()
+                .zip(&self.paths)
+                .filter(|(_, path)| matches!(path, Path::Parent(_)));
+            subset.reduced.listed = lent.flat_map(|(rows, _)| rows.clone()).collect();
+        }
         subset.graph = Some(Graph::without_edges(rows.rows));
         subset.selected = rows.selected;
         (subset.owners.own, subset.owners.foreign) = (rows.own, rows.foreign);
+        subset.withhold(input, schema, request)?;
         Ok(subset)
     }
 

@@ -20,7 +20,10 @@ pub(super) fn find(
     request: &Request,
 ) -> Result<Vec<Reference>, PrivacyError> {
     let mut references = Vec::new();
-    if !request.has_tenant() || request.foreign_rows == ForeignRows::Include {
+    if !request.has_tenant()
+        || request.map.has_owners()
+        || request.foreign_rows == ForeignRows::Include
+    {
         return Ok(references);
     }
     // Without rows, the model calls each undeclared pair unused.

@@ -19,7 +19,7 @@ use protocol::{
 };
 use serde::Serialize;
 use snapshot::{
-    blanks,
+    omission::{self, Omission, OmissionKind},
     progress::Progress,
     source::{Source, SourceError},
     writing::{SnapshotWriter, StreamWriter},
@@ -30,7 +30,7 @@ use tables::{
 };
 
 pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
-pub use division::{Division, EachTenant, ExportableTable, describe};
+pub use division::{Division, EachTenant, ExportableTable, Survey, TableOwner, describe, survey};
 pub use draft::{MapDraft, draft};
 pub use files::{FileClaims, FileDigest, FileDigests, FilePattern, SelectedFiles, Tree};
 
@@ -44,7 +44,7 @@ use crate::{
     model::Model,
     output::Output,
     subject::TenantName,
-    subset::{Request, Subset, TableCount, Tenant, settled::Extent},
+    subset::{OwnerCount, Request, Subset, TableCount, Tenant, settled::Extent},
 };
 
 /// Selected rows of a tenant, in an open database. It must be the first source of its export.
@@ -58,6 +58,7 @@ pub struct TenantSource<'a> {
     blanks: Blanks,
     /// Records for the manifest: see [`connectors::gaps`].
     gaps: Vec<SourceWarning>,
+    omissions: Vec<Omission>,
     tenant: Option<Tenant>,
     /// Value of `{id}` in the patterns for files, if it is only a part of the name of the schema.
     id: Option<String>,
@@ -87,7 +88,9 @@ impl<'a> TenantSource<'a> {
         assert!(request.has_tenant(), "the caller has checked its options");
         let schema = Schema::read(database.description())?;
         let input = Input::new(database, progress);
-        let (input, subset) = lookup::select(input, &schema, &request, lookup::SIZE_MIN)?;
+        let (input, mut subset) = lookup::select(input, &schema, &request, lookup::SIZE_MIN)?;
+        subset.warnings.extend(subset.scope.undecided_warnings());
+        subset.find_referrers(&schema)?;
         Self::new(input, schema, subset, &request, false)
     }
 
@@ -105,7 +108,19 @@ impl<'a> TenantSource<'a> {
         let edits = [schema.common_edits(), concealment.edits].concat();
         let scripts = schema.edited(edits);
         schema.forget_sql();
+        // The export of a delivery lacks what the delivery lacked.
+        let earlier = input
+            .database
+            .description()
+            .source
+            .warnings
+            .iter()
+            .filter_map(|text| Omission::parse(text));
+        let omissions = Vec::from_iter(BTreeSet::from_iter(
+            earlier.chain(subset.omissions(&schema)),
+        ));
         let mut source = Self {
+            omissions,
             input,
             schema,
             subset,
@@ -141,6 +156,36 @@ impl<'a> TenantSource<'a> {
     /// Tells the tenant in the manifest that its snapshot lacks something.
     pub fn record_gap(&mut self, gap: SourceWarning) {
         self.gaps.push(gap);
+    }
+
+    /// Returns the warnings of the manifest: the records of blanks, gaps and omissions.
+    #[must_use]
+    pub fn records(&self) -> Vec<SourceWarning> {
+        let mut records = self
+            .blanks
+            .records(&self.schema, &self.input.database.description().source);
+        records.extend_from_slice(&self.gaps);
+        records.extend(self.omissions.iter().map(Omission::record));
+        records
+    }
+
+    /// Returns all that the snapshot lacks.
+    #[must_use]
+    pub fn omissions(&self) -> &[Omission] {
+        &self.omissions
+    }
+
+    /// Counts the rows of each table by their owner, after a pass over all rows. It also reads the tables that stay behind.
+    pub fn owner_counts(&mut self) -> Result<Vec<OwnerCount>, PrivacyError> {
+        let subset = &self.subset;
+        OwnerCount::of_tables(&self.schema, &subset.scope, |table, counts| {
+            let size =
+                subset
+                    .scope
+                    .count_unread(&mut self.input, table, subset.path(table.index))?;
+            subset.count_owners(table, size, counts);
+            Ok(())
+        })
     }
 
     /// Counts the selected rows. The numbers of all rows are known only if the whole database was read for this tenant.
@@ -314,7 +359,7 @@ fn source_warnings(database: &Description) -> Vec<SourceWarning> {
     partial
         .into_iter()
         .chain(warnings.iter().cloned())
-        .filter(|warning| !blanks::is_record(warning))
+        .filter(|warning| !omission::is_record(warning))
         .collect()
 }
 
@@ -384,17 +429,21 @@ impl Source for TenantSource<'_> {
         // Only the manifest has this rule: the series of a tenant must not change with its blanks.
         let mut selection = self.selection();
         let earlier = &self.input.database.description().source.selection;
-        if self.blanks.are_in_own_rows() || earlier.only.contains(BLANKS_RULE) {
+        let misleads = |one: &Omission| {
+            matches!(
+                one.kind,
+                OmissionKind::Columns | OmissionKind::ColumnsOfOthers | OmissionKind::Rows
+            ) || (one.kind == OmissionKind::Undecided && !one.items.is_empty())
+        };
+        if self.blanks.are_in_own_rows()
+            || self.omissions.iter().any(misleads)
+            || earlier.only.contains(BLANKS_RULE)
+        {
             selection.only.insert(BLANKS_RULE.to_owned());
         }
         Ok(SourceMeta {
             selection,
-            warnings: self
-                .blanks
-                .records(&self.schema, &self.input.database.description().source)
-                .into_iter()
-                .chain(self.gaps.iter().cloned())
-                .collect(),
+            warnings: self.records(),
             grants: Vec::new(),
             dialect: None,
             ..self.input.database.description().source.clone()

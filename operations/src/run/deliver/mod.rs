@@ -205,6 +205,11 @@ impl<'a> Round<'a> {
                     serde_json::to_vec(&divided.exportable()).expect("plain structures serialize");
                 state::keep(self.home.path(), &plan.name, "tables", &json)?;
             }
+            if plan.export.dry_run {
+                on_event(Event::Export(crate::export::Event::Owners(
+                    divided.owner_counts(),
+                )))?;
+            }
             self.serve(Some(divided), on_event)
         })
     }

@@ -220,6 +220,13 @@ impl MarkColumns {
         columns
     }
 
+    /// Leaves out columns, such as those with placeholders.
+    pub(super) fn retain(&mut self, is_real: impl Fn(usize) -> bool) {
+        for columns in [&mut self.uuids, &mut self.created, &mut self.names] {
+            columns.retain(|column| is_real(*column));
+        }
+    }
+
     pub(super) fn positions(&self) -> impl Iterator<Item = usize> {
         self.key
             .iter()

@@ -10,7 +10,11 @@ use std::{
     sync::OnceLock,
 };
 
-use snapshot::{clock::now_ms, progress::Progress};
+use snapshot::{
+    clock::now_ms,
+    omission::{Omission, OmissionKind},
+    progress::Progress,
+};
 use tables::{
     database::Database,
     schema::{Schema, Table},
@@ -321,7 +325,20 @@ impl Census {
         is_tenant: impl Fn(&str) -> bool,
     ) -> Result<(), PrivacyError> {
         for &(table, column) in parts {
-            let marks = MarkColumns::find(schema, table, column);
+            let mut marks = MarkColumns::find(schema, table, column);
+            let records = input
+                .database
+                .description()
+                .source
+                .warnings
+                .iter()
+                .filter_map(|text| Omission::parse(text));
+            let withheld = Vec::from_iter(
+                records
+                    .filter(|one| one.kind == OmissionKind::Columns && one.name == table.name())
+                    .flat_map(|one| one.items),
+            );
+            marks.retain(|column| !withheld.contains(&table.columns[column].name));
             let label = LABELS.iter().find_map(|name| table.column(name).ok());
             self.domain = table.columns[column].domain.clone();
             self.column = Some(table.label(column));

@@ -10,7 +10,7 @@ use crate::{
     input::Input,
     map::Map,
     model::{Model, names::short_name},
-    subset::{paths::Path, schemas::Schemas, settled::Settled},
+    subset::{paths::Path, schemas::Schemas, settled::Settled, withheld::Detail},
 };
 
 /// Treatment of a table whose rows no tenant gets.
@@ -24,6 +24,9 @@ pub struct ExportableTable {
     pub columns: Vec<(String, String)>,
     /// Rows that a tenant gets: `own`, `shared` (all), `needed` (those that its rows refer to), or `withheld` (none).
     pub rows: &'static str,
+    /// Columns of which no tenant gets the values.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub withheld_columns: Vec<String>,
 }
 
 pub(super) fn list(
@@ -65,12 +68,24 @@ pub(super) fn list(
                     None => (column.name.clone(), public_type(&described.native_type)),
                 });
             let columns = columns.collect();
+            let detail =
+                if scope.rules.is_some() && matches!(settled.paths[table.index], Path::Parent(_)) {
+                    Detail::Listed
+                } else {
+                    Detail::All
+                };
+            let withheld =
+                (0..table.columns.len()).filter(|&column| scope.hides(table.index, column, detail));
+            let withheld_columns = withheld
+                .map(|column| table.columns[column].name.clone())
+                .collect();
             tables.insert(
                 name.clone(),
                 ExportableTable {
                     name,
                     columns,
                     rows,
+                    withheld_columns,
                 },
             );
         }

@@ -11,16 +11,26 @@ use super::numbering::{KeyNumbers, NOBODY, TenantNumbers};
 use crate::{
     PrivacyError, Problem,
     input::Input,
-    map::Role,
-    subset::{RowSet, keys::KeyReader, paths::Path, settled::Settled},
+    map::{Reference, ReferenceKind, Role},
+    subset::{
+        RowSet,
+        keys::KeyReader,
+        owners::unowned::{Clues, Unowned},
+        paths::Path,
+        settled::Settled,
+        withheld::Detail,
+    },
 };
 
-/// Flag of a reference that the map does not declare.
-pub(super) const UNDECLARED: u32 = 1 << 31;
+/// Flag of a reference that brings in no parent by itself, so that the rule for rows must judge one outside the excerpt.
+pub(super) const WITNESS: u32 = 1 << 31;
 /// Flag of a reference that the search for the rows of a tenant follows to the child.
-const DESCENDS: u32 = 1 << 30;
+pub(super) const DESCENDS: u32 = 1 << 30;
+/// Flag of a reference that is not expected to lead to another tenant.
+pub(super) const INSIDE: u32 = 1 << 29;
+
 /// Bits with the number of a key. Also the maximum number of rows, and of references between them.
-pub(super) const NUMBER: u32 = DESCENDS - 1;
+pub(super) const NUMBER: u32 = INSIDE - 1;
 
 /// A list of numbers for each position.
 pub(super) struct Lists {
@@ -45,6 +55,7 @@ pub(super) struct Links {
     pub(super) memberships: HashMap<u32, Vec<u32>>,
     /// Rows that only the rule for rows can judge: excluded ones, and possible guests.
     pub(super) unclear: RowSet,
+    pub(super) unowned: Unowned,
     pub(super) key_count: usize,
     /// See [`KeyReader::unused`].
     pub(super) unused: BTreeSet<String>,
@@ -61,10 +72,28 @@ impl Links {
     ) -> Result<Self, PrivacyError> {
         let (references, declared) = (settled.all_references(), settled.map.references.len());
         let flags = references.iter().enumerate().map(|(index, reference)| {
-            (u32::from(index >= declared) * UNDECLARED)
+            (u32::from(index >= declared || is_witness(settled, reference)) * WITNESS)
+                | (u32::from(
+                    index < declared && settled.scope.should_stay_inside(&settled.map, index),
+                ) * INSIDE)
                 | (u32::from(settled.owns(reference)) * DESCENDS)
         });
         let flags: Vec<u32> = flags.collect();
+        // The copy has NULL in these references.
+        let is_hidden = Vec::from_iter(references.iter().map(|Reference { child, .. }| {
+            let detail = if matches!(settled.paths[child.table], Path::Parent(_)) {
+                Detail::Listed
+            } else {
+                Detail::All
+            };
+            settled.scope.rules.is_some()
+                && child
+                    .columns
+                    .iter()
+                    .any(|&column| settled.scope.hides(child.table, column, detail))
+        }));
+        let clues = Clues::of_tables(&settled.map, &settled.scope, &settled.paths);
+        let mut unowned = Unowned::default();
         let mut reader = KeyReader::new(schema, &references);
         let (excluded, guests) = (&settled.scope.excluded_owners, &settled.scope.guests);
         let roles = excluded.roles(&settled.map);
@@ -84,12 +113,15 @@ impl Links {
                 let read = input.rows(table, &uses.columns, |row| {
                     let mut tenant = NOBODY;
                     if let Some((column, domain)) = column
-                        && let Some(value) = row.value(column)?
+                        && let Some(text) = settled.scope.tenant_in(row, column)?
                     {
-                        tenant = tenants.number(domain, &value.text);
+                        tenant = tenants.number(domain, &text);
                     }
                     let own = named.len() as u32;
                     named.push(tenant);
+                    if tenant == NOBODY {
+                        unowned.read(&settled.scope, &clues[table.index], u64::from(own), row)?;
+                    }
                     unclear.extend(is_excluded.then_some(u64::from(own)));
                     // The parents of a row that names its tenant do not decide on it.
                     let mask = !(u32::from(tenant != NOBODY && !is_unproven) * DESCENDS);
@@ -103,6 +135,7 @@ impl Links {
                             unclear.insert(u64::from(own));
                         }
                         match key.is_child {
+                            true if is_hidden[key.reference] => {}
                             true => (wanted_keys.items).push(number | flags[key.reference] & mask),
                             false => own_keys.items.push(number),
                         }
@@ -136,9 +169,64 @@ impl Links {
             own_keys,
             memberships,
             unclear,
+            unowned,
             key_count,
         })
     }
+
+    /// Adds the rows that the members of a set own, as far as they are accepted.
+    pub(super) fn spread(&self, set: &mut RowSet, accepts: &dyn Fn(u64) -> bool) {
+        let mut followed = RowSet::default();
+        let mut pending = Vec::new();
+        for root in set.clone().iter() {
+            pending.push(root as u32);
+            while let Some(row) = pending.pop() {
+                for &key in self.own_keys.of(row) {
+                    if followed.contains(key.into()) {
+                        continue;
+                    }
+                    followed.insert(key.into());
+                    for &child in self.children.of(key) {
+                        if !set.contains(child.into()) && accepts(child.into()) {
+                            set.insert(child.into());
+                            pending.push(child);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns the rows that belong to any tenant, also to one outside the division.
+    pub(super) fn with_tenant(&self) -> RowSet {
+        let named = (0..)
+            .zip(&self.named)
+            .filter(|(_, tenant)| **tenant != NOBODY);
+        let mut rows = named.map(|(row, _)| row).collect();
+        self.spread(&mut rows, &|_| true);
+        rows
+    }
+}
+
+/// Returns true for most links of a map with `[owners]`. The others bring in listed columns, or always need a treatment.
+fn is_witness(settled: &Settled, link: &Reference) -> bool {
+    let parent = link.parents[0].table;
+    if settled.scope.rules.is_none() {
+        return false;
+    }
+    if link
+        .parents
+        .iter()
+        .any(|key| settled.paths[key.table] == Path::Excluded)
+    {
+        return !link.is_constraint && link.foreign.is_none();
+    }
+    let is_lent =
+        matches!(settled.paths[parent], Path::Parent(_)) && settled.scope.lists_columns(parent);
+    !is_lent
+        || link.foreign.is_some()
+        || link.kind == ReferenceKind::Part
+        || settled.paths[link.child.table] == Path::Whole
 }
 
 impl Lists {

@@ -13,6 +13,7 @@ mod numbering;
 mod search;
 mod shares;
 pub(super) mod spool;
+mod survey;
 
 use std::{fmt, str::FromStr};
 
@@ -20,8 +21,11 @@ use protocol::manifest::{SourceWarning, WarningKind};
 use snapshot::progress::Progress;
 use tables::{database::Database, schema::Schema};
 
-pub use self::exportable::ExportableTable;
 use self::{cache::Cache, shares::Shares};
+pub use self::{
+    exportable::ExportableTable,
+    survey::{Survey, TableOwner},
+};
 use super::{TenantSource, holds_large_object, source_warnings};
 use crate::{
     PrivacyError, Problem,
@@ -29,7 +33,7 @@ use crate::{
     map::Role,
     model::Model,
     subset::{
-        Request, Tenant,
+        OwnerCount, Request, Tenant,
         schemas::Schemas,
         settled::{Extent, Settled},
     },
@@ -154,12 +158,26 @@ impl<'a> Division<'a> {
             "the caller has checked its options"
         );
         let schema = Schema::read(database.description())?;
+        // Without an earlier round, nothing shows if an excluded table has only got another name.
+        for name in request
+            .map
+            .exclude
+            .iter()
+            .filter(|_| request.map.delivered.is_none() && request.map.is_lenient)
+        {
+            if schema.matching(name).is_empty() {
+                schema.find(name).map_err(|unknown| {
+                    request.map.places.locate("exclude", name, unknown.into())
+                })?;
+            }
+        }
         let mut cache = Cache::new(database)?;
         let mut input = cache.input(None, progress);
         let mut settled = each.settle(&mut input, &schema, &request, ids)?;
         let exportable = exportable::list(&mut input, &schema, &request.map, &settled)?;
         drop(input);
         let (mut warnings, mut cautions) = (source_warnings(&cache.description), Vec::new());
+        warnings.extend(settled.scope.undecided_warnings());
         let mut columns = schema.tables.iter().flat_map(|table| &table.columns);
         if columns.any(holds_large_object) {
             cache.load_large_objects(progress)?;
@@ -175,8 +193,10 @@ impl<'a> Division<'a> {
             None
         } else {
             cautions.append(&mut settled.scope.cautions);
-            let mut shares = Shares::read(&cache, &schema, settled, ids, progress)?;
+            let mut shares =
+                Shares::read(&cache, &schema, settled, ids, request.reads_all, progress)?;
             warnings.append(&mut shares.warnings);
+            cautions.extend(shares.caution.take());
             cache.close_database();
             Some(shares)
         };
@@ -209,6 +229,14 @@ impl<'a> Division<'a> {
         self.exportable.clone()
     }
 
+    /// Returns the rows of each table by their owner, if the request had `reads_all`.
+    #[must_use]
+    pub fn owner_counts(&self) -> &[OwnerCount] {
+        self.shares
+            .as_ref()
+            .map_or(&[], |shares| &shares.owner_counts)
+    }
+
     /// Selects the same rows as [`TenantSource::select`] for the id at a position.
     ///
     /// An error concerns only this tenant, but can name rows of others. It is for the operator only.
@@ -234,7 +262,7 @@ impl<'a> Division<'a> {
         let excerpt = shares.map(|shares| shares.excerpt(position));
         let mut input = self.cache.input(excerpt, progress);
         let subset = match shares.map(|shares| (&shares.settled, shares.undisputed(position))) {
-            Some((settled, Some(rows))) => settled.accept(&schema, &request, rows)?,
+            Some((settled, Some(rows))) => settled.accept(&mut input, &schema, &request, rows)?,
             Some((settled, None)) => {
                 settled.select(&mut input, &schema, &request, Extent::Share)?
             }
@@ -260,4 +288,28 @@ pub fn describe(
     let ids = Vec::from_iter(first_id.map(str::to_owned));
     let settled = each.settle(&mut input, &schema, &request, &ids)?;
     exportable::list(&mut input, &schema, &request.map, &settled)
+}
+
+/// Returns the owner of each table, and what the map leaves undecided. It reads as little as [`describe`].
+pub fn survey(
+    database: Box<dyn Database + '_>,
+    mut request: Request,
+    each: &EachTenant,
+    first_id: Option<&str>,
+    progress: &Progress,
+) -> Result<Survey, PrivacyError> {
+    let schema = Schema::read(database.description())?;
+    let mut input = Input::new(database, progress);
+    request.map.is_lenient = true;
+    let settled = each.settle(
+        &mut input,
+        &schema,
+        &request,
+        &Vec::from_iter(first_id.map(str::to_owned)),
+    )?;
+    Ok(Survey::new(
+        &schema,
+        &Model::new(&schema, &request.map)?,
+        &settled,
+    ))
 }

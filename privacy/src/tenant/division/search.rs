@@ -1,15 +1,20 @@
 //! Finds the excerpt of each tenant, as [`crate::subset::settled`] defines it.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use super::{
-    links::{Links, NUMBER, UNDECLARED},
+    links::{DESCENDS, INSIDE, Links, NUMBER, WITNESS},
     numbering::NOBODY,
 };
-use crate::subset::{RowSet, paths::Path, settled::Settled};
+use crate::{
+    map::Owner,
+    subset::{RowSet, paths::Path, settled::Settled},
+};
 
 /// Mark of the rows that each excerpt has.
 const SHARED: u32 = u32::MAX;
+
+const JOINT: u32 = NOBODY - 1;
 
 /// Rows of an excerpt, without those of shared tables.
 #[derive(Debug, Default)]
@@ -31,6 +36,11 @@ pub(super) struct Search<'a> {
     shared_keys: Vec<u32>,
     /// Rows in the table of labels that name no tenant. Their parents decide if they are those of others.
     unnamed_labels: Vec<u32>,
+    /// Tenant of each row: [`NOBODY`] until a search finds it, and [`JOINT`] if several do.
+    tenants: Vec<u32>,
+    /// Persons who own no rows. The memberships of all of them would lead from one tenant to the next.
+    members: RowSet,
+    built_in: Vec<u32>,
 }
 
 /// State of the search for one tenant.
@@ -59,10 +69,25 @@ impl<'a> Search<'a> {
         shared_keys.sort_unstable();
         shared_keys.dedup();
         let labels = (settled.labels.iter()).flat_map(|&table| links.rows[table].clone());
+        let owning = settled.map.references.iter().filter(|one| one.is_owned);
+        let owning = BTreeSet::from_iter(owning.flat_map(|one| &one.parents).map(|key| key.table));
+        let persons = (0..links.rows.len())
+            .filter(|at| settled.scope.owner(*at) == Some(Owner::Person) && !owning.contains(at));
         Self {
             links,
             settled,
             row_marks,
+            tenants: vec![NOBODY; links.named.len()],
+            members: persons
+                .flat_map(|at| links.rows[at].clone())
+                .map(u64::from)
+                .collect(),
+            built_in: links
+                .unowned
+                .built_in()
+                .iter()
+                .map(|row| row as u32)
+                .collect(),
             key_marks: vec![0; links.key_count],
             shared_keys,
             unnamed_labels: (labels.filter(|&row| links.named[row as usize] == NOBODY)).collect(),
@@ -93,14 +118,27 @@ impl<'a> Search<'a> {
         };
         self.add_children(&mut visit);
         let own = visit.rows.len();
+        for &row in &visit.rows {
+            let known = &mut self.tenants[row as usize];
+            *known = if *known == NOBODY { tenant } else { JOINT };
+        }
+        for index in 0..self.built_in.len() {
+            self.add(self.built_in[index], &mut visit);
+        }
+        let built_in = own..visit.rows.len();
         for index in 0..self.shared_keys.len() {
             self.follow(self.shared_keys[index], &mut visit);
         }
         let mut done = 0;
         loop {
             while let Some(&row) = visit.rows.get(done) {
+                let skips_owners = done >= own && self.members.contains(row.into());
                 for &key in self.links.wanted_keys.of(row) {
-                    self.follow(key, &mut visit);
+                    // A built-in row gets no listed columns of its parents.
+                    visit.is_disputed |= built_in.contains(&done) && key & WITNESS == 0;
+                    if !skips_owners || key & DESCENDS == 0 {
+                        self.follow(key, &mut visit);
+                    }
                 }
                 done += 1;
             }
@@ -130,40 +168,39 @@ impl<'a> Search<'a> {
     }
 
     /// Counts for each table the rows that belong to no tenant, and that no searched tenant needs.
-    pub(super) fn ownerless(self) -> BTreeMap<usize, u64> {
+    pub(super) fn ownerless(&self, with_tenant: &RowSet) -> Vec<u64> {
+        let is_left = |row: &u32| {
+            self.row_marks[*row as usize] == 0 && !with_tenant.contains(u64::from(*row))
+        };
+        let tables = self.links.rows.iter().zip(&self.settled.paths);
+        tables
+            .map(|(rows, path)| {
+                rows.clone()
+                    .filter(|row| path.has_owners() && is_left(row))
+                    .count() as u64
+            })
+            .collect()
+    }
+
+    /// Returns the tables with rows of one tenant that refer to those of another, searched one.
+    pub(super) fn referrers(&self, with_tenant: &RowSet) -> Vec<usize> {
         let links = self.links;
-        let is_left =
-            |row: &u32| self.row_marks[*row as usize] == 0 && links.named[*row as usize] == NOBODY;
-        let tables = (links.rows.iter().zip(&self.settled.paths)).enumerate();
-        let tables = tables.filter(|(_, (_, path))| path.has_owners());
-        let left = tables.flat_map(|(table, (rows, _))| {
-            rows.clone().filter(is_left).map(move |row| (table, row))
-        });
-        let mut counts = BTreeMap::new();
-        if left.clone().next().is_none() {
-            return counts;
-        }
-        let mut has_owner: Vec<bool> = links.named.iter().map(|&named| named != NOBODY).collect();
-        let mut is_followed = vec![false; links.key_count];
-        let mut pending = Vec::new();
-        for root in (0..links.named.len() as u32).filter(|&row| links.named[row as usize] != NOBODY)
-        {
-            pending.push(root);
-            while let Some(row) = pending.pop() {
-                let keys = links.own_keys.of(row).iter();
-                let keys =
-                    keys.filter(|&&key| !std::mem::replace(&mut is_followed[key as usize], true));
-                let children = keys.flat_map(|&key| links.children.of(key));
-                pending
-                    .extend(children.filter(|&&child| {
-                        !std::mem::replace(&mut has_owner[child as usize], true)
-                    }));
-            }
-        }
-        for (table, _) in left.filter(|(_, row)| !has_owner[*row as usize]) {
-            *counts.entry(table).or_default() += 1;
-        }
-        counts
+        let crosses = |row: u32| {
+            let own = self.tenants[row as usize];
+            let keys = links
+                .wanted_keys
+                .of(row)
+                .iter()
+                .filter(|key| **key & INSIDE != 0);
+            let mut parents = keys.flat_map(|key| links.parents.of(key & NUMBER));
+            own != JOINT
+                && with_tenant.contains(row.into())
+                && parents
+                    .any(|&parent| ![own, NOBODY, JOINT].contains(&self.tenants[parent as usize]))
+        };
+        (0..links.rows.len())
+            .filter(|&at| links.rows[at].clone().any(crosses))
+            .collect()
     }
 
     fn add_children(&mut self, visit: &mut Visit) {
@@ -191,8 +228,12 @@ impl<'a> Search<'a> {
     /// Adds the parents that a key with flags leads to.
     fn follow(&mut self, flagged: u32, visit: &mut Visit) {
         let (links, key, mark) = (self.links, flagged & NUMBER, 2 * visit.tenant + 2);
-        if flagged & UNDECLARED != 0 {
-            return visit.witnesses.extend(links.parents.of(key));
+        if flagged & WITNESS != 0 {
+            let is_new =
+                |row: &&u32| ![SHARED, visit.tenant + 1].contains(&self.row_marks[**row as usize]);
+            return visit
+                .witnesses
+                .extend(links.parents.of(key).iter().filter(is_new));
         }
         if std::mem::replace(&mut self.key_marks[key as usize], mark) != mark {
             let parents = links.parents.of(key);

@@ -15,8 +15,10 @@ use super::{
 };
 use crate::{
     PrivacyError,
-    input::stop_if_asked,
+    input::{Input, stop_if_asked},
+    map::Missing,
     subset::{
+        OwnerCount, owners,
         paths::Path,
         select::{SIMILAR_ROWS, ownerless_rows, shared_rows, unused_reference},
         settled::{Settled, Undisputed},
@@ -41,21 +43,47 @@ pub(super) struct Shares {
     /// Tenants whose id is equal to another one.
     pub(super) ambiguous: BTreeSet<usize>,
     pub(super) warnings: Vec<SourceWarning>,
+    pub(super) caution: Option<String>,
+    pub(super) owner_counts: Vec<OwnerCount>,
 }
 
 impl Shares {
     pub(super) fn read(
         cache: &Cache<'_>,
         schema: &Schema,
-        settled: Settled,
+        mut settled: Settled,
         ids: &[String],
+        counts_owners: bool,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         let (mut input, mut tenants) = (cache.input(None, progress), TenantNumbers::new(ids));
-        let links = Links::read(&mut input, schema, &settled, ids, &mut tenants)?;
+        let mut links = Links::read(&mut input, schema, &settled, ids, &mut tenants)?;
         if let Some(table) = settled.labels {
             cache.load(table, progress)?;
         }
+        let with_tenant = links.with_tenant();
+        let numbers = links
+            .rows
+            .iter()
+            .map(|rows| u64::from(rows.start)..u64::from(rows.end));
+        let tables = Vec::from_iter(settled.paths.iter().copied().zip(numbers));
+        let mut unowned = std::mem::take(&mut links.unowned);
+        let mut ownerless = unowned.explain(
+            &settled.scope,
+            &tables,
+            &with_tenant,
+            &mut |set, accepts| {
+                links.spread(set, accepts);
+                Ok(())
+            },
+        )?;
+        links.unowned = unowned;
+        let unexplained = owners::unexplained_rows(schema, &ownerless);
+        let owner_counts = if counts_owners {
+            count_owners(&mut input, schema, &settled, &links)?
+        } else {
+            Vec::new()
+        };
         let mut search = Search::new(&links, &settled);
         let mut shares = Vec::with_capacity(ids.len());
         for (tenant, roots) in (0..).zip(search.roots(ids.len())) {
@@ -63,9 +91,24 @@ impl Shares {
             shares.push(search.share(tenant, roots));
         }
         let mut counts = vec![(tenants.similar, SIMILAR_ROWS.to_owned())];
-        let ownerless = search.ownerless().into_iter();
-        counts
-            .extend(ownerless.map(|(table, count)| (count, ownerless_rows(&schema.tables[table]))));
+        let referrers = search
+            .referrers(&with_tenant)
+            .into_iter()
+            .map(|at| schema.tables[at].name())
+            .collect();
+        if settled.scope.rules.is_none() {
+            ownerless = search.ownerless(&with_tenant);
+            counts.extend(
+                ownerless
+                    .iter()
+                    .zip(&schema.tables)
+                    .map(|(count, table)| (*count, ownerless_rows(table))),
+            );
+        }
+        drop(search);
+        settled.scope.unexplained = (0..ownerless.len())
+            .filter(|&at| ownerless[at] > 0)
+            .collect();
         let shared = schema.user_tables().filter(|table| {
             settled.paths[table.index] == Path::Whole && settled.scope.names_tenants(table)
         });
@@ -73,11 +116,17 @@ impl Shares {
             .extend(shared.map(|table| (links.rows[table.index].len() as u64, shared_rows(table))));
         let counted = (counts.into_iter().filter(|(count, _)| *count > 0))
             .map(|(count, what)| WarningKind::Other.with(format!("{what}: {count}")));
-        let unused = links.unused.iter().map(|label| unused_reference(label));
+        let unused = links
+            .unused
+            .iter()
+            .filter(|_| settled.scope.rules.is_none())
+            .map(|label| unused_reference(label));
         let is_divided = (0..settled.paths.len())
             .map(|table| settled.is_partial(table) && settled.labels != Some(table));
         let mut divided = Self {
-            warnings: unused.chain(counted).collect(),
+            warnings: unused.chain(counted).chain(unexplained).collect(),
+            owner_counts,
+            caution: owners::referrers(&referrers),
             is_divided: is_divided.collect(),
             rows: links.rows.clone(),
             blocks: vec![Vec::new(); ids.len()],
@@ -182,6 +231,32 @@ impl Shares {
         }
         Ok(())
     }
+}
+
+fn count_owners(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    settled: &Settled,
+    links: &Links,
+) -> Result<Vec<OwnerCount>, PrivacyError> {
+    let with_tenant = links.with_tenant();
+    OwnerCount::of_tables(schema, &settled.scope, |table, counts| {
+        let path = settled.paths[table.index];
+        let rest = settled.scope.owner_of_rest(table.index, path);
+        let unread = settled.scope.count_unread(input, table, path)?;
+        if unread > 0 {
+            *counts.entry(rest).or_default() += unread;
+        }
+        for row in links.rows[table.index].clone().map(u64::from) {
+            let owner = if with_tenant.contains(row) {
+                "tenants"
+            } else {
+                links.unowned.kind(row).map_or(rest, Missing::word)
+            };
+            *counts.entry(owner).or_default() += 1;
+        }
+        Ok(())
+    })
 }
 
 /// Returns the positions of the members of a range in a sorted list.

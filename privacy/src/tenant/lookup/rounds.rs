@@ -171,13 +171,27 @@ impl<'a> Rounds<'a> {
         for table in &self.schema.tables {
             if let Some((column, key, value)) = &self.columns[table.index] {
                 let own = &table.columns[*column].domain;
-                let tests = [terms::test(own, key, [value.as_str()])?].into_iter();
+                let tests = [terms::test(
+                    own,
+                    key,
+                    [value.as_str()]
+                        .into_iter()
+                        .chain(self.settled.scope.no_tenant(table.index, *column)),
+                )?]
+                .into_iter();
                 let tests = tests.chain((!own.is_required).then_some(Test::IsNull));
                 named.insert(
                     table.index,
                     tests.map(|test| vec![(*column, test)]).collect(),
                 );
-            } else if self.settled.labels == Some(table.index) && self.parts[table.index].is_some()
+            } else if (self.settled.labels == Some(table.index)
+                || self
+                    .settled
+                    .scope
+                    .rules
+                    .as_ref()
+                    .is_some_and(|rules| rules[table.index].no_tenant.is_some()))
+                && self.parts[table.index].is_some()
             {
                 return None;
             } else {
@@ -307,8 +321,11 @@ impl<'a> Rounds<'a> {
     ) -> Result<(), PrivacyError> {
         let row = Row::split(table, 0, line, &mut self.fields)?;
         if let Some((column, domain, tenant)) = &self.columns[table.index] {
-            descends &=
-                (row.value(*column)?).is_none_or(|own| domain.canonical(&own.text) == *tenant);
+            descends &= self
+                .settled
+                .scope
+                .tenant_in(row, *column)?
+                .is_none_or(|own| domain.canonical(&own) == *tenant);
         }
         self.reader.read(uses, row, |key| {
             let target = &mut self.targets[key.target];

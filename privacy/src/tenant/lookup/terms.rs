@@ -78,7 +78,7 @@ pub(super) fn with_keys(
         }
     }
     let tests = parts.into_iter().enumerate().filter_map(|(part, values)| {
-        let [own, key] = [end, &reference.parents[0]].map(|key| domain(schema, key, part));
+        let [own, key] = [end, reference.key()].map(|key| domain(schema, key, part));
         Some((values.len(), end.columns[part], test(own, key, values)?))
     });
     let mut tests: Vec<_> = tests.collect();

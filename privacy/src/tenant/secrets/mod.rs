@@ -27,7 +27,7 @@ use crate::{
     map::{Map, Reference},
     model::{Model, SecretKind, TableKind},
     sort::random_key,
-    subset::{Subset, columns::is_unique},
+    subset::{Subset, columns::is_unique, withheld::Detail},
 };
 
 /// Number of the values that can replace a secret number.
@@ -218,6 +218,20 @@ impl Blanks {
         subset.cautions.extend(in_both.into_iter().map(|label| {
             format!("the map lists {label} in both `secret` and `not-secret`, so the tenant gets its values; remove one of the two")
         }));
+        let is_delivered = |&(table, column): &(usize, usize)| {
+            subset.has_owners(table)
+                && !subset.scope.hides(table, column, Detail::All)
+                && subset.count(&schema.tables[table]) > 0
+        };
+        let in_own_rows = BTreeSet::from_iter(
+            declared
+                .iter()
+                .filter(|(id, _)| is_delivered(id))
+                .map(|(_, name)| name.as_str()),
+        );
+        if !in_own_rows.is_empty() {
+            subset.cautions.push(format!("a tenant gets these secrets in its own rows, unless `withhold` in the map lists them: {}", Vec::from_iter(in_own_rows).join(", ")));
+        }
         let mut blanks = Self::default();
         let mut problems = Vec::new();
         let mut undeclared = BTreeMap::<(String, bool), u64>::new();
@@ -439,7 +453,9 @@ pub(super) fn find(
             .iter()
             .filter(|_| !subset.owns_secrets(table, row.number))
         {
-            let value = row.value(column)?.filter(|value| !value.text.is_empty());
+            let value = row
+                .value(column)?
+                .filter(|value| !value.text.is_empty() && !subset.hides(table, row.number, column));
             if labels.contains(&column)
                 && value
                     .as_ref()

@@ -1,0 +1,77 @@
+//! Compares a round with the tables and columns of the one before it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::Path,
+};
+
+use privacy::tenant::ExportableTable;
+
+use crate::Error;
+
+/// Treatment of a table whose rows no tenant gets.
+const WITHHELD: &str = "withheld";
+
+#[derive(serde::Deserialize)]
+struct Table {
+    name: String,
+    columns: Vec<(String, String)>,
+    rows: String,
+    #[serde(default)]
+    withheld_columns: Vec<String>,
+}
+
+/// Returns the columns of each table that the last round of a plan delivered.
+pub(super) fn delivered_columns(
+    home: &Path,
+    plan: &str,
+) -> Option<BTreeMap<String, BTreeSet<String>>> {
+    let delivered = |table: Table| {
+        let names = table.columns.into_iter().map(|(name, _)| name);
+        (
+            table.name,
+            names
+                .filter(|name| !table.withheld_columns.contains(name))
+                .collect(),
+        )
+    };
+    Some(
+        read(home, plan)?
+            .into_iter()
+            .filter(|table| table.rows != WITHHELD)
+            .map(delivered)
+            .collect(),
+    )
+}
+
+/// Fails if a map has been emptied, as by `> map.toml`, and the round would deliver what the last one withheld.
+pub(super) fn refuse_emptied_map(
+    home: &Path,
+    plan: &str,
+    map: &Path,
+    now: &[ExportableTable],
+) -> Result<(), Error> {
+    if !fs::read(map).is_ok_and(|text| text.trim_ascii().is_empty()) {
+        return Ok(());
+    }
+    let is_disclosed = |then: &Table| {
+        (then.rows == WITHHELD || !then.withheld_columns.is_empty())
+            && now
+                .iter()
+                .any(|table| table.name == then.name && table.rows != WITHHELD)
+    };
+    let Some(table) = read(home, plan).into_iter().flatten().find(is_disclosed) else {
+        return Ok(());
+    };
+    let error = format!(
+        "the map {} is empty, so tenants would get withheld data of {}",
+        map.display(),
+        table.name
+    );
+    Err(Error::failed(error).with_hint("restore the map, or draft a new one"))
+}
+
+fn read(home: &Path, plan: &str) -> Option<Vec<Table>> {
+    serde_json::from_slice(&fs::read(home.join(format!("plans/{plan}.tables"))).ok()?).ok()
+}
