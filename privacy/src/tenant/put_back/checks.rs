@@ -175,6 +175,28 @@ impl Plan<'_> {
             {
                 children.extend(check.abandoned_children(self.database, may_dangle)?);
             }
+            let path = layout.groups[link.parent.group].path;
+            let is_vital =
+                path.has_owners() || (!link.when.is_empty() && matches!(path, Path::Parent(_)));
+            // The parent of a link can have been missing before.
+            let had_parents = !wanted.subset.dangling.contains(&link.label)
+                && wanted.origin != Origin::Undo
+                && wanted.mode == Mode::PutBack;
+            if child.is_changed && !link.is_constraint && had_parents && is_vital {
+                let missing = check.missing_parents(self.database, false)?;
+                match missing.first() {
+                    // The map says that the parent is somebody else's.
+                    Some(first) if layout.has_owner_lines => self.warnings.push(format!(
+                        "{first}; rows whose link leads nowhere: {}",
+                        missing.len()
+                    )),
+                    Some(_) => {
+                        broken.push(link);
+                        parents.extend(missing);
+                    }
+                    None => {}
+                }
+            }
             if child.is_changed && link.is_constraint {
                 let missing = check.missing_parents(self.database, keeps)?;
                 match missing.first() {

@@ -94,13 +94,22 @@ impl Plan<'_> {
                 Intent::DryRun => present,
             };
             self.expected = own.clone();
+            let has_all = self.reader.request.reads_all;
+            self.spare_new_members(wanted, &own, &mut loose);
+            if self.reader.request.reads_all != has_all {
+                continue;
+            }
             self.release(&loose);
             let left = self.leave_joint_rows(&joint);
+            if has_all {
+                self.leave_rows_of_others(wanted)?;
+            }
             let mut secrets = Vec::new();
             if wanted.origin == Origin::Delivery {
                 self.keep_unlinked_references();
                 secrets.extend(self.keep_secrets(&loose));
             }
+            let omitted = self.leave_omitted(wanted, &loose);
             self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
             let mut conflicts = self.conflicts(None)?;
             if self.respell(std::mem::take(&mut conflicts.spellings)) {
@@ -126,13 +135,19 @@ impl Plan<'_> {
                 self.refuse_unknown_children(&loose)?;
                 self.refuse_blanks(wanted)?;
             }
+            self.warnings.extend(omitted);
             if !secrets.is_empty() {
                 self.warnings.push(format!(
                     "values that the export of the tenant can have blanked differ, and stay as they are: {}",
                     secrets.join(", ")
                 ));
             }
-            if !left.is_empty() && wanted.origin != Origin::Undo {
+            if self.layout().has_owner_lines && !left.is_empty() && wanted.origin != Origin::Undo {
+                self.warnings.push(format!(
+                    "rows that also belong to another tenant stay as they are: {}",
+                    left.join(", ")
+                ));
+            } else if !left.is_empty() && wanted.origin != Origin::Undo {
                 self.warnings.push(format!(
                     "rows that also belong to another tenant differ from the snapshot, and stay as they are: {}; \
                      `owned = false` in the map gives such rows to one tenant",

@@ -14,13 +14,13 @@ use tables::{
 
 use super::{
     blanks::{self, Secret},
-    wanted::{Class, Wanted},
+    wanted::{Class, Origin, Wanted},
 };
 use crate::{
     PrivacyError,
     input::Row as Line,
     json::JsonPath,
-    map::{Key, Map},
+    map::{Key, Map, Missing, Owner},
     subset::{
         keys::PART_END,
         paths::{Path, forward_references},
@@ -48,6 +48,10 @@ pub(super) struct Group {
     pub(super) name: String,
     pub(super) tables: Vec<usize>,
     pub(super) path: Path,
+    /// Rows of no tenant are there for all, so a tenant that joins adds none.
+    pub(super) is_common: bool,
+    /// Columns that must be equal before a row of another database stands for one of these, as it can be anybody's.
+    pub(super) telling: Vec<usize>,
     /// Columns without the hidden number of a row, which has no meaning.
     pub(super) columns: Vec<String>,
     pub(super) domains: Vec<Type>,
@@ -93,6 +97,7 @@ pub(super) struct Layout {
     pub(super) secrets: Vec<Vec<Secret>>,
     /// Group of the table of tenants.
     pub(super) tenants: Option<usize>,
+    pub(super) has_owner_lines: bool,
     pub(super) warnings: Vec<String>,
 }
 
@@ -119,6 +124,28 @@ impl Layout {
                 }
                 Some(group) => group.tables.push(table.index),
             }
+            if let Some(rule) = settled
+                .scope
+                .rules
+                .as_ref()
+                .map(|rules| &rules[table.index])
+            {
+                let group = &mut groups[position];
+                let has_tenants = rule.owner == Some(Owner::Tenant);
+                group.is_common |= has_tenants
+                    || (wanted.origin == Origin::Delivery && rule.owner == Some(Owner::Operator));
+                let deciding = rule
+                    .owner_columns
+                    .iter()
+                    .filter_map(|&column| group.position(&table.columns[column].name));
+                group.telling = if has_tenants && rule.missing != Some(Missing::BuiltIn) {
+                    (0..group.known)
+                        .filter(|column| !group.key.contains(column))
+                        .collect()
+                } else {
+                    deciding.collect()
+                };
+            }
             group_of[table.index] = Some(position);
         }
         let mut layout = Self {
@@ -128,6 +155,7 @@ impl Layout {
             group_of,
             links: Vec::new(),
             secrets: Vec::new(),
+            has_owner_lines: settled.scope.rules.is_some(),
             warnings: Vec::new(),
         };
         layout.add_links(&wanted.request.map)?;
@@ -277,6 +305,8 @@ impl Group {
             name: table.name().to_owned(),
             tables: vec![table.index],
             path,
+            is_common: path == Path::Whole,
+            telling: Vec::new(),
             known: columns.iter().filter(|own| is_known(&own.name)).count(),
             columns: columns.iter().map(|own| own.name.clone()).collect(),
             domains: columns.iter().map(|own| own.domain.clone()).collect(),

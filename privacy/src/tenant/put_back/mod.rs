@@ -17,13 +17,17 @@ mod key_form;
 mod layout;
 mod new_ids;
 mod new_values;
+mod omissions;
 mod overwritten;
 mod parents;
+mod paths;
 mod periods;
 mod present;
 mod scanned;
 mod schemas;
+mod shared;
 mod spellings;
+mod undecided;
 mod undo;
 mod wanted;
 mod write;
@@ -129,6 +133,7 @@ impl<'a> Plan<'a> {
             Mode::PutBack => plan.compare(wanted, snapshot, intent)?,
             Mode::NewIds => plan.renumber(wanted, intent)?,
         }
+        plan.warn_of_omissions(wanted);
         plan.check_values(wanted)?;
         plan.check_large_objects(wanted)?;
         plan.check_reversible()?;

@@ -14,7 +14,7 @@ use super::{
     refusal, refuse_any,
     wanted::{Origin, Wanted},
 };
-use crate::{PrivacyError, subset::paths::Path};
+use crate::PrivacyError;
 
 struct Renumbering<'a> {
     database: &'a mut dyn Writer,
@@ -66,7 +66,9 @@ impl Plan<'_> {
             &Vec::from_iter(used.map(|(group, _)| group.name.clone())),
             "name the tenant by the key of the table of tenants, as in `--tenant tenants.id=42`, or delete these rows",
         )?;
-        self.diffs = Diff::all(groups, &self.expected, &self.present.own);
+        self.settle_paths(wanted)?;
+        self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
+        self.refuse_undecided_keys(wanted)?;
         self.conflicts(Some(&moved))?.refuse()?;
         self.refuse_blanks(wanted)?;
         self.check_references(wanted, intent)
@@ -186,7 +188,7 @@ impl Renumbering<'_> {
     /// Finds the rows of the target that stand for the needed rows of no tenant. The others are added.
     fn match_rows(&mut self, at: usize) -> Result<(), PrivacyError> {
         let (layout, group) = (self.layout, &self.layout.groups[at]);
-        let (is_shared, counter) = (group.path == Path::Whole, self.counter(at));
+        let (is_shared, counter) = (group.is_common, self.counter(at));
         let content = |record: &[u8]| {
             let all = fields(record).take(group.known).enumerate();
             Vec::from_iter(
@@ -210,7 +212,7 @@ impl Renumbering<'_> {
                         true => counter.is_none() || (is_shared && !has_others),
                         false => is_shared || group.identity(own) == group.identity(&other),
                     };
-                if !is_same {
+                if !is_same || project(own, &group.telling) != project(&other, &group.telling) {
                     continue;
                 }
                 self.differing.extend((!is_equal).then_some(&*group.name));

@@ -13,11 +13,7 @@ use super::{
     refusal,
     wanted::{Class, Wanted},
 };
-use crate::{
-    PrivacyError,
-    json::Json,
-    subset::{keys::PART_END, paths::Path},
-};
+use crate::{PrivacyError, json::Json, subset::keys::PART_END};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
@@ -116,11 +112,11 @@ impl<'a> Relocation<'a> {
         let column = self.layout.groups[group].tenant_column?;
         let mut own = self.rows[group].iter().filter(|row| row.fate == Fate::Own);
         own.find_map(|row| {
+            let value = self.layout.value(&row.new.record, column)?;
             Some(
-                self.layout
-                    .value(&row.new.record, column)?
-                    .text
-                    .into_owned(),
+                self.layout.groups[group].domains[column]
+                    .without_padding(&value.text)
+                    .to_owned(),
             )
         })
     }
@@ -144,6 +140,13 @@ impl<'a> Relocation<'a> {
     /// Replaces a value other than NULL, and keeps its kind. Returns true if it differs.
     pub(super) fn set(&mut self, (group, row, column): (usize, usize, usize), text: &str) -> bool {
         let record = &mut self.rows[group][row].new.record;
+        let domain = &self.layout.groups[group].domains[column];
+        // The database returns a text of a fixed length with its padding.
+        let is_padded = domain.is_strict && domain.ignores_padding && domain.details.is_none();
+        let text = &*format!(
+            "{text:<0$}",
+            domain.len_max().filter(|_| is_padded).unwrap_or(0)
+        );
         let Some(old) = self
             .layout
             .value(record, column)
@@ -187,7 +190,10 @@ impl<'a> Relocation<'a> {
         let parent = &self.rows[self.layout.links[link].parent.group]
             [*self.parents[link].get(key)?.last()?];
         let new = self.layout.value(&parent.new.record, column)?;
-        (self.layout.value(&parent.old, column)? != new).then(|| new.text.into_owned())
+        (self.layout.value(&parent.old, column)? != new).then(|| {
+            let domain = &self.layout.groups[self.layout.links[link].parent.group].domains[column];
+            domain.without_padding(&new.text).to_owned()
+        })
     }
 
     fn follow(&mut self, index: usize, row: usize) -> bool {
@@ -258,8 +264,7 @@ impl<'a> Relocation<'a> {
                             let fate = &mut self.rows[link.parent.group][parent].fate;
                             if *fate == Fate::Unneeded {
                                 *fate = Fate::Needed;
-                                let is_shared =
-                                    layout.groups[link.parent.group].path == Path::Whole;
+                                let is_shared = layout.groups[link.parent.group].is_common;
                                 pending.extend((!is_shared).then_some((link.parent.group, parent)));
                             }
                         }

@@ -175,6 +175,10 @@ impl Layout {
         }));
         match entries.is_empty() {
             true => String::new(),
+            false if self.has_owner_lines => {
+                "; if such rows are the tenant's own, say so with `part-of` or `members` in the map"
+                    .to_owned()
+            }
             false => format!(
                 "; if such rows are the tenant's own, give the map a [[reference]] with {}",
                 crate::error::printable(&Vec::from_iter(entries).join(", and one with "))

@@ -17,6 +17,7 @@ use super::{
 use crate::{
     PrivacyError,
     input::Input,
+    map::Owner,
     subset::{ForeignRows, Request, paths::Path, settled::Settled},
     tenant::{
         division::spool::{BLOCK_LEN_MAX, Block, Spool},
@@ -85,7 +86,9 @@ impl Reader {
         let settled = Settled::new(&mut input, &schema, &request)?;
         let is_expected = |table: &Table| {
             let mut excluded = (wanted.request.map.exclude.iter()).flat_map(|n| schema.matching(n));
+            let line = wanted.request.map.owner_of(&schema, table);
             table.is_shadow
+                || line.is_some_and(|line| line.owner != Owner::Tenant)
                 || settled.scope.is_of_other(table.index)
                 || excluded.any(|other| other.index == table.index)
         };
@@ -93,6 +96,27 @@ impl Reader {
         let missing = Vec::from_iter(BTreeSet::from_iter(missing.map(Table::own_name))).join(", ");
         let unlinked = (settled.scope.unlinked.iter()).map(|&at| schema.tables[at].name());
         let unlinked = Vec::from_iter(BTreeSet::from_iter(unlinked)).join(", ");
+        // The snapshot would seem to have no rows of the tenant there, and all would be deleted.
+        let is_blind = |table: &&Table| {
+            settled.scope.rules.is_some()
+                && settled.paths[table.index].has_owners()
+                && wanted
+                    .schema
+                    .named(table.own_name())
+                    .iter()
+                    .any(|stored| !wanted.subset.has_owners(stored.index))
+        };
+        let blind = Vec::from_iter(
+            schema
+                .user_tables()
+                .filter(is_blind)
+                .map(|table| table.name().to_owned()),
+        );
+        super::refuse_any(
+            "the map finds no owner for these tables in the snapshot",
+            &blind,
+            "import the snapshot into an empty database, migrate it there, and use its export",
+        )?;
         let mut layout = Layout::new(schema, &settled, wanted)?;
         if !unlinked.is_empty() {
             layout.warnings.push(format!(

@@ -13,7 +13,7 @@ use super::{refusal, scanned::Scanned, undo};
 use crate::{
     PrivacyError,
     input::{Input, Row},
-    map::Map,
+    map::{Map, Owner},
     subset::{ForeignRows, Request, Subset, paths::Path},
     tenant::lookup,
 };
@@ -62,6 +62,8 @@ pub struct Wanted {
     /// Lines of each table.
     pub(super) lines: Vec<Vec<(Class, Vec<u8>)>>,
     pub(super) has_large_objects: bool,
+    /// Paths of the files in the snapshot, each relative to its source.
+    pub files: BTreeSet<String>,
     /// Rules for the parts that the snapshot lacks.
     pub(super) left_out: Vec<String>,
     /// They include the records of [`snapshot::blanks`].
@@ -104,6 +106,7 @@ impl Wanted {
             },
             // Lookups miss the rows whose parent is gone.
             reads_all: origin == Origin::Undo,
+            is_moving: mode == Mode::NewIds,
             ..request.clone()
         };
         let scanned = Scanned {
@@ -120,6 +123,7 @@ impl Wanted {
             schema,
             subset,
             lines: Vec::new(),
+            files: BTreeSet::new(),
             has_large_objects,
             left_out,
             warnings,
@@ -171,7 +175,12 @@ impl Wanted {
                 subset.read(&mut input, table, None, |position, line| {
                     let class = match subset.owns_alone(table, position) {
                         true => Class::Own,
-                        false if subset.is_joint(table, position) => Class::Own,
+                        false
+                            if subset.is_joint(table, position)
+                                && subset.scope.owner(table.index) != Some(Owner::Person) =>
+                        {
+                            Class::Own
+                        }
                         false => Class::Other,
                     };
                     lines.push((class, line.to_vec()));
@@ -299,10 +308,20 @@ pub(super) fn fitted(map: &Map, schema: &Schema) -> Map {
     for tables in [&mut map.shared, &mut map.exclude, &mut map.framework] {
         tables.retain(|name| !schema.matching(name).is_empty());
     }
-    for columns in [&mut map.not_tenant, &mut map.secret, &mut map.not_secret] {
+    for columns in [
+        &mut map.not_tenant,
+        &mut map.secret,
+        &mut map.not_secret,
+        &mut map.withhold,
+    ] {
         columns.retain(|name| !schema.columns_named(name).is_empty());
     }
     (map.references).retain(|reference| reference.resolve(schema).is_ok());
+    for line in map.owners.iter_mut().flat_map(BTreeMap::values_mut) {
+        for pointers in [&mut line.part_of, &mut line.members] {
+            pointers.retain(|name| !schema.columns_named(name).is_empty());
+        }
+    }
     let shadows = schema.tables.iter().filter(|table| table.is_shadow);
     (map.exclude).extend(shadows.map(|table| table.own_name().to_owned()));
     map
