@@ -82,7 +82,8 @@ pub fn draft(
         ("comments", !schema.drop_comments().is_empty()),
     ];
     let mut input = Input::new(Box::new(Cached::new(database)), progress);
-    let model = Model::read(&mut input, &schema, map)?;
+    let mut model = Model::read(&mut input, &schema, map)?;
+    model.guess_by_values(&mut input, |table| roles[table.index] != Role::Excluded)?;
     let mut drafter = Drafter::new(&schema, &model, map, roles);
     drafter.excluded = excluded;
     drafter.exclude_transient_tables();

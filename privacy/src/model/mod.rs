@@ -8,9 +8,11 @@ mod index;
 mod kinds;
 pub(crate) mod names;
 mod polymorphic;
+pub(crate) mod purposes;
 pub(crate) mod secrets;
+pub(crate) mod values;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use tables::{
@@ -89,8 +91,8 @@ pub(crate) struct Model<'a> {
     kinds: Vec<Option<Reasoned<TableKind>>>,
     /// Columns that the map calls secret or not secret.
     declared_secrets: BTreeMap<ColumnId, bool>,
-    /// Columns with the types of polymorphic pairs.
-    type_columns: BTreeSet<ColumnId>,
+    /// Column with the type, for the key of each polymorphic pair.
+    pub(crate) pairs: BTreeMap<ColumnId, usize>,
     tenant: Option<Reasoned<String>>,
     pub(crate) guesses: Vec<Guess>,
     pub(crate) open: Vec<Open>,
@@ -120,7 +122,7 @@ impl<'a> Model<'a> {
         let mut model = Self {
             kinds: kinds::of_tables(&index, map),
             declared_secrets: BTreeMap::new(),
-            type_columns: BTreeSet::new(),
+            pairs: BTreeMap::new(),
             tenant: None,
             guesses: Vec::new(),
             open: Vec::new(),
@@ -135,6 +137,11 @@ impl<'a> Model<'a> {
         }
         let paired = model.guess_pairs(input)?;
         model.guess_by_names(&paired);
+        let plain = map.plain_columns(schema);
+        model.guesses.retain(|guess| !plain.contains(&guess.child));
+        model
+            .open
+            .retain(|open| !plain.contains(&(open.table, open.column)));
         model.confirm_frameworks(map);
         model.guesses.sort_by_key(|guess| guess.child);
         model.open.sort_by_key(|open| (open.table, open.column));
@@ -152,6 +159,11 @@ impl<'a> Model<'a> {
             |&table: &usize| self.is(&self.index.schema.tables[table], TableKind::Persons);
         (self.open.iter())
             .filter(move |open| open.candidates.is_empty() || open.candidates.iter().any(is_person))
+    }
+
+    /// Returns the first partition of each table.
+    pub(crate) fn tables(&self) -> impl Iterator<Item = &'a Table> {
+        self.index.tables.iter().copied()
     }
 
     /// Returns the partition that stands for a whole table.
@@ -214,7 +226,11 @@ impl<'a> Model<'a> {
         let (first, position) = self.index.first_column(table, column)?;
         if self.secret(table, column).is_some() {
             None
-        } else if self.type_columns.contains(&(first.index, position)) {
+        } else if self
+            .pairs
+            .range((first.index, 0)..(first.index + 1, 0))
+            .any(|(_, own)| *own == position)
+        {
             Some("the type of a polymorphic reference".to_owned())
         } else if self.index.names_settings(first, position) {
             Some("the keys of settings".to_owned())

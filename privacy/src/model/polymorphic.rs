@@ -41,8 +41,8 @@ impl<'a> Model<'a> {
             }
             if self.add_pair(&pair, &types) {
                 paired.insert((pair.table.index, pair.key));
-                let type_column = (pair.table.index, pair.type_column);
-                self.type_columns.insert(type_column);
+                self.pairs
+                    .insert((pair.table.index, pair.key), pair.type_column);
             }
         }
         Ok(paired)

@@ -58,7 +58,7 @@ pub(crate) fn without_secrets(text: &str) -> Option<String> {
 }
 
 /// Returns the kind of secret that the names of a column and of its table suggest, and the reason.
-pub(super) fn of_column(table: &Table, column: usize) -> Option<(SecretKind, String)> {
+pub(crate) fn of_column(table: &Table, column: usize) -> Option<(SecretKind, String)> {
     let column = &table.columns[column];
     let own = words(&column.name);
     let is_possible = match column.domain.kind {

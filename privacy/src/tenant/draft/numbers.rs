@@ -1,0 +1,311 @@
+//! Finds references among numbers and short texts. These equal many keys by chance, so the rows must agree on their tenant.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use tables::{schema::Table, values::TypeKind};
+
+use super::{
+    Drafter,
+    edges::{Source, between},
+    labels::{SEVERAL, differ},
+};
+use crate::{
+    map::{Key, Reference},
+    model::{
+        TableKind,
+        names::{names_person, short_name},
+        purposes,
+        values::NULL,
+    },
+    subset::columns::ColumnId,
+};
+
+/// Number of different values that are compared with each key.
+const PROBES_MAX: usize = 64;
+
+/// Number of agreeing values, of at least two tenants, that show a reference without help from its name.
+const PROOF_MIN: usize = 5;
+
+/// Names of columns that refer to their own table.
+const OWN_TABLE: &[&str] = &[
+    "parent",
+    "root",
+    "previous",
+    "next",
+    "original",
+    "ancestor",
+    "duplicate",
+    "reply",
+    "merged",
+];
+
+/// Names of columns that can refer to any table.
+const ANY_TABLE: &[&str] = &[
+    "target", "entity", "object", "subject", "item", "record", "resource", "ref",
+];
+
+/// Minimum number of different values that show if tenants share them.
+const APART_MIN: usize = 4;
+
+/// Key that a column can refer to.
+struct Target<'a> {
+    table: &'a Table,
+    key: Key,
+    stems: Vec<String>,
+    /// For persons outside all tenants, each row with each tenant that refers to it.
+    tenants: HashSet<(u32, u64)>,
+}
+
+impl<'a> Drafter<'a> {
+    pub(super) fn find_numbers(&mut self) {
+        let targets = Vec::from_iter(self.tables.iter().filter_map(|&table| self.target(table)));
+        for table in self.tables.clone() {
+            for column in 0..table.columns.len() {
+                let id = (table.index, column);
+                let own = &table.columns[column];
+                let is_own_key = own.is_rowid
+                    || table.primary == [column]
+                    || own.name.eq_ignore_ascii_case("id");
+                let is_possible = purposes::looks_like_key(table, column)
+                    || (matches!(own.domain.kind, TypeKind::Integer { .. }) && !is_own_key);
+                let is_known = !self.edges.is_free(id)
+                    || self.edges.types.contains_key(&id)
+                    || self.tenant_column(table) == Some(column);
+                if is_possible
+                    && !is_known
+                    && !self.model.is_external(table, column)
+                    && !self.model.is(table, TableKind::Framework)
+                {
+                    self.judge(table, column, &targets);
+                }
+            }
+        }
+    }
+
+    pub(super) fn tenant_column(&self, table: &Table) -> Option<usize> {
+        table
+            .column(self.lines.get(&table.index)?.column.as_ref()?)
+            .ok()
+    }
+
+    /// Returns the primary key of a table, without its tenant column.
+    fn target(&self, table: &'a Table) -> Option<Target<'a>> {
+        let at = table.index;
+        let mut columns = table.primary.clone();
+        columns
+            .retain(|&column| self.tenants.are_in(at) || self.tenant_column(table) != Some(column));
+        let referrers = self
+            .edges
+            .to(at)
+            .filter(|_| self.accounts.contains(&at) && !self.is_owned(at));
+        let tenants = referrers.flat_map(|edge| {
+            edge.rows
+                .iter()
+                .zip(self.labels.along(edge))
+                .map(|(rows, labels)| (rows.1, labels.0))
+        });
+        matches!(columns[..], [column] if self.edges.is_free((at, column))).then(|| Target {
+            table,
+            key: Key { table: at, columns },
+            stems: purposes::stems(short_name(table)),
+            tenants: tenants.collect(),
+        })
+    }
+
+    /// Adds the reference of a column if one key fits best, and notes the column as unclear if several do.
+    fn judge(&mut self, table: &Table, column: usize, targets: &[Target<'_>]) {
+        let id = (table.index, column);
+        let probes = self.probes(id);
+        let is_key = purposes::looks_like_key(table, column);
+        let is_person = names_person(table, column);
+        let mut stems = purposes::stems(&table.columns[column].name);
+        stems.truncate(stems.len() - usize::from(is_key && stems.len() > 1));
+        let own = purposes::stems(short_name(table));
+        let can_prove = probes.len() >= PROOF_MIN
+            && BTreeSet::from_iter(probes.iter().map(|probe| probe.1)).len() > 1;
+        let is_named = || {
+            purposes::ends_with(&table.columns[column].name, OWN_TABLE)
+                || targets.iter().any(|target| target.stems == stems)
+        };
+        if probes.is_empty() || !(is_key || is_person || can_prove || is_named()) {
+            return;
+        }
+        let mut ranked = BTreeMap::<usize, Vec<Reference>>::new();
+        for target in targets {
+            let is_self = target.table.index == table.index;
+            let is_sibling = own.len() > 1
+                && target.stems.len() > stems.len()
+                && target.stems.ends_with(&stems)
+                && own.starts_with(&target.stems[..target.stems.len() - stems.len()]);
+            let mut rank = if (is_sibling || stems.concat() == target.stems.concat()) && !is_self {
+                8
+            } else if stems.ends_with(&target.stems) && !is_self {
+                6
+            } else if stems.last() == target.stems.last()
+                || (is_person && self.accounts.contains(&target.table.index))
+                || (is_self && stems.iter().any(|word| OWN_TABLE.contains(&word.as_str())))
+            {
+                4
+            } else {
+                2 * usize::from(is_key && stems.iter().any(|word| target.stems.contains(word)))
+            };
+            rank += usize::from(
+                rank > 0 && !is_self && own.iter().any(|word| target.stems.contains(word)),
+            );
+            // Small numbers are keys of any list, and no list leads to another tenant.
+            let has_tenants =
+                self.is_owned(target.table.index) || self.accounts.contains(&target.table.index);
+            if !has_tenants && (!is_key || rank < 6) {
+                continue;
+            }
+            if let Some(reference) = self.try_target(id, &probes, target, rank) {
+                ranked.entry(rank).or_default().push(reference);
+            }
+        }
+        let Some((rank, mut best)) = ranked.pop_last() else {
+            // Unlike the codes of a status, most keys occur in only one tenant.
+            let values = Vec::from_iter(probes.chunk_by(|a, b| a.0 == b.0));
+            let is_apart = values.len() >= APART_MIN
+                && 2 * values.iter().filter(|tenants| tenants.len() == 1).count() > values.len();
+            if is_key
+                && self.is_owned(id.0)
+                && (is_apart || (stems.len() == 1 && ANY_TABLE.contains(&stems[0].as_str())))
+            {
+                let mut parents = Vec::new();
+                for target in targets {
+                    let labels = self.labels.of(target.table.index);
+                    let index = self.edges.index(&target.key);
+                    let agrees = |probe: &&(u64, u64)| {
+                        index
+                            .get(&probe.0)
+                            .is_some_and(|&row| labels.get(row as usize) == Some(&probe.1))
+                    };
+                    parents.extend(
+                        (3 * probes.iter().filter(agrees).count() > probes.len())
+                            .then_some(target.table.index),
+                    );
+                }
+                self.edges
+                    .unclear
+                    .extend((!parents.is_empty()).then_some((id, parents)));
+            }
+            return;
+        };
+        // A wrong guess would give the rows of a table without another way to the wrong tenants.
+        let is_sure = if self.is_owned(table.index) {
+            rank > 0 || can_prove
+        } else {
+            (rank >= 8
+                && is_key
+                && ranked.range(8..).next().is_none()
+                && !self.edges.unclear.contains_key(&id))
+                || !self.is_owned(best[0].parents[0].table)
+        };
+        if best.len() == 1 && is_sure {
+            let edge = self.edges.join(
+                self.schema,
+                best.remove(0),
+                if rank > 0 {
+                    Source::Name
+                } else {
+                    Source::Values
+                },
+            );
+            if rank > 0 || !self.labels.along(&edge).any(differ) {
+                self.edges.add(edge);
+                self.edges.unclear.remove(&id);
+            }
+        } else if is_key || is_person {
+            self.edges
+                .unclear
+                .entry(id)
+                .or_insert_with(|| best.iter().map(|one| one.parents[0].table).collect());
+        }
+    }
+
+    /// Returns some different values of a column, each with the tenant of its row.
+    fn probes(&self, id: ColumnId) -> Vec<(u64, u64)> {
+        let labels = self
+            .labels
+            .of(id.0)
+            .iter()
+            .copied()
+            .chain(std::iter::repeat(NULL));
+        let mut probes = BTreeSet::new();
+        for probe in self
+            .edges
+            .values
+            .of(id)
+            .iter()
+            .copied()
+            .zip(labels)
+            .filter(|probe| probe.0 != NULL)
+        {
+            // The lowest hashes are a fair sample.
+            if probes.insert(probe) && probes.len() > PROBES_MAX {
+                probes.pop_last();
+            }
+        }
+        Vec::from_iter(probes)
+    }
+
+    /// Returns the reference to a target if the values allow it. `rank` says how well the names fit.
+    fn try_target(
+        &mut self,
+        id: ColumnId,
+        probes: &[(u64, u64)],
+        target: &Target<'_>,
+        rank: usize,
+    ) -> Option<Reference> {
+        let at = target.table.index;
+        let table = &self.schema.tables[id.0];
+        let can_agree = self.is_owned(id.0) && (self.is_owned(at) || !target.tenants.is_empty());
+        let is_number = |table: &Table, column: usize| table.columns[column].domain.is_number();
+        if rank < 4
+            && (!can_agree
+                || is_number(table, id.1) != is_number(target.table, target.key.columns[0]))
+        {
+            return None;
+        }
+        let reference = || between(id, (at, target.key.columns[0]));
+        if let (Some(own), Some(other), true) = (
+            self.tenant_column(table),
+            self.tenant_column(target.table),
+            target.table.primary.len() > 1,
+        ) {
+            // Each tenant counts these keys from 1, so they agree by chance.
+            let mut composite = (rank > 0).then(reference)?;
+            composite.child.columns.insert(0, own);
+            composite.parents[0].columns.insert(0, other);
+            let edge = self.edges.join(self.schema, composite, Source::Name);
+            return (edge.dangling < edge.rows.len()).then_some(edge.reference);
+        }
+        let len = self.edges.values.len(at);
+        let labels = self.labels.of(at);
+        let index = self.edges.index(&target.key);
+        let mut faults_left = match rank {
+            0 => probes.len() / 10,
+            1..4 => probes.len() / 5,
+            _ => probes.len() / 3,
+        };
+        let mut agrees = false;
+        for &(value, tenant) in probes {
+            let row = index.get(&value).copied();
+            let label = row
+                .and_then(|row| labels.get(row as usize))
+                .copied()
+                .unwrap_or(NULL);
+            let is_with_tenant = tenant != NULL
+                && ([tenant, SEVERAL].contains(&label)
+                    || row.is_some_and(|row| target.tenants.contains(&(row, tenant))));
+            agrees |= is_with_tenant;
+            if row.is_none()
+                || differ((tenant, label))
+                || (rank < 4 && tenant != NULL && !is_with_tenant)
+            {
+                faults_left = faults_left.checked_sub(1)?;
+            }
+        }
+        (index.len() == len && (agrees || rank >= 4)).then(reference)
+    }
+}
