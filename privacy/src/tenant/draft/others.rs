@@ -1,0 +1,337 @@
+//! Decides on the tables without a way to a tenant, and on the rows without one.
+
+use std::collections::BTreeSet;
+
+use tables::schema::Table;
+
+use super::{
+    Drafter,
+    edges::{Edge, Source},
+    labels::differ,
+    text::Topic,
+};
+use crate::{
+    map::{Missing, Owner, OwnerLine},
+    model::{
+        TableKind,
+        names::{self, short_name},
+        purposes,
+        values::NULL,
+    },
+    subset::scope::shareable,
+};
+
+/// Words in the names of columns that no public list has.
+const NOT_PUBLIC: &[&str] = &[
+    "email", "iban", "account", "customer", "user", "owner", "tenant", "config", "note", "remark",
+];
+
+impl Drafter<'_> {
+    pub(super) fn decide_others(&mut self) {
+        let shareable = shareable(self.schema, self.model, &self.base);
+        let mut lists = Vec::new();
+        let mut referred = Vec::new();
+        let mut unlinked = Vec::new();
+        let mut guessed = Vec::new();
+        for table in self.open_tables() {
+            let at = table.index;
+            if self.lines.contains_key(&at) {
+                continue;
+            }
+            let is_referred = self.edges.to(at).any(|edge| self.is_owned(edge.child));
+            let is_personal = |parent: usize| {
+                self.owner(parent) == Some(Owner::Person) || self.accounts.contains(&parent)
+            };
+            let has_person = self.edges.from(at).any(|edge| {
+                is_personal(edge.parent)
+                    && !edge.is_actor
+                    && (edge.is_required || !edge.rows.is_empty())
+            });
+            let owner = if shareable[at] {
+                Owner::Everybody
+            } else if self.model.is(table, TableKind::Persons) || has_person {
+                Owner::Person
+            } else if self.is_public(table) {
+                lists.push(table);
+                Owner::Everybody
+            } else {
+                Owner::Operator
+            };
+            self.lines.insert(at, owner.into());
+            if let Some((&(_, column), parents)) =
+                self.edges.unclear.range((at, 0)..(at + 1, 0)).next()
+            {
+                let name = &table.columns[column].name;
+                let parents = Vec::from_iter(
+                    parents
+                        .iter()
+                        .take(4)
+                        .map(|&parent| self.schema.tables[parent].name()),
+                )
+                .join(" or ");
+                let text = format!(
+                    "{name} can refer to {parents}. If it leads to the tenant, add its line under [links], and write:"
+                );
+                self.ask(
+                    Topic::Stays,
+                    table,
+                    &text,
+                    Some(OwnerLine {
+                        via: vec![name.clone()],
+                        ..OwnerLine::default()
+                    }),
+                );
+            } else if has_person
+                && self.edges.from(at).all(|edge| edge.source == Source::Name)
+                && !self.tenants.is_transient[at]
+            {
+                guessed.push(table);
+            } else if owner == Owner::Operator
+                && !self.tenants.is_transient[at]
+                && !purposes::is_operators(table)
+            {
+                if is_referred {
+                    &mut referred
+                } else {
+                    &mut unlinked
+                }
+                .push(table);
+            }
+        }
+        self.ask_all(Topic::Leaves, &lists, "each tenant gets all rows, because they look like public lists. Otherwise write \"operator\".");
+        self.ask_all(Topic::Stays, &referred, "rows of tenants refer to these, and get at most their keys. Write \"everybody\" for a list, or { part-of = \"TABLE.COLUMN\" } if each row belongs to the one that refers to it.");
+        self.ask_all(
+            Topic::Stays,
+            &guessed,
+            "only the name of a column says that these belong to persons. Check its link.",
+        );
+        self.ask_all(Topic::Stays, &unlinked, "nothing links these to a tenant. Write \"everybody\" only where each tenant may have all rows.");
+    }
+
+    /// Returns true for a list such as that of the countries, in which nothing hints at a tenant, a person or a secret.
+    fn is_public(&self, table: &Table) -> bool {
+        let at = table.index;
+        let is_list = |table: &Table| {
+            purposes::is_public_list(table)
+                || (purposes::is_code_list(table) && self.edges.to(table.index).next().is_some())
+        };
+        let is_delicate = |column: usize| {
+            names::names_person(table, column)
+                || purposes::has_any(&table.columns[column].name, NOT_PUBLIC)
+        };
+        let is_plain = |parent: usize| {
+            !self.is_owned(parent)
+                && (is_list(&self.schema.tables[parent])
+                    || self.owner(parent) == Some(Owner::Everybody))
+        };
+        is_list(table)
+            && !self.has_secrets(table)
+            && !purposes::is_operators(table)
+            && !purposes::has_any(short_name(table), NOT_PUBLIC)
+            && !(0..table.columns.len()).any(is_delicate)
+            && self
+                .edges
+                .unclear
+                .range((at, 0)..(at + 1, 0))
+                .next()
+                .is_none()
+            && self
+                .edges
+                .types
+                .range((at, 0)..(at + 1, 0))
+                .next()
+                .is_none()
+            && self.edges.from(at).all(|edge| is_plain(edge.parent))
+    }
+
+    /// Says what the rows without a tenant mean. The children of such rows need no entry.
+    pub(super) fn explain_missing(&mut self) {
+        let mut may_be_built_in = BTreeSet::new();
+        for table in self.open_tables() {
+            let at = table.index;
+            if !self.is_owned(at) || self.tenants.are_in(at) {
+                continue;
+            }
+            let mut line = self.lines[&at].clone();
+            let columns = Vec::from_iter(
+                line.column
+                    .iter()
+                    .chain(&line.via)
+                    .filter_map(|name| table.column(name).ok()),
+            );
+            let ways = self.via_edges(table, &line);
+            let mut is_lost = Vec::from_iter(self.labels.of(at).iter().map(|label| *label == NULL));
+            ways.iter()
+                .flat_map(|edge| &edge.rows)
+                .for_each(|rows| is_lost[rows.0 as usize] = false);
+            let is_null = |row: usize| {
+                is_lost[row]
+                    && columns
+                        .iter()
+                        .all(|&column| self.edges.values.of((at, column)).get(row) == Some(&NULL))
+            };
+            let nulls = (0..is_lost.len()).filter(|&row| is_null(row)).count();
+            let is_optional = line.no_tenant.is_some()
+                || columns
+                    .iter()
+                    .all(|&column| !table.columns[column].domain.is_required);
+            let persons = self.edges.from(at).filter(|edge| {
+                self.accounts.contains(&edge.parent)
+                    && !edge.is_actor
+                    && !columns.contains(&edge.column)
+            });
+            let has_person = Vec::from_iter(persons).iter().any(|edge| {
+                if nulls == 0 {
+                    self.is_private_link(edge)
+                } else {
+                    edge.rows.iter().any(|rows| is_null(rows.0 as usize))
+                }
+            });
+            let is_plain = !purposes::is_log(table) && !self.has_secrets(table);
+            // A tenant can add its own details to a built-in row.
+            let is_extra = |edge: &&Edge| {
+                !edge.is_required
+                    && self.is_owned(edge.parent)
+                    && !may_be_built_in.contains(&edge.parent)
+                    && !self.labels.along(edge).any(differ)
+            };
+            let extras = BTreeSet::from_iter(
+                self.edges
+                    .from(at)
+                    .filter(is_extra)
+                    .map(|edge| table.columns[edge.column].name.clone()),
+            );
+            let is_detail = is_plain
+                && ways.iter().any(|way| may_be_built_in.contains(&way.parent))
+                && self.edges.from(at).all(|edge| {
+                    is_extra(&edge)
+                        || may_be_built_in.contains(&edge.parent)
+                        || self.owner(edge.parent) == Some(Owner::Everybody)
+                });
+            line.missing = if !line.part_of.is_empty() {
+                Some(Missing::Orphaned)
+            } else if is_optional && (has_person || self.accounts.contains(&at)) {
+                Some(Missing::Personal)
+            } else if nulls > 0 || (is_optional && purposes::is_log(table)) {
+                Some(Missing::Operator)
+            } else if is_detail && !is_optional {
+                Some(Missing::BuiltIn)
+            } else {
+                is_lost.contains(&true).then_some(Missing::Orphaned)
+            };
+            if line.missing == Some(Missing::BuiltIn) {
+                line.via = Vec::from_iter(&extras | &BTreeSet::from_iter(line.via));
+                may_be_built_in.insert(at);
+                self.proposal
+                    .remarks
+                    .insert(at, "built in only where its parent is".to_owned());
+            } else if line.missing == Some(Missing::Operator)
+                && !purposes::is_log(table)
+                && !self.held.contains_key(&at)
+            {
+                may_be_built_in.insert(at);
+                let leads_to_tenant = |edge: &&Edge| {
+                    edge.parent != at
+                        && self
+                            .labels
+                            .along(edge)
+                            .any(|(child, parent)| child == NULL && parent != NULL)
+                };
+                if let Some(way) = self.ways(table).into_iter().find(leads_to_tenant) {
+                    let name = table.columns[way.column].name.clone();
+                    let text = format!(
+                        "rows with no tenant: {nulls}. If they belong to the tenant of their {name}:"
+                    );
+                    self.ask(
+                        Topic::Stays,
+                        table,
+                        &text,
+                        Some(OwnerLine {
+                            via: [&line.via[..], &[name]].concat(),
+                            ..line.clone()
+                        }),
+                    );
+                    self.lines.insert(at, line);
+                    continue;
+                }
+                let text = format!(
+                    "rows with no tenant: {nulls}. If they are built in, and each tenant may have them:"
+                );
+                self.ask(
+                    Topic::Stays,
+                    table,
+                    &text,
+                    Some(OwnerLine {
+                        missing: Some(Missing::BuiltIn),
+                        ..line.clone()
+                    }),
+                );
+            }
+            self.lines.insert(at, line);
+        }
+    }
+
+    /// Takes the doubtful tables from the tenants. The lines of their children stay, and follow the answer.
+    pub(super) fn hold_back(&mut self) {
+        let gone = Vec::from_iter(self.given.drift(self.schema).hidden_tables).join(" or ");
+        let renamed = (self.given.has_owners() && !gone.is_empty()).then(|| {
+            (
+                Owner::Operator,
+                format!("it may be {gone} under a new name, of which the map withholds data"),
+            )
+        });
+        for table in self.open_tables() {
+            let at = table.index;
+            if !self.is_owned(at) || self.tenants.are_in(at) {
+                continue;
+            }
+            let is_leaf = self.edges.to(at).next().is_none();
+            let only_links = (0..table.columns.len()).all(|column| {
+                table.columns[column].is_rowid
+                    || table.columns[column].domain.is_date()
+                    || table.primary == [column]
+                    || !self.edges.is_free((at, column))
+            });
+            let is_private = |parent: usize| {
+                self.owner(parent) == Some(Owner::Person)
+                    && !self
+                        .model
+                        .is(&self.schema.tables[parent], TableKind::Persons)
+            };
+            let private = self
+                .edges
+                .from(at)
+                .find(|edge| edge.is_required && !edge.is_typed() && is_private(edge.parent));
+            let has_token_as_key = table
+                .primary
+                .iter()
+                .any(|&column| self.model.secret(table, column).is_some());
+            let doubt = match private
+                .filter(|_| is_leaf && (only_links || self.tenant_column(table).is_none()))
+            {
+                Some(edge) => Some((
+                    Owner::Person,
+                    format!(
+                        "its rows need the private ones of {}",
+                        self.schema.tables[edge.parent].name()
+                    ),
+                )),
+                None => has_token_as_key
+                    .then(|| (Owner::Operator, "its key is a credential".to_owned())),
+            };
+            if let Some((owner, reason)) = self.held.remove(&at).or(doubt).or(renamed.clone()) {
+                self.hold(table, owner, &reason);
+            }
+        }
+    }
+
+    pub(super) fn hold(&mut self, table: &Table, owner: Owner, reason: &str) {
+        let line = self.lines.insert(table.index, owner.into());
+        self.ask(
+            Topic::Stays,
+            table,
+            &format!("{reason}. If tenants may have its rows:"),
+            line,
+        );
+    }
+}
