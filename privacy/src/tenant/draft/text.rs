@@ -1,181 +1,289 @@
-//! Writes a proposed map, with the reason beside each line.
+//! Adds the proposals to the text of the given map, and puts the questions before it.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet},
     fmt::Write,
 };
 
-use tables::schema::Schema;
-use toml_edit::{DocumentMut, Item, RawString, Value};
+use tables::schema::Table;
+use toml_edit::{Array, DocumentMut, Item, Key, Value};
 
-use crate::{error::printable, map::Map};
+use super::Drafter;
+use crate::{
+    error::printable,
+    map::{LinkLine, NO_TABLE, OwnerLine},
+    model::names::short_name,
+    tenant::files,
+};
 
-const HEADER: &str =
-    "# Map for the exports of tenants. Check each line: docs/map.md describes the keys.\n";
+const HEADER: &str = "# The owner of each table. docs/owners.md describes the lines.\n";
 
-/// Names, each with its reason.
-#[derive(Debug, Default)]
-pub(super) struct Entries(BTreeMap<String, String>);
+/// Maximum number of characters in a line of a comment.
+const WIDTH: usize = 120;
 
-/// Content of a map.
-#[derive(Debug, Default)]
-pub(super) struct Lines {
-    pub(super) open: Entries,
-    pub(super) shared: Entries,
-    pub(super) exclude: Entries,
-    pub(super) secret: Entries,
-    pub(super) not_tenant: Entries,
-    /// New `[[reference]]` tables.
-    pub(super) references: String,
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Topic {
+    Leaves,
+    Stays,
 }
 
-impl Entries {
-    /// Lists the entries of the given map, which have no reason here.
-    fn given(names: &[String]) -> Self {
-        Self(
-            names
+/// All that a draft adds to a map, beside the lines of the tables.
+#[derive(Default)]
+pub(super) struct Proposal {
+    /// Each question has its text, and the line for the other answer.
+    pub(super) questions: Vec<(Topic, String, Option<String>)>,
+    /// Tables whose given lines the draft extends.
+    pub(super) changed: BTreeSet<usize>,
+    /// Comment beside the line of a table.
+    pub(super) remarks: BTreeMap<usize, String>,
+    pub(super) links: BTreeMap<String, LinkLine>,
+    /// Columns without a line, each with the tables that it can refer to.
+    pub(super) unclear: Vec<(String, Vec<usize>)>,
+    pub(super) withhold: BTreeSet<String>,
+    pub(super) uploads: Vec<files::Proposal>,
+    pub(super) rehearsal: Vec<String>,
+}
+
+impl Drafter<'_> {
+    pub(super) fn ask(
+        &mut self,
+        topic: Topic,
+        table: &Table,
+        text: &str,
+        answer: Option<OwnerLine>,
+    ) {
+        let answer = answer.map(|line| format!("{} = {}", Key::new(table.name()), line.to_toml()));
+        self.proposal
+            .questions
+            .push((topic, format!("{}: {text}", table.name()), answer));
+        self.proposal
+            .remarks
+            .insert(table.index, "review".to_owned());
+    }
+
+    pub(super) fn ask_all(&mut self, topic: Topic, tables: &[&Table], text: &str) {
+        let names =
+            Vec::from_iter(BTreeSet::from_iter(tables.iter().map(|table| table.name()))).join(", ");
+        self.proposal
+            .questions
+            .extend((!tables.is_empty()).then(|| (topic, format!("{names}: {text}"), None)));
+        self.proposal.remarks.extend(
+            tables
                 .iter()
-                .map(|name| (name.clone(), String::new()))
-                .collect(),
-        )
+                .map(|table| (table.index, "review".to_owned())),
+        );
     }
 
-    pub(super) fn add(&mut self, name: &str, reason: &str) {
-        self.0
-            .entry(name.to_owned())
-            .or_insert_with(|| reason.to_owned());
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Returns the tables that the entries name, alone or with a column.
-    pub(super) fn tables<'a>(&self, schema: &'a Schema) -> BTreeSet<&'a str> {
-        let names = self
-            .0
-            .keys()
-            .flat_map(|name| [name.as_str(), name.rsplit_once('.').unwrap_or_default().0]);
-        names
-            .filter_map(|name| Some(schema.named(name).first()?.name()))
-            .collect()
-    }
-}
-
-impl Lines {
-    pub(super) fn new(map: &Map) -> Self {
-        Self {
-            open: Entries::given(&map.open),
-            shared: Entries::given(&map.shared),
-            exclude: Entries::given(&map.exclude),
-            secret: Entries::given(&map.secret),
-            not_tenant: Entries::given(&map.not_tenant),
-            references: String::new(),
+    /// Returns the name of a table in a map that serves each tenant.
+    fn line_name(&self, table: &Table) -> String {
+        let is_plain = short_name(table)
+            .chars()
+            .all(|letter| letter.is_alphanumeric() || letter == '_');
+        if self.tenants.scope.is_own(table.index) && is_plain {
+            format!("*.{}", short_name(table))
+        } else {
+            table.name().to_owned()
         }
     }
 
-    /// Returns true if a table has a line of its own.
-    pub(super) fn lists(&self, table: &str) -> bool {
-        self.shared.0.contains_key(table) || self.exclude.0.contains_key(table)
-    }
-
-    /// Returns the map. It ends with the other keys of the `given` one, unchanged. `tables` are those that need no entry.
-    pub(super) fn to_toml(
-        &self,
-        given: &str,
-        tenant: Option<(String, &str)>,
-        tables: &Entries,
-    ) -> String {
+    pub(super) fn to_toml(&self, given: &str) -> String {
         // The request has the same map, so the text is valid.
-        let mut rest: DocumentMut = given.parse().unwrap_or_default();
-        let mut text = format!("{HEADER}#\n# These tables need no entry:\n");
-        let width = tables
-            .0
-            .keys()
-            .map(|name| name.chars().count())
-            .max()
-            .unwrap_or_default();
-        for (name, reason) in &tables.0 {
+        let mut map: DocumentMut = given.parse().unwrap_or_default();
+        let key = self
+            .tenants
+            .key
+            .map(|(table, column)| self.schema.tables[table].label(column));
+        if let Some(key) = key
+            .or(self.tenants.column.clone())
+            .filter(|key| self.given.tenant.as_ref() != Some(key))
+        {
+            map["tenant"] = toml_edit::value(key);
+        }
+        if self.given.personal.is_empty() {
+            map.remove("open");
+        }
+        let uploads = self
+            .proposal
+            .uploads
+            .iter()
+            .filter(|one| one.is_verified && self.given.uploads.is_empty());
+        append(&mut map, "shared", &self.given.shared);
+        append(&mut map, "exclude", &self.given.exclude);
+        append(&mut map, "withhold", &self.proposal.withhold);
+        append(&mut map, "uploads", uploads.map(|one| &one.pattern));
+        self.add_lines(&mut map);
+        let body = map.to_string();
+        let mut notes = String::new();
+        for (label, parents) in &self.proposal.unclear {
+            let keys = parents
+                .iter()
+                .take(4)
+                .map(|&at| &self.schema.tables[at])
+                .filter_map(|table| Some(table.label(*table.primary.last()?)));
+            let keys = Vec::from_iter(
+                keys.chain([NO_TABLE.to_owned()])
+                    .map(|key| Value::from(key).to_string()),
+            );
             let _ = writeln!(
-                text,
-                "#   {:width$}  {}",
-                printable(name),
-                printable(reason)
+                notes,
+                "# {}",
+                printable(&format!("{} = {}", Key::new(label), keys.join(" or ")))
             );
         }
-        text.push('\n');
-        let chosen = (rest.remove("tenant")).and_then(|item| Some(item.as_str()?.to_owned()));
-        let chosen = chosen.filter(|key| tenant.as_ref().is_none_or(|(found, _)| found != key));
-        if let Some((key, reason)) = chosen.map(|key| (key, "from the given map")).or(tenant) {
-            let _ = writeln!(text, "tenant = {}  # {reason}", Value::from(key));
+        if body.contains(&notes) {
+            notes.clear();
         }
-        for (key, entries, meaning) in [
+        format!("{}{body}{notes}", self.questions(&body))
+    }
+
+    fn add_lines(&self, map: &mut DocumentMut) {
+        let mut tables = self.open_tables();
+        tables.extend(
+            self.proposal
+                .changed
+                .iter()
+                .map(|&at| &self.schema.tables[at]),
+        );
+        tables.sort_by_key(|table| {
             (
-                "open",
-                &self.open,
-                "Declare a [[reference]] for each of these, or share or exclude its table. Then remove the line.",
-            ),
+                !self.tenants.are_in(table.index),
+                self.owner(table.index),
+                table.name(),
+            )
+        });
+        let owners = section(map, "owners");
+        for table in tables {
+            let remark = self
+                .proposal
+                .remarks
+                .get(&table.index)
+                .map(|text| format!("  # {text}"));
+            let value = self.lines[&table.index]
+                .to_toml()
+                .decorated(" ", remark.unwrap_or_default());
+            owners.insert(&self.line_name(table), value.into());
+        }
+        for table in self.schema.user_tables().filter(|table| table.is_shadow) {
+            let value = Value::from("operator")
+                .decorated(" ", "  # a virtual table: create it again after an import");
+            owners.entry(table.name()).or_insert(value.into());
+        }
+        if self.proposal.links.is_empty() && self.proposal.unclear.is_empty() {
+            return;
+        }
+        let mut links = Vec::from_iter(&self.proposal.links);
+        links.sort_by_key(|(_, line)| line.to == [NO_TABLE]);
+        section(map, "links").extend(links.into_iter().map(|(name, line)| (name, line.to_toml())));
+    }
+
+    /// Returns the comment at the start. A map that has its owners gets one only for new questions.
+    fn questions(&self, body: &str) -> String {
+        let mut text = String::new();
+        if let Some(rivals) = &self.tenants.rivals {
+            let others = rivals
+                .iter()
+                .map(|key| format!(" For {key}, draft again with `--each-tenant {key}`."));
+            text += "#\n";
+            wrap(
+                &mut text,
+                "",
+                &format!(
+                    "Check `tenant` first: most tables descend from it.{}",
+                    String::from_iter(others.take(1))
+                ),
+            );
+        }
+        let uploads = self.proposal.uploads.iter().filter(|one| {
+            !(body.contains(&one.pattern) || (one.is_verified && self.given.uploads.is_empty()))
+        });
+        let uploads = Vec::from_iter(uploads.map(|one| {
             (
-                "shared",
-                &self.shared,
-                "Each tenant gets all rows of these tables.",
-            ),
-            ("exclude", &self.exclude, "These tables stay empty."),
+                Topic::Stays,
+                format!("Files that `uploads` lacks: {}", one.reason),
+                Some(Value::from(&one.pattern).to_string()),
+            )
+        }));
+        let mut number = 0;
+        for (topic, title) in [
             (
-                "secret",
-                &self.secret,
-                "These columns are blank in the rows that a tenant gets but does not own.",
+                Topic::Leaves,
+                "This leaves, and may not be the tenant's own:",
             ),
-            (
-                "not-tenant",
-                &self.not_tenant,
-                "These columns only have the name of a tenant column.",
-            ),
+            (Topic::Stays, "This stays behind, unless you change it:"),
         ] {
-            let comments = rest
-                .remove(key)
-                .map(|item| comments(&item))
-                .unwrap_or_default();
-            if entries.is_empty() {
-                continue;
+            for (position, (_, question, answer)) in self
+                .proposal
+                .questions
+                .iter()
+                .chain(&uploads)
+                .filter(|one| one.0 == topic)
+                .enumerate()
+            {
+                number += 1;
+                if position == 0 {
+                    let _ = writeln!(text, "#\n# {title}");
+                }
+                wrap(&mut text, &format!("{number:2}. "), question);
+                if let Some(line) = answer {
+                    let _ = writeln!(text, "#       {}", printable(line));
+                }
             }
-            let _ = writeln!(text, "\n# {meaning}\n{key} = [");
-            for (name, reason) in &entries.0 {
-                let reason = Some(reason)
-                    .filter(|reason| !reason.is_empty())
-                    .or(comments.get(name));
-                let reason =
-                    printable(reason.map_or("from the given map or an option", String::as_str));
-                let _ = writeln!(text, "    {},  # {reason}", Value::from(name));
-            }
-            text += "]\n";
         }
-        // A list on one line cannot be continued by [[reference]] tables.
-        if rest.get("reference").is_some_and(Item::is_array) {
-            let list = rest.remove("reference").unwrap_or_default();
-            rest.extend(
-                (list.into_array_of_tables().ok())
-                    .map(|tables| ("reference", Item::ArrayOfTables(tables))),
-            );
+        if self.given.has_owners() {
+            return if text.is_empty() {
+                text
+            } else {
+                format!("# New questions since the last draft.\n{text}\n")
+            };
         }
-        let rest = rest.to_string();
-        if !rest.trim().is_empty() {
-            let _ = writeln!(text, "\n{}", rest.trim());
+        text += "#\n";
+        for line in &self.proposal.rehearsal {
+            wrap(&mut text, "", line);
         }
-        text + &self.references
+        format!("{HEADER}{text}\n")
     }
 }
 
-/// Returns the comment at the end of the line of each name in a list.
-fn comments(list: &Item) -> HashMap<String, String> {
-    let Some(list) = list.as_array() else {
-        return HashMap::new();
-    };
-    let following = list.iter().skip(1).map(|next| next.decor().prefix());
-    let following = following.chain([Some(list.trailing())]);
-    let comment = |(name, after): (&Value, Option<&RawString>)| {
-        let line = after?.as_str()?.lines().next()?.trim().strip_prefix('#')?;
-        Some((name.as_str()?.to_owned(), line.trim().to_owned()))
-    };
-    list.iter().zip(following).filter_map(comment).collect()
+/// Adds the names that a list lacks, each on its own line.
+fn append<'n>(map: &mut DocumentMut, key: &str, names: impl IntoIterator<Item = &'n String>) {
+    for name in names {
+        let Some(list) = map
+            .entry(key)
+            .or_insert(toml_edit::value(Array::new()))
+            .as_array_mut()
+        else {
+            return;
+        };
+        if list.iter().all(|known| known.as_str() != Some(name)) {
+            let comment = list
+                .trailing()
+                .as_str()
+                .unwrap_or_default()
+                .trim_end()
+                .to_owned();
+            list.push_formatted(Value::from(name).decorated(format!("{comment}\n    "), ""));
+            list.set_trailing("\n");
+            list.set_trailing_comma(true);
+        }
+    }
+}
+
+/// Returns a table of the map in the form that allows comments.
+fn section<'m>(map: &'m mut DocumentMut, key: &str) -> &'m mut toml_edit::Table {
+    let item = map.entry(key).or_insert(toml_edit::table());
+    *item = Item::Table(std::mem::take(item).into_table().unwrap_or_default());
+    item.as_table_mut().expect("it has just become a table")
+}
+
+/// Adds a text as lines of a comment, of which the first has `start`.
+fn wrap(out: &mut String, start: &str, text: &str) {
+    let mut line = format!("# {start}");
+    for word in printable(text).split(' ') {
+        if line.chars().count() + word.chars().count() > WIDTH {
+            let _ = writeln!(out, "{}", line.trim_end());
+            line = format!("# {:1$}", "", start.len());
+        }
+        let _ = write!(line, "{word} ");
+    }
+    let _ = writeln!(out, "{}", line.trim_end());
 }

@@ -90,7 +90,7 @@ fn has_schemas(request: &Request) -> bool {
 
 impl FileClaims {
     /// Removes the patterns whose table or column a migration has dropped. Returns a warning for each, with true if files may be
-    /// missing: the rows of a table that has only lost a column can still have files.
+    /// missing: the rows of a table that has only lost a column or its name can still have files.
     pub fn skip_dropped(
         &mut self,
         database: &Description,
@@ -113,10 +113,19 @@ impl FileClaims {
             return Ok(warnings);
         }
         let schema = Schema::read(database)?;
+        let named = Vec::from_iter(patterns.iter().map(|(_, pattern)| pattern.table.clone()));
         for (text, pattern) in patterns {
+            let mut others = schema
+                .user_tables()
+                .filter(|table| named.iter().all(|name| name != table.name()));
+            let may_be_renamed = others.any(|table| {
+                pattern
+                    .columns(table)
+                    .is_ok_and(|columns| columns != table.primary)
+            });
             let (unknown, lacks_files) = match Absence::find(&pattern, &schema, request) {
                 None => continue,
-                Some(Absence::Table(unknown)) => (unknown, false),
+                Some(Absence::Table(unknown)) => (unknown, may_be_renamed),
                 Some(Absence::Column(unknown)) => (unknown, true),
             };
             for list in [&mut self.patterns, &mut self.shared, &mut self.given] {

@@ -109,19 +109,43 @@ pub(in crate::tenant) fn propose(
             }
             if !is_found {
                 let root = indexes.first().map(|index| index.root.as_str());
-                doubts.extend(doubt(
+                let found = doubt(
                     &sample,
                     position,
                     root.or(folders.first().and_then(|path| path.to_str())),
-                ));
+                );
+                let is_text = |(table, column): &(&tables::schema::Table, usize)| {
+                    table.columns[*column].domain.is_text()
+                };
+                let is_empty = sample.values(position).next().is_none();
+                let is_plain = || {
+                    schema
+                        .columns_named(&sample.columns[position].label)
+                        .iter()
+                        .all(is_text)
+                };
+                doubts.extend(
+                    found
+                        .filter(|_| !is_empty || is_plain())
+                        .map(|one| (one, is_empty)),
+                );
             }
         }
     }
+    // An application that keeps paths in some columns will do so in the columns of uploads that are still empty.
+    let has_paths = matches!(&findings[..], [found] if found.iter().any(|one| one.rank == Rank::ColumnOfPaths && one.proposal.is_verified));
+    let (unused, doubts): (Vec<_>, Vec<_>) = doubts
+        .into_iter()
+        .partition(|(_, is_unused)| has_paths && *is_unused);
     let mut proposals = Vec::new();
     for (index, findings) in indexes.iter().zip(findings) {
         proposals.append(&mut choose(index, findings));
     }
-    proposals.extend(doubts.into_iter().take(DOUBTS_MAX));
+    proposals.extend(unused.into_iter().map(|(one, _)| Proposal {
+        is_verified: true,
+        ..one
+    }));
+    proposals.extend(doubts.into_iter().map(|(one, _)| one).take(DOUBTS_MAX));
     Ok(proposals)
 }
 

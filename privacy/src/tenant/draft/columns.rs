@@ -1,0 +1,193 @@
+//! Proposes the columns that a tenant gets of a person, and those to withhold from its own rows.
+
+use std::collections::BTreeSet;
+
+use tables::schema::Table;
+
+use super::{Drafter, text::Topic};
+use crate::{
+    map::{Owner, OwnerLine},
+    model::{TableKind, names::short_name, purposes},
+    subset::withheld::fixed_columns,
+};
+
+/// Columns that show a colleague who a person is, or that an application needs to show her. They have no separators.
+const PUBLIC: &[&str] = &[
+    "name",
+    "fullname",
+    "firstname",
+    "lastname",
+    "givenname",
+    "familyname",
+    "displayname",
+    "username",
+    "nickname",
+    "email",
+    "emailaddress",
+    "primaryemail",
+    "locale",
+    "language",
+    "timezone",
+    "isactive",
+    "active",
+    "createdat",
+    "datejoined",
+    "deletedat",
+];
+
+/// Words in the names of tables or columns with credentials that can open the operator's service.
+const LIVE: &[&str] = &[
+    "token", "password", "passwd", "api", "otp", "totp", "passcode", "grant", "db", "database",
+];
+
+/// Last words in the names of columns with copies of other rows.
+const COPIES: &[&str] = &[
+    "object", "changes", "values", "before", "after", "snapshot", "diff",
+];
+
+impl Drafter<'_> {
+    pub(super) fn choose_columns(&mut self) {
+        let fixed = fixed_columns(
+            self.schema,
+            &self.base,
+            &vec![None; self.schema.tables.len()],
+        );
+        let mut delivered = Vec::new();
+        for table in self.tables.clone() {
+            let at = table.index;
+            if self.settled.contains(&at) {
+                continue;
+            }
+            let has_persons = self.model.is(table, TableKind::Persons);
+            let is_lent = self.owner(at) == Some(Owner::Person)
+                && has_persons
+                && self.edges.to(at).any(|edge| self.is_owned(edge.child));
+            // A tenant has no claim to the names of the operator's staff.
+            if is_lent
+                && !purposes::has_any(
+                    short_name(table),
+                    &["admin", "operator", "staff", "backoffice"],
+                )
+            {
+                self.list_columns(table);
+                self.offer_members(table);
+            }
+            let is_central = self.tenants.are_in(at) || self.accounts.contains(&at);
+            for column in (0..table.columns.len())
+                .filter(|_| is_lent || self.lines[&at].owner == Owner::Tenant)
+            {
+                let name = &table.columns[column].name;
+                let label = table.label(column);
+                let is_secret = self.model.secret(table, column).is_some();
+                let is_live = is_central
+                    || has_persons
+                    || purposes::has_any(name, LIVE)
+                    || purposes::has_any(short_name(table), LIVE)
+                    || self.edges.from(at).any(|edge| {
+                        self.accounts.contains(&edge.parent) && purposes::is_private(table)
+                    })
+                    || purposes::ends_with(short_name(table), &["key", "factor"])
+                    || self.given.secret.contains(&label);
+                let is_judgement = purposes::is_operators_column(table, column)
+                    && (is_central
+                        || purposes::has_any(name, &["fraud", "risk", "abuse", "operator"]));
+                let is_key = fixed.contains(&(at, column))
+                    || !self.edges.is_free((at, column))
+                    || self
+                        .edges
+                        .to(at)
+                        .any(|edge| edge.reference.parents[0].columns.contains(&column));
+                if !is_key && (is_judgement || (is_secret && is_live)) {
+                    self.proposal.withhold.insert(label);
+                } else if is_secret && !is_lent {
+                    delivered.push(label);
+                }
+            }
+        }
+        self.withhold_histories();
+        self.proposal
+            .withhold
+            .retain(|label| !self.given.withhold.contains(label));
+        if !delivered.is_empty() {
+            let text = format!(
+                "{}: a tenant gets these secrets in its own rows. Add those that are yours to `withhold`.",
+                delivered.join(", ")
+            );
+            self.proposal.questions.push((Topic::Leaves, text, None));
+        }
+        if !self.proposal.withhold.is_empty() {
+            let text = "`withhold` has the credentials that may open your service, and your notes. Remove those that tenants may have.";
+            self.proposal
+                .questions
+                .push((Topic::Stays, text.to_owned(), None));
+        }
+    }
+
+    /// Withholds the copies that a history keeps of rows with withheld columns.
+    fn withhold_histories(&mut self) {
+        let labels = self.proposal.withhold.iter().chain(&self.given.withhold);
+        let delicate = BTreeSet::from_iter(
+            labels
+                .flat_map(|label| self.schema.columns_named(label))
+                .map(|(table, _)| table.index),
+        );
+        for table in self.open_tables() {
+            if self.is_owned(table.index)
+                && purposes::is_log(table)
+                && self.edges.from(table.index).any(|edge| {
+                    edge.is_typed() && !edge.is_actor && delicate.contains(&edge.parent)
+                })
+            {
+                let copies = (0..table.columns.len())
+                    .filter(|&column| purposes::ends_with(&table.columns[column].name, COPIES));
+                self.proposal
+                    .withhold
+                    .extend(copies.map(|column| table.label(column)));
+            }
+        }
+    }
+
+    pub(super) fn list_columns(&mut self, table: &Table) {
+        let is_public = |column: &usize| {
+            let name = table.columns[*column].name.to_lowercase().replace('_', "");
+            PUBLIC.contains(&name.as_str()) && self.model.secret(table, *column).is_none()
+        };
+        let names = Vec::from_iter(
+            (0..table.columns.len())
+                .filter(is_public)
+                .map(|column| table.columns[column].name.clone()),
+        );
+        let shown = if names.is_empty() {
+            "only the keys".to_owned()
+        } else {
+            names.join(", ")
+        };
+        self.ask(Topic::Leaves, table, &format!("of each person whom its rows name, a tenant gets {shown}. Change `columns` for more or less."), None);
+        self.lines.entry(table.index).or_default().columns = Some(names);
+    }
+
+    fn offer_members(&mut self, table: &Table) {
+        let owned = self
+            .memberships(table.index)
+            .filter(|edge| self.is_owned(edge.child));
+        let best = owned.min_by_key(|edge| {
+            (
+                self.tenant_column(&self.schema.tables[edge.child])
+                    .is_none(),
+                std::cmp::Reverse(edge.rows.len()),
+            )
+        });
+        if let Some(edge) = best {
+            let line = OwnerLine {
+                members: vec![self.label(edge)],
+                ..self.lines[&table.index].clone()
+            };
+            self.ask(
+                Topic::Stays,
+                table,
+                "the other columns. If a member of only one tenant is that tenant's own:",
+                Some(line),
+            );
+        }
+    }
+}
