@@ -98,7 +98,10 @@ fn decision_is_noted_once_and_an_open_one_fails_only_the_operator() {
     run(operator, "status").exited(1, "decide in the map");
     run(operator, "plan check").exited(1, "coupons");
     for command in ["sync", "status"] {
-        run(&acme, command).exited(0, "decides whose it is: the table coupons");
+        run(&acme, command).exited(
+            0,
+            "decides whose it is: rows or columns of the table coupons",
+        );
     }
     assert_eq!(notes(&acme, "latest"), "anvil axe awl");
 

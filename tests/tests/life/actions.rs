@@ -9,7 +9,7 @@ use super::{
     world::SERVER,
 };
 
-const PLAN: &str = "plan add nightly sqlite:app.sqlite --each-tenant tenants.slug --files uploads/{id}/** --copy-to vault --keep-last 3";
+const PLAN: &str = "plan add nightly sqlite:app.sqlite --each-tenant tenants.slug --map map.toml --files uploads/{id}/** --copy-to vault --keep-last 3";
 const CUSTOMERS_MIN: usize = 2;
 /// Number of files whose loss must raise an alarm.
 const LARGE_LOSS: usize = 5;
@@ -24,6 +24,7 @@ impl Life {
         }
         self.pass(0);
         self.world.add_holder();
+        self.world.sandbox.write("map.toml", application::MAP);
         self.world.ok(SERVER, PLAN);
         self.world.start(1);
         (0..CUSTOMERS_MIN).for_each(|customer| self.subscribe(customer));
@@ -46,6 +47,7 @@ impl Life {
             Event::ReusedId => self.reuse_id(chosen),
             Event::ForgottenDeletion => self.forget_deletion(),
             Event::EmptiedCart => self.empty_cart(chosen),
+            Event::Migration => self.migrate(),
             Event::KeyChange => self.change_key(chosen),
             Event::Revocation => self.revoke(chosen),
             Event::Silence => self.silence(chosen),

@@ -8,10 +8,18 @@ use souverain_tests::program::{noise, tree};
 use super::model::{Customer, Data};
 
 const SCHEMA: &str = "PRAGMA synchronous = OFF; BEGIN;
-    CREATE TABLE IF NOT EXISTS tenants (id INTEGER PRIMARY KEY, slug TEXT NOT NULL UNIQUE, name TEXT, created_at TEXT);
+    CREATE TABLE IF NOT EXISTS tenants (id INTEGER PRIMARY KEY, slug TEXT NOT NULL UNIQUE, name TEXT, created_at TEXT, fraud_score TEXT);
     CREATE TABLE IF NOT EXISTS orders (name TEXT PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants);
     CREATE TABLE IF NOT EXISTS carts (name TEXT PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants);
     DELETE FROM orders; DELETE FROM carts; DELETE FROM tenants;";
+pub(super) const MAP: &str = "tenant = 'tenants.id'
+withhold = ['tenants.fraud_score']
+[owners]
+tenants = { column = 'id' }
+orders = { column = 'tenant_id' }
+carts = { via = 'tenant_id' }
+";
+
 /// Makes a new file the largest block of its delivery.
 const FILE_LEN: usize = 40_000;
 
@@ -22,7 +30,8 @@ pub(super) fn write(folder: &Path, customers: &[Customer]) {
     let mut folders = BTreeSet::new();
     for customer in customers {
         let key = customer.primary_key;
-        let insert = "INSERT INTO tenants VALUES (?, ?, ?, datetime(?, 'unixepoch'))";
+        let insert =
+            "INSERT INTO tenants VALUES (?, ?, ?, datetime(?, 'unixepoch'), 'operator-only')";
         let row = (key, &customer.id, &customer.name, customer.created_s);
         database.execute(insert, row).expect("inserts");
         let uploads = folder.join("uploads").join(&customer.id);
@@ -52,6 +61,11 @@ pub(super) fn read(folder: &Path) -> Data {
     let database = Connection::open(folder.join("app.sqlite")).expect("opens");
     let tenants = database.query_row("SELECT count(*) FROM tenants", (), |row| row.get(0));
     assert_eq!(tenants, Ok(1), "only its own: rows of tenants");
+    let bytes = fs::read(folder.join("app.sqlite")).expect("reads");
+    assert!(
+        !String::from_utf8_lossy(&bytes).contains("operator-only"),
+        "only its own: withheld data"
+    );
     let query = database.prepare("SELECT name FROM orders UNION SELECT name FROM carts");
     let mut query = query.expect("a query");
     let rows = query.query_map((), |row| row.get(0)).expect("runs");

@@ -27,6 +27,8 @@ events! {
     /// A restore undoes the deletion of a customer without a time of creation, whose id has a new one.
     ForgottenDeletion,
     EmptiedCart,
+/// A migration adds a table without an owner, and renames a withheld column. A second one takes both back.
+Migration,
     KeyChange,
     Revocation,
     Silence,

@@ -71,6 +71,23 @@ impl Life {
         self.expect_nothing_for_the_outcast();
     }
 
+    /// Checks that each online node gets its data, and learns of a table that it lacks.
+    pub(super) fn expect_arrival_without(&self, table: &str) {
+        for customer in &self.model.customers {
+            for node in customer.nodes.iter().filter(|node| node.is_online()) {
+                assert!(
+                    sync(&self.world, node).stderr.contains(table),
+                    "all of its own: no word of {table}"
+                );
+                assert_eq!(
+                    restore(&self.world, &node.home, "latest"),
+                    customer.data,
+                    "a migration stops a delivery"
+                );
+            }
+        }
+    }
+
     pub(super) fn expect_true_status_of_nodes(&self) {
         for node in self.model.nodes() {
             let is_green = self.world.succeeds(&node.home, "status");

@@ -12,6 +12,7 @@ mod actions;
 mod application;
 mod event;
 mod invariants;
+mod migration;
 mod model;
 mod night;
 mod world;

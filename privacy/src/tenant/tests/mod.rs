@@ -1,6 +1,7 @@
 //! Compares a division and the selection by indexes with the selection from all rows, on random schemas.
 
 mod conceal;
+mod owners;
 mod sample;
 
 use std::collections::BTreeMap;

@@ -1,7 +1,6 @@
 //! Databases for tests, and a generator of random ones.
 
 use super::*;
-use crate::toml_file::from_toml;
 
 const ROWS: usize = 9;
 
@@ -147,7 +146,7 @@ impl Sample {
 
     pub(super) fn request(&self, id: Option<&str>, foreign_rows: ForeignRows) -> Request {
         Request {
-            map: from_toml(&self.map).unwrap(),
+            map: crate::map::Map::parse(&self.map, "map.toml".as_ref()).unwrap(),
             tenant: id.map(|id| format!("tenant_id={id}").parse().unwrap()),
             foreign_rows,
             ..Request::default()

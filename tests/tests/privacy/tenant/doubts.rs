@@ -2,7 +2,7 @@
 
 use souverain_tests::program::Sandbox;
 
-use super::{export, query, with_database};
+use super::{answer, export, query, with_database};
 
 const ACCOUNTS: &str = "
     CREATE TABLE accounts (id INT PRIMARY KEY); INSERT INTO accounts VALUES (1), (2);
@@ -28,8 +28,19 @@ fn tenant_column_that_can_mean_a_table_with_a_longer_name_stops_the_export() {
         ));
         export(&sandbox, FIRST).failed(2, "it can refer to accounts.id or ledger_accounts.id");
         for tenant in [FIRST, "--tenant accounts.id=1"] {
-            draft(&sandbox, tenant);
-            export(&sandbox, MAPPED).failed(2, &format!("{table}.account_id is not decided"));
+            let text = draft(&sandbox, tenant);
+            assert!(
+                text.contains(&format!("{table}: account_id can refer to")),
+                "{text}"
+            );
+            assert_eq!(
+                query(
+                    &sandbox,
+                    export(&sandbox, MAPPED),
+                    &format!("SELECT memo FROM {table}")
+                ),
+                ""
+            );
         }
         let map = format!("[[reference]]\nfrom = '{table}.account_id'\nto = 'ledger_accounts.id'");
         sandbox.write("map.toml", &map);
@@ -65,7 +76,7 @@ fn foreign_key_that_remembers_a_choice_needs_a_decision() {
 }
 
 #[test]
-fn reference_that_leads_to_another_tenant_than_the_author_stays_open() {
+fn draft_gives_a_comment_to_the_tenant_of_its_subject_and_not_of_its_author() {
     for key in ["commentable_id", "project_id"] {
         let sandbox = with_database(&format!(
             "{ACCOUNTS}
@@ -74,10 +85,10 @@ fn reference_that_leads_to_another_tenant_than_the_author_stays_open() {
             INSERT INTO comments VALUES (1, 'Project', 1, 'own'), (NULL, 'Project', 1, 'guest'), (1, 'Project', 2, 'other')"
         ));
         let text = draft(&sandbox, FIRST);
-        export(&sandbox, MAPPED).failed(2, &format!("comments.{key} is not decided"));
-        let decided = text.replace(&format!("\"comments.{key}\","), "")
-            + "[[reference]]\nfrom = 'comments.author_id'\nto = 'users.id'\nowned = false";
-        sandbox.write("map.toml", &decided);
+        assert!(
+            text.contains("comments: author_id leads to users of another tenant"),
+            "{text}"
+        );
         let made = export(&sandbox, MAPPED);
         assert_eq!(
             query(&sandbox, made, "SELECT body FROM comments"),
@@ -87,7 +98,7 @@ fn reference_that_leads_to_another_tenant_than_the_author_stays_open() {
 }
 
 #[test]
-fn draft_follows_details_that_refer_to_each_other_unless_they_lead_to_other_parents() {
+fn one_answer_gives_a_tenant_a_granted_parent_with_all_its_details() {
     let sandbox = with_database(&format!(
         "{ACCOUNTS}
         CREATE TABLE websites (id INT PRIMARY KEY); INSERT INTO websites VALUES (1), (2);
@@ -96,14 +107,16 @@ fn draft_follows_details_that_refer_to_each_other_unless_they_lead_to_other_pare
         CREATE TABLE clicks (id INT PRIMARY KEY, website_id INT NOT NULL, visit_id INT NOT NULL); INSERT INTO clicks VALUES (100, 1, 10), (200, 2, 20);
         CREATE TABLE visits (id INT PRIMARY KEY, website_id INT NOT NULL); INSERT INTO visits VALUES (10, 1), (20, 2)"
     ));
+    draft(&sandbox, FIRST);
     let rows = || {
-        draft(&sandbox, FIRST);
         let all = "SELECT id FROM visits; SELECT id FROM clicks; SELECT click_id FROM click_data";
         query(&sandbox, export(&sandbox, MAPPED), all)
     };
+    assert_eq!(rows(), "");
+    answer(&sandbox, "websites");
     assert_eq!(rows(), "10 100 100");
     sandbox.sqlite("a.db", "INSERT INTO clicks VALUES (101, 1, 20)");
-    assert_eq!(rows(), "10");
+    assert_eq!(rows(), "10 100 101 100");
 }
 
 #[test]

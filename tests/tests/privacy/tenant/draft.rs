@@ -26,7 +26,7 @@ const APPLICATION: &str = "
     CREATE VIRTUAL TABLE search USING fts5 (title);
     INSERT INTO countries VALUES ('FR'), ('DE'); INSERT INTO teams VALUES (1, 'FR'), (2, 'DE'); INSERT INTO signups VALUES ('FR', 'other signup');
     INSERT INTO users VALUES (1, 'ann@corp.test', 'other hash', 'other token', '{\"api_key\": \"other key\"}', 2), (2, 'other@corp.test', 'other', 'other', NULL, 1);
-    INSERT INTO memberships VALUES (1, 1), (2, 1), (2, 2); INSERT INTO profiles VALUES (1, 'own motto'), (2, 'other motto');
+    INSERT INTO memberships VALUES (1, 1), (2, 1), (2, 2); INSERT INTO profiles VALUES (1, 'other: her private motto'), (2, 'other motto');
     INSERT INTO otp_devices VALUES (1, 'other secret'); INSERT INTO notifications VALUES (1, 'other notice');
     INSERT INTO documents VALUES (3, 1, 'own document'), (900, 2, 'other document'); INSERT INTO partners VALUES (1, 2);
     INSERT INTO blobs VALUES (1), (2); INSERT INTO attachments VALUES ('Document', 3, 1), ('Document', 900, 2);
@@ -48,17 +48,15 @@ fn unedited_draft_gives_the_tenant_its_rows_and_nothing_of_others() {
         let text = draft(&sandbox, tenant);
         let tables = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 's[eq][al][ri]*_*'";
         for table in sandbox.sqlite("a.db", tables).lines() {
-            let is_listed = text.contains(&format!("#   {table} "))
-                || text.contains(&format!("\"{table}\",  # "));
+            let is_listed = text.contains(&format!("\n{table} = "));
             assert!(is_listed, "{table}: {text}");
         }
-        assert!(text.contains("\ntenant = \"teams.id\"  # "), "{text}");
+        assert!(text.contains("\ntenant = \"teams.id\"\n"), "{text}");
         let made = export(&sandbox, &format!("{tenant} --map map.toml"));
         assert!(!made.stderr.contains("Warning"), "{made:?}");
         let copy = query(&sandbox, made, ".dump");
         for own in [
             "ann@",
-            "own motto",
             "own document",
             "own variant",
             "own version",
@@ -93,7 +91,7 @@ fn secrets_of_parents_get_a_warning_that_does_not_fail_a_plan() {
 }
 
 #[test]
-fn unclear_guesses_stay_open_and_stop_the_export() {
+fn unclear_guesses_are_questions_and_stay_behind() {
     let sandbox = with_database(
         "CREATE TABLE teams (id INT PRIMARY KEY); INSERT INTO teams VALUES (1), (2);
         CREATE TABLE users (id INT PRIMARY KEY, team_id INT REFERENCES teams); INSERT INTO users VALUES (1, 1), (2, 2);
@@ -103,25 +101,28 @@ fn unclear_guesses_stay_open_and_stop_the_export() {
         CREATE TABLE imports (team_id INT, user_id INT REFERENCES users); INSERT INTO imports VALUES (77, 1)",
     );
     let text = draft(&sandbox, "--tenant teams.id=1");
-    assert!(
-        text.contains("not-tenant = [\n    \"imports.team_id\""),
-        "{text}"
-    );
-    let refused = export(&sandbox, "--tenant teams.id=1 --map map.toml");
-    for name in ["notes.author_id", "letters.to_user_id", "scores.team_id"] {
-        let line = text
-            .lines()
-            .position(|line| line.contains(&format!("\"{name}\",")))
-            .expect(name);
-        assert!(
-            refused
-                .stderr
-                .contains(&format!("line {}: {name} is not decided", line + 1)),
-            "{refused:?}"
+    assert!(text.contains("\"imports.team_id\" = \"none\""), "{text}");
+    for (table, rows) in [
+        ("notes", "0"),
+        ("letters", "0"),
+        ("scores", "0"),
+        ("imports", "1"),
+    ] {
+        assert_eq!(
+            text.contains(&format!(". {table}: ")),
+            rows == "0",
+            "{text}"
+        );
+        let made = export(&sandbox, "--tenant teams.id=1 --map map.toml");
+        assert_eq!(
+            query(&sandbox, made, &format!("SELECT count(*) FROM {table}")),
+            rows,
+            "{text}"
         );
     }
-    refused.failed(2, "`open`");
-    assert!(sandbox.snapshot_cids().is_empty());
+    sandbox.write("map.toml", "\nopen = ['notes.author_id']");
+    export(&sandbox, "--tenant teams.id=1 --map map.toml")
+        .failed(2, "line 2: notes.author_id is not decided");
 }
 
 #[test]
@@ -135,7 +136,7 @@ fn draft_keeps_the_given_map_and_notices_that_the_shell_has_emptied_it() {
         "--tenant team_id=1 --map map.toml --exclude-table profiles",
     );
     for line in [
-        "\"signups\",  # public anyway",
+        "'signups',  # public anyway",
         "not-personal = ['blobs']",
         "from = 'documents.team_id'",
         "\"profiles\",",

@@ -111,7 +111,7 @@ fn recipes_of_the_manual_give_no_warning() {
 }
 
 #[test]
-fn error_names_all_undecided_tables_but_those_of_frameworks() {
+fn error_counts_all_undecided_tables_but_those_of_frameworks() {
     let lookups: String = (0..40)
         .map(|number| format!("CREATE TABLE lookup_{number} (id INT);"))
         .collect();
@@ -121,8 +121,7 @@ fn error_names_all_undecided_tables_but_those_of_frameworks() {
         CREATE TABLE django_session (session_key TEXT); INSERT INTO django_session VALUES ('key')"
     ));
     let refused = export(&sandbox, "--tenant account_id=1");
-    let listed = refused.stderr.lines().filter(|line| line.starts_with("  "));
-    assert_eq!(listed.count(), 40, "{refused:?}");
+    refused.assert_stderr_has("  lookup_12\n  and 35 more\n");
     refused.failed(1, "--draft");
     let made = export(&sandbox, "--tenant account_id=1 --exclude-table lookup_*");
     let rows = "SELECT * FROM schema_migrations; SELECT * FROM django_session";

@@ -85,8 +85,12 @@ fn unlinking_stops_at_a_row_of_two_tenants_until_the_map_decides() {
         INSERT INTO comments VALUES (1, 1, 1), (2, 2, 1)"
     ));
     let draft = export(&sandbox, &format!("{PLAIN} --draft")).succeeded();
-    draft.assert_stderr_has("give a row to two tenants");
     sandbox.write("map.toml", draft.stdout);
+    assert_eq!(
+        query(&sandbox, export(&sandbox, MAPPED), "SELECT * FROM comments"),
+        "1|1|1"
+    );
+    sandbox.write("map.toml", "");
     let unlink = |id: u8| {
         export(
             &sandbox,
@@ -195,7 +199,9 @@ fn way_to_a_tenant_outranks_the_name_of_a_framework() {
     );
     let draft = export(&sandbox, &format!("{PLAIN} --draft")).succeeded();
     assert!(
-        draft.stdout.contains("\"migrations\",  # review"),
+        draft
+            .stdout
+            .contains("\nmigrations = \"operator\"  # review"),
         "{draft:?}"
     );
     sandbox.write("map.toml", draft.stdout);

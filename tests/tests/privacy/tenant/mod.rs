@@ -6,6 +6,7 @@ mod indexes;
 mod keys;
 mod leaks;
 mod others;
+mod owners;
 mod periods;
 
 use std::fs;
@@ -252,6 +253,21 @@ fn with_database(sql: &str) -> Sandbox {
 
 fn export(sandbox: &Sandbox, options: &str) -> CommandOutput {
     run(sandbox, &format!("export sqlite:a.db {options}"))
+}
+
+/// Replaces the line of a table in `map.toml` with the one that a question of the draft offers.
+fn answer(sandbox: &Sandbox, table: &str) {
+    let text = sandbox.read("map.toml");
+    let start = format!("{table} = ");
+    let offered = text
+        .lines()
+        .filter_map(|line| line.strip_prefix('#'))
+        .find(|line| line.trim().starts_with(&start));
+    let line = text.lines().find(|line| line.starts_with(&start));
+    sandbox.write(
+        "map.toml",
+        text.replace(line.expect(&text), offered.expect(&text).trim()),
+    );
 }
 
 /// Restores the result of an export, and queries it.

@@ -69,7 +69,13 @@ fn tenant_with_a_schema_gets_it_and_learns_nothing_of_others() {
     service.ok("export DB media --tag all");
     service.ok("plan add one DB --tenant-schema bluefin");
     let draft = service.ok("export --from all --tenant-schema bluefin --draft");
-    service.sandbox.write("map.toml", &draft);
+    service.sandbox.write(
+        "map.toml",
+        draft.replace(
+            "plans = \"operator\"",
+            "plans = { owner = 'operator', columns = [] }",
+        ),
+    );
     let exports = [
         "run one",
         "export --from all --tenant-schema bluefin --tenant customer_id=1 --map map.toml --files media/{schema}/{orders.scan}",

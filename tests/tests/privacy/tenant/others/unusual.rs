@@ -111,6 +111,14 @@ fn secrets_under_a_check_are_replaced_or_stop_the_export() {
         .succeeded();
     assert_tells_nothing(&service, &made);
     let rows = "SELECT length(otp_secret), length(api_token) FROM users ORDER BY id";
+    assert_eq!(SERVER.psql(&service.restore(made), rows), "|12\n|12\n");
+    let draft =
+        "secret = ['users.password_hash', 'users.otp_secret', 'users.api_token']".to_owned();
+    service.sandbox.write("map.toml", &draft);
+    let made = service
+        .run("export DB --tenant tenant_id=1 --map map.toml")
+        .succeeded();
+    assert_tells_nothing(&service, &made);
     assert_eq!(SERVER.psql(&service.restore(made), rows), "32|12\n|12\n");
 
     let [short, fixed] = ["length(password_hash) = 10", "password_hash LIKE '% hash'"]

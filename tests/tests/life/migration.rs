@@ -1,0 +1,34 @@
+//! Changes the schema under a running plan.
+
+use rusqlite::Connection;
+
+use super::{Life, application::MAP, world::SERVER};
+
+impl Life {
+    pub(super) fn migrate(&mut self) {
+        self.pass(24);
+        self.alter("CREATE TABLE leads (text TEXT); INSERT INTO leads VALUES ('operator-only'); ALTER TABLE tenants RENAME fraud_score TO rating");
+        assert!(
+            !self.world.succeeds(SERVER, "run nightly"),
+            "green means arrived: a decision is open"
+        );
+        self.expect_arrival_without("leads");
+        self.expect_alarm();
+        let decided = format!("{MAP}leads = 'operator'");
+        self.world
+            .sandbox
+            .write("map.toml", decided.replace("fraud_score", "rating"));
+        self.healthy_night();
+        self.expect_calm(1);
+
+        self.alter("DROP TABLE leads; ALTER TABLE tenants RENAME rating TO fraud_score");
+        self.world.sandbox.write("map.toml", decided);
+        self.healthy_day();
+        self.world.sandbox.write("map.toml", MAP);
+    }
+
+    fn alter(&self, sql: &str) {
+        let database = Connection::open(self.world.sandbox.path("app.sqlite"));
+        database.expect("opens").execute_batch(sql).expect("runs");
+    }
+}
