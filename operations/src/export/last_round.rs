@@ -20,6 +20,8 @@ struct Table {
     rows: String,
     #[serde(default)]
     withheld_columns: Vec<String>,
+    #[serde(default)]
+    has_owner_line: bool,
 }
 
 /// Returns the columns of each table that the last round of a plan delivered.
@@ -32,31 +34,30 @@ pub(super) fn delivered_columns(
         (
             table.name,
             names
-                .filter(|name| !table.withheld_columns.contains(name))
+                .filter(|name| table.rows != WITHHELD && !table.withheld_columns.contains(name))
                 .collect(),
         )
     };
-    Some(
-        read(home, plan)?
-            .into_iter()
-            .filter(|table| table.rows != WITHHELD)
-            .map(delivered)
-            .collect(),
-    )
+    Some(read(home, plan)?.into_iter().map(delivered).collect())
 }
 
-/// Fails if a map has been emptied, as by `> map.toml`, and the round would deliver what the last one withheld.
+/// Fails if a map has been emptied or cut, as by `> map.toml`, and the round would deliver what the last one withheld.
 pub(super) fn refuse_emptied_map(
     home: &Path,
     plan: &str,
     map: &Path,
     now: &[ExportableTable],
 ) -> Result<(), Error> {
-    if !fs::read(map).is_ok_and(|text| text.trim_ascii().is_empty()) {
+    if now.iter().any(|table| table.has_owner_line) {
         return Ok(());
     }
+    let is_empty = fs::read_to_string(map).is_ok_and(|text| {
+        text.lines()
+            .all(|line| line.trim().is_empty() || line.starts_with('#'))
+    });
     let is_disclosed = |then: &Table| {
-        (then.rows == WITHHELD || !then.withheld_columns.is_empty())
+        (is_empty || then.has_owner_line)
+            && (then.rows == WITHHELD || !then.withheld_columns.is_empty())
             && now
                 .iter()
                 .any(|table| table.name == then.name && table.rows != WITHHELD)
@@ -65,11 +66,13 @@ pub(super) fn refuse_emptied_map(
         return Ok(());
     };
     let error = format!(
-        "the map {} is empty, so tenants would get withheld data of {}",
+        "the map {} is empty or has lost its [owners], so tenants would get withheld data of {}",
         map.display(),
         table.name
     );
-    Err(Error::failed(error).with_hint("restore the map, or draft a new one"))
+    Err(Error::failed(error).with_hint(
+        "restore the map, or draft a new one; to do without it, remove the plan and add it again",
+    ))
 }
 
 fn read(home: &Path, plan: &str) -> Option<Vec<Table>> {

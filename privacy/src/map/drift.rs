@@ -83,9 +83,14 @@ impl Map {
                     if suspects.is_empty() {
                         drift.gone.insert(name.clone());
                     } else {
-                        drift
-                            .suspect_columns
-                            .push((table.index, suspects, problem.clone()));
+                        let mut problem = problem.clone();
+                        problem.hint = format!(
+                            "{}: {}",
+                            problem.hint,
+                            Vec::from_iter(suspects.iter().map(|&column| table.label(column)))
+                                .join(", ")
+                        );
+                        drift.suspect_columns.push((table.index, suspects, problem));
                     }
                 }
                 // A dropped table would still have its line, so this name can be wrong.
@@ -96,15 +101,25 @@ impl Map {
                         .as_ref()
                         .is_none_or(|lines| !lines.contains_key(table))
                 {
-                    let namesakes = schema
-                        .columns_named(&format!("*{}", &name[table.len()..]))
-                        .into_iter();
-                    let namesakes = namesakes
-                        .filter(|(other, column)| !self.withhold.contains(&other.label(*column)));
-                    drift.suspect_columns.extend(
-                        namesakes
-                            .map(|(other, column)| (other.index, vec![column], problem.clone())),
-                    );
+                    for other in schema.user_tables() {
+                        let is_new = |own: &String| {
+                            self.has_owners()
+                                && self
+                                    .delivered_columns(other)
+                                    .is_none_or(|known| !known.contains(own))
+                        };
+                        let is_suspect = |&column: &usize| {
+                            let own = &other.columns[column];
+                            !own.is_rowid
+                                && !self.withhold.contains(&other.label(column))
+                                && (name.ends_with(&format!(".{}", own.name)) || is_new(&own.name))
+                        };
+                        let suspects = Vec::from_iter((0..other.columns.len()).filter(is_suspect));
+                        drift.suspect_columns.extend(
+                            (!suspects.is_empty())
+                                .then(|| (other.index, suspects, problem.clone())),
+                        );
+                    }
                 }
                 if tables.is_empty() {
                     drift.gone.insert(table.to_owned());
@@ -142,7 +157,7 @@ impl Map {
             let is_new = |table: &Table| {
                 !self.has_owners()
                     && self.delivered.is_some()
-                    && self.delivered_columns(table).is_none()
+                    && self.delivered_columns(table).is_none_or(BTreeSet::is_empty)
                     && !schema.inherits.contains_key(table.name())
             };
             for table in schema
@@ -162,7 +177,7 @@ impl Map {
         drift
     }
 
-    fn delivered_columns(&self, table: &Table) -> Option<&BTreeSet<String>> {
+    pub(crate) fn delivered_columns(&self, table: &Table) -> Option<&BTreeSet<String>> {
         let tables = self.delivered.as_ref()?;
         tables
             .get(table.name())

@@ -91,7 +91,7 @@ pub struct Map {
     /// A migration must not stop the command: missing names give a note, and undecided tables are withheld.
     #[serde(skip)]
     pub is_lenient: bool,
-    /// Columns of each table that the last round delivered. They show which names are new.
+    /// Columns of each table that the last round delivered. They show which names are new. A withheld table has none.
     #[serde(skip)]
     pub delivered: Option<std::sync::Arc<BTreeMap<String, BTreeSet<String>>>>,
     #[serde(skip)]

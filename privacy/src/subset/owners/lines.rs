@@ -59,7 +59,13 @@ impl Scope {
                 (_, Some((_, line))) => Some(line.clone()),
                 _ if self.is_own(at) => Some(Owner::Tenant.into()),
                 _ if own.contains(short_name(table)) => Some(Owner::Operator.into()),
-                _ if !drift.hidden_tables.is_empty() => None,
+                _ if !drift.hidden_tables.is_empty()
+                    || declared
+                        .delivered_columns(table)
+                        .is_some_and(BTreeSet::is_empty) =>
+                {
+                    None
+                }
                 _ => {
                     let line = if shareable[at] {
                         Some(Owner::Everybody.into())

@@ -27,6 +27,9 @@ pub struct ExportableTable {
     /// Columns of which no tenant gets the values.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub withheld_columns: Vec<String>,
+    /// The map has `[owners]`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_owner_line: bool,
 }
 
 pub(super) fn list(
@@ -86,6 +89,7 @@ pub(super) fn list(
                     columns,
                     rows,
                     withheld_columns,
+                    has_owner_line: scope.rules.is_some(),
                 },
             );
         }

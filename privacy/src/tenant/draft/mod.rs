@@ -83,6 +83,7 @@ pub fn draft(
     drafter.explain_missing();
     drafter.write_links();
     drafter.hold_back();
+    drafter.ask_of_guesses();
     drafter.choose_columns();
     let owned = Vec::from_iter(
         drafter

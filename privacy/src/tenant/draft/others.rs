@@ -26,6 +26,17 @@ const NOT_PUBLIC: &[&str] = &[
     "email", "iban", "account", "customer", "user", "owner", "tenant", "config", "note", "remark",
 ];
 
+/// Last words for rows that can be the work of a tenant, or what others say about it.
+const ABOUT_TENANTS: &[&str] = &[
+    "report",
+    "complaint",
+    "ban",
+    "suspension",
+    "violation",
+    "assessment",
+    "investigation",
+];
+
 impl Drafter<'_> {
     pub(super) fn decide_others(&mut self) {
         let shareable = shareable(self.schema, self.model, &self.base);
@@ -323,6 +334,28 @@ impl Drafter<'_> {
                 self.hold(table, owner, &reason);
             }
         }
+    }
+
+    /// Names the tables that leave on little evidence.
+    pub(super) fn ask_of_guesses(&mut self) {
+        let mut owned = self.open_tables();
+        owned.retain(|table| self.is_owned(table.index) && !self.tenants.are_in(table.index));
+        let is_guessed = |table: &&Table| {
+            let ways = self.ways(table);
+            matches!(ways[..], [way] if way.source == Source::Name && !way.is_typed() && table.columns[way.column].domain.is_number())
+        };
+        let guessed = Vec::from_iter(owned.iter().copied().filter(is_guessed));
+        self.ask_all(
+            Topic::Leaves,
+            &guessed,
+            "only the name of a column with numbers gives these to a tenant. Check their lines.",
+        );
+        owned.retain(|table| purposes::ends_with(short_name(table), ABOUT_TENANTS));
+        self.ask_all(
+            Topic::Leaves,
+            &owned,
+            "these may be about a tenant, and not by it. Then write \"operator\".",
+        );
     }
 
     pub(super) fn hold(&mut self, table: &Table, owner: Owner, reason: &str) {

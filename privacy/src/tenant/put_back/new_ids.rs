@@ -114,7 +114,11 @@ impl Renumbering<'_> {
         refuse_any(
             "the tenant needs rows of shared tables that the database lacks",
             &self.missing,
-            "add these rows first",
+            if layout.has_owner_lines && self.origin == Origin::Delivery {
+                "add these rows first; if the delivery has only their keys, nothing can show that they are the same, so use a whole snapshot"
+            } else {
+                "add these rows first"
+            },
         )?;
         Ok((0..layout.groups.len()).find_map(|at| self.copy.tenant_in(at)))
     }

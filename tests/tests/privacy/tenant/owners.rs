@@ -207,7 +207,14 @@ fn migration_stops_no_round_and_discloses_nothing_under_a_new_name() {
             ("DROP TABLE memos; ALTER TABLE orgs DROP grade;", 0),
         ];
         run(&sandbox, "run p").succeeded();
-        sandbox.write("map.toml", "");
+        sandbox.write(
+            "map.toml",
+            if map == old_form {
+                "# The map"
+            } else {
+                "tenant = 'orgs.id'"
+            },
+        );
         run(&sandbox, "run p").failed(1, "is empty");
         sandbox.write("map.toml", map);
         for (night, (migration, code)) in steps.into_iter().enumerate() {
