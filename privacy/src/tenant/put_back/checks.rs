@@ -363,7 +363,7 @@ impl<'a> Check<'a> {
             needed.remove(key);
         }
         let rows = Vec::from_iter(needed.into_values());
-        let keys = Vec::from_iter(rows.iter().map(|row| project(row, &link.child.columns)));
+        let keys = Vec::from_iter(rows.iter().map(|row| layout.parent_fields(link, row)));
         let found = find(database, (parent, &link.parent.columns), &keys, keeps)?;
         let found = HashSet::<usize>::from_iter(found.into_iter().map(|(position, _)| position));
         let missing = (0..rows.len()).filter(|position| !found.contains(position));

@@ -217,6 +217,25 @@ impl Layout {
         Some(key)
     }
 
+    /// Returns the fields by which the database finds the parent of a row. They lack the padding of the child's type.
+    pub(super) fn parent_fields(&self, link: &Link, record: &[u8]) -> Record {
+        let mut key = project(record, &link.child.columns);
+        for (part, &column) in link.child.columns.iter().enumerate() {
+            let domain = &self.groups[link.child.group].domains[column];
+            if let Some(value) = self.value(record, column).filter(|value| {
+                domain.is_strict && domain.without_padding(&value.text).len() < value.text.len()
+            }) {
+                let mut field = Vec::new();
+                self.schema.syntax.encode(
+                    Some(&Value::new(value.kind, domain.without_padding(&value.text))),
+                    &mut field,
+                );
+                key = with_field(&key, part, &field);
+            }
+        }
+        key
+    }
+
     /// Returns true if a row has the values that a polymorphic reference requires.
     pub(super) fn has_link(&self, link: &Link, record: &[u8]) -> bool {
         link.when.iter().all(|(column, text)| {

@@ -52,6 +52,7 @@ impl Plan<'_> {
         self.expected = renumbering.copy.rows_with(Fate::Own);
         self.added = renumbering.copy.rows_with(Fate::Added);
         let moved = renumbering.copy.rows;
+        self.note_lent_persons(&moved);
         if let Some((tenant, value)) = self.reader.request.tenant.as_mut().zip(value) {
             tenant.value = value;
         }

@@ -9,7 +9,7 @@ use tables::{database::Record, rows::Value};
 
 use super::{
     key_form::KeyForm,
-    layout::{Layout, Link, Row, Rows, project, with_field},
+    layout::{Layout, Link, Row, Rows, with_field},
     refusal,
     wanted::{Class, Wanted},
 };
@@ -280,7 +280,7 @@ fn targets(layout: &Layout, link: &Link, record: &[u8]) -> Vec<Target> {
     let Some(path) = &link.path else {
         return Vec::from_iter(layout.link_key(link, record, true).map(|key| Target {
             key,
-            fields: project(record, &link.child.columns),
+            fields: layout.parent_fields(link, record),
             span: None,
         }));
     };

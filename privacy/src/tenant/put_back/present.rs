@@ -55,6 +55,8 @@ pub(super) struct Reader {
     pub(super) settled: Settled,
     /// Keys of the wanted rows of each group that have only lost their parent if they now belong to no tenant.
     pub(super) claimed: Vec<HashSet<Record>>,
+    /// Keys of the persons that a joining tenant only needs, although its memberships make them its own.
+    pub(super) lent: Vec<HashSet<Record>>,
     pub(super) progress: Progress,
 }
 
@@ -133,6 +135,7 @@ impl Reader {
             layout.warnings.push(text);
         }
         Ok(Self {
+            lent: vec![HashSet::new(); layout.groups.len()],
             claimed: vec![HashSet::new(); layout.groups.len()],
             layout,
             request,
@@ -163,6 +166,15 @@ impl Reader {
             let mut converter = Converter::new(table, &group.columns)?;
             input.lines(Scan::all(table.index), |position, line| {
                 let mut class = Class::of(&subset, table, position);
+                if !self.lent[at].is_empty()
+                    && self.lent[at].contains(&group.identity(&converter.record(line)?))
+                {
+                    // An undo must know that she was there before.
+                    if saves {
+                        writer.push(line)?;
+                    }
+                    return Ok(());
+                }
                 if class != Class::Other {
                     let (table_index, record) = (table.index, converter.record(line)?);
                     if class == Class::Loose && self.claimed[at].contains(&group.identity(&record))

@@ -9,6 +9,7 @@ use super::{
     checks::find,
     diff::identities,
     layout::{Row, Rows},
+    new_values::{Fate, Moving},
     wanted::{Origin, Wanted},
 };
 use crate::{PrivacyError, map::Owner};
@@ -20,6 +21,20 @@ impl Plan<'_> {
             .scope
             .owner(self.layout().groups[at].tables[0])
             == Some(Owner::Person)
+    }
+
+    /// Keeps the persons that a joining tenant does not bring as its own out of the comparison of its rows.
+    pub(super) fn note_lent_persons(&mut self, moved: &[Vec<Moving>]) {
+        for (at, rows) in moved.iter().enumerate() {
+            let group = &self.reader.layout.groups[at];
+            if self.has_persons(at) && group.path.has_owners() {
+                let lent = rows
+                    .iter()
+                    .filter(|row| [Fate::Added, Fate::Matched].contains(&row.fate));
+                self.reader.lent[at] = lent.map(|row| group.identity(&row.new.record)).collect();
+                self.reader.request.reads_all |= rows.iter().any(|row| row.fate == Fate::Matched);
+            }
+        }
     }
 
     /// Adds the members that a delivery lacks to the rows of no tenant, because they can have had an account before.

@@ -362,3 +362,17 @@ fn draft_copes_with_tenant_zero_slugs_histories_checks_and_a_renamed_table() {
         export(&sandbox, MAPPED).failed(2, problem);
     }
 }
+
+#[test]
+fn member_of_two_tenants_moves_with_one_whether_the_target_knows_her_or_not() {
+    for kept in [0, 2] {
+        let sandbox = drafted();
+        answer(&sandbox, "users");
+        let all = export(&sandbox, "--tag all");
+        sandbox.sqlite("a.db", &format!("DELETE FROM members; DELETE FROM checks; DELETE FROM sites; DELETE FROM shares; DELETE FROM users WHERE id <> {kept}"));
+        import(&sandbox, &all, "--new-ids").succeeded();
+        let members =
+            "SELECT name FROM members JOIN users ON id = user_id WHERE org_id = 3 ORDER BY 1";
+        assert_eq!(sandbox.sqlite("a.db", members).trim(), "ann\nbob");
+    }
+}
