@@ -1,6 +1,6 @@
 //! Finds references among numbers and short texts. These equal many keys by chance, so the rows must agree on their tenant.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use tables::{schema::Table, values::TypeKind};
 
@@ -47,6 +47,9 @@ const ANY_TABLE: &[&str] = &[
 /// Minimum number of different values that show if tenants share them.
 const APART_MIN: usize = 4;
 
+/// Number of equally good keys after which the search ends.
+const RIVALS_MAX: usize = 4;
+
 /// Key that a column can refer to.
 struct Target<'a> {
     table: &'a Table,
@@ -56,9 +59,45 @@ struct Target<'a> {
     tenants: HashSet<(u32, u64)>,
 }
 
+/// A value of a column, and the tenant of its row.
+type Probe = (u64, u64);
+
+/// All keys, with indexes that spare a column the comparison with each of them.
+struct Targets<'a> {
+    all: Vec<Target<'a>>,
+    /// Positions by each word of their names, and by the whole names.
+    by_word: HashMap<String, Vec<usize>>,
+    /// Positions of the tables in which a probe is the key of a row of the same tenant.
+    by_probe: HashMap<Probe, Vec<usize>>,
+    accounts: Vec<usize>,
+}
+
+impl<'a> Targets<'a> {
+    /// Returns the keys with a similar name, and at least those that lack no more than `faults` probes.
+    fn near(
+        &self,
+        words: impl Iterator<Item = String>,
+        probes: &[Probe],
+        faults: usize,
+    ) -> impl Iterator<Item = &Target<'a>> {
+        let mut lists = Vec::from_iter(
+            probes
+                .iter()
+                .filter(|probe| probe.1 != NULL)
+                .map(|probe| &self.by_probe[probe]),
+        );
+        lists.sort_by_key(|list| list.len());
+        lists.truncate(faults + 1);
+        lists.extend(words.filter_map(|word| self.by_word.get(&word)));
+        BTreeSet::from_iter(lists.into_iter().flatten().chain(&self.accounts))
+            .into_iter()
+            .map(|&at| &self.all[at])
+    }
+}
+
 impl<'a> Drafter<'a> {
     pub(super) fn find_numbers(&mut self) {
-        let targets = Vec::from_iter(self.tables.iter().filter_map(|&table| self.target(table)));
+        let mut columns = Vec::new();
         for table in self.tables.clone() {
             for column in 0..table.columns.len() {
                 let id = (table.index, column);
@@ -76,10 +115,49 @@ impl<'a> Drafter<'a> {
                     && !self.model.is_external(table, column)
                     && !self.model.is(table, TableKind::Framework)
                 {
-                    self.judge(table, column, &targets);
+                    columns.push((table, column, self.probes(id)));
                 }
             }
         }
+        let targets = self.targets(columns.iter().flat_map(|(.., probes)| probes));
+        for (table, column, probes) in columns {
+            self.judge(table, column, &probes, &targets);
+        }
+    }
+
+    fn targets<'p>(&self, probes: impl Iterator<Item = &'p Probe>) -> Targets<'a> {
+        let mut targets = Targets {
+            all: self
+                .tables
+                .iter()
+                .filter_map(|&table| self.target(table))
+                .collect(),
+            by_word: HashMap::new(),
+            by_probe: probes.map(|&probe| (probe, Vec::new())).collect(),
+            accounts: Vec::new(),
+        };
+        for (position, target) in targets.all.iter().enumerate() {
+            let at = target.table.index;
+            for word in target.stems.iter().cloned().chain([target.stems.concat()]) {
+                targets.by_word.entry(word).or_default().push(position);
+            }
+            for (&value, &label) in self
+                .edges
+                .values
+                .of((at, target.key.columns[0]))
+                .iter()
+                .zip(self.labels.of(at))
+            {
+                targets
+                    .by_probe
+                    .entry((value, label))
+                    .and_modify(|list| list.push(position));
+            }
+            targets
+                .accounts
+                .extend(self.accounts.contains(&at).then_some(position));
+        }
+        targets
     }
 
     pub(super) fn tenant_column(&self, table: &Table) -> Option<usize> {
@@ -113,9 +191,9 @@ impl<'a> Drafter<'a> {
     }
 
     /// Adds the reference of a column if one key fits best, and notes the column as unclear if several do.
-    fn judge(&mut self, table: &Table, column: usize, targets: &[Target<'_>]) {
+    fn judge(&mut self, table: &Table, column: usize, probes: &[Probe], targets: &Targets<'_>) {
         let id = (table.index, column);
-        let probes = self.probes(id);
+
         let is_key = purposes::looks_like_key(table, column);
         let is_person = names_person(table, column);
         let mut stems = purposes::stems(&table.columns[column].name);
@@ -125,13 +203,22 @@ impl<'a> Drafter<'a> {
             && BTreeSet::from_iter(probes.iter().map(|probe| probe.1)).len() > 1;
         let is_named = || {
             purposes::ends_with(&table.columns[column].name, OWN_TABLE)
-                || targets.iter().any(|target| target.stems == stems)
+                || targets.by_word.contains_key(&stems.concat())
         };
         if probes.is_empty() || !(is_key || is_person || can_prove || is_named()) {
             return;
         }
         let mut ranked = BTreeMap::<usize, Vec<Reference>>::new();
-        for target in targets {
+        let values = Vec::from_iter(probes.chunk_by(|a, b| a.0 == b.0));
+        let faults = probes.len() / 10;
+        // No row has a key for two tenants.
+        let telling = if probes.len() - values.len() > faults {
+            &[]
+        } else {
+            probes
+        };
+        let words = stems.iter().cloned().chain([stems.concat(), own.concat()]);
+        for target in targets.near(words, telling, faults) {
             let is_self = target.table.index == table.index;
             let is_sibling = own.len() > 1
                 && target.stems.len() > stems.len()
@@ -155,36 +242,35 @@ impl<'a> Drafter<'a> {
             // Small numbers are keys of any list, and no list leads to another tenant.
             let has_tenants =
                 self.is_owned(target.table.index) || self.accounts.contains(&target.table.index);
-            if !has_tenants && (!is_key || rank < 6) {
+            let is_ambiguous = ranked
+                .get(&rank)
+                .is_some_and(|found| found.len() >= RIVALS_MAX);
+            if is_ambiguous || (!has_tenants && (!is_key || rank < 6)) {
                 continue;
             }
-            if let Some(reference) = self.try_target(id, &probes, target, rank) {
+            if let Some(reference) = self.try_target(id, probes, target, rank) {
                 ranked.entry(rank).or_default().push(reference);
             }
         }
         let Some((rank, mut best)) = ranked.pop_last() else {
             // Unlike the codes of a status, most keys occur in only one tenant.
-            let values = Vec::from_iter(probes.chunk_by(|a, b| a.0 == b.0));
+
             let is_apart = values.len() >= APART_MIN
                 && 2 * values.iter().filter(|tenants| tenants.len() == 1).count() > values.len();
             if is_key
                 && self.is_owned(id.0)
                 && (is_apart || (stems.len() == 1 && ANY_TABLE.contains(&stems[0].as_str())))
             {
-                let mut parents = Vec::new();
-                for target in targets {
-                    let labels = self.labels.of(target.table.index);
-                    let index = self.edges.index(&target.key);
-                    let agrees = |probe: &&(u64, u64)| {
-                        index
-                            .get(&probe.0)
-                            .is_some_and(|&row| labels.get(row as usize) == Some(&probe.1))
-                    };
-                    parents.extend(
-                        (3 * probes.iter().filter(agrees).count() > probes.len())
-                            .then_some(target.table.index),
-                    );
+                let mut counts = vec![0; targets.all.len()];
+                for &position in probes.iter().flat_map(|probe| &targets.by_probe[probe]) {
+                    counts[position] += 1;
                 }
+                let agreeing = targets
+                    .all
+                    .iter()
+                    .zip(counts)
+                    .filter(|(_, count)| 3 * count > probes.len());
+                let parents = Vec::from_iter(agreeing.map(|(target, _)| target.table.index));
                 self.edges
                     .unclear
                     .extend((!parents.is_empty()).then_some((id, parents)));
@@ -224,7 +310,7 @@ impl<'a> Drafter<'a> {
     }
 
     /// Returns some different values of a column, each with the tenant of its row.
-    fn probes(&self, id: ColumnId) -> Vec<(u64, u64)> {
+    fn probes(&self, id: ColumnId) -> Vec<Probe> {
         let labels = self
             .labels
             .of(id.0)
@@ -253,7 +339,7 @@ impl<'a> Drafter<'a> {
     fn try_target(
         &mut self,
         id: ColumnId,
-        probes: &[(u64, u64)],
+        probes: &[Probe],
         target: &Target<'_>,
         rank: usize,
     ) -> Option<Reference> {

@@ -7,7 +7,7 @@ use crate::{
     PrivacyError, Problem, Reason,
     input::Input,
     map::{Map, Owner},
-    model::{Model, values::NULL},
+    model::values::NULL,
     subset::{
         Request, Subset,
         schemas::Schemas,
@@ -107,13 +107,7 @@ impl Drafter<'_> {
             request,
             Extent::Whole,
         )?;
-        Blanks::new(
-            input,
-            self.schema,
-            &Model::new(self.schema, &request.map)?,
-            &request.map,
-            &mut subset,
-        )?;
+        Blanks::new(input, self.schema, self.model, &request.map, &mut subset)?;
         Ok(subset)
     }
 

@@ -376,3 +376,24 @@ fn member_of_two_tenants_moves_with_one_whether_the_target_knows_her_or_not() {
         assert_eq!(sandbox.sqlite("a.db", members).trim(), "ann\nbob");
     }
 }
+
+#[test]
+fn draft_finds_numbers_whose_rows_agree_on_the_tenant_and_keys_within_a_tenant() {
+    let sandbox = with_database(
+        "CREATE TABLE orgs (id INT PRIMARY KEY); INSERT INTO orgs VALUES (1), (2);
+        CREATE TABLE rooms (id INT PRIMARY KEY, org_id INT); INSERT INTO rooms VALUES (11, 1), (12, 2), (13, 1), (14, 2), (15, 2), (16, 1);
+        CREATE TABLE desks (id INT PRIMARY KEY, org_id INT); INSERT INTO desks SELECT id, 3 - org_id FROM rooms;
+        CREATE TABLE slots (org_id INT, id INT, PRIMARY KEY (org_id, id)); INSERT INTO slots VALUES (1, 1), (2, 1);
+        CREATE TABLE talks (org_id INT, venue INT, slot_id INT, level_id INT); INSERT INTO talks SELECT org_id, id, 1, 11 FROM rooms");
+    let text = export(&sandbox, "--draft")
+        .succeeded()
+        .stdout
+        .replace('"', "");
+    for line in [
+        "talks.venue = rooms.id",
+        "talks.org_id+slot_id = slots.org_id+id",
+        "talks.level_id = none",
+    ] {
+        assert!(text.contains(line), "{text}");
+    }
+}
