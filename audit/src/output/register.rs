@@ -115,11 +115,13 @@ fn offer(offer: &Offer) -> Vec<Block> {
         ]);
     }
     let withheld = withheld.iter().map(|table| table.name.clone()).collect();
-    for (title, items) in [
+    let mut lists = vec![
         ("Files", offer.files.clone()),
         ("Withheld tables", withheld),
-        ("Withheld columns", columns),
-    ] {
+    ];
+    // A register that an earlier release has published keeps its text.
+    lists.extend((!columns.is_empty()).then_some(("Withheld columns", columns)));
+    for (title, items) in lists {
         blocks.push(Block::Heading(3, title.to_owned()));
         blocks.push(match items.is_empty() {
             true => Block::Text("None.".to_owned()),
