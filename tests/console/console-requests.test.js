@@ -106,7 +106,9 @@ story('an erasure shows its dry run first, and changes nothing without consent',
   const [deleted, kept] = await user.dialog.getByRole('list').allTextContents();
   assert.match(deleted, /orders.*users/);
   assert.match(kept, /invoices.*Commercial Code/);
-  assert.equal(await user.dialog.getByText(user.say('Warning:')).count(), 0);
+  // Bob is the only user of his tenant.
+  assert.equal(await user.dialog.getByText(user.say('Warning:')).count(), 1);
+  assert.match(await user.dialog.textContent(), /last member/);
   assert.equal(await persons(), `${ALICE}\n${BOB}`);
   await user.checkAccessibility();
   await user.confirm('Erase person');
