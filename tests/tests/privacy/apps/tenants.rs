@@ -6,10 +6,15 @@ use super::{Application, DJANGO_TENANTS, Deployment, FLASK, WAGTAIL, dump, text_
 #[test]
 fn django_organization_gets_its_own_rows_with_the_drafted_map() {
     let deployment = WAGTAIL.deploy();
-    let cid = export_with_draft(&deployment, "--tenant organizations_organization.id=1", "");
+    let cid = export_with_draft(
+        &deployment,
+        "--tenant organizations_organization.id=1",
+        "",
+        own_members,
+    );
     let copy = restore_first_tenant(&WAGTAIL, &deployment, &cid);
     let report = WAGTAIL.assert_works(&Sandbox::empty(), &copy, 1);
-    // A user can join several organisations, so none of them gets the password.
+    // The draft withholds the passwords.
     assert_eq!(report["passwords"], json!([]));
     assert_eq!(report["rows"]["cms_note"], 3);
     assert_eq!(report["inserted"], 4);
@@ -18,7 +23,7 @@ fn django_organization_gets_its_own_rows_with_the_drafted_map() {
 #[test]
 fn django_tenant_gets_its_schema_and_no_name_of_another() {
     let deployment = DJANGO_TENANTS.deploy();
-    let cid = export_with_draft(&deployment, "--tenant-schema birchwood", "");
+    let cid = export_with_draft(&deployment, "--tenant-schema birchwood", "", str::to_owned);
     let copy = restore_first_tenant(&DJANGO_TENANTS, &deployment, &cid);
     let report = DJANGO_TENANTS.assert_works(&Sandbox::empty(), &copy, 1);
     assert_eq!(report["passwords"], json!(["old"]));
@@ -30,7 +35,12 @@ fn django_tenant_gets_its_schema_and_no_name_of_another() {
 fn flask_tenant_gets_its_own_rows_and_files_with_the_drafted_map() {
     let deployment = FLASK.deploy();
     let files = "uploads --files uploads/{upload.path}";
-    let cid = export_with_draft(&deployment, "--tenant tenant.id=1", files);
+    let cid = export_with_draft(
+        &deployment,
+        "--tenant tenant.id=1",
+        files,
+        release_credentials,
+    );
     let copy = restore_first_tenant(&FLASK, &deployment, &cid);
     let folder = Sandbox::empty();
     let uploads = folder.path("uploads");
@@ -46,14 +56,33 @@ fn flask_tenant_gets_its_own_rows_and_files_with_the_drafted_map() {
     assert_eq!(report["inserted"], 7);
 }
 
-fn export_with_draft(deployment: &Deployment, tenant: &str, files: &str) -> String {
-    let map = deployment.ok(&format!("export DB {tenant} --draft"));
-    // The operator lets tenants have the credentials in their own rows.
+/// Gives a tenant its members, with their profiles.
+fn own_members(map: &str) -> String {
+    map.replace(
+        "\nauth_user = {",
+        "\nauth_user = { members = 'organizations_organizationuser.user_id',",
+    )
+    .replace(
+        "cms_profile = \"person\"",
+        "cms_profile = { via = 'user_id' }",
+    )
+}
+
+fn release_credentials(map: &str) -> String {
     let list = map
         .split_once("\nwithhold = [")
         .and_then(|(_, rest)| rest.split_once(']'));
-    let map = list.map_or(map.clone(), |(names, _)| map.replace(names, ""));
-    deployment.sandbox.write("map.toml", &map);
+    map.replace(list.expect(map).0, "")
+}
+
+fn export_with_draft(
+    deployment: &Deployment,
+    tenant: &str,
+    files: &str,
+    answer: fn(&str) -> String,
+) -> String {
+    let map = deployment.ok(&format!("export DB {tenant} --draft"));
+    deployment.sandbox.write("map.toml", answer(&map));
     deployment.ok(&format!("export DB {files} {tenant} --map map.toml"))
 }
 
