@@ -43,7 +43,7 @@ pub(crate) enum ReferenceKind {
     Plain,
     /// A line of `[links]`.
     Link,
-    /// One of several keys in such a line, so most values have no parent here.
+    /// A key in a link that lists several, so most values have no parent here.
     Alternative,
     /// The `column` of a line of `[owners]`.
     TenantColumn,

@@ -30,7 +30,7 @@ pub(super) struct KeyedRows {
 /// Columns of a table that have placeholders in deliveries.
 struct Hidden {
     always: Vec<usize>,
-    /// The same, and those that only the owner of a row gets.
+    /// Withheld columns, and the columns that only the owner of a row gets.
     from_others: Vec<usize>,
 }
 

@@ -35,7 +35,7 @@ pub(super) const LABELS: [&str; 5] = ["slug", "subdomain", "handle", "uuid", "na
 #[derive(Debug, Default)]
 pub struct FileClaims {
     pub(super) patterns: Vec<FilePattern>,
-    /// Those of the patterns that are not from the map.
+    /// Patterns that come from options, and not from the map.
     pub(super) given: Vec<FilePattern>,
     /// Former patterns whose table has lost their column.
     pub(super) without_column: Vec<FilePattern>,
