@@ -137,7 +137,24 @@ pub(super) struct KnownRow {
 /// releases that do not know it can read the list.
 const REMAINED: Digest = 0;
 
+/// Member of [`KnownRow::evidence`] that says that all deliveries show some of the values, although they withhold the identifiers.
+const SHOWN: Digest = 1;
+
 impl KnownRow {
+    /// Describes a row by the hash of its key, and by the values that no delivery withholds.
+    pub(super) fn by_key(key: BTreeSet<Digest>, shown: BTreeSet<Digest>) -> Self {
+        Self {
+            identifiers: key,
+            evidence: (!shown.is_empty()).then_some(SHOWN).into_iter().collect(),
+            values: shown,
+        }
+    }
+
+    /// Returns true if the row was described [by its key](Self::by_key), and a row with these values has none of those shown.
+    pub(super) fn shows_other_than(&self, values: &[Digest]) -> bool {
+        self.evidence.contains(&SHOWN) && !values.iter().any(|value| self.values.contains(value))
+    }
+
     pub(super) fn has_remained(&self) -> bool {
         self.evidence.contains(&REMAINED)
     }

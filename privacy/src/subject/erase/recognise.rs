@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::values::TypeKind;
+use tables::{schema::Table, values::TypeKind};
 
 use crate::{
     PrivacyError,
@@ -63,6 +63,8 @@ pub(super) fn recognise(
             let by_key = known
                 .get(&key)
                 .filter(|_| named.is_empty() || !is_natural_key);
+            let is_key_alone = is_natural_key && named.is_empty() && !is_never_reused(table);
+            let by_key = by_key.filter(|known| !(is_key_alone && known.shows_other_than(&values)));
             if by_key.is_some_and(|known| is_same_holder(row, known, &identifiers, &values)) {
                 confirmed
                     .rows
@@ -119,14 +121,12 @@ fn is_same_holder(
     identifiers: &BTreeSet<Digest>,
     values: &[Digest],
 ) -> bool {
-    let is_uuid = |&column: &usize| row.table.columns[column].domain.kind == TypeKind::Uuid;
-    let is_never_reused = matches!(&row.table.primary[..], [column] if is_uuid(column));
     // One value, such as a last name, does not outweigh another address.
     let needed = match identifiers.is_empty() || known.identifiers.is_empty() {
         true => usize::from(!(values.is_empty() && known.values.is_empty())),
         false => 2,
     };
-    is_never_reused
+    is_never_reused(row.table)
         || !known.identifiers.is_disjoint(identifiers)
         || agreement(known, values).is_some_and(|count| count >= needed)
 }
@@ -140,4 +140,8 @@ fn agreement(known: &KnownRow, values: &[Digest]) -> Option<usize> {
             .filter(|value| known.evidence.contains(value))
             .count()
     })
+}
+
+fn is_never_reused(table: &Table) -> bool {
+    matches!(table.primary[..], [column] if table.columns[column].domain.kind == TypeKind::Uuid)
 }

@@ -1,7 +1,7 @@
 //! Keeps withheld values out of a tenant's entry, because a guess can be tested against a hash.
 //!
 //! If deliveries can have placeholders in all identifiers of a row, a second entry declares the key to be the identifier. All
-//! releases recognise the row by it, whatever its other values are.
+//! releases recognise the row by it. Values that deliveries show, such as a name, tell it from an earlier holder of the key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +13,7 @@ use crate::{
     PrivacyError,
     map::{Map, Owner},
     subject::{
+        evidence,
         found::Found,
         person::{self, KnownRow, Person},
         search::{Search, all_columns},
@@ -85,13 +86,10 @@ pub(super) fn remove(
                     .is_subset(&person::identifiers(row, ever)?)
             {
                 let identifiers = person::identifiers(row, &[column])?;
-                by_key.insert(
-                    key,
-                    KnownRow {
-                        identifiers,
-                        ..KnownRow::default()
-                    },
-                );
+                let mut shown = evidence::columns(table, &[]);
+                shown.retain(|own| *own != column && !ever.contains(own));
+                let shown = BTreeSet::from_iter(person::evidence(row, &shown)?);
+                by_key.insert(key, KnownRow::by_key(identifiers, &shown & &known.values));
             }
             for value in person::evidence(row, now)? {
                 known.values.remove(&value);

@@ -44,6 +44,15 @@ fn entry_applies_to_placeholders_and_has_no_withheld_value() {
             "--map",
             "owners.toml",
         ]);
+        let rename = |name: &str| {
+            service.server.sqlite(
+                "shop.sqlite",
+                &format!("UPDATE users SET last_name = '{name}' WHERE id = 7"),
+            )
+        };
+        rename("Earlier");
+        service.ok(&["run", "nightly"]);
+        rename("Archer");
         service.ok(&["run", "nightly"]);
         service.erase(&["--all-tenants"]);
 
@@ -61,6 +70,12 @@ fn entry_applies_to_placeholders_and_has_no_withheld_value() {
             dump(node, "products", &[]).stdout,
             "id,tenant_id,user_id\n1,1,7\n"
         );
+
+        let car = node.path("earlier.car").display().to_string();
+        service.hosted(0, &["car", "export", "latest~1", &car]);
+        let root = node.ok(&["car", "import", &car]);
+        let earlier = node.ok(&["dump", root.trim(), "users"]);
+        assert!(earlier.contains("Earlier"), "{earlier}");
 
         let identities = Identities::load(
             &[node.home().join("identity.txt")],
@@ -96,7 +111,7 @@ fn entry_applies_to_placeholders_and_has_no_withheld_value() {
             }));
         }
         hashes.sort_unstable();
-        // One entry has the last name, and the other the key.
-        assert_eq!(hashes, [[0, 1], [1, 0]]);
+        // One entry has the last name, and the other the key too.
+        assert_eq!(hashes, [[0, 1], [1, 1]]);
     }
 }
