@@ -32,6 +32,30 @@ const JUDGEMENTS: &[&str] = &[
     "note", "remark", "comment", "score", "flag", "rating", "review", "level", "session",
 ];
 
+/// Last words for what others say or decide about a tenant.
+const ACCUSATIONS: &[&str] = &[
+    "complaint",
+    "ban",
+    "suspension",
+    "violation",
+    "investigation",
+];
+
+/// Words in the columns of a report that accuses somebody, unlike one with figures.
+const ACCUSING_COLUMNS: &[&str] = &[
+    "reporter",
+    "reported",
+    "reportable",
+    "reason",
+    "target",
+    "verdict",
+    "resolved",
+    "resolution",
+    "state",
+    "moderator",
+    "risk",
+];
+
 /// Last words for rows that a person keeps to herself.
 const PRIVATE: &[&str] = &[
     "favorite",
@@ -122,8 +146,20 @@ fn is_judgement(name: &str) -> bool {
     has_any(name, OPERATORS) || (has_any(name, INSIDERS) && ends_with(name, JUDGEMENTS))
 }
 
+fn is_accusation(table: &Table) -> bool {
+    let name = short_name(table);
+    ends_with(name, ACCUSATIONS)
+        || (ends_with(name, &["report", "assessment"])
+            && (has_any(name, INSIDERS)
+                || table
+                    .columns
+                    .iter()
+                    .any(|column| has_any(&column.name, ACCUSING_COLUMNS))))
+}
+
 pub(crate) fn is_operators(table: &Table) -> bool {
     is_judgement(short_name(table))
+        || is_accusation(table)
         || words(short_name(table))
             .first()
             .is_some_and(|word| word == "operator")

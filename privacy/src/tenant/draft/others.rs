@@ -26,17 +26,6 @@ const NOT_PUBLIC: &[&str] = &[
     "email", "iban", "account", "customer", "user", "owner", "tenant", "config", "note", "remark",
 ];
 
-/// Last words for rows that can be the work of a tenant, or what others say about it.
-const ABOUT_TENANTS: &[&str] = &[
-    "report",
-    "complaint",
-    "ban",
-    "suspension",
-    "violation",
-    "assessment",
-    "investigation",
-];
-
 impl Drafter<'_> {
     pub(super) fn decide_others(&mut self) {
         let shareable = shareable(self.schema, self.model, &self.base);
@@ -350,11 +339,11 @@ impl Drafter<'_> {
             &guessed,
             "only the name of a column with numbers gives these to a tenant. Check their lines.",
         );
-        owned.retain(|table| purposes::ends_with(short_name(table), ABOUT_TENANTS));
+        owned.retain(|table| purposes::ends_with(short_name(table), &["report", "assessment"]));
         self.ask_all(
             Topic::Leaves,
             &owned,
-            "these may be about a tenant, and not by it. Then write \"operator\".",
+            "these look like a tenant's own work. If they are about it, write \"operator\".",
         );
     }
 

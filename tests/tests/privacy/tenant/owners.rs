@@ -216,6 +216,14 @@ fn migration_stops_no_round_and_discloses_nothing_under_a_new_name() {
             },
         );
         run(&sandbox, "run p").failed(1, "is empty");
+        sandbox.write("map.toml", map.replace("orgs.score", "teams.score"));
+        assert_eq!(run(&sandbox, "run p").code, Some(1));
+        let stale = run(
+            &sandbox,
+            "--home tenants/a dump latest orgs -i home/identity.txt",
+        )
+        .succeeded();
+        assert!(!stale.stdout.contains("other"), "{stale:?}");
         sandbox.write("map.toml", map);
         for (night, (migration, code)) in steps.into_iter().enumerate() {
             sandbox.sqlite(
@@ -396,4 +404,20 @@ fn draft_finds_numbers_whose_rows_agree_on_the_tenant_and_keys_within_a_tenant()
     ] {
         assert!(text.contains(line), "{text}");
     }
+}
+
+#[test]
+fn draft_keeps_accusations_and_delivers_reports_with_figures() {
+    let sandbox = with_database(
+        "CREATE TABLE orgs (id INT PRIMARY KEY); INSERT INTO orgs VALUES (1), (2);
+        CREATE TABLE packages (id INT PRIMARY KEY, org_id INT NOT NULL REFERENCES orgs); INSERT INTO packages VALUES (1, 1);
+        CREATE TABLE package_reports (package_id INT NOT NULL REFERENCES packages, state TEXT); INSERT INTO package_reports VALUES (1, 'other');
+        CREATE TABLE suspensions (org_id INT NOT NULL REFERENCES orgs, body TEXT); INSERT INTO suspensions VALUES (1, 'other');
+        CREATE TABLE reports (org_id INT NOT NULL REFERENCES orgs, name TEXT); INSERT INTO reports VALUES (1, 'turnover')");
+    sandbox.write("map.toml", export(&sandbox, "--draft").succeeded().stdout);
+    let copy = query(&sandbox, export(&sandbox, MAPPED), ".dump");
+    assert!(
+        !copy.contains("other") && copy.contains("turnover"),
+        "{copy}"
+    );
 }
