@@ -129,6 +129,9 @@ pub(crate) fn has_word(list: &str, word: &str) -> bool {
 
 /// Splits a name like [`split_name`], and removes the accents.
 pub(crate) fn words_of(name: &str) -> Vec<String> {
+    if name.is_ascii() {
+        return split_name(name);
+    }
     let words = split_name(&composed(name)).into_iter();
     words.map(|word| fold(&word)).collect()
 }
