@@ -10,7 +10,7 @@ use super::{has_signed, sign};
 /// Maximum number of bytes in one CID.
 pub(super) const INLINE_LEN: usize = 64;
 /// Maximum of the times in a promise, in seconds: a hundred years.
-const SECONDS_MAX: u64 = 100 * 366 * 24 * 60 * 60;
+pub(super) const SECONDS_MAX: u64 = 100 * 366 * 24 * 60 * 60;
 
 /// The operator's statement of how old the newest delivery of a plan may get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

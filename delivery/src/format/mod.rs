@@ -5,7 +5,9 @@ pub mod contents;
 pub mod entries;
 pub mod fingerprint;
 mod mail;
+pub mod mirror;
 pub mod omitted;
+pub mod round;
 pub mod ticket;
 pub mod wire;
 

@@ -150,6 +150,8 @@ actions! {
     DELIVER_RECEIPT = "deliver.receipt": "A subscriber signed that it has a delivery.";
     DELIVER_ERASURES = "deliver.erasures": "The list of the tenant's erasures changed. The subject is its digest.";
     DELIVER_RESUME = "deliver.resume": "The operator confirmed that the log continues here, after a restore or the claim of one.";
+    ROUND = "round": "A round has ended. The subjects are the digest of its changes, and its root over all tenants.";
+    ROUND_JOIN = "round.join": "The operator named the log of rounds that covers this log.";
     RECEIVE = "receive": "A delivery arrived. The subjects are the snapshot and the entry that delivered it.";
     LEAVE = "leave": "The tenant has left. The subject is the digest of the statement.";
     REGISTER = "register": "The exportable tables and formats were described. The subject is the digest of the description.";
