@@ -268,3 +268,29 @@ fn agent_archives_old_entries_automatically() {
     assert_eq!(index, format!("0 4351 {root}\n"));
     sandbox.ok(&["log", "verify"]);
 }
+
+#[test]
+fn hosted_home_keeps_its_details_in_one_file_until_they_are_archived() {
+    let sandbox = Sandbox::new();
+    sandbox.ok(&["log", "vkey"]);
+    sandbox.write("home/delivery/account.json", r#"{"v": 1}"#);
+    grow(&sandbox, 260, true);
+    let details = sandbox.home().join("log/details");
+    let show = || sandbox.ok(&["log", "show", "--details", "--from", "254", "--to", "259"]);
+    let before = show();
+    assert!(
+        before.contains("folder 255") && before.contains("folder 259"),
+        "{before}"
+    );
+    assert_eq!(files_below(&details), 1);
+    sandbox.ok(&["log", "archive", "--older-than", "0s"]);
+    assert_eq!(show(), before);
+    assert_eq!(
+        sandbox
+            .read("home/log/details/0.txt")
+            .trim()
+            .lines()
+            .count(),
+        4
+    );
+}

@@ -167,10 +167,11 @@ fn old_bundles(reader: &LogReader, from: u64, before_ms: u64) -> Result<u64, Arc
 /// Returns the sealed details of an entry, if they are in this home.
 fn find_details(home: &Path, entry: &[u8]) -> Result<Option<Block>, StoreError> {
     let entry = UnverifiedEntry::parse(entry).ok();
-    let Some(cid) = entry.and_then(|entry| entry.fields_unverified().sealed) else {
+    let fields = entry.as_ref().map(UnverifiedEntry::fields_unverified);
+    let Some((seq, cid)) = fields.and_then(|fields| Some((fields.seq, fields.sealed?))) else {
         return Ok(None);
     };
-    match details::read_file(home, &cid) {
+    match details::read_file(home, seq, &cid) {
         Ok(block) => Ok(block),
         // Damaged details are useless, and the entry is valid without them.
         Err(error) => {
@@ -192,10 +193,11 @@ fn remove_details(
         Ok(Some(sealed)) => sealed,
         Err(error) => return Err(error.into()),
     };
+    let mut cids = Vec::new();
     for cid in sealed.cids() {
         if sealed.block(cid)?.is_some() {
-            details::remove_file(home, cid)?;
+            cids.push(*cid);
         }
     }
-    Ok(())
+    Ok(details::remove(home, archived.first..archived.end, &cids)?)
 }

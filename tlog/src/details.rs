@@ -1,7 +1,7 @@
 //! Details of entries, which can be personal or sensitive. They are sealed to the owner and the auditors, and
-//! kept next to the log in one file each, until they are archived with their entries.
+//! kept next to the log, until they are archived with their entries.
 //!
-//! The entry contains salted hashes of the details. Removing the file erases the details, and the log remains
+//! The entry contains salted hashes of the details. Removing their file or line erases them, and the log remains
 //! verifiable.
 //!
 //! Auditors are recipients that can decrypt the details, in addition to the owner. `HOME/log/auditors.txt` contains
@@ -11,6 +11,7 @@ use std::{
     cell::RefCell,
     collections::BTreeMap,
     io,
+    ops::Range,
     path::{Path, PathBuf},
 };
 
@@ -32,6 +33,7 @@ use store::{
 use super::{
     clear_details,
     file::{read_start, remove_if_present},
+    hosted, packed_details,
     paths::{auditors_file, details_dir, open_own},
 };
 
@@ -108,7 +110,18 @@ pub(crate) fn store(home: &Home, details: &Details) -> Result<Cid, DetailsError>
         recipients = recipients.union(&auditors)?;
     }
     let sealed = recipients.seal_details(details)?.into_block();
-    write_private(&file(home.path(), sealed.cid()), sealed.bytes())?;
+    if hosted::is_hosted(home.path())
+        && let Some(log) = open_own(home.path())?
+    {
+        packed_details::append(home.path(), log.head().size, &sealed).map_err(|cause| {
+            DetailsError::Write {
+                path: details_dir(home.path()),
+                cause,
+            }
+        })?;
+    } else {
+        write_private(&file(home.path(), sealed.cid()), sealed.bytes())?;
+    }
     if let Err(error) = clear_details::append(home.path(), details) {
         tracing::warn!(%error, "cannot keep the details of an entry for the audit");
     }
@@ -191,7 +204,7 @@ impl SealedDetails {
     /// # Errors
     /// The block is missing or damaged.
     pub fn block(&self, seq: u64, cid: &Cid) -> Result<Block, DetailsError> {
-        match read_file(&self.home, cid)? {
+        match read_file(&self.home, seq, cid)? {
             Some(block) => Ok(block),
             None => self
                 .read_archived(seq, cid)?
@@ -215,10 +228,13 @@ impl SealedDetails {
     }
 }
 
-/// Returns a sealed block that has its own file.
-pub(crate) fn read_file(home: &Path, cid: &Cid) -> Result<Option<Block>, DetailsError> {
+/// Returns a sealed block that is not archived.
+pub(crate) fn read_file(home: &Path, seq: u64, cid: &Cid) -> Result<Option<Block>, DetailsError> {
     let path = file(home, cid);
-    let read = read_start(&path, SEALED_SIZE_MAX);
+    let read = match read_start(&path, SEALED_SIZE_MAX) {
+        Ok(None) => packed_details::find(home, seq, cid),
+        read => read,
+    };
     let Some(bytes) = read.map_err(|cause| DetailsError::Io { path, cause })? else {
         return Ok(None);
     };
@@ -229,10 +245,15 @@ pub(crate) fn read_file(home: &Path, cid: &Cid) -> Result<Option<Block>, Details
         .map_err(|_| DetailsError::Damaged { cid: *cid })
 }
 
-/// Removes the file of a sealed block, if it exists. The block must be in an archive.
-pub(crate) fn remove_file(home: &Path, cid: &Cid) -> Result<(), DetailsError> {
-    let path = file(home, cid);
-    remove_if_present(&path).map_err(|cause| DetailsError::Write { path, cause })
+/// Removes the sealed blocks of some entries, which must be in an archive.
+pub(crate) fn remove(home: &Path, entries: Range<u64>, cids: &[Cid]) -> Result<(), DetailsError> {
+    for path in cids.iter().map(|cid| file(home, cid)) {
+        remove_if_present(&path).map_err(|cause| DetailsError::Write { path, cause })?;
+    }
+    packed_details::remove(home, entries, cids).map_err(|cause| DetailsError::Write {
+        path: details_dir(home),
+        cause,
+    })
 }
 
 /// Decrypts the details in a sealed block.
