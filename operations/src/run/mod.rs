@@ -201,6 +201,10 @@ impl Run<'_> {
         }
         self.has_delivered = round.has_delivered();
         self.is_of_tenants = round.is_explained();
+        if let Err(error) = round.finish() {
+            self.is_of_tenants &= self.stages.error.is_some();
+            self.stages.run("round", |_| Err(error));
+        }
     }
 
     /// Runs the stages after the export.

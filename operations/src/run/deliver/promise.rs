@@ -21,6 +21,7 @@ pub(super) struct FirstPass<'a> {
     pub(super) roster: &'a Roster,
     /// `None` without a plan, and in a dry run.
     pub(super) promise: Option<Promise>,
+    pub(super) rounds: Option<&'a delivery::rounds::RoundLog>,
     pub(super) attempts: Option<&'a Attempts>,
 }
 
@@ -91,6 +92,9 @@ impl FirstPass<'_> {
         let home = session.open_home()?;
         let plan = &self.plan.name;
         let account = session.account(&home);
+        if let Some(rounds) = self.rounds {
+            account.join(rounds.key())?;
+        }
         if let Some(promise) = self.promise {
             account.promise(plan, promise)?;
         }

@@ -1,0 +1,101 @@
+//! Proves to each tenant that its log is in the newest round.
+
+use std::{
+    path::Path,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use protocol::log::proof::UnverifiedProof;
+use tlog::LogError;
+
+use super::{RoundLog, reading};
+use crate::{
+    DeliveryError,
+    format::{
+        round::{LeafProof, Leaves, Map, Part},
+        wire::{Answer, Refusal},
+    },
+    roster::guard::roster_of,
+};
+
+/// Cache of the map of the newest round, for the requests of all tenants.
+#[derive(Debug, Default)]
+pub struct Prover {
+    newest: Mutex<Option<Arc<Newest>>>,
+}
+
+#[derive(Debug)]
+struct Newest {
+    /// Checkpoint of the log of rounds when this was read, with its cosignatures.
+    head: Vec<u8>,
+    leaves: Leaves,
+    map: Map,
+    round: UnverifiedProof,
+    /// True if the log has later rounds, whose leaves are lost.
+    is_outdated: bool,
+}
+
+impl RoundLog {
+    /// Returns the log of the server that hosts a home.
+    pub fn of_hosted(home: &Path) -> Result<Option<Self>, DeliveryError> {
+        roster_of(home).map_or(Ok(None), |(roster, _)| Self::open(roster.home()))
+    }
+
+    /// Answers another holder of the log.
+    pub fn answer(&self, request: &Part) -> Result<Part, DeliveryError> {
+        if request.origin != self.origin() {
+            return Err(Refusal::Gone.into());
+        }
+        self.replica()
+            .answer_after(request, self.take_back(request)?)
+    }
+}
+
+impl Prover {
+    /// Returns the proof for a hosted home, or `None` if the newest round lacks it.
+    pub fn prove(&self, log: &RoundLog, hosted: &Path) -> Result<Option<LeafProof>, DeliveryError> {
+        let newest = self.newest(log)?;
+        let label = reading::label(
+            log.origin(),
+            &tlog::open_own(hosted)?.ok_or(LogError::Empty)?,
+        )?;
+        Ok(newest
+            .leaves
+            .by_label
+            .get(&label)
+            .map(|leaf| LeafProof::new(&newest.round, leaf, &newest.map.path(&label))))
+    }
+
+    pub(crate) fn answer(&self, hosted: &Path, origin: &str) -> Result<Answer, DeliveryError> {
+        let log = RoundLog::of_hosted(hosted)?
+            .filter(|log| log.origin() == origin)
+            .ok_or(Refusal::Gone)?;
+        Ok(Answer::Leaf {
+            behind: log.is_paused()? || self.newest(&log)?.is_outdated,
+            proof: self.prove(&log, hosted)?.map(|proof| proof.encode().into()),
+        })
+    }
+
+    fn newest(&self, log: &RoundLog) -> Result<Arc<Newest>, DeliveryError> {
+        let mut slot = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let reader = log.reader()?;
+        let head = reader.head().note.clone();
+        if let Some(newest) = slot.as_ref().filter(|newest| newest.head == head) {
+            return Ok(newest.clone());
+        }
+        let leaves = log.leaves()?;
+        let round = tlog::prove_entry(&log.reader()?, leaves.seq)
+            .map_err(|_| DeliveryError::Damaged(log.path().to_owned()))?;
+        let is_outdated =
+            reading::newest_round(&reader)?.is_some_and(|round| round.seq > leaves.seq);
+        Ok(slot
+            .insert(Arc::new(Newest {
+                head,
+                map: Map::new(&leaves),
+                leaves,
+                round,
+                is_outdated,
+            }))
+            .clone())
+    }
+}

@@ -1,0 +1,459 @@
+//! A subscriber's check that the rounds say about its log what the log says.
+//!
+//! A delivery arrives before its round ends, so a leaf can be older than the log. No clock of the operator decides how much: a round
+//! must cover all that the node held before the round ahead of it existed.
+
+use std::path::Path;
+
+use protocol::log::tree;
+use serde::{Deserialize, Serialize};
+use store::log::LogReader;
+use tlog::now_ms;
+
+use super::{Replica, reading};
+use crate::{
+    DeliveryError, History,
+    client::{Client, unexpected},
+    follow,
+    format::{
+        round::{LeafOutcome, LeafProof, Part, ProvenLeaf, Summary},
+        wire::{Answer, Ask, Refusal},
+    },
+    periods::time,
+    subscription::{Problem, Subscription},
+};
+
+/// Minimum time for which a delivery may be in no round. The round of the next night covers one whose run was killed.
+const PATIENCE_MIN_MS: u64 = 26 * 3_600_000;
+
+/// Difference between two clocks above which the date of a round is reported.
+const SKEW_MAX_MS: u64 = 3_600_000;
+
+/// Result of the checks so far. Times are by the clock of the node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Standing {
+    /// Key of the log of rounds that the tenant's log names.
+    pub log: Option<String>,
+    /// Origins of those that it named before.
+    pub former: Vec<String>,
+    /// Label of the tenant, as an auditor sees it.
+    pub label: Option<String>,
+    /// Index of the newest round with a true leaf.
+    pub round: Option<u64>,
+    /// Number of the tenant's entries that this leaf covers.
+    pub covered: u64,
+    /// Reason for which the newest round fails the check.
+    pub fault: Option<String>,
+    /// Index of the last round that appeared long after its date.
+    pub misdated: Option<u64>,
+    /// Facts of the covered entries, so that a check reads only new ones.
+    summary: Summary,
+    /// Oldest sight of entries that no round covers.
+    uncovered: Option<Sight>,
+    /// Oldest sight of a delivery that is in no round.
+    unproven: Option<Sight>,
+    /// First of the newest rounds that say that the tenant was removed.
+    removed: Option<u64>,
+    last: Option<Sight>,
+}
+
+/// Sizes of both logs, as the server itself showed them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Sight {
+    time_ms: u64,
+    entries: u64,
+    rounds: u64,
+}
+
+/// News for the tenant that accuses nobody.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notice {
+    /// Code of the warning.
+    pub code: &'static str,
+    pub text: String,
+}
+
+struct Check<'a> {
+    home: &'a Path,
+    subscription: &'a Subscription,
+    client: &'a Client,
+    history: &'a History,
+    replica: Replica,
+    standing: Standing,
+    notices: Vec<Notice>,
+}
+
+/// Updates the copy of the log of rounds, and checks the newest leaf. [`Standing::problem`] has the result.
+pub fn check(
+    home: &Path,
+    subscription: &mut Subscription,
+    client: &Client,
+    log: &LogReader,
+    history: &History,
+) -> Result<Vec<Notice>, DeliveryError> {
+    let Some(key) = history.rounds.last() else {
+        return Ok(Vec::new());
+    };
+    let mut notices = Vec::new();
+    let mut former = Vec::from_iter(history.rounds.iter().map(|one| one.name().to_owned()));
+    former.dedup();
+    former.pop();
+    let mut standing = subscription.standing.clone();
+    if standing.former != former {
+        standing = Standing {
+            former,
+            ..Standing::default()
+        };
+        notices.push(Notice {
+            code: "rounds-replaced",
+            text: format!("the operator has moved {} to another log of rounds; ask why, and whether its auditors and witnesses have the key {key}", subscription.tenant),
+        });
+    }
+    standing.log = Some(key.to_string());
+    let mut check = Check {
+        home,
+        subscription,
+        client,
+        history,
+        replica: Replica::in_home(home, key.name())?,
+        standing,
+        notices,
+    };
+    check.run(log)?;
+    let Check {
+        standing, notices, ..
+    } = check;
+    subscription.standing = standing;
+    Ok(notices)
+}
+
+/// Offers the rounds to a server that does not serve the tenant, because it may have been restored.
+pub fn give_back(home: &Path, subscription: &Subscription, client: &Client) {
+    if let Some(origin) = subscription.standing.origin()
+        && let Err(error) =
+            Replica::in_home(home, origin).and_then(|replica| exchange(&replica, client))
+    {
+        tracing::debug!(%error, "cannot return rounds to the server");
+    }
+}
+
+impl Standing {
+    #[must_use]
+    pub fn origin(&self) -> Option<&str> {
+        self.log.as_ref()?.split('+').next()
+    }
+
+    /// Returns the origin of a log of rounds of which the home has two histories.
+    pub fn forked(&self, home: &Path) -> Result<Option<&str>, DeliveryError> {
+        for origin in self
+            .origin()
+            .into_iter()
+            .chain(self.former.iter().map(String::as_str))
+        {
+            if Replica::in_home(home, origin)?.fork()?.is_some() {
+                return Ok(Some(origin));
+            }
+        }
+        Ok(None)
+    }
+
+    pub fn problem(&self, home: &Path, tenant: &str) -> Result<Option<Problem>, DeliveryError> {
+        if let Some(origin) = self.forked(home)? {
+            return Ok(Some(Problem {
+                what: "the operator's log of rounds is forked: it signed two different histories"
+                    .to_owned(),
+                hint: format!(
+                    "deliveries still arrive. `souverain log fork` prints the proof for the operator and its auditors; once the operator has begun a new log, `souverain log forget {origin}` ends this alarm"
+                ),
+            }));
+        }
+        Ok(self.fault.as_ref().map(|fault| Problem {
+            what: format!("the operator's auditors do not see the true log of {tenant}: {fault}"),
+            hint: "deliveries still arrive. Tell the operator and its auditors; a correct round ends this alarm".to_owned(),
+        }))
+    }
+}
+
+impl Check<'_> {
+    fn run(&mut self, log: &LogReader) -> Result<(), DeliveryError> {
+        let time_ms = now_ms();
+        let label = reading::label(self.replica.origin(), log)?;
+        self.standing.label = Some(label.to_string());
+        let (rounds, newest, proof, is_behind) = match self.ask() {
+            // An earlier release, or a server that has another log of rounds by now.
+            Err(DeliveryError::Refused(Refusal::Malformed | Refusal::Gone | Refusal::Failed)) => {
+                (0, self.newest()?, None, true)
+            }
+            asked => asked?,
+        };
+        let leaf = proof
+            .map(|bytes| LeafProof::parse(&bytes)?.open(&label))
+            .transpose();
+        let leaf = leaf.map(|leaf| leaf.filter(|leaf| leaf.round.seq >= newest));
+        self.check_receipts();
+        if !self.client.is_at_server() {
+            return leaf
+                .ok()
+                .flatten()
+                .map_or(Ok(()), |leaf| self.judge_at_mirror(&leaf, log));
+        }
+        let is_expected = self.standing.round.is_some() || self.owed(newest) > 0;
+        match &leaf {
+            Err(error) => self.standing.fault = Some(error.to_string()),
+            Ok(Some(leaf)) => self.standing.fault = self.judge(leaf, log)?,
+            Ok(None) if is_expected && !is_behind => {
+                self.standing.fault = Some(format!(
+                    "the server does not show that it is in round {newest}"
+                ));
+            }
+            Ok(None) => {}
+        }
+        if !is_behind {
+            self.check_dates()?;
+        }
+        let sight = Sight {
+            time_ms,
+            entries: log.head().size,
+            rounds,
+        };
+        self.standing.last = (!is_behind).then_some(sight);
+        // A server that is behind can get rounds back, but it cannot prove them.
+        let sights = [self.standing.uncovered, (rounds > 0).then_some(sight)];
+        self.standing.uncovered = sights
+            .into_iter()
+            .flatten()
+            .find(|one| one.entries > self.standing.covered);
+        self.check_delay(newest, sight);
+        Ok(())
+    }
+
+    /// Counts only what the operator has signed about entries that the node has. A mirror ends no alarm.
+    fn judge_at_mirror(&mut self, leaf: &ProvenLeaf, log: &LogReader) -> Result<(), DeliveryError> {
+        if self.standing.fault.is_none() && leaf.size <= log.head().size && self.is_signed(leaf)? {
+            self.standing.fault = self.judge(leaf, log)?;
+        }
+        Ok(())
+    }
+
+    /// Reports a receipt of a stranger. Auditors see no signers, and would count it.
+    fn check_receipts(&mut self) {
+        let History {
+            deliveries,
+            subscribers,
+            ..
+        } = self.history;
+        let new = deliveries
+            .iter()
+            .filter(|one| one.seq >= self.subscription.handled);
+        let mut signers = new
+            .flat_map(|one| &one.receipts)
+            .map(|receipt| &receipt.node);
+        if let Some(node) = signers.find(|node| subscribers.iter().all(|one| one.node != **node)) {
+            self.notices.push(Notice { code: "other-subscriber", text: format!("the operator's log has a receipt of {node}, which never subscribed; tell its auditors") });
+        }
+    }
+
+    /// Returns the size of the log and its newest round before the proof was made, the proof, and whether its sender says that it is behind.
+    fn ask(&self) -> Result<(u64, u64, Option<Vec<u8>>, bool), DeliveryError> {
+        exchange(&self.replica, self.client)?;
+        let size = self.replica.size()?;
+        let newest = self.newest()?;
+        match self.client.ask(Ask::Leaf {
+            rounds: self.replica.origin().to_owned(),
+        })? {
+            Answer::Leaf {
+                proof: Some(proof), ..
+            } if LeafProof::is_later(&proof) => Ok((size, newest, None, true)),
+            Answer::Leaf { proof, behind } => Ok((
+                size,
+                newest,
+                proof.map(serde_bytes::ByteBuf::into_vec),
+                behind,
+            )),
+            _ => Err(unexpected()),
+        }
+    }
+
+    fn newest(&self) -> Result<u64, DeliveryError> {
+        let round = self
+            .replica
+            .reader()?
+            .as_ref()
+            .map(reading::newest_round)
+            .transpose()?;
+        Ok(round.flatten().map_or(0, |round| round.seq))
+    }
+
+    /// Returns the number of entries that a round must cover. The first one after a sight may have begun before it.
+    fn owed(&self, round: u64) -> u64 {
+        self.standing
+            .uncovered
+            .filter(|sight| round > sight.rounds)
+            .map_or(0, |sight| sight.entries)
+    }
+
+    /// Returns the fault of a leaf. Accepts one that has none.
+    fn judge(
+        &mut self,
+        leaf: &ProvenLeaf,
+        log: &LogReader,
+    ) -> Result<Option<String>, DeliveryError> {
+        let seq = leaf.round.seq;
+        if !self.is_signed(leaf)? {
+            return Ok(Some(format!(
+                "the proof has another round {seq} than the log of rounds"
+            )));
+        }
+        let longer = (leaf.size > log.head().size)
+            .then(|| follow::update(self.home, self.subscription, self.client))
+            .transpose()?;
+        let log = longer.as_ref().map_or(log, |(log, _)| log);
+        let Some(summary) = self.true_summary(leaf, log)? else {
+            // A restore can have lost entries that this node never saw. Then only a later round can be judged.
+            let may_be_lost = leaf.size > log.head().size
+                || self
+                    .history
+                    .resumed
+                    .is_some_and(|at| (self.standing.covered..leaf.size).contains(&at));
+            let is_excused =
+                may_be_lost && (self.owed(seq) == 0 || leaf.outcome == Some(LeafOutcome::Stopped));
+            return Ok(
+                (!is_excused).then(|| format!("round {seq} has other entries or promises for it"))
+            );
+        };
+        // A tenant that was taken back has such a leaf until the next round.
+        let is_removed = leaf.outcome == Some(LeafOutcome::Removed);
+        self.standing.removed = is_removed.then(|| self.standing.removed.unwrap_or(seq));
+        if is_removed && (self.owed(seq) > 0 || self.standing.removed < Some(seq)) {
+            return Ok(Some(format!(
+                "round {seq} says that the tenant was removed"
+            )));
+        }
+        if leaf.outcome != Some(LeafOutcome::Stopped)
+            && leaf.size < self.owed(seq).max(self.standing.covered)
+        {
+            return Ok(Some(format!("round {seq} has an outdated state of it")));
+        }
+
+        self.standing.round = Some(seq);
+        self.standing.covered = leaf.size;
+        self.standing.summary = summary;
+        Ok(None)
+    }
+
+    /// Returns true if the log of rounds has the entry of a proof. Another entry in its place becomes the proof of a fork.
+    fn is_signed(&self, leaf: &ProvenLeaf) -> Result<bool, DeliveryError> {
+        let seq = leaf.round.seq;
+        if seq >= self.replica.size()? {
+            exchange(&self.replica, self.client)?;
+        }
+        self.replica.take(&Part {
+            first: seq,
+            entries: vec![leaf.entry.bytes().to_vec().into()],
+            ..Part::default()
+        })?;
+        let rounds = self
+            .replica
+            .reader()?
+            .filter(|rounds| seq < rounds.head().size);
+        Ok(rounds
+            .map(|rounds| rounds.entry(seq))
+            .transpose()?
+            .is_some_and(|entry| entry == leaf.entry.bytes()))
+    }
+
+    /// Returns the facts that a leaf covers, if it states them.
+    fn true_summary(
+        &self,
+        leaf: &ProvenLeaf,
+        log: &LogReader,
+    ) -> Result<Option<Summary>, DeliveryError> {
+        if leaf.size > log.head().size {
+            return Ok(None);
+        }
+        let root = tree::root(leaf.size, |level, index| log.node(level, index))?;
+        // The second attempt keeps a damaged file of this home from accusing the operator.
+        for (from, mut summary) in [
+            (self.standing.covered, self.standing.summary.clone()),
+            (0, Summary::default()),
+        ] {
+            for fact in reading::facts(log, from..leaf.size)? {
+                summary.add(&fact);
+            }
+            if from <= leaf.size && leaf.states(root, summary.clone()) {
+                return Ok(Some(summary));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Reports a round that is dated before a time at which the server did not have it.
+    fn check_dates(&mut self) -> Result<(), DeliveryError> {
+        let (Some(last), Some(log)) = (
+            self.standing.last.filter(|last| last.time_ms <= now_ms()),
+            self.replica.reader()?,
+        ) else {
+            return Ok(());
+        };
+        let new = reading::rounds(&log, last.rounds)?;
+        if let Some(round) = new
+            .iter()
+            .rfind(|round| last.time_ms.saturating_sub(round.time_ms) > SKEW_MAX_MS)
+        {
+            self.standing.misdated = Some(round.seq);
+            self.notices.push(Notice {
+                code: "round-misdated",
+                text: format!("round {} is dated {}, but the server did not have it at {}: it is backdated, unless a clock is wrong or its run was killed", round.seq, time(round.time_ms), time(last.time_ms)),
+            });
+        }
+        Ok(())
+    }
+
+    /// Limits the time for which an excuse of the server holds.
+    fn check_delay(&mut self, newest: u64, now: Sight) {
+        let standing = &mut self.standing;
+        let waiting = self
+            .history
+            .deliveries
+            .iter()
+            .rev()
+            .take_while(|one| one.seq >= standing.covered)
+            .count();
+        let lacks_proof = standing.round.is_some_and(|round| round < newest);
+        let earlier = standing
+            .unproven
+            .filter(|one| one.entries > standing.covered && one.time_ms <= now.time_ms);
+        standing.unproven = (waiting > 0).then_some(earlier.unwrap_or(now));
+        let since_ms = standing.unproven.unwrap_or(now).time_ms;
+        let patience_ms = PATIENCE_MIN_MS.max(
+            standing
+                .summary
+                .max_age_s()
+                .unwrap_or(0)
+                .saturating_mul(1000),
+        );
+        if standing.fault.is_some() {
+            return;
+        }
+        // Without further deliveries, the broken promise raises the alarm.
+        if waiting > 1 && now.time_ms - since_ms > patience_ms {
+            standing.fault = Some(format!(
+                "its deliveries since {} are in no round",
+                time(since_ms)
+            ));
+        } else if lacks_proof {
+            self.notices.push(Notice {
+                code: "round-unproven",
+                text: format!("the server cannot show that the log of {} is in round {newest}; it may have been restored", self.subscription.tenant),
+            });
+        }
+    }
+}
+
+fn exchange(replica: &Replica, client: &Client) -> Result<(), DeliveryError> {
+    replica.exchange(|part| match client.ask(Ask::Rounds(part))? {
+        Answer::Rounds(part) => Ok(part),
+        _ => Err(unexpected()),
+    })
+}

@@ -1,0 +1,48 @@
+//! Checks that the tenant's log is in the operator's root over all tenants.
+
+use std::path::Path;
+
+use delivery::{DeliveryError, History, mirror, rounds::standing, subscription::Subscription};
+use store::log::LogReader;
+
+use super::receive::Receiver;
+use crate::{Error, ErrorCode, text::Printable};
+
+impl Receiver<'_, '_> {
+    pub(super) fn check_round(&mut self, log: &LogReader, history: &History) -> Result<(), Error> {
+        let home = self.home.path();
+        for notice in standing::check(home, self.subscription, self.client, log, history)? {
+            self.session.caution(notice.code, Printable(&notice.text))?;
+        }
+        mirror::keep_proof(home, self.subscription, self.client)?;
+        // The fault of a round is not that of a mirror, so it is reported after the last one.
+        if self.client.is_at_server() {
+            verdict(home, self.subscription)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the rounds to a server whose refusal can mean a restore.
+    pub(super) fn give_back_rounds(&self, error: &DeliveryError) {
+        if matches!(
+            error,
+            DeliveryError::Refused(_) | DeliveryError::RolledBack { .. } | DeliveryError::Forked
+        ) {
+            standing::give_back(self.home.path(), self.subscription, self.client);
+        }
+    }
+}
+
+/// Fails if a round has not passed its check.
+pub(super) fn verdict(home: &Path, subscription: &Subscription) -> Result<(), Error> {
+    let standing = &subscription.standing;
+    let Some(problem) = standing.problem(home, &subscription.tenant)? else {
+        return Ok(());
+    };
+    let error = Error::unverified(Printable(&problem.what)).with_hint(problem.hint);
+    Err(if standing.forked(home)?.is_some() {
+        error.with_code(ErrorCode::LogForked)
+    } else {
+        error
+    })
+}
