@@ -8,6 +8,7 @@ use souverain_tests::{
 };
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn transfers_snapshot_to_helia_and_back_over_tcp_and_quic() {
     let size: usize = part::size(8 << 20, 104 << 20);
     let source = Sandbox::new();

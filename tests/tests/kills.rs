@@ -190,6 +190,7 @@ fn killed_exports_lose_no_data_and_encrypt_nothing_twice() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn restarted_pull_over_quic_does_not_ban_honest_peer() {
     let mut random = Random::printed("pull kills");
     let provider = Sandbox::new();

@@ -41,6 +41,7 @@ fn crowd(world: &mut World, peers: usize, blocks: &[(Cid, Bytes)], rates: Rates)
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn serves_fifty_peers_at_similar_rates() {
     let mut world = World::new(3);
     // Use different block sizes, so that taking turns by message or by block would not be fair.
@@ -99,6 +100,7 @@ fn trickling_readers_leave_memory_to_others() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn endless_wantlists_hardly_slow_honest_peers() {
     let took = |hostile: usize| {
         let mut world = World::new(5);

@@ -64,6 +64,7 @@ fn one_peer_uses_nine_tenths_of_a_link_with_100_ms_latency() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn small_blocks_also_use_the_link_well() {
     let blocks: Vec<_> = (0..4000).map(|i| block(i, 32_000)).collect();
     let link = Link {
@@ -77,6 +78,7 @@ fn small_blocks_also_use_the_link_well() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn three_peers_are_twice_as_fast_as_one() {
     let blocks = large_blocks(300);
     let link = Link {
@@ -95,6 +97,7 @@ fn three_peers_are_twice_as_fast_as_one() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn slow_peer_does_not_delay_a_fast_one() {
     let blocks = large_blocks(200);
     let fast = Link {

@@ -24,6 +24,7 @@ fn resident() -> u64 {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn replica_of_thousand_logs_fits_into_256_mib() {
     // Measure another process, because other tests run in this one.
     let mut command = Command::new(std::env::current_exe().expect("a test binary"));

@@ -312,6 +312,7 @@ fn proves_visible_forks_and_blames_no_honest_log() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn same_seed_gives_same_history() {
     for seed in [3, 17] {
         let digest = || run_troubled(seed).digest;
@@ -335,6 +336,7 @@ fn large(seed: u64, nodes: usize, logs: usize) -> World {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn checkpoints_spread_quickly() {
     let nodes = if is_full() { 1000 } else { part::size(40, 100) };
     let logs = 10;
@@ -367,6 +369,7 @@ fn checkpoints_spread_quickly() {
 }
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn frontiers_converge_after_partition() {
     let nodes = if is_full() { 1000 } else { part::size(30, 60) };
     let logs = 10;

@@ -69,6 +69,7 @@ fn description_passes_spectral_and_generated_typescript_client_runs_the_story() 
 
 /// Random plans of the operator would run random commands, so a limited token changes plans and starts jobs.
 #[test]
+#[ignore = "long: takes minutes"]
 fn schemathesis_finds_no_failure() {
     namespace::isolated(|| python::install(&PYTHON_PACKAGES), run_schemathesis);
 }

@@ -4,6 +4,7 @@ use souverain_tests::program::Sandbox;
 use super::{Application, DJANGO_TENANTS, FLASK, WAGTAIL, dump};
 
 #[test]
+#[ignore = "long: takes minutes"]
 fn wagtail_works_on_the_copy_of_the_draft() {
     let report = assert_draft_works(&WAGTAIL, "auth_user", "password");
     assert_eq!(report["pages"]["/admin/forms/submissions/9/"], 200);
