@@ -7,14 +7,17 @@ mod add;
 pub mod background;
 mod copier;
 mod due;
+mod folder;
 pub(crate) mod ipfs;
 mod lock_file;
 pub mod packs;
+pub mod state;
 mod storage;
 
 pub use self::{
     copier::{Checked, Copier},
     due::Due,
+    folder::Folder,
     ipfs::{KuboHolder, PinHolder, ServiceHolder},
     storage::{
         Assignments, Objects, Profiles, RequestFault, endpoint_in, is_damage, profile_in, region_in,

@@ -76,6 +76,12 @@ impl<'a> PeerHolder<'a> {
         })
     }
 
+    /// Fails unless the peer answers, and has an account for this home.
+    pub(crate) fn register(&self) -> Result<(), CopyError> {
+        self.ask(&self.link()?, &Request::Register(self.registration()?))
+            .map(drop)
+    }
+
     fn link(&self) -> Result<Link, CopyError> {
         let limit = self.settings.options.limit.as_deref();
         let limit = limit.map(str::parse::<Schedule>).transpose();
@@ -117,6 +123,10 @@ impl<'a> PeerHolder<'a> {
     /// Returns the registration with the recipients of a snapshot, which need not be the current ones of the home.
     fn registration_for(&self, store: &Store, root: &Cid) -> Result<Registration, CopyError> {
         let mut registration = self.registration()?;
+        // The state of a server is not listed, and has the recipients of the home.
+        if catalog::snapshot(store, root)?.is_none() {
+            return Ok(registration);
+        }
         let known = access::list(store, root).ok().and_then(|all| all.known);
         let is_known = known.is_some();
         let mut readers = known.unwrap_or_default();

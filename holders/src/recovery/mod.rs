@@ -24,6 +24,7 @@ use snapshot::{
 use store::StoreError;
 use tlog::{LogError, LogFolder};
 
+use crate::copies::state::is_state;
 pub use crate::copies::{is_damage, packs::Offer};
 use crate::{
     copies::{
@@ -36,7 +37,7 @@ use crate::{
 pub use self::{
     listing::list,
     log::{ConfirmedLog, continue_log},
-    new_home::NewHome,
+    new_home::{NewHome, plain_identities},
 };
 
 /// Difference between the clocks of two machines that is not suspicious.
@@ -186,6 +187,9 @@ pub fn survey(
         )?;
         for offer in offers {
             let (root, blocks, offer) = (offer.root, reader.blocks(&[offer.root]), offer.clone());
+            if has_peer && open::layout(&blocks, &root).is_ok_and(|files| is_state(&files)) {
+                continue;
+            }
             let mut opened = open::open(&blocks, &root, identities, None);
             let is_erasable = matches!(opened, Err(OpenSnapshotError::NoCapsule { .. }));
             if is_erasable {

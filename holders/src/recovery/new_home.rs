@@ -107,7 +107,8 @@ fn has_exported(path: &Path) -> Result<bool, CopyError> {
 }
 
 /// Returns the lines of unencrypted age identities, or `None` if a file has anything else.
-fn plain_identities(files: &[PathBuf]) -> Option<Zeroizing<String>> {
+#[must_use]
+pub fn plain_identities(files: &[PathBuf]) -> Option<Zeroizing<String>> {
     // The buffer never grows, which would leave copies of the keys in memory.
     let mut lines = Zeroizing::new(String::with_capacity(files.len() * (IDENTITY_SIZE_MAX + 1)));
     for file in files {
