@@ -1,0 +1,156 @@
+//! Finds the holders and the homes of a server, and tells cheaply whether these have changed.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::Metadata,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
+
+use holders::copies::{Settings, state::can_hold};
+use snapshot::{home::is_home, name::Name};
+use toml_edit::{Item, Value};
+
+use super::{
+    contents::PLANS,
+    format::{Digest, hash},
+};
+use crate::{DeliveryError, account::State, files, homes, roster::Roster, rounds::RoundLog};
+
+pub(super) struct Survey {
+    pub(super) roster: Roster,
+    /// First the one that the server serves.
+    pub(super) directories: Vec<PathBuf>,
+    /// Hosted homes, with false for those that are gone, damaged or older than the roster.
+    pub(super) homes: BTreeMap<PathBuf, bool>,
+}
+
+/// Returns the directories, buckets and peers that get the state: those that a plan with `each-tenant` names, and if there is such a plan,
+/// those that get every export. Invalid plans and holders have their own errors.
+#[must_use]
+pub fn holders(server: &Path) -> Vec<Settings> {
+    let plans = homes::settings(&server.join(PLANS)).unwrap_or_default();
+    let named: Vec<_> = plans
+        .iter()
+        .filter_map(|(_, plan)| holders_of_plan(plan))
+        .collect();
+    let is_wanted = |one: &Settings| {
+        named
+            .iter()
+            .any(|names| one.options.gets_every_export || names.contains(&one.name))
+    };
+    let names = Settings::names(server).unwrap_or_default();
+    names
+        .iter()
+        .filter_map(|name| Settings::find(server, name).ok())
+        .filter(|one| can_hold(&one.address) && is_wanted(one))
+        .collect()
+}
+
+/// Returns the holders that a table of `plans.toml` names, or `None` if that plan does not deliver.
+#[must_use]
+pub fn holders_of_plan(plan: &Item) -> Option<Vec<Name>> {
+    let export = plan.get("export")?;
+    export.get("each-tenant").or(export.get("each_tenant"))?;
+    let values = match plan.get("copy").and_then(|copy| copy.get("to")?.as_value()) {
+        Some(Value::Array(values)) => values.iter().collect(),
+        value => Vec::from_iter(value),
+    };
+    Some(
+        values
+            .iter()
+            .filter_map(|value| value.as_str()?.parse().ok())
+            .collect(),
+    )
+}
+
+/// Returns a value that changes with each log, account and plan of a server, or `None` if no holder gets its state. Writes nothing.
+#[must_use]
+pub fn stamp(server: &Path) -> Option<[u8; 32]> {
+    holders(server).first()?;
+    let mut all = vec![server.to_owned(), RoundLog::path_in(server)];
+    for directory in BTreeSet::from_iter(homes::named_directories(server)) {
+        all.extend(homes::paths(&directory).unwrap_or_default());
+    }
+    let stamps: Vec<_> = all
+        .iter()
+        .map(|home| home_stamp(home).into_array())
+        .collect();
+    Some(hash(stamps.as_flattened()).into_array())
+}
+
+pub(super) fn home_stamp(home: &Path) -> Digest {
+    let files = [
+        State::path(home),
+        files::path(home, "row.json"),
+        tlog::paths::own_dir(home).join("checkpoint"),
+        tlog::hosted::pause_file(home),
+        home.join(homes::SETTINGS),
+        home.join(PLANS),
+        home.join("recipients.txt"),
+        home.join("log/policy.txt"),
+        home.join("subjects"),
+    ];
+    hash(
+        files
+            .map(|file| {
+                file.metadata()
+                    .map_or(0, |file| file_stamp(&file))
+                    .to_le_bytes()
+            })
+            .as_flattened(),
+    )
+}
+
+pub(super) fn file_stamp(file: &Metadata) -> u64 {
+    let time = (file.ctime() << 30) ^ file.ctime_nsec();
+    time.cast_unsigned() ^ file.ino().rotate_left(44) ^ file.len().rotate_left(20)
+}
+
+impl Survey {
+    pub(super) fn of(server: &Path) -> Result<Self, DeliveryError> {
+        let roster = Roster::open(server)?;
+        roster.refresh()?;
+        let mut directories = homes::named_directories(server);
+        directories.retain(|one| !homes::is_bare(one));
+        directories.extend(roster.directories()?);
+        let mut seen = BTreeSet::new();
+        directories.retain(|one| seen.insert(one.clone()));
+        if directories
+            .iter()
+            .map(PathBuf::as_path)
+            .chain([roster.home()])
+            .any(|path| path.to_str().is_none())
+        {
+            return Err(DeliveryError::not_allowed(
+                "the path of a home is not UTF-8",
+                "rename its directory",
+            ));
+        }
+        let present = directories
+            .iter()
+            .flat_map(|one| homes::paths(one).unwrap_or_default());
+        let mut homes: BTreeMap<_, _> = present
+            .filter(|path| is_home(path) && path != roster.home())
+            .map(|path| (path, true))
+            .collect();
+        homes.extend(
+            roster
+                .tenants()?
+                .into_iter()
+                .map(|one| (one.path, one.defect.is_none() && !one.is_behind)),
+        );
+        Ok(Self {
+            roster,
+            directories,
+            homes,
+        })
+    }
+
+    /// Iterates over the homes that get deliveries.
+    pub(super) fn tenants(&self) -> impl Iterator<Item = &PathBuf> {
+        self.homes
+            .keys()
+            .filter(|home| tlog::hosted::is_hosted(home))
+    }
+}
