@@ -12,9 +12,6 @@ use super::{
 };
 use crate::{DeliveryError, bucket, pause::own_log};
 
-/// Number of bytes at the start of a bundle that contain its checkpoint.
-const START_LEN: u64 = 64 << 10;
-
 /// Pauses each home whose bucket has a longer log, and takes the entries. A bucket that cannot be read proves nothing.
 pub fn ask_buckets(homes: &[&Path], session: [u8; 16]) {
     let buckets = homes.iter();
@@ -32,7 +29,7 @@ fn ask(home: &Path, bucket: &Settings, session: [u8; 16]) -> Result<(), Delivery
         progress: &Progress::default(),
     };
     let read = |len| bucket.read_file_start(caller, bucket::LOG_FILE, len, TIMEOUT);
-    let claimed = tlog::claimed_log_size(&read(START_LEN)?);
+    let claimed = tlog::claimed_log_size(&read(bucket::LOG_START_LEN)?);
     // The tenant can write anything there, so an invalid file is no failure.
     let longer = if claimed > Some(own_log(home)?.head().size) {
         tlog::read_excerpt(&read(u64::MAX)?[..]).ok()

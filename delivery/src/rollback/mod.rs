@@ -8,6 +8,7 @@ mod copies;
 mod first_use;
 mod leftovers;
 mod lost;
+mod overtaken;
 mod poll;
 mod removal;
 mod restore;
@@ -15,6 +16,7 @@ mod review;
 mod shared;
 pub(crate) mod subscribers;
 
+pub(crate) use self::overtaken::{is_unconfirmed, pause_for_holder};
 pub use self::{
     buckets::ask_buckets,
     copies::ask_holders,
@@ -23,5 +25,6 @@ pub use self::{
     removal::{find_removals, record_removal},
     restore::{Decision, confirm, take_bundle},
     review::{Awaited, Review},
+    shared::environment,
 };
 pub use crate::roster::guard::{HINT, check, is_stopped, removal_hint};

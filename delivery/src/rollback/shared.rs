@@ -14,7 +14,8 @@ pub(super) fn list(server: &Path, home: &Path) -> Vec<Settings> {
 }
 
 /// Returns the credentials in the variables of this process.
-pub(super) fn environment() -> Environment {
+#[must_use]
+pub fn environment() -> Environment {
     Environment::new(env::vars_os().filter_map(|(name, value)| {
         Some((name.into_string().ok()?, value.into_string().ok()?.into()))
     }))

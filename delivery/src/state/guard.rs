@@ -1,0 +1,145 @@
+//! Stops a server of which a holder has a later state: it comes from a backup, or a recovered server has replaced it.
+
+use std::{
+    cmp::Reverse,
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
+
+use holders::copies::{
+    Address, Caller, Settings,
+    state::{self, Sizes, StateHolder},
+};
+use snapshot::{home::Home, progress::Progress};
+
+use super::{
+    format::{Part, PartName},
+    keys,
+    ledger::{self, Position},
+    survey::{self, Survey},
+};
+use crate::{
+    DeliveryError, files, homes, rollback,
+    rounds::{RoundLog, guard::SPARES},
+};
+
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum number of later files that are read in search of an authentic one.
+const READS_MAX: usize = 64;
+
+/// Servers whose holders this process has asked.
+static ASKED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
+/// Pauses all logs of a server if a directory or bucket has a later state. A holder that cannot be read proves nothing.
+pub fn ask_once(home: &Home, session: [u8; 16]) {
+    let caller = Caller {
+        home,
+        session,
+        actor: None,
+        environment: &rollback::environment(),
+        progress: &Progress::default(),
+    };
+    let server = homes::resolve(caller.home.path());
+    let mut asked = ASKED.lock().unwrap_or_else(PoisonError::into_inner);
+    if !asked.insert(server.clone()) {
+        return;
+    }
+    for settings in survey::holders(&server) {
+        if !matches!(settings.address, Address::Peer(_))
+            && let Err(error) = ask(caller, &settings)
+        {
+            tracing::info!(%error, holder = %settings.name, "cannot compare the server with its state");
+        }
+    }
+}
+
+fn ask(caller: Caller<'_>, settings: &Settings) -> Result<(), DeliveryError> {
+    let mut holder = state::connect(caller, settings, TIMEOUT)?;
+    // The listing comes first: a concurrent update reserves its serial before it writes.
+    let listed = holder.list()?.unwrap_or_default();
+    let server = caller.home.path();
+    if let Some(serial) = later_serial(caller, &*holder, &listed, &Position::read(server))? {
+        let _lock = ledger::lock(server)?;
+        give_way(caller, settings, serial, &mut Position::read(server))?;
+    }
+    Ok(())
+}
+
+/// Returns the highest serial after `position` that a copy of this server has signed.
+pub(super) fn later_serial(
+    caller: Caller<'_>,
+    holder: &dyn StateHolder,
+    listed: &Sizes,
+    position: &Position,
+) -> Result<Option<u64>, DeliveryError> {
+    let names = listed
+        .iter()
+        .filter_map(|(name, size)| Some((PartName::parse(name)?, *size)));
+    let mut later: Vec<_> = names
+        .filter(|(name, _)| name.serial > position.serial)
+        .collect();
+    later.sort_by_key(|(name, _)| Reverse(name.serial));
+    for (name, size) in later.into_iter().take(READS_MAX) {
+        let part = holder
+            .get(&name.to_string(), size)?
+            .and_then(|bytes| Part::parse(&bytes));
+        if part.is_some_and(|part| part.content.name == name && keys::is_of(caller.home, &part)) {
+            return Ok(Some(name.serial));
+        }
+    }
+    Ok(None)
+}
+
+/// Pauses the logs once for a later serial. The caller has the lock of the ledger.
+pub(super) fn give_way(
+    caller: Caller<'_>,
+    settings: &Settings,
+    serial: u64,
+    position: &mut Position,
+) -> Result<(), DeliveryError> {
+    if serial <= position.serial {
+        return Ok(());
+    }
+    let server = caller.home.path();
+    if let Some(log) = RoundLog::open(server)? {
+        tlog::hosted::pause(log.path())?;
+    }
+    position.paused.clear();
+    for home in Survey::of(server)?.tenants() {
+        // Perhaps only the home of the server has gone back.
+        if home.parent().and_then(spare_serial) >= Some(serial) {
+            continue;
+        }
+        position.paused.push(home.clone());
+        if let Err(error) = rollback::pause_for_holder(home, settings.name.as_str(), caller.session)
+        {
+            tracing::warn!(%error, home = %home.display(), "cannot pause an outdated home");
+        }
+    }
+    position.copies.clear();
+    position.serial = serial;
+    position.is_successor = true;
+    position.write(server)
+}
+
+/// Notes in each directory of tenants that its homes are as new as a serial.
+pub(super) fn mark_current(directories: &[PathBuf], serial: u64) {
+    for directory in directories.iter().filter(|one| !homes::is_bare(one)) {
+        if let Err(error) = files::write(&spare_file(directory), serial.to_string().as_bytes()) {
+            tracing::info!(%error, "cannot note the serial of the state");
+        }
+    }
+}
+
+fn spare_serial(directory: &Path) -> Option<u64> {
+    String::from_utf8(files::read(&spare_file(directory)).ok()??)
+        .ok()?
+        .parse()
+        .ok()
+}
+
+fn spare_file(directory: &Path) -> PathBuf {
+    directory.join(SPARES).join("state-serial")
+}
