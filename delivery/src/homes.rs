@@ -232,7 +232,7 @@ fn read_path(file: &Path) -> Option<PathBuf> {
     Some(OsString::from_vec(fs::read(file).ok()?).into())
 }
 
-fn settings(file: &Path) -> Result<DocumentMut, DeliveryError> {
+pub(crate) fn settings(file: &Path) -> Result<DocumentMut, DeliveryError> {
     let text = protocol::text::decode(&files::read(file)?.unwrap_or_default()).ok();
     let document = text.and_then(|text| text.parse().ok());
     document.ok_or_else(|| DeliveryError::Damaged(file.to_owned()))

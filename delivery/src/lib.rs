@@ -18,20 +18,25 @@ pub mod format;
 mod give_back;
 pub mod history;
 pub mod homes;
+pub mod mirror;
 mod misdated;
+mod node;
 mod pause;
 pub mod periods;
 mod recap;
 pub mod rekey;
 pub mod rollback;
 pub mod roster;
+pub mod rounds;
 pub mod server;
+mod sql_rows;
+pub mod state;
 pub mod subscription;
 pub mod terms;
 
 pub use self::{
     account::{Account, bucket},
-    error::DeliveryError,
+    error::{DeliveryError, MirrorError},
     format::{
         contents::{Contents, Table},
         entries::Promise,

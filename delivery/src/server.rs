@@ -5,17 +5,13 @@ use std::{
     fs,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Mutex, OnceLock, Weak},
     time::Duration,
 };
 
 use cid::Cid;
 use libp2p_identity::Keypair;
-use network::{
-    lock::StartError,
-    node::{self, Budgets, Dht, Handle, Listen, Multiaddr, NodeOptions},
-    shared_blocks::SharedBlocks,
-};
+use network::node::{self, Handle, Listen, Multiaddr};
 use snapshot::{
     catalog,
     home::{Home, read_seed, write_private},
@@ -25,7 +21,7 @@ use store::{Store, log::BUNDLE_WIDTH};
 use tokio::{
     sync::Semaphore,
     task::spawn_blocking,
-    time::{Instant, sleep},
+    time::{Instant, sleep, timeout},
 };
 
 use crate::{
@@ -34,12 +30,20 @@ use crate::{
     error::random,
     files,
     format::{
+        audit::Query,
         entries::Receipt,
         wire::{ANSWER_FILL, Answer, Ask, BLOCKS_MAX, Refusal, Request},
     },
     homes,
+    node::start_node,
     rollback::{ask_once, subscribers::Sender},
     roster::Roster,
+    rounds::{
+        Prover, RoundLog,
+        audit::access,
+        gossip::{Call, Responder},
+    },
+    state::refill,
     terms::Terms,
 };
 
@@ -55,9 +59,15 @@ const STORE_LINGER: Duration = Duration::from_millis(500);
 
 pub struct Server {
     pub terms: Terms,
+    pub prover: Prover,
+    /// Called after a request that can have changed the subscribers, and before its answer. It may block.
+    pub on_change: OnceLock<Box<dyn Fn() + Send + Sync>>,
+    /// Answers calls about the log of rounds, which name no tenant.
+    pub gossip: OnceLock<Arc<Responder>>,
     directory: PathBuf,
     session: [u8; 16],
     working: Semaphore,
+    fetching: Arc<Semaphore>,
     /// Each request in progress has a clone of the value of its subscriber or tenant.
     requests: Mutex<HashMap<String, Weak<()>>>,
     stores: Mutex<HashMap<PathBuf, Weak<Store>>>,
@@ -103,30 +113,19 @@ pub fn node_key(key_file: &Path) -> Result<Keypair, DeliveryError> {
     Ok(Keypair::ed25519_from_bytes(read_seed(key_file)?).expect("any 32 bytes are a key"))
 }
 
-/// Starts a node that has no blocks, and joins no DHT.
-pub(crate) async fn start_node(
-    key: &Keypair,
-    listen: Listen,
-) -> Result<(Handle, Vec<Multiaddr>), StartError> {
-    let options = NodeOptions {
-        listen,
-        dht: Dht::Off,
-        ..NodeOptions::default()
-    };
-    let (budgets, blocks) = (Budgets::new(&options.rates), Arc::new(SharedBlocks::none()));
-    let (node, addresses, _) = node::start(key, &options, &budgets, blocks, None, false).await?;
-    Ok((node, addresses))
-}
-
 impl Server {
     /// `directory` has the homes of the tenants.
     #[must_use]
     pub fn new(directory: PathBuf, session: [u8; 16]) -> Arc<Self> {
         Arc::new(Self {
             terms: Terms::default(),
+            prover: Prover::default(),
+            gossip: OnceLock::new(),
             directory,
             session,
             working: Semaphore::new(WORKING_MAX),
+            fetching: Arc::new(Semaphore::new(WORKING_MAX)),
+            on_change: OnceLock::new(),
             requests: Mutex::default(),
             stores: Mutex::default(),
         })
@@ -142,6 +141,9 @@ impl Server {
         request: Vec<u8>,
         hold: impl FnOnce() -> T,
     ) -> Vec<u8> {
+        if let (Some(gossip), Some(call)) = (self.gossip.get(), Call::parse(&request)) {
+            return gossip.answer(call).await;
+        }
         let answer = match self.try_answer(request, hold).await {
             Ok(answer) => return answer,
             Err(DeliveryError::Refused(refusal)) => refusal,
@@ -162,6 +164,12 @@ impl Server {
         request: Vec<u8>,
         hold: impl FnOnce() -> T,
     ) -> Result<Vec<u8>, DeliveryError> {
+        if Query::is_one(&request) {
+            let answer = move |server: &Self| {
+                access::answer(server.gossip.get().map(|one| one.home()), &request)
+            };
+            return Ok(self.work(answer).await?.encode());
+        }
         let admitted = Arc::new(self.work(move |server| server.admit(&request)).await?);
         let Request { tenant, node, .. } = &admitted.request;
         let is_subscriber =
@@ -174,13 +182,42 @@ impl Server {
             }
         }
         let _place = self.take_place(format!("{tenant} {is_subscriber}"))?;
+        if let Ask::Blocks { root, .. } = admitted.request.ask
+            && refill::is_needed(&admitted.home)
+        {
+            self.refill(admitted.home.clone(), root).await?;
+        }
         let shared = admitted.clone();
         let answer = self.work(move |server| server.execute(&shared)).await?;
+        if matches!(
+            admitted.request.ask,
+            Ask::Subscribe(_) | Ask::Rekey(_) | Ask::Retire { .. } | Ask::Confirm(_)
+        ) {
+            let server = self.clone();
+            spawn_blocking(move || server.on_change.get().map(|notify| notify()))
+                .await
+                .map_err(|_| Refusal::Failed)?;
+        }
         let answer = answer.encode();
         if let Some(rate) = admitted.bandwidth {
             sleep(Duration::from_secs_f64(answer.len() as f64 / rate as f64)).await;
         }
         Ok(answer)
+    }
+
+    /// Fetches a delivery that a recovered server has only at a holder. A long transfer goes on while the node asks again.
+    async fn refill(&self, home: PathBuf, root: Cid) -> Result<(), DeliveryError> {
+        let session = self.session;
+        let fetch = async {
+            let permit = self.fetching.clone().acquire_owned().await;
+            spawn_blocking(move || {
+                let _permit = permit;
+                refill::fetch_in(&home, session, &root)
+            })
+            .await
+        };
+        let fetched = timeout(WAIT_MAX, fetch).await.map_err(|_| Refusal::Busy)?;
+        fetched.map_err(|_| Refusal::Failed)?.map(drop)
     }
 
     async fn work<T: Send + 'static>(
@@ -218,7 +255,10 @@ impl Server {
             _ if state.pending.iter().any(|one| one.node == request.node) => Some(Refusal::Pending),
             _ => Some(Refusal::Unknown),
         };
-        let shows_copy = matches!(request.ask, Ask::Log { waits: false, .. } | Ask::Restore(_));
+        let shows_copy = matches!(
+            request.ask,
+            Ask::Log { waits: false, .. } | Ask::Restore(_) | Ask::Rounds(_)
+        );
         if let Some(refusal) = refusal.filter(|_| !shows_copy || state.id.is_none()) {
             return Err(refusal.into());
         }
@@ -300,6 +340,11 @@ impl Server {
                 entries(admitted, *from, fill)
             }
             Ask::Restore(offer) => sender.offers(offer),
+            Ask::Rounds(part) => {
+                let log = RoundLog::of_hosted(&admitted.home)?.ok_or(Refusal::Gone)?;
+                Ok(Answer::Rounds(log.answer(part)?))
+            }
+            Ask::Leaf { rounds } => self.prover.answer(&admitted.home, rounds),
             Ask::Blocks { root, cids } => self.blocks(&admitted.home, root, cids, fill),
             Ask::File { digest, offset } => {
                 let file = files::kept(&admitted.home, digest)?.ok_or(Refusal::Gone)?;

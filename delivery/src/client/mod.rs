@@ -1,6 +1,6 @@
 //! Sends the requests of a subscriber: over libp2p if possible, and otherwise over HTTP.
 
-mod http;
+pub(crate) mod http;
 
 use std::{
     cell::{Cell, OnceCell},
@@ -26,9 +26,9 @@ use snapshot::home::Home;
 use tokio::runtime::Runtime;
 
 use crate::{
-    Address, DeliveryError,
+    Address, DeliveryError, MirrorError,
     format::wire::{Answer, Ask, Refusal, Request},
-    server::start_node,
+    node::start_node,
     subscription::Subscription,
 };
 
@@ -43,6 +43,10 @@ pub struct Client {
     tenant: String,
     origin: String,
     routes: Vec<Route>,
+    /// Answers in place of the server.
+    mirror: Option<AnswerAsk>,
+    /// Last proof of a leaf that has arrived.
+    proof: Cell<Option<Vec<u8>>>,
     /// Position of the route that answered last.
     preferred: Cell<usize>,
     stop: Arc<AtomicBool>,
@@ -51,6 +55,8 @@ pub struct Client {
     web: OnceCell<reqwest::Client>,
     runtime: Runtime,
 }
+
+type AnswerAsk = Box<dyn Fn(Ask) -> Result<Answer, DeliveryError>>;
 
 enum Route {
     /// Addresses of one peer, which are tried at the same time.
@@ -72,6 +78,8 @@ impl Client {
             tenant: subscription.tenant.clone(),
             origin: subscription.origin().to_owned(),
             routes,
+            mirror: None,
+            proof: Cell::new(None),
             preferred: Cell::new(0),
             stop,
             node: OnceCell::new(),
@@ -80,8 +88,50 @@ impl Client {
         })
     }
 
+    pub(crate) fn at_mirror(self, mirror: AnswerAsk) -> Self {
+        Self {
+            routes: Vec::new(),
+            mirror: Some(mirror),
+            ..self
+        }
+    }
+
     /// Returns the answer of the first route that has one. A refusal is an error.
     pub fn ask(&self, ask: Ask) -> Result<Answer, DeliveryError> {
+        let answer = match &self.mirror {
+            Some(mirror) => mirror(ask)?,
+            None => self.ask_server(ask)?,
+        };
+        if let Answer::Leaf {
+            proof: Some(proof), ..
+        } = &answer
+        {
+            self.proof.set(Some(proof.to_vec()));
+        }
+        Ok(answer)
+    }
+
+    pub(crate) fn take_proof(&self) -> Option<Vec<u8>> {
+        self.proof.take()
+    }
+
+    /// Makes an error about the answer of a mirror blame that mirror, and not the server.
+    #[must_use]
+    pub fn attribute(&self, error: DeliveryError) -> DeliveryError {
+        match error {
+            _ if self.is_at_server() => error,
+            DeliveryError::Invalid(what) => MirrorError::Invalid(what).into(),
+            DeliveryError::Refused(Refusal::Damaged) => {
+                MirrorError::Invalid("a delivery with missing or damaged blocks").into()
+            }
+            DeliveryError::Refused(_) => {
+                MirrorError::Lacks("the newest delivery, or a file that the log names").into()
+            }
+            error => error,
+        }
+    }
+
+    fn ask_server(&self, ask: Ask) -> Result<Answer, DeliveryError> {
         let request = Request {
             tenant: self.tenant.clone(),
             log: self.origin.clone(),
@@ -104,6 +154,12 @@ impl Client {
             Answer::Done => Ok(()),
             _ => Err(unexpected()),
         }
+    }
+
+    /// Returns true if the answers come from the operator, and not from a mirror.
+    #[must_use]
+    pub fn is_at_server(&self) -> bool {
+        self.mirror.is_none()
     }
 
     /// Returns true if the last answer may have come from one of these addresses.

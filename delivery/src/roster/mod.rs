@@ -25,6 +25,7 @@ mod sql;
 mod status;
 #[cfg(test)]
 mod tests;
+mod transfer;
 
 use std::{
     path::Path,

@@ -102,7 +102,7 @@ pub(super) fn local_name(path: &Path) -> &str {
     name.unwrap_or_default()
 }
 
-fn add_directory(sql: Sql<'_>, home: &Path) -> Result<()> {
+pub(super) fn add_directory(sql: Sql<'_>, home: &Path) -> Result<()> {
     let insert = "INSERT INTO directories VALUES (?1) ON CONFLICT DO NOTHING";
     sql.run(insert, [home.parent().map(bytes)])
 }

@@ -1,0 +1,176 @@
+//! Keeps a restored server from forking its log of rounds.
+//!
+//! The log waits as long as a restored tenant does, because each node returns both logs at once. Each directory of tenants has a
+//! spare copy, for a restore of the server's home alone.
+
+use std::{fs, path::PathBuf};
+
+use protocol::log::checkpoint::UnverifiedCheckpoint;
+use tlog::{OwnLog, OwnPolicy, hosted, now_ms};
+
+use super::{Replica, RoundLog, witness};
+use crate::{
+    DeliveryError, files,
+    format::round::Part,
+    homes,
+    roster::{StopKind, Tenant},
+};
+
+/// Directory among the homes of the tenants with the spare copies.
+pub const SPARES: &str = ".rounds";
+
+/// Reason for which the server signs no round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Hold {
+    #[error(
+        "the log of rounds waits until the restore is confirmed for each tenant; see `souverain tenant confirm-restore`"
+    )]
+    Restored,
+    #[error(
+        "the log of rounds lacks entries that it has signed; let a node of a tenant sync, or begin a new log with `souverain tenant confirm-restore --force`"
+    )]
+    Behind,
+    #[error("the log of rounds has two histories; the next run begins a new one")]
+    Forked,
+}
+
+impl RoundLog {
+    /// Returns true from a restore until the next round.
+    pub fn is_paused(&self) -> Result<bool, DeliveryError> {
+        let path = self.path();
+        Ok(hosted::is_paused(path)? || hosted::is_copied(path)? || hosted::is_overwritten(path))
+    }
+
+    /// Takes what another holder of the log shows: a later checkpoint, entries, or a fork. Only signatures of the log count.
+    /// Returns the index of the first entry that the log lacks.
+    pub fn take_back(&self, part: &Part) -> Result<u64, DeliveryError> {
+        let size = self.reader()?.head().size;
+        let _lock = (size_of(&part.checkpoint) > size)
+            .then(|| self.lock())
+            .transpose()?;
+        self.take_locked(part)
+    }
+
+    /// Returns the reason for which the log cannot continue.
+    pub fn hold<'a>(
+        &self,
+        tenants: impl IntoIterator<Item = &'a Tenant>,
+    ) -> Result<Option<Hold>, DeliveryError> {
+        Ok(if self.replica().fork()?.is_some() {
+            Some(Hold::Forked)
+        } else if self.is_paused()? && tenants.into_iter().any(is_restored) {
+            Some(Hold::Restored)
+        } else {
+            (self.later_size()? > self.reader()?.head().size).then_some(Hold::Behind)
+        })
+    }
+
+    /// Moves the log aside, and begins another with the same witnesses. Each tenant is warned of that.
+    pub fn replace(self, session: [u8; 16]) -> Result<Self, DeliveryError> {
+        let lock = self.lock()?;
+        let name = self.origin().rsplit('/').next().unwrap_or_default();
+        let former = files::path(self.server(), "former-rounds").join(name);
+        if !former.exists() {
+            files::make_parents(&former)
+                .and_then(|()| fs::rename(self.path(), &former))
+                .map_err(DeliveryError::io("move", self.path()))?;
+        }
+        drop(lock);
+        let new = Self::open_or_create(self.server(), session)?;
+        if let Ok(Some(policy)) = OwnPolicy::read_home(&former) {
+            policy.write(new.path()).map_err(tlog::LogError::Policy)?;
+        }
+        Ok(new)
+    }
+
+    fn take_locked(&self, part: &Part) -> Result<u64, DeliveryError> {
+        let log = self.reader()?;
+        let is_later = size_of(&part.checkpoint) > log.head().size;
+        if is_later
+            && size_of(&part.checkpoint) > self.later_size()?
+            && let Ok(checkpoint) = UnverifiedCheckpoint::parse(&part.checkpoint)
+            && tlog::key_history(&log)?.verify(&checkpoint).is_ok()
+        {
+            hosted::pause(self.path())?;
+            files::write(&self.later_file(), &part.checkpoint)?;
+        }
+        // A cosignature rewrites the checkpoint, whose times are the only sign of such a restore.
+        if hosted::is_overwritten(self.path()) {
+            hosted::pause(self.path())?;
+        }
+        let wanted = self.replica().take(part)?;
+        // The returned entries can have changed the key.
+        if is_later && wanted > log.head().size {
+            hosted::pause(self.path())?;
+        }
+        Ok(wanted)
+    }
+
+    fn later_size(&self) -> Result<u64, DeliveryError> {
+        Ok(size_of(
+            &files::read(&self.later_file())?.unwrap_or_default(),
+        ))
+    }
+
+    fn later_file(&self) -> PathBuf {
+        self.path().join("later")
+    }
+
+    fn spares(&self, directories: &[PathBuf]) -> Vec<Replica> {
+        // A mount point without its disk must stay empty.
+        let mounted = directories.iter().filter(|one| !homes::is_bare(one));
+        mounted
+            .filter_map(|one| Replica::in_home(&one.join(SPARES), self.origin()).ok())
+            .collect()
+    }
+}
+
+/// Ends the pause of a locked log, unless it must still wait.
+pub(super) fn check(
+    log: &RoundLog,
+    tenants: &[Tenant],
+    directories: &[PathBuf],
+    session: [u8; 16],
+) -> Result<Option<Hold>, DeliveryError> {
+    for spare in log.spares(directories) {
+        let own = log.replica();
+        if let Err(error) = spare.exchange(|part| own.answer_after(&part, log.take_locked(&part)?))
+        {
+            tracing::info!(%error, "cannot read a spare copy of the log of rounds");
+        }
+    }
+    // A disk that was reset to a snapshot looks like the original.
+    let mut served = tenants
+        .iter()
+        .filter(|one| one.has_key && !one.has_left && !one.is_suspended)
+        .peekable();
+    if served.peek().is_some() && served.all(is_restored) {
+        hosted::pause(log.path())?;
+    }
+    if log.is_paused()? {
+        witness::consult(log, &|part| log.take_locked(part))?;
+    }
+    let hold = log.hold(tenants)?;
+    if hold.is_none() && log.is_paused()? {
+        OwnLog::new(&log.home()?, session).resume(now_ms(), &[])?;
+    }
+    Ok(hold)
+}
+
+pub(super) fn update_spares(log: &RoundLog, directories: &[PathBuf]) {
+    let own = log.replica();
+    for spare in log.spares(directories) {
+        if let Err(error) = spare.exchange(|part| own.answer_after(&part, own.size()?)) {
+            tracing::info!(%error, "cannot write a spare copy of the log of rounds");
+        }
+    }
+}
+
+/// Returns true if the log of a tenant waits for the confirmation of a restore.
+pub(super) fn is_restored(tenant: &Tenant) -> bool {
+    tenant.stops.iter().any(|stop| stop.kind != StopKind::Row)
+}
+
+fn size_of(checkpoint: &[u8]) -> u64 {
+    UnverifiedCheckpoint::parse(checkpoint).map_or(0, |one| one.checkpoint_unverified().size())
+}

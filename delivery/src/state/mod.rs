@@ -1,0 +1,32 @@
+//! The state of a server at its holders: everything but the blocks. `docs/lost-server.md` describes its use and its format.
+//!
+//! ```text
+//! homes, roster -> contents -> scan -> writer ==> holder ==> find -> unpack -> relocate -> refill
+//!                     ledger <-> save <- guard
+//! ```
+//!
+//! A holder has a *chain* of *parts*. The first *update* of a chain has the whole state, and each later one what has changed.
+
+mod contents;
+mod find;
+pub mod format;
+mod guard;
+mod keys;
+mod ledger;
+pub mod refill;
+mod relocate;
+mod save;
+mod scan;
+mod survey;
+mod unpack;
+mod writer;
+
+pub use self::{
+    find::{Found, Search, find},
+    guard::ask_once,
+    keys::{Trust, needs_vkey},
+    ledger::{LastCopy, last_copies, send_anew},
+    save::{Extent, claim, save},
+    survey::{holders, holders_of_plan, stamp},
+    unpack::{Destination, Unpacked},
+};
