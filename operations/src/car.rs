@@ -98,6 +98,10 @@ pub fn export(
 
 /// Writes the CAR file to `out`. [`ExportOptions::file`] only names it in errors and in the log.
 pub fn export_to(session: &Session, options: &ExportOptions, out: impl Write) -> Result<(), Error> {
+    // The server has fetched the snapshot of a download.
+    if !options.part.is_empty() {
+        session.skip_refill();
+    }
     let store = session.open_store_to_read("car export")?;
     let (root, _held) = resolve_and_hold(&options.snapshot, &store)?;
     refuse_log(&store, &root)?;

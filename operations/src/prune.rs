@@ -159,6 +159,18 @@ pub(crate) fn free_leftovers(session: &Session) -> Result<(), Error> {
     Ok(())
 }
 
+/// Deletes the blocks of forgotten roots, and asks no holder.
+pub(crate) fn free_forgotten(session: &Session) -> Result<(), Error> {
+    let store = session.open_store_to_write("prune")?;
+    prune::prune(
+        &store,
+        (&Options::default()).into(),
+        &other_roots,
+        &session.progress,
+    )?;
+    Ok(())
+}
+
 /// Returns a snapshot whose damaged directory makes each prune fail.
 pub(crate) fn obstacle(session: &Session) -> Option<Cid> {
     let store = session.open_store_to_read("prune").ok()?;

@@ -7,9 +7,11 @@ use operations::{
     drill::{
         self, Change, Comparison, Completeness, Drift, Drill, Event, HolderShare, HomePart,
         Options, Report, digest,
+        lost_server::{self, Rehearsal},
     },
     text::{Printable, Size},
 };
+use protocol::note::VerifierKey;
 use serde::Serialize;
 
 use crate::context::Context;
@@ -25,10 +27,18 @@ use crate::context::Context;
 #[command(after_help = "Examples:\n  \
     souverain drill latest -i key.txt\n  \
     souverain drill latest -i key.txt --block home --block 'Big Cloud' --against postgres://me@db/shop\n  \
-    souverain drill bafybei… -i key.txt --from /media/copies --check-sql 'SELECT count(*) > 0 FROM orders'")]
+    souverain drill bafybei… -i key.txt --from /media/copies --check-sql 'SELECT count(*) > 0 FROM orders'\n  \
+    souverain drill --server -i key.txt")]
+#[command(mut_args = |arg| if arg.get_id() == "snapshot" { arg.required(false).required_unless_present("server").default_value_if("server", "true", "latest") } else { arg })]
 pub(crate) struct Args {
     #[command(flatten)]
     pub(super) options: Options,
+    /// Rehearse the loss of this server instead: recover it from each holder of its state, and sign nothing
+    #[arg(long, conflicts_with_all = ["snapshot", "block", "against", "check", "check_sql", "capsule", "as_node", "statement", "every"])]
+    server: bool,
+    /// Authenticate the state with this key of the server's log, or of its log of rounds [default: with the identity]
+    #[arg(long, value_name = "VKEY", conflicts_with = "snapshot")]
+    vkey: Option<VerifierKey>,
 }
 
 /// The statement, with the numbers that follow from it.
@@ -64,6 +74,11 @@ struct JsonNotDue<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+        if self.server || lost_server::is_meant(context, &self.options) {
+            return lost_server::run(context, &self.options, self.vkey.as_ref(), &mut |one| {
+                print_rehearsal(context, one)
+            });
+        }
         drill::run(context, &self.options, &mut |event| print(context, event))
     }
 }
@@ -74,6 +89,20 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         Event::Drilled(report) => print_report(context, report),
         _ => Ok(()),
     }
+}
+
+fn print_rehearsal(context: &Context, one: &Rehearsal) -> Result<(), Error> {
+    let text = format!(
+        "{}  recovered the server in {:.1} s, as it was at {}\n  tenants: {}  subscribers: {}  plans: {}  deliveries fetched: {}",
+        Printable(&one.holder),
+        one.recovery_seconds,
+        one.copied,
+        one.tenants,
+        one.subscribers,
+        one.plans,
+        one.fetched
+    );
+    context.ui.print_result("server_drill", one, text)
 }
 
 /// Prints the result. If no file has the statement, prints the statement too.

@@ -160,6 +160,27 @@ impl Command {
     }
 
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+        // A run and a server send the state themselves.
+        let can_change_server = matches!(
+            self,
+            Self::Tenant(_)
+                | Self::Token(_)
+                | Self::Plan(_)
+                | Self::Subject(_)
+                | Self::Copy(_)
+                | Self::Log(_)
+                | Self::Peer(_)
+                | Self::Export(_)
+                | Self::Forget(_)
+                | Self::Job
+        );
+        if can_change_server {
+            return operations::server_state::sending_changes(context, || self.dispatch(context));
+        }
+        self.dispatch(context)
+    }
+
+    fn dispatch(self, context: &Context) -> Result<(), Error> {
         match self {
             Self::Init(args) => args.run(context),
             Self::Export(args) => args.run(context),

@@ -4,7 +4,7 @@ use std::env;
 
 use operations::{
     Error,
-    recover::{self, Event, Options, RecoveredHome, Snapshot},
+    recover::{self, Event, Options, RecoveredHome, RecoveredServer, Snapshot},
     text::{Printable, Size, shell_quoted, snapshots, tag_list},
 };
 
@@ -20,7 +20,8 @@ use crate::context::Context;
 #[command(after_help = "Examples:\n  \
     souverain recover --from s3://bucket/backups -i identity.txt\n  \
     souverain recover --from /mnt/disk -i identity.txt --into ./restored\n  \
-    souverain recover --from /ip4/192.0.2.7/tcp/4001/p2p/12D3… -i identity.txt --new-home")]
+    souverain recover --from /ip4/192.0.2.7/tcp/4001/p2p/12D3… -i identity.txt --new-home\n  \
+    souverain recover --from s3://bucket/backups -i identity.txt --new-home --tenants /srv/tenants")]
 pub(crate) struct Args {
     #[command(flatten)]
     options: Options,
@@ -35,6 +36,7 @@ impl Args {
             Event::Unreadable(_) => Ok(()),
             Event::Snapshot(snapshot) => print_snapshot(context, snapshot),
             Event::Recovered(home) => print_home(context, home),
+            Event::RecoveredServer(server) => print_server(context, server),
             _ => Ok(()),
         };
         recover::run(context, &self.options, print, |planned| {
@@ -79,6 +81,17 @@ fn print_snapshot(context: &Context, snapshot: &Snapshot<'_>) -> Result<(), Erro
         text += &format!(" for {}", Printable(snapshot.owner));
     }
     context.ui.print_result("snapshot", snapshot, text)
+}
+
+fn print_server(context: &Context, server: &RecoveredServer) -> Result<(), Error> {
+    let text = format!(
+        "recovered the server into {}, as it was at {}\n{} in {}",
+        server.home,
+        server.copied,
+        operations::text::tenants(server.tenants),
+        server.directory
+    );
+    context.ui.print_result("recovered_server", server, text)
 }
 
 fn print_home(context: &Context, home: &RecoveredHome<'_>) -> Result<(), Error> {

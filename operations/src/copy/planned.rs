@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use snapshot::name::Name;
-use toml_edit::{Document, Item, Value};
+use toml_edit::Document;
 
 use crate::{Error, ErrorCode, plans_file};
 
@@ -23,22 +23,8 @@ pub(super) fn holders(home: &Path) -> Result<Vec<(String, Name)>, Error> {
     })?;
     let mut pairs = Vec::new();
     for (name, plan) in plans.iter() {
-        let holders = of_plan(plan).into_iter().flatten();
+        let holders = delivery::state::holders_of_plan(plan).into_iter().flatten();
         pairs.extend(holders.map(|holder| (name.to_owned(), holder)));
     }
     Ok(pairs)
-}
-
-fn of_plan(plan: &Item) -> Option<Vec<Name>> {
-    plan.get("export")?.get("each-tenant")?;
-    let values = match plan.get("copy")?.get("to")?.as_value()? {
-        Value::Array(values) => values.iter().collect(),
-        value => vec![value],
-    };
-    Some(
-        values
-            .iter()
-            .filter_map(|value| value.as_str()?.parse().ok())
-            .collect(),
-    )
 }

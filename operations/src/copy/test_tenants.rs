@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use delivery::roster::{Cause, Tenant};
+use delivery::state::Extent;
 use holders::copies::{Address, Records, Settings};
 use snapshot::{catalog, home::Home, name::Name};
 
@@ -13,6 +14,7 @@ use super::{
 use crate::{
     Error, Session,
     hosted::{Failures, Hosted, Needs, is_served},
+    server_state,
 };
 
 /// Settings that are the same for all tenants.
@@ -83,6 +85,9 @@ pub(super) fn run(
         Ok(())
     })?;
     drop(step);
+    if own.is_ok() {
+        server_state::send(session, server, Extent::All)?;
+    }
     for sum in sums.values_mut() {
         sum.failed.sort_by(|a, b| a.tenant.cmp(&b.tenant));
         on_event(Event::Checked(sum))?;
@@ -140,6 +145,8 @@ impl Test<'_> {
             before: first_problem(home)?,
             ..Tested::default()
         };
+        // The copies of a recovered home must arrive before their holder is replaced.
+        let fetched = session.require_snapshots();
         shared::follow(session, home, self.server)?;
         tested.error = session
             .logged(|| self.add_planned(session, home, tenant))
@@ -174,6 +181,7 @@ impl Test<'_> {
                 result => tested.error = tested.error.or(result.err()),
             }
         }
+        tested.error = tested.error.or(fetched.err());
         tested.after = first_problem(home)?;
         Ok(tested)
     }

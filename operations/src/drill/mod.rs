@@ -10,6 +10,7 @@ mod hints;
 mod holders;
 mod home;
 mod live;
+pub mod lost_server;
 mod manifest;
 mod options;
 mod phases;

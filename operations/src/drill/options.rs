@@ -266,7 +266,7 @@ impl Options {
     }
 
     /// No restore writes into a home, and the jobs of `souverain serve` have their temporary directory in one.
-    fn scratch(&self) -> Result<PathBuf, Error> {
+    pub(super) fn scratch(&self) -> Result<PathBuf, Error> {
         let usual = Some(std::env::temp_dir()).filter(|path| refuse_home(path).is_ok());
         let scratch = self.scratch.clone().or(usual).unwrap_or("/var/tmp".into());
         refuse_home(&scratch)?;

@@ -102,6 +102,7 @@ pub fn prepare<'a>(
     options: &'a Options,
     on_event: OnEvent<'_>,
 ) -> Result<Planned<'a>, Error> {
+    session.refill(|_| {})?;
     session.logged(|| Planned::new(session, options, on_event))
 }
 

@@ -71,6 +71,7 @@ impl Removal {
         }
         if is_tag(name) {
             super::promised::require_homes(home.path(), name)?;
+            delivery::state::ask_once(&home, session.id.into_bytes());
         }
         write(&path, &in_form_of(&path, &after))?;
         // A later plan of this name must not inherit the result of a run, or the mark of a killed one.

@@ -4,6 +4,8 @@ mod from;
 mod list;
 mod new_home;
 mod restore;
+mod server;
+mod state;
 
 use std::{ffi::OsString, path::PathBuf};
 
@@ -14,10 +16,12 @@ use crate::{
     restore::{Planned, Settings},
 };
 
+pub(crate) use self::state::{Offered, StateKeys};
 pub use self::{
     from::FromOptions,
     list::{SkippedFile, Snapshot, Unreadable},
     new_home::{NewHomeOptions, RecoveredHome},
+    server::RecoveredServer,
 };
 
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -51,6 +55,7 @@ pub enum Event<'a> {
     /// A snapshot that is listed, chosen for the restore, or complete in the new home.
     Snapshot(&'a Snapshot<'a>),
     Recovered(&'a RecoveredHome<'a>),
+    RecoveredServer(&'a RecoveredServer),
 }
 
 type OnEvent<'a> = dyn FnMut(Event<'_>) -> Result<(), Error> + 'a;
@@ -76,10 +81,12 @@ pub fn run(
         return Err(Error::usage("an option for restoring needs a target")
             .with_hint("pass `--into TARGET`; without it and `--new-home`, nothing is written"));
     }
-    match options.home.new_home {
-        true => session.logged(|| options.make_home(session, on_event)),
-        false => options.list(session, on_event),
-    }
+    let done = match &options.home.tenants {
+        _ if !options.home.new_home => options.list(session, on_event),
+        Some(tenants) => return options.make_server(session, tenants, on_event),
+        None => session.logged(|| options.make_home(session, on_event)),
+    };
+    done.map_err(|error| options.point_to_state(session, error))
 }
 
 impl Options {

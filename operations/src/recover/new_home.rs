@@ -10,7 +10,7 @@ use holders::{
     recovery::{self, ConfirmedLog, NewHome, is_damage},
 };
 use network::node::Multiaddr;
-use protocol::log::entry::Action;
+use protocol::{log::entry::Action, note::VerifierKey};
 use serde::Serialize;
 use snapshot::{
     catalog, clock,
@@ -37,6 +37,12 @@ pub struct NewHomeOptions {
     /// Create a home with all snapshots, which takes over the copies of the lost one
     #[arg(long)]
     pub new_home: bool,
+    /// Recover a whole server from its state, with the homes of its tenants in this directory
+    #[arg(long, value_name = "DIR", requires = "new_home", conflicts_with_all = ["name", "recovery_key"])]
+    pub tenants: Option<PathBuf>,
+    /// Authenticate the state with this key of the server's log, or of its log of rounds [default: with the identity]
+    #[arg(long, value_name = "VKEY", requires = "tenants")]
+    pub vkey: Option<VerifierKey>,
     /// Give the holder this name in the new home [default: recovered]
     #[arg(long, value_name = "NAME", requires = "new_home")]
     pub name: Option<Name>,

@@ -12,7 +12,8 @@ mod stages;
 use std::{path::PathBuf, time::Instant};
 
 use cid::Cid;
-use delivery::roster::Cause;
+use delivery::{roster::Cause, state::Extent};
+use holders::copies::{Address, Settings};
 use protocol::log::entry::Action;
 use snapshot::home::Home;
 
@@ -31,6 +32,7 @@ use crate::{
         self, LastRun, Plan,
         state::{self, PlanLock},
     },
+    prune, server_state,
 };
 
 pub use self::report::{Event, FinishedStage, Report};
@@ -276,9 +278,34 @@ impl Run<'_> {
         if let Err(error) = self.record_result() {
             self.stages.add_error(error);
         }
+        if let Err(error) = self.send_state() {
+            self.stages.add_error(error);
+        }
         let report = self.report(warnings);
         (self.stages.on_event)(Event::Finished(&report))?;
         self.stages.error.map_or(Ok(()), Err)
+    }
+
+    /// Comes last, so that the state of the server has the whole run.
+    fn send_state(&self) -> Result<(), Error> {
+        let is_round = self.plan.delivers() && self.plan.export.tenant.only.is_empty();
+        let extent = if is_round {
+            Extent::All
+        } else {
+            Extent::Changes
+        };
+        server_state::send(self.session, self.home.path(), extent)?;
+        // The home has the blocks of the states for peers.
+        let is_peer = |holder: &Settings| matches!(holder.address, Address::Peer(_));
+        if is_round
+            && delivery::state::holders(self.home.path())
+                .iter()
+                .any(is_peer)
+            && let Err(error) = prune::free_forgotten(self.session)
+        {
+            tracing::info!(%error, "cannot free the blocks of earlier states");
+        }
+        Ok(())
     }
 
     /// Keeps the result for `souverain status`.

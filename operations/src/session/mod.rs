@@ -6,11 +6,12 @@ mod lock;
 mod log_entry;
 mod names;
 mod origin;
+mod refill;
 mod running_export;
 mod tenant;
 
 use std::{
-    cell::{OnceCell, RefCell},
+    cell::{Cell, OnceCell, RefCell},
     fmt,
     fs::File,
     path::PathBuf,
@@ -61,6 +62,7 @@ pub struct Session {
     actor: Option<String>,
     wait_time: Option<Duration>,
     is_job: bool,
+    has_refilled: Cell<bool>,
     /// Id of this session, in all log entries and snapshots that it creates.
     pub id: Uuid,
     pub log_entry: LogEntry,
@@ -116,6 +118,7 @@ impl Session {
             actor: options.actor.clone(),
             wait_time: options.wait_time,
             is_job: options.id.is_some(),
+            has_refilled: Cell::default(),
             id,
             log_entry: LogEntry::new(id, options.actor, reporter.clone()),
             interrupted: Arc::default(),
@@ -219,6 +222,7 @@ impl Session {
 
     /// Opens the store for reading. Another process can write to it meanwhile.
     pub(crate) fn open_store_to_read(&self, purpose: &str) -> Result<Store, Error> {
+        self.refill_once()?;
         let home = self.open_home()?;
         Ok(Store::open_read(home.path(), purpose)?)
     }
@@ -242,6 +246,7 @@ impl Session {
 
     /// Opens the store for writing. Takes turns with other processes that write.
     pub(crate) fn open_store_to_write(&self, purpose: &str) -> Result<Store, Error> {
+        self.refill_once()?;
         let home = self.open_home()?;
         Ok(Store::open_within(
             home.path(),
@@ -273,6 +278,7 @@ impl Session {
 
     /// Decides whether an argument names a snapshot or a file.
     pub fn locate<'a>(&self, input: &'a SnapshotInput) -> Result<Located<'a>, Error> {
+        self.refill_once()?;
         input.locate(|| match self.open_home_if_any()? {
             Some(home) => Ok(Some(Store::open_read(home.path(), "look up a name")?)),
             None => Ok(None),

@@ -4,8 +4,11 @@ mod copies;
 mod exports;
 mod held;
 mod scrub;
+mod server;
 mod subscriptions;
 mod tenants;
+mod watched;
+mod witnessed;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,14 +31,17 @@ use crate::{
     text::{Printable, SourceLabels},
 };
 
+pub use delivery::rounds::audit::watch::Health as Watched;
 pub use holders::copies::CopyState;
 
 pub use self::{
     copies::HeldCopy,
     exports::LastTimes,
     held::{Held, Unreadable},
+    server::StateCopy,
     subscriptions::Subscribed,
     tenants::{TenantProblem, TenantState, Tenants},
+    witnessed::Witnessed,
 };
 pub use crate::hosted::TenantDisk;
 
@@ -88,6 +94,9 @@ pub enum Event<'a> {
         forgotten: bool,
     },
     Subscription(&'a Subscribed),
+    Witnessed(&'a Witnessed),
+    /// The promises in a log of rounds that this node follows by its key.
+    Watched(&'a Watched),
     Held(&'a Held),
     Unreadable(&'a Unreadable),
     /// A snapshot that is not repaired. With `held`, it is a copy for a peer.
@@ -99,6 +108,9 @@ pub enum Event<'a> {
     Unconfirmed(&'a Unconfirmed),
     /// The tenants that this home hosts.
     Tenants(&'a Tenants<'a>),
+    StateCopy(&'a StateCopy),
+    /// The reason for which the server signs no round.
+    RoundsHeld(&'a str),
 }
 
 pub type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
@@ -115,6 +127,7 @@ pub struct Report {
 /// Reports each part as soon as it is read, so that a damaged file does not hide the parts before it.
 pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<Report, Error> {
     let home = session.open_home()?;
+    session.skip_refill();
     let listed = catalog::snapshots(&session.open_store_to_read("status")?)?;
     let copies = Copies::read(&home, &listed)?;
     let mut subjects = options.subjects(session, &copies)?;
@@ -137,9 +150,11 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     }
     let hosted = hosted?;
     let mut groups = Vec::new();
+    let mut hold_error = None;
     if let Some(hosted) = &hosted {
         groups = hosted.groups(&options.plans);
         on_event(Event::Tenants(&Tenants::of(hosted, &groups)?))?;
+        hold_error = server::report(home.path(), hosted, on_event)?;
         hosted
             .overview
             .notes
@@ -147,8 +162,17 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             .for_each(|note| session.note(note));
     }
     let delivery_error = match options.plans.is_empty() {
-        true => subscriptions::report(session, &home, on_event)?,
+        true => subscriptions::report(session, &home, on_event)?.or(watched::report(
+            home.path(),
+            on_event,
+        )
+        .unwrap_or_else(Some)),
         false => None,
+    };
+    let fork_error = if options.plans.is_empty() || hosted.is_some() {
+        witnessed::report(session, home.path(), on_event).unwrap_or_else(Some)
+    } else {
+        None
     };
     let copy_error = copies.report(&listed, &options.plans, on_event)?;
     let held_error = match options.plans.is_empty() {
@@ -170,7 +194,9 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     Ok(Report {
         free_bytes: free_space(home.path()),
         problem: tenants::first_problem(&groups, problem)
+            .or(hold_error)
             .or(delivery_error)
+            .or(fork_error)
             .or(held_error)
             .or(copy_error),
     })

@@ -147,6 +147,7 @@ fn verify(
     tenant: &Tenant,
 ) -> (TenantVerified, Result<(), Error>) {
     let mut found = TenantVerified::default();
+    let fetched = session.require_snapshots();
     // The verification explains a store that cannot be read, and a repair can mend it.
     let mut was_damaged = known_damage(session).unwrap_or_default();
     let mut seen = BTreeSet::new();
@@ -174,7 +175,7 @@ fn verify(
             plan.plan, tenant.name
         )
     });
-    let result = match (result, again) {
+    let result = match (fetched.and(result), again) {
         (Ok(()), Some(again)) if seen.is_empty() => {
             Err(Error::failed("the home has none of its deliveries").with_hint(again))
         }

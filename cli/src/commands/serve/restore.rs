@@ -17,6 +17,7 @@ use serve::{
 use crate::{context::Context, output::is_confirmed};
 
 const EFFECT: &str = "lets the listed subscribers and keys have all later deliveries";
+const LOST_ROUNDS: &str = "The log of rounds lacks entries that it has signed, until a node returns them. `--force` begins a new log, of which each tenant is warned.";
 const LATER_CHANGES: &str = "Let nodes that subscribed after the backup sync before you confirm, or the log forks. If the list still has a subscriber that you have revoked, add `--revoke FINGERPRINT`. Before the next run, remove each tenant whose id has gone to another customer since the backup.";
 
 /// List the subscribers of restored or copied homes, and let deliveries go on
@@ -70,7 +71,10 @@ impl ConfirmRestoreArgs {
             return Err(Error::usage(format!("{unknown} is not in the list"))
                 .with_hint("`souverain tenant revoke NAME FINGERPRINT` works for other tenants"));
         }
-        if listed.is_empty() && failure.is_none() {
+        let lacks_rounds = self.names.is_empty() && restore::lacks_rounds(&service)?;
+        if lacks_rounds {
+            context.note(LOST_ROUNDS);
+        } else if listed.is_empty() && failure.is_none() {
             context.note("no restore needs a confirmation");
         }
         if listed
@@ -79,11 +83,20 @@ impl ConfirmRestoreArgs {
         {
             context.note(LATER_CHANGES);
         }
-        if !listed.is_empty() && !self.dry_run {
+        let replaces_rounds = lacks_rounds && self.force;
+        if (replaces_rounds || !listed.is_empty()) && !self.dry_run {
             if !self.yes && !is_confirmed(&context.ui, EFFECT, "confirm") {
                 return Err(Error::failed("not confirmed; the deliveries stay stopped")
                     .with_code(ErrorCode::NotConfirmed)
                     .with_hint(format!("`--yes` {EFFECT}")));
+            }
+            if replaces_rounds && let Some(key) = restore::replace_rounds(&service)? {
+                context.caution(
+                    "rounds-replaced",
+                    format!(
+                        "a new log of rounds begins; give your auditors and witnesses its key {key}"
+                    ),
+                )?;
             }
             self.confirm_all(context, &service, &listed)?;
         }

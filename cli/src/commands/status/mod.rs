@@ -85,7 +85,15 @@ fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
             forgotten,
         } => copies::print_copy(context, copy, root, forgotten),
         Event::Subscription(subscription) => print_subscription(context, subscription),
+        Event::Watched(log) => context.ui.print_result("watched", log, log),
         Event::Tenants(all) => tenants::print(context, all),
+        Event::StateCopy(copy) => tenants::print_state(context, copy),
+        Event::RoundsHeld(reason) => context.ui.print_result(
+            "rounds_held",
+            &serde_json::json!({ "reason": reason }),
+            reason,
+        ),
+        Event::Witnessed(log) => context.ui.print_result("witnessed", log, log),
         Event::Held(held) => copies::print_held(context, held),
         Event::Unconfirmed(member) => print_unconfirmed(context, member),
         Event::Unreadable(account) => {

@@ -2,7 +2,7 @@
 
 use operations::{
     Error,
-    status::{TenantDisk, Tenants},
+    status::{StateCopy, TenantDisk, Tenants},
     text::{Printable, Size},
 };
 
@@ -32,6 +32,25 @@ pub(super) fn print(context: &Context, all: &Tenants<'_>) -> Result<(), Error> {
     list.finish(ui, "`souverain tenant list`")?;
     let mut disks = all.disks.iter().filter(|disk| !disk.shared || ui.is_json());
     disks.try_for_each(|disk| print_disk(context, disk))
+}
+
+pub(super) fn print_state(context: &Context, copy: &StateCopy) -> Result<(), Error> {
+    let mut parts = vec![match (&copy.holder, &copy.copied) {
+        (None, _) => "state of the server: no copy; `--copy-to` in a plan makes one".to_owned(),
+        (Some(holder), None) => format!("state of the server: no copy at {holder} yet"),
+        (Some(holder), Some(time)) => format!("state of the server: copied to {holder} at {time}"),
+    }];
+    parts.extend(
+        copy.problem
+            .iter()
+            .map(|problem| format!("not up to date: {problem}")),
+    );
+    if copy.needs_vkey {
+        parts.push("its recovery needs the key of `souverain log vkey`".to_owned());
+    }
+    context
+        .ui
+        .print_result("server_state", copy, Printable(&parts.join("; ")))
 }
 
 pub(in crate::commands) fn print_disk(context: &Context, disk: &TenantDisk) -> Result<(), Error> {

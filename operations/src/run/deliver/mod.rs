@@ -9,9 +9,11 @@ mod attempts;
 mod copies;
 mod failure;
 mod homes;
+mod mirrors;
 mod promise;
 mod report;
 mod retention;
+mod root;
 mod tally;
 mod tenant;
 mod turn;
@@ -19,6 +21,7 @@ mod turn;
 use std::mem;
 
 use delivery::roster::{Cause, Roster};
+use delivery::rounds::RoundLog;
 use snapshot::home::Home;
 
 pub use self::report::{Outcome, Summary, TenantReport};
@@ -60,7 +63,9 @@ pub fn export(
 
 /// Makes both passes, with nothing between them.
 pub(super) fn at_once(session: &Session, plan: &Plan, on_event: OnEvent<'_>) -> Result<(), Error> {
-    Round::prepare(session, &session.open_home()?, plan)?.deliver(on_event)
+    let home = session.open_home()?;
+    let mut round = Round::prepare(session, &home, plan)?;
+    round.deliver(on_event).and(round.finish())
 }
 
 /// Delivers once to all tenants, or to the chosen ones.
@@ -73,6 +78,9 @@ pub(super) struct Round<'a> {
     /// Tenants that wait for the second pass, by name.
     turns: Vec<Turn>,
     tally: Tally<'a>,
+    mirrored: Vec<mirrors::Mirrored>,
+    /// `None` in a dry run.
+    rounds: Option<Result<RoundLog, Error>>,
     /// True if each tenant had its turn.
     is_complete: bool,
     has_failed_for_all: bool,
@@ -94,6 +102,7 @@ impl<'a> Round<'a> {
         let roster = if plan.export.dry_run {
             Roster::open_read_only(home.path())?
         } else {
+            delivery::state::ask_once(home, session.id.into_bytes());
             Roster::open(home.path())?
         };
         let chosen = homes::choose(roster.for_round(&directory, &plan.name)?, &options.only)?;
@@ -104,7 +113,9 @@ impl<'a> Round<'a> {
         let file = state::path(home.path(), &plan.name, "round");
         let resumable = promise.filter(|_| options.only.is_empty());
         let attempts = resumable.map(|promise| Attempts::read(file, promise.interval_s));
+        let rounds = (!plan.export.dry_run).then(|| root::open(session, home.path()));
         let pass = FirstPass {
+            rounds: rounds.as_ref().and_then(|log| log.as_ref().ok()),
             plan,
             roster: &roster,
             promise,
@@ -127,8 +138,10 @@ impl<'a> Round<'a> {
             home,
             plan,
             attempts,
+            mirrored: turns.iter().filter_map(mirrors::Mirrored::of).collect(),
             turns,
             tally: Tally::new(session, plan, roster),
+            rounds,
             is_complete: false,
             has_failed_for_all: false,
         })
@@ -163,6 +176,19 @@ impl<'a> Round<'a> {
             None => session.log_entry.record_success(),
             Some(error) => Err(error),
         }
+    }
+
+    /// Adds the round to the log of rounds, whatever has failed in it.
+    pub(super) fn finish(&mut self) -> Result<(), Error> {
+        let Some(log) = self.rounds.take() else {
+            return Ok(());
+        };
+        let sealed = log.and_then(|log| root::seal(self.session, &log));
+        let tenants = mem::take(&mut self.mirrored);
+        let mirrored = mirrors::update(self.session, self.home.path(), &self.plan.name, tenants);
+        sealed
+            .map_err(|error| error.within("cannot add the round to the log of rounds"))
+            .and(mirrored)
     }
 
     /// Records an error for all tenants that still wait for their delivery, unless the user has asked to stop. Returns it.

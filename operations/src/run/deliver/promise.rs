@@ -127,6 +127,7 @@ impl FirstPass<'_> {
 
 /// Returns true if a delivery is gone or damaged. Records the damage, so that the next one does not use these blocks.
 fn is_lost(session: &Session, root: Cid) -> Result<bool, Error> {
+    session.refill(|remote| remote.retain(|one| one.root == root))?;
     if catalog::snapshot(&session.open_store_to_read("verify")?, &root)?.is_none() {
         return Ok(true);
     }

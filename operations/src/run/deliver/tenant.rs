@@ -126,6 +126,14 @@ impl<'a, 'b> SecondPass<'a, 'b> {
 
     fn deliver(&self, session: &Session, turn: &mut Turn) -> Option<()> {
         let home = &turn.check(session, Cause::Other, session.open_home())?;
+        // A recovered home needs its last delivery, to compare the new one with it.
+        let refilled = session.refill(|remote| {
+            let newest = remote.iter().rfind(|one| {
+                one.record.tags.contains(&self.plan.name) && !self.plan.export.dry_run
+            });
+            *remote = Vec::from_iter(newest.cloned());
+        });
+        turn.check(session, Cause::Other, refilled)?;
         let (root, export) = self.export(session, home, turn)?;
         let delivered = session.stop_if_interrupted().and_then(|()| {
             Ok(session.account(home).deliver(

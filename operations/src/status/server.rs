@@ -1,0 +1,61 @@
+//! Says whether a server could be recovered, and whether its log of rounds is held.
+
+use std::path::Path;
+
+use delivery::{
+    periods,
+    rounds::{RoundLog, guard::Hold},
+    state,
+};
+use serde::Serialize;
+
+use super::{Event, OnEvent};
+use crate::{Error, hosted::Hosted};
+
+/// Copy of the state of a server at one holder.
+#[derive(Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct StateCopy {
+    /// `None` if no plan has a holder that could get the state.
+    pub holder: Option<String>,
+    /// Time at which the holder last had the present state.
+    pub copied: Option<String>,
+    pub problem: Option<String>,
+    /// True if the identity alone does not authenticate the state.
+    pub needs_vkey: bool,
+}
+
+/// Returns the problem of a log of rounds that no tenant shows. A missing copy of the state fails nothing.
+pub(super) fn report(
+    server: &Path,
+    hosted: &Hosted,
+    on_event: OnEvent<'_>,
+) -> Result<Option<Error>, Error> {
+    let holders = state::holders(server);
+    if holders.is_empty() {
+        on_event(Event::StateCopy(&StateCopy::default()))?;
+    }
+    let mut copies = state::last_copies(server);
+    for holder in holders {
+        let last = copies.remove(holder.name.as_str()).unwrap_or_default();
+        on_event(Event::StateCopy(&StateCopy {
+            holder: Some(holder.name.to_string()),
+            copied: last
+                .time_ms
+                .map(|time_ms| format!("{:.0}", periods::time(time_ms))),
+            problem: last.problem,
+            needs_vkey: last.time_ms.is_some() && state::needs_vkey(server),
+        }))?;
+    }
+    let hold = RoundLog::open(server)
+        .and_then(|log| log.map_or(Ok(None), |log| log.hold(hosted.tenants())));
+    let hold = match hold {
+        Ok(Some(hold)) => hold,
+        other => return Ok(other.err().map(Error::from)),
+    };
+    on_event(Event::RoundsHeld(&hold.to_string()))?;
+    Ok((hold == Hold::Behind).then(|| {
+        Error::failed("the log of rounds lacks entries that it has signed")
+            .with_hint("let a node of a tenant sync; if none has them, `souverain tenant confirm-restore --force` begins a new log")
+    }))
+}
