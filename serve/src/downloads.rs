@@ -54,6 +54,11 @@ pub(crate) fn snapshot(
         return Err(damaged());
     }
     let slots = reserve(slots, tenant)?;
+    if !delivery::state::refill::fetch_in(&tenant.home, service.session(), &root)
+        .map_err(|error| unavailable(operations::Error::from(error)))?
+    {
+        return Err(damaged());
+    }
     let size = stores::read(tenant, move |store| {
         car_part::size(store, &root).map_err(|error| match operations::Error::from(error) {
             error if error.is_unverified() => damaged(),

@@ -5,7 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use delivery::{Account, homes, roster::Roster};
+use delivery::{
+    Account, homes,
+    roster::Roster,
+    rounds::{self, RoundLog},
+};
 use operations::ErrorCode;
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
@@ -224,6 +228,13 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
         .write(|tables| forget_tenant(tables, &tenant.name))?;
     drop(home);
     delivery::rollback::record_removal(&roster, &target, service.session());
+    // No run may follow, and auditors would wait for a delivery.
+    let seal = |log| rounds::seal(&log, &roster, service.session());
+    let sealed = RoundLog::open(roster.home()).and_then(|log| log.map(seal).transpose());
+    service.report(
+        "add the removal to the log of rounds",
+        sealed.map_err(Into::into),
+    );
     Ok(target)
 }
 

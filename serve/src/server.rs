@@ -25,6 +25,7 @@ use crate::{
     config::{Config, read_text},
     deliveries::{
         node::{self, Node},
+        state::StateSender,
         terms,
     },
     error::{Refusal, Result, at},
@@ -80,6 +81,13 @@ impl Server {
         let url = url(&service.config, socket.local_addr()?);
         let node = runtime.block_on(Node::start(&service))?;
         terms::offer(&service, &node, &url);
+        let state = StateSender::spawn(service.tenants.own_home.clone(), service.session());
+        if let Some(server) = &node.server {
+            let state = state.clone();
+            server
+                .on_change
+                .get_or_init(|| Box::new(move || state.flush()));
+        }
         service.remember_start(Some(url.clone()), node.announced(&service.config, &url))?;
         service.report(
             "mark the directory of the tenants",
@@ -100,7 +108,10 @@ impl Server {
         let shared = service.clone();
         thread::spawn(move || crate::deliveries::rows::bind(&shared, None));
         outbox::spawn(&service, || true);
-        let guard = Guard::new(service.clone(), api::router(), node.server.clone());
+        // The start can have made the key of the node.
+        let first = state.clone();
+        thread::spawn(move || first.flush());
+        let guard = Guard::new(service.clone(), api::router(), node.server.clone(), state);
         runtime.spawn(listener::serve(socket, tls, Arc::new(guard)));
         warn_of_risks(&service.config, address);
         Ok(Self {

@@ -6,6 +6,7 @@ use std::{
 };
 
 use crossbeam_channel::{Receiver, Sender, bounded};
+use delivery::rounds::Prover;
 use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
@@ -52,6 +53,7 @@ pub struct Service {
     pub(crate) shown_rows: ShownRows,
     pub(crate) answers: Answers,
     pub(crate) known_homes: KnownHomes,
+    pub(crate) prover: Prover,
     /// Tells the runner that a job may be ready to start.
     pub(crate) wake: (Sender<()>, Receiver<()>),
 }
@@ -78,6 +80,7 @@ impl LastStart {
 impl Service {
     /// Opens the state in `HOME/serve`, or creates it.
     pub(crate) fn open(home: &Home, config: Config, session: Uuid) -> Result<Self> {
+        delivery::state::ask_once(home, session.into_bytes());
         Self::open_with(home, config, session, Database::open)
     }
 
@@ -118,6 +121,7 @@ impl Service {
             shown_rows: ShownRows::default(),
             answers: Answers::default(),
             known_homes: KnownHomes::default(),
+            prover: Prover::default(),
             wake: bounded(1),
         })
     }

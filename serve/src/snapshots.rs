@@ -178,8 +178,12 @@ pub(crate) fn made_by(tenant: &Tenant, job: &str) -> Result<Option<Snapshot>> {
 fn read(tenant: &Tenant) -> Result<(u64, Vec<Snapshot>)> {
     let (name, holders) = (tenant.name.clone(), copies::records(tenant));
     let unnamed = UnnamedCopies::read(&tenant.home)?;
+    let mut all = delivery::state::refill::remote(&tenant.home)?;
     stores::read(tenant, move |store| {
-        let snapshots = catalog::listed(store)?
+        let local = catalog::listed(store)?;
+        all.retain(|remote| local.iter().all(|one| one.root != remote.root));
+        all.extend(local);
+        let snapshots = all
             .into_iter()
             .map(|listed| describe(store, &name, &holders, &unnamed, listed));
         Ok((

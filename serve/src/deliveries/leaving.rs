@@ -95,6 +95,7 @@ fn knows_of_damage(service: &Service, tenant: &Tenant) -> Result<bool> {
         return Ok(false);
     }
     let mut whole = catalog::listed(&Store::open_read(&tenant.home, "leave")?)?;
+    whole.extend(delivery::state::refill::remote(&tenant.home)?);
     whole.retain(|one| !one.is_damaged && roots.contains(&one.root));
     Ok(whole.len() < roots.len() || Store::has_seen_damage(&tenant.home))
 }

@@ -7,10 +7,12 @@ pub(crate) mod leaving;
 pub(crate) mod node;
 pub mod restore;
 pub mod rows;
+pub(crate) mod state;
 mod status;
 pub(crate) mod terms;
 pub(crate) mod tickets;
 pub(crate) mod watch;
+pub(crate) mod watched;
 
 use std::time::Duration;
 

@@ -6,6 +6,7 @@ pub use delivery::rollback::Decision;
 use delivery::{
     DeliveryError,
     rollback::{self, Review},
+    rounds::{RoundLog, guard::Hold},
 };
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -125,6 +126,24 @@ pub fn confirm(
     }
     status.resumed = status.waits_for.is_empty();
     Ok(status)
+}
+
+/// Returns true if the log of rounds has signed entries that nobody has returned.
+pub fn lacks_rounds(service: &Service) -> Result<bool> {
+    Ok(outdated_rounds(service)?.is_some())
+}
+
+/// Begins a new log of rounds in the place of one that lacks entries. Returns its key.
+pub fn replace_rounds(service: &Service) -> Result<Option<String>> {
+    let new = outdated_rounds(service)?.map(|log| log.replace(service.session()));
+    Ok(new.transpose()?.map(|log| log.key().to_string()))
+}
+
+fn outdated_rounds(service: &Service) -> Result<Option<RoundLog>> {
+    let Some(log) = RoundLog::open(&service.tenants.own_home)? else {
+        return Ok(None);
+    };
+    Ok((log.hold([])? == Some(Hold::Behind)).then_some(log))
 }
 
 impl RestoreStatus {

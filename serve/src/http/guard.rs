@@ -27,6 +27,7 @@ use super::{
 };
 use crate::{
     ServeError, Service,
+    deliveries::state::StateSender,
     error::{Refusal, Result},
     portal,
     time::new_id,
@@ -62,6 +63,7 @@ pub(crate) struct Guard {
     service: Arc<Service>,
     router: Router,
     deliveries: Option<Arc<Server>>,
+    state: StateSender,
     slots: Arc<Slots>,
     failures: RateLimit<Network>,
     changes: RateLimit<String>,
@@ -72,11 +74,13 @@ impl Guard {
         service: Arc<Service>,
         router: Router,
         deliveries: Option<Arc<Server>>,
+        state: StateSender,
     ) -> Self {
         Self {
             service,
             router,
             deliveries,
+            state,
             slots: Arc::default(),
             failures: RateLimit::per_minute(FAILURES_PER_MINUTE_MAX),
             changes: RateLimit::per_minute(CHANGES_PER_MINUTE_MAX),
@@ -125,7 +129,8 @@ impl Guard {
         let (mut head, body) = request.into_parts();
         let secret = bearer(&head.headers);
         let token = self.authenticate(secret.clone(), stage, network).await?;
-        let is_logged = !head.method.is_safe() || path.ends_with("/car");
+        let is_change = !head.method.is_safe();
+        let is_logged = is_change || path.ends_with("/car");
         let held = (self.reserve(&token, is_logged)?, client.busy());
         let body = read(body).await?;
         let key = head
@@ -153,6 +158,14 @@ impl Guard {
             Some(keyed) => keyed.once(caller, execute).await?,
             None => execute(caller).await,
         };
+        if is_change && response.status().is_success() {
+            let state = self.state.clone();
+            blocking(move || {
+                state.flush();
+                Ok(())
+            })
+            .await?;
+        }
         // A download counts as a request until its end.
         Ok(response.map(|body| {
             Body::new(body.map_err(move |error| {
