@@ -77,10 +77,16 @@ tests! {
     plan
     postgres
     profiles
+    round_bundle
+    round_changes
+    round_entry
+    round_part
+    round_proof
     rules
     schema
     sealed
     secrets_in_text
+    server_state
     size
     snapshot_walk
     spelling
