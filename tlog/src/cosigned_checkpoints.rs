@@ -1,4 +1,4 @@
-//! Finds the latest checkpoint that this node cosigned for a log, by the hash of the log's origin.
+//! The latest checkpoint that this node cosigned for each log.
 
 use std::{
     fs::{self, File},
@@ -8,14 +8,21 @@ use std::{
 
 use cid::Cid;
 use data_encoding::HEXLOWER;
-use protocol::log::{
-    checkpoint::{CHECKPOINT_SIZE_MAX, UnverifiedCheckpoint},
-    cosignature::{self, CosignerKey},
-    keys::origin_of,
+use protocol::{
+    log::{
+        checkpoint::{CHECKPOINT_SIZE_MAX, SignedCheckpoint, UnverifiedCheckpoint},
+        cosignature::{self, CosignerKey},
+        keys::{ORIGIN_PREFIX, origin_of},
+    },
+    note::VerifierKey,
 };
 use sha2::{Digest, Sha256};
+use store::Disk;
 
-use super::paths::{cosigned_dir, cosigned_file};
+use super::{
+    file::read_start,
+    paths::{cosigned_dir, cosigned_file, make_dir},
+};
 
 /// Maximum size of a file in bytes: a key and a checkpoint.
 const FILE_SIZE_MAX: u64 = (CHECKPOINT_SIZE_MAX + 1024) as u64;
@@ -47,6 +54,35 @@ pub fn find(
         return Ok(checkpoint.filter(cosigned));
     }
     Ok(None)
+}
+
+/// Returns the latest checkpoint that this node cosigned for the log of a key. Fails if its file is damaged.
+pub fn last(home: &Path, log: &VerifierKey) -> io::Result<Option<UnverifiedCheckpoint>> {
+    let parse = |bytes: Vec<u8>| {
+        let note = bytes.splitn(2, |byte| *byte == b'\n').nth(1);
+        UnverifiedCheckpoint::parse(note.unwrap_or_default()).map_err(io::Error::other)
+    };
+    read_start(&cosigned_file(home, genesis(log)), FILE_SIZE_MAX)?
+        .map(parse)
+        .transpose()
+}
+
+/// Replaces the latest checkpoint of a log. `key` is the log's key that signed it. Durable on return.
+pub fn store(
+    disk: &Disk,
+    home: &Path,
+    key: &VerifierKey,
+    signed: &SignedCheckpoint,
+) -> io::Result<()> {
+    make_dir(disk, &cosigned_dir(home))?;
+    disk.replace(
+        &cosigned_file(home, genesis(key)),
+        format!("{key}\n{signed}").as_bytes(),
+    )
+}
+
+fn genesis(log: &VerifierKey) -> &str {
+    log.name().trim_start_matches(ORIGIN_PREFIX)
 }
 
 /// Returns true if the origin of the log with this first entry has the given hash.

@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use network::node::peer_of;
 use protocol::log::{
     cosignature::CosignerKey,
     policy::{POLICY_SIZE_MAX, Policy, PolicyError},
@@ -84,7 +85,10 @@ impl OwnPolicy {
             path: path.to_owned(),
         })?;
         let witnesses = policy.witnesses().iter();
-        let urls = witnesses.map(|witness| witness.url.as_deref().map(parse_url).transpose());
+        let urls = witnesses.map(|witness| {
+            let url = witness.url.as_deref().filter(|url| !is_node(url));
+            url.map(parse_url).transpose()
+        });
         let urls = urls.collect::<Result<_, _>>()?;
         Ok(Self { policy, text, urls })
     }
@@ -129,6 +133,13 @@ impl OwnPolicy {
         });
         asked.collect()
     }
+}
+
+/// Returns true for the multiaddr of a node, which only a log of rounds can ask.
+fn is_node(bytes: &[u8]) -> bool {
+    String::from_utf8_lossy(bytes)
+        .parse()
+        .is_ok_and(|address| peer_of(&address).is_ok())
 }
 
 fn parse_url(bytes: &[u8]) -> Result<Url, PolicyFileError> {

@@ -6,6 +6,8 @@ use delivery::{
     format::{
         announcement,
         entries::Receipt,
+        mirror::{Call, Head, Item},
+        round::{Call, WitnessList},
         wire::{Answer, Request},
     },
     history::Promised,
@@ -29,6 +31,19 @@ pub(crate) fn run(bytes: &[u8]) {
     }
     if let Some(answer) = Answer::parse(bytes) {
         assert_eq!(Answer::parse(&answer.encode()), Some(answer));
+    }
+    if let Some(call) = Call::parse(bytes) {
+        assert!(Call::parse(&call.encode()).is_none_or(|again| again == call));
+    }
+    if let Some(list) = WitnessList::parse(bytes) {
+        assert_eq!(WitnessList::parse(list.to_string().as_bytes()), Some(list));
+    }
+    if let Some(head) = Head::parse(bytes) {
+        assert!(head.size() > 0 && !head.plain_name(Item::Rounds(u32::MAX)).contains(".."));
+        assert_eq!(Head::parse(&head.encode()), Some(head));
+    }
+    if let Some(call) = Call::parse(bytes) {
+        assert_eq!(Call::parse(&call.encode()), Some(call));
     }
     if let Some(request) = Request::verify(bytes) {
         assert!(request.node.parse::<libp2p_identity::PeerId>().is_ok());

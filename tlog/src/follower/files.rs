@@ -29,11 +29,12 @@ use store::{
 };
 
 use crate::{
-    LogError,
+    LogError, cosigned_checkpoints,
     file::read_start,
     fork_proofs::{self, is_complete, read_forks},
-    paths::{cosigned_dir, cosigned_file, make_dir, own_dir},
+    paths::{cosigned_dir, own_dir},
     state::{continue_chain, is_control, key_history, verified_checkpoint},
+    witness_journal,
 };
 
 /// Maximum number of logs to keep open for appending.
@@ -136,6 +137,9 @@ impl Files {
         }
         if covers {
             writer.publish(note.as_bytes())?;
+            if let Err(error) = witness_journal::append(&dir, note.as_bytes()) {
+                tracing::warn!(%error, "cannot keep the cosignatures of a checkpoint");
+            }
             let target = dir.join("target");
             if target.exists()
                 && let Err(error) = self.disk.remove(&target)
@@ -237,12 +241,7 @@ impl Files {
         key: &VerifierKey,
         signed: &SignedCheckpoint,
     ) -> io::Result<()> {
-        make_dir(&self.disk, &cosigned_dir(&self.home))?;
-        let origin = signed.checkpoint().origin().as_str();
-        let genesis = origin.trim_start_matches(ORIGIN_PREFIX);
-        let text = format!("{key}\n{signed}");
-        self.disk
-            .replace(&cosigned_file(&self.home, genesis), text.as_bytes())
+        cosigned_checkpoints::store(&self.disk, &self.home, key, signed)
     }
 }
 
