@@ -7,6 +7,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use delivery::{
+    mirror::NodeMirror,
+    rounds::gossip::{Call, Gossip, Responder, Role},
+};
 use holders::{
     copies::{Environment, background::Background},
     erasure::answer,
@@ -47,6 +51,7 @@ use self::{
 use crate::http::{HttpError, HttpOptions, Server};
 
 mod periodic;
+mod promises;
 mod server;
 mod subscriptions;
 
@@ -60,6 +65,7 @@ pub struct Daemon {
     copies: Background,
     holder_threads: HolderThreads,
     periodic: Vec<Periodic>,
+    _gossip: Gossip,
     node: JoinHandle<()>,
     service: Arc<Service>,
     addresses: Vec<Multiaddr>,
@@ -200,6 +206,7 @@ impl Daemon {
             follower: follower.clone(),
         };
         let holder_threads = HolderThreads::start(home, parts)?;
+        answer_nodes(home, &node, &runtime)?;
         runtime.block_on(node.changed(shared_blocks.public_roots()));
         let socket = {
             let _entered = runtime.enter();
@@ -216,6 +223,7 @@ impl Daemon {
             copies,
             holder_threads,
             periodic,
+            _gossip: Gossip::start(home.path(), Role::Follower)?,
             node: task,
             service: Arc::new(Service {
                 home: home.path().to_owned(),
@@ -336,7 +344,34 @@ fn start_periodic(
             Ok(())
         },
     );
-    [erasures, deliveries].into_iter().chain(scrubber).collect()
+    let promises = Periodic::start(
+        "watch promises",
+        agent,
+        promises::POLL_INTERVAL,
+        promises::watch(),
+    );
+    [erasures, deliveries, promises]
+        .into_iter()
+        .chain(scrubber)
+        .collect()
+}
+
+/// Answers gossip about rounds, and the nodes that use this one as a mirror.
+fn answer_nodes(home: &Home, node: &node::Handle, runtime: &Runtime) -> Result<(), DaemonError> {
+    let gossip = Responder::new(home.path(), Role::Follower);
+    let mirror = NodeMirror::new(Home::open(home.path()).map_err(LogError::Key)?);
+    let _entered = runtime.enter();
+    node.answer_as_server(move |request| {
+        let gossip = gossip.clone();
+        let mirror = mirror.clone();
+        async move {
+            match Call::parse(&request) {
+                Some(call) => gossip.answer(call).await,
+                None => mirror.answer(request).await,
+            }
+        }
+    });
+    Ok(())
 }
 
 async fn serve(http: Option<&Server>) {

@@ -2,7 +2,11 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use delivery::{Address, server};
+use delivery::{
+    Address,
+    rounds::gossip::{Gossip, Responder, Role},
+    server,
+};
 use network::node::{Handle, Multiaddr};
 
 use crate::{
@@ -21,15 +25,25 @@ pub(crate) struct Node {
     pub(crate) server: Option<Arc<server::Server>>,
     pub(crate) addresses: Vec<String>,
     _handle: Option<Handle>,
+    _gossip: Option<Gossip>,
 }
 
 impl Node {
     pub(crate) async fn start(service: &Service) -> Result<Self> {
         let (wanted, directory) = (check(service)?, service.tenants_directory());
         let server = directory.map(|path| server::Server::new(path.to_owned(), service.session()));
+        let home = &service.tenants.own_home;
+        let gossip = server.as_ref().map(|server| {
+            server
+                .gossip
+                .get_or_init(|| Responder::new(home, Role::Server));
+            Gossip::start(home, Role::Server).map_err(delivery::DeliveryError::from)
+        });
+        let gossip = gossip.transpose()?;
         let Some(shared) = server.clone().filter(|_| !wanted.is_empty()) else {
             return Ok(Self {
                 server,
+                _gossip: gossip,
                 ..Self::default()
             });
         };
@@ -45,6 +59,7 @@ impl Node {
             server,
             addresses: addresses.iter().map(ToString::to_string).collect(),
             _handle: Some(handle),
+            _gossip: gossip,
         })
     }
 

@@ -13,7 +13,9 @@ use std::{
 };
 
 pub(crate) use delivery::homes::REMOVED;
-use delivery::{account::State, roster::Roster, subscription};
+use delivery::{
+    account::State, roster::Roster, rounds::audit::watch, rounds::gossip, subscription,
+};
 use rustix::fs::{FlockOperation, flock};
 use snapshot::name::Name;
 use store::private_file;
@@ -43,7 +45,7 @@ pub struct Tenant {
     pub has_key: bool,
     /// State of the deliveries to this tenant.
     pub account: State,
-    /// True if the home of the server gets deliveries from other servers.
+    /// True if the home of the server gets deliveries or rounds from other servers.
     pub(crate) has_subscriptions: bool,
     /// Reason for which the settings or the plans cannot be read. No job of such a tenant starts.
     pub problem: Option<Failure>,
@@ -125,7 +127,7 @@ impl Tenants {
                 if name == OWN_TENANT
                     && (directory.is_none()
                         || self.own_home.join(plans::FILE).exists()
-                        || subscription::has_any(&self.own_home)) =>
+                        || follows_an_operator(&self.own_home)) =>
             {
                 self.own_home.clone()
             }
@@ -174,7 +176,8 @@ impl Tenants {
                 "delivery/account.json",
             ],
         );
-        let has_subscriptions = name == OWN_TENANT && subscription::has_any(&home);
+        let follows = || gossip::followed(&home).is_ok_and(|logs| !logs.is_empty());
+        let has_subscriptions = name == OWN_TENANT && (follows_an_operator(&home) || follows());
         if stamps[0].is_none() {
             lock(&self.loaded).remove(name);
             return Err(not_found(Missing::Tenant));
@@ -243,4 +246,8 @@ pub(crate) fn check_name(name: &str) -> Result<()> {
     name.parse::<Name>()
         .map(drop)
         .map_err(|error| Refusal::Invalid.with("the name is invalid", error))
+}
+
+fn follows_an_operator(home: &Path) -> bool {
+    subscription::has_any(home) || watch::watches_any(home)
 }

@@ -1,0 +1,20 @@
+//! Gossip about logs of rounds. It carries only [parts](crate::format::round::Part), and makes nobody a member of anything.
+//!
+//! ```text
+//! following -> holder -> links (agent, server) == calls ==> responder -> holder
+//!                    '-> meet (one command)
+//! ```
+
+mod following;
+mod holder;
+mod links;
+mod responder;
+
+pub use self::{
+    following::{Choice, Followed, choose, followed, unfollow},
+    holder::{Missed, meet},
+    links::Gossip,
+    responder::{Responder, Role},
+};
+pub use super::peers::Dialer;
+pub use crate::format::round::Call;
