@@ -1,7 +1,8 @@
 //! Requests cosignatures from the witnesses in the policy of the home.
 
-use std::error::Error as _;
+use std::{error::Error as _, time::Duration};
 
+use delivery::rounds::{RoundLog, gossip::Dialer};
 use protocol::log::{
     checkpoint::SignedCheckpoint,
     cosignature,
@@ -12,6 +13,9 @@ use tlog::{CosignError, OwnPolicy};
 
 use super::log_option::LogOption;
 use crate::{Error, ErrorCode, Session, text::Printable};
+
+/// Time for which the command waits for the witnesses of the log of rounds.
+const ROUNDS_TIMEOUT: Duration = Duration::from_secs(20);
 
 const NO_QUORUM: &str = "check that the witnesses are running, and that they have the key that `souverain log vkey` prints; then run the same command \
                          again";
@@ -84,6 +88,44 @@ pub fn run(
         Some(error) => Err(error),
         None => check_quorum(policy.policy(), &kept, hint),
     }
+}
+
+/// Does the same as [`run`] for the server's log of rounds. A witness's claim counts only with a signature of that log.
+pub fn run_for_rounds(
+    session: &Session,
+    on_answer: &mut dyn FnMut(&Answer) -> Result<(), Error>,
+) -> Result<Report, Error> {
+    let no_policy = || {
+        Error::failed("the log of rounds has no witnesses")
+            .with_hint("`souverain log policy FILE --all-tenants` sets them")
+    };
+    let log = RoundLog::open(session.open_home()?.path())?.ok_or_else(no_policy)?;
+    let size = log.replica().size()?;
+    let replies =
+        log.ask_witnesses(&Dialer::new(session.progress.stop.clone())?, ROUNDS_TIMEOUT)?;
+    session.stop_if_interrupted()?;
+    for reply in &replies {
+        on_answer(&Answer {
+            cosigned: reply.error.is_none(),
+            error: reply.error.clone(),
+            ..describe(&reply.witness, None)
+        })?;
+    }
+    if let Some(hold) = log.hold(&[])? {
+        return Err(Error::unverified(hold));
+    }
+    let cosigned = replies.iter().filter(|reply| reply.error.is_none()).count();
+    if log.replica().witnessed()?.ok_or_else(no_policy)? < size {
+        let what = format!(
+            "not enough cosignatures for the policy: {cosigned} witnesses cosigned the checkpoint of {size} entries"
+        );
+        return Err(Error::unverified(what).with_hint("deliveries go on. Check that the witnesses are running, and have the key that `souverain log vkey --all-tenants` prints"));
+    }
+    Ok(Report {
+        origin: log.origin().to_owned(),
+        size,
+        cosigned,
+    })
 }
 
 /// Returns the error for a witness that knows a longer or a different log.

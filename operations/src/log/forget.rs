@@ -1,6 +1,7 @@
 //! Deletes the copy of a log that this node no longer follows.
 
 use cid::Cid;
+use delivery::rounds::gossip;
 use protocol::log::{entry::Action, keys::origin_of};
 use serde::Serialize;
 use snapshot::home::Home;
@@ -64,6 +65,7 @@ impl Planned<'_> {
             entry.begin(&self.home, Action::FEDERATION)?;
             entry.add_subject(&self.genesis);
             entry.add_detail("forgotten", &self.report.origin);
+            gossip::unfollow(self.home.path(), &self.report.origin)?;
             self.found.remove()?;
             entry.record_success()
         })?;

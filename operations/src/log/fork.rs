@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use delivery::rounds::{Replica, RoundLog};
 use protocol::log::fork::{Evidence, FORK_SIZE_MAX, Signer, UnverifiedFork};
 use serde::Serialize;
 
@@ -71,14 +72,33 @@ pub fn verify(
 
 /// Returns the fork proofs in the home.
 pub fn list(session: &Session) -> Result<Vec<StoredFork>, Error> {
-    let forks = tlog::stored_forks(session.open_home()?.path())?;
-    let forks = forks.into_iter().map(|fork| StoredFork {
-        origin: fork.origin.to_string(),
-        kind: kind(fork.fork.evidence_unverified()),
-        accuses_log: fork.accuses_log,
-        file: fork.path,
-    });
-    Ok(forks.collect())
+    let home = session.open_home()?;
+    let mut all = Vec::new();
+    for stored in tlog::stored_forks(home.path())? {
+        let rounds = Replica::in_home(home.path(), stored.origin.as_str())?;
+        all.push(StoredFork {
+            origin: stored.origin.to_string(),
+            kind: kind(stored.fork.evidence_unverified()),
+            accuses_log: stored.accuses_log
+                || (rounds.exists() && rounds.is_accused_by(stored.fork)?),
+            file: stored.path,
+        });
+    }
+    let own = RoundLog::open(home.path())?;
+    for rounds in own
+        .iter()
+        .flat_map(|log| log.former().into_iter().chain([log.replica()]))
+    {
+        for (file, fork) in tlog::read_forks(rounds.directory())? {
+            all.push(StoredFork {
+                origin: rounds.origin().to_owned(),
+                kind: kind(fork.evidence_unverified()),
+                accuses_log: rounds.is_accused_by(fork)?,
+                file,
+            });
+        }
+    }
+    Ok(all)
 }
 
 fn kind(evidence: &Evidence) -> &'static str {

@@ -1,5 +1,6 @@
 //! Finds the keys of logs that this home knows: its own, and those of its federation and its subscriptions.
 
+use delivery::rounds::{RoundLog, gossip};
 use protocol::{log::keys::KeyHistory, note::VerifierKey};
 use snapshot::{federation::Federation, home::Home, name::Name};
 use store::log::LogReader;
@@ -24,14 +25,29 @@ pub(super) struct KnownLog {
 /// Finds a log among the home's own and those of its federation. A home that cannot be read knows none.
 pub(super) fn known_log(session: &Session, origin: &str) -> Option<KnownLog> {
     let home = session.open_home_if_any().ok()??;
-    let (key, reader) = match own_key(&home).ok().filter(|key| key.name() == origin) {
-        Some(key) => (key, tlog::open_own(home.path())),
-        None => {
+    let own = own_key(&home).ok().filter(|key| key.name() == origin);
+    let rounds = RoundLog::open(home.path())
+        .ok()
+        .flatten()
+        .filter(|log| log.origin() == origin);
+    let (key, reader) = match (own, rounds) {
+        (Some(key), _) => (key, tlog::open_own(home.path())),
+        (None, Some(log)) => (log.key().clone(), tlog::open_own(log.path())),
+        (None, None) => {
             let federation = Federation::load(home.path()).ok()?;
             let members = federation.members().map(|member| member.invite.log.clone());
             let subscriptions = delivery::subscription::list(home.path()).unwrap_or_default();
             let operators = subscriptions.iter().filter_map(|one| one.log.parse().ok());
-            let key = members.chain(operators).find(|key| key.name() == origin)?;
+            let followed = gossip::followed(home.path()).unwrap_or_default();
+            let rounds = subscriptions
+                .iter()
+                .map(|one| &one.standing.log)
+                .chain(followed.iter().map(|one| &one.key));
+            let rounds = rounds.filter_map(|key| key.as_ref()?.parse().ok());
+            let key = members
+                .chain(operators)
+                .chain(rounds)
+                .find(|key| key.name() == origin)?;
             (
                 key,
                 tlog::open_followed(home.path(), &parse_origin(origin).ok()?),

@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
+use delivery::rounds::RoundLog;
 use protocol::log::entry::Action;
 use serde::Serialize;
-use tlog::OwnPolicy;
+use tlog::{OwnPolicy, PolicyFileError};
 
+use super::log_option::round_log;
 use crate::{Error, Session};
 
 #[derive(Clone, Debug, Serialize)]
@@ -34,6 +36,14 @@ pub fn read(session: &Session) -> Result<Option<Policy>, Error> {
 pub fn set(session: &Session, file: &Path) -> Result<Policy, Error> {
     let home = session.open_home()?;
     let policy = OwnPolicy::read(file)?;
+    let mut addresses = describe(&policy)
+        .witnesses
+        .into_iter()
+        .filter_map(|one| one.url);
+    if let Some(url) = addresses.find(|address| address.starts_with('/')) {
+        return Err(Error::from(PolicyFileError::Url { url })
+            .with_hint("only the policy for `--all-tenants` takes a multiaddr"));
+    }
     session.logged(|| {
         let entry = &session.log_entry;
         entry.begin_with_late_check(&home, Action::POLICY)?;
@@ -41,6 +51,34 @@ pub fn set(session: &Session, file: &Path) -> Result<Policy, Error> {
         policy.write(home.path())?;
         entry.record_success()
     })?;
+    Ok(describe(&policy))
+}
+
+/// Returns the policy of the server's log of rounds, if it has one.
+pub fn read_for_rounds(session: &Session) -> Result<Option<Policy>, Error> {
+    let log = RoundLog::open(session.open_home()?.path())?;
+    Ok(log
+        .map(|log| log.policy())
+        .transpose()?
+        .flatten()
+        .as_ref()
+        .map(describe))
+}
+
+/// Replaces the policy of the server's log of rounds. The home's own log records that.
+pub fn set_for_rounds(session: &Session, file: &Path) -> Result<Policy, Error> {
+    let home = session.open_home()?;
+    let policy = OwnPolicy::read(file)?;
+    let log = round_log(session)?;
+    session.logged(|| {
+        let entry = &session.log_entry;
+        entry.begin(&home, Action::POLICY)?;
+        entry.add_detail("log", log.origin());
+        entry.add_detail("policy", policy.text());
+        log.set_policy(&policy)?;
+        entry.record_success()
+    })?;
+    session.note(format!("each witness needs the key {}", log.key()));
     Ok(describe(&policy))
 }
 

@@ -1,10 +1,10 @@
-//! `souverain log policy` and `log cosign`: choose the witnesses of the log, and ask them.
+//! `souverain log policy`, `log cosign` and `log follow`: choose witnesses, ask them, and be one.
 
 use std::path::PathBuf;
 
 use operations::{
     Error,
-    log::{cosign, policy},
+    log::{cosign, follow, policy},
     text::Printable,
 };
 
@@ -23,17 +23,26 @@ pub(crate) struct PolicyArgs {
     /// File with the new policy [default: print the current one]
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
+    /// Use the policy of the server's log of rounds, in which the multiaddr of a node can stand for a URL
+    #[arg(long)]
+    all_tenants: bool,
 }
 
 impl PolicyArgs {
     pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let policy = match &self.file {
+            Some(file) if self.all_tenants => Some(policy::set_for_rounds(context, file)?),
+            None if self.all_tenants => policy::read_for_rounds(context)?,
             Some(file) => Some(policy::set(context, file)?),
             None => policy::read(context)?,
         };
         match policy {
             Some(policy) if context.ui.is_json() => context.ui.print_object("policy", &policy),
             Some(policy) => context.ui.print_raw(policy.policy.as_bytes()),
+            None if self.all_tenants => {
+                context.note("the log of rounds has no witnesses; `souverain log policy FILE --all-tenants` sets them");
+                Ok(())
+            }
             None => {
                 context
                     .note("this home has no witness policy; `souverain log policy FILE` sets one");
@@ -43,8 +52,13 @@ impl PolicyArgs {
     }
 }
 
-pub(super) fn cosign(context: &Context) -> Result<(), Error> {
-    let report = cosign::run(context, &mut |answer| {
+pub(super) fn cosign(context: &Context, all_tenants: bool) -> Result<(), Error> {
+    let run = if all_tenants {
+        cosign::run_for_rounds
+    } else {
+        cosign::run
+    };
+    let report = run(context, &mut |answer| {
         let name = Printable(&answer.witness);
         let text = match &answer.error {
             None => format!("{name} cosigned"),
@@ -55,4 +69,17 @@ pub(super) fn cosign(context: &Context) -> Result<(), Error> {
     let (size, count) = (report.size, report.cosigned);
     let text = format!("{size} entries are cosigned by {count} witnesses, which is a quorum");
     context.ui.print_result("cosigned", &report, text)
+}
+
+pub(super) fn follow(context: &Context, options: &follow::Options) -> Result<(), Error> {
+    let report = follow::run(context, options)?;
+    let mut lines = vec![match &report.origin {
+        Some(origin) => format!("{origin}  {} entries", report.size),
+        None => "no round yet".to_owned(),
+    }];
+    lines.extend(report.peers.iter().map(|peer| format!("peer: {peer}")));
+    lines.push(format!("key as a witness: {}", report.witness));
+    context
+        .ui
+        .print_result("followed", &report, lines.join("\n"))
 }
