@@ -17,7 +17,7 @@ use protocol::{
         chain::{read_ahead, read_all_ahead},
         checkpoint::UnverifiedCheckpoint,
         detail::Disclosure,
-        entry::{EntryError, EntryFields, UnverifiedEntry},
+        entry::{Action, EntryError, EntryFields, UnverifiedEntry},
         tree::{prove_inclusion, prove_range},
     },
     note::PublicKey,
@@ -26,11 +26,13 @@ use snapshot::keys::Identities;
 use store::{StoreError, log::LogReader};
 
 use super::{
-    LogError,
+    LogError, bundled_times,
     details::{self, DetailsError, SealedDetails},
     excerpt::Excerpt,
+    paths::own_dir,
     state::key_history,
     verify::ordered_pool::OrderedPool,
+    witness_journal,
 };
 
 /// Maximum size of a bundle file in bytes.
@@ -98,6 +100,8 @@ impl From<StoreError> for BundleFileError {
 pub struct Inclusions<'a> {
     /// Home that contains the details.
     pub home: Option<&'a Path>,
+    /// Directory of the log, which has its earlier cosignatures. The default is the own log of `home`.
+    pub directory: Option<&'a Path>,
     /// True to include the sealed details, which auditors can decrypt.
     pub sealed: bool,
     /// Names of the details to disclose, with the identities to decrypt them.
@@ -107,7 +111,15 @@ pub struct Inclusions<'a> {
     pub forks: Vec<String>,
 }
 
-/// Writes a bundle with some entries of a log. Returns the number of blocks with sealed details.
+#[derive(Clone, Copy, Debug)]
+pub struct WrittenBundle {
+    /// Number of blocks with sealed details.
+    pub sealed: u64,
+    /// Index of the last entry whose first cosignatures did not fit.
+    pub times_left_out: Option<u64>,
+}
+
+/// Writes a bundle with some entries of a log.
 ///
 /// # Errors
 /// The log cannot be read or lacks the entries, or the bundle cannot be written.
@@ -116,7 +128,7 @@ pub fn write_bundle(
     range: RangeInclusive<u64>,
     with: &Inclusions<'_>,
     out: impl Write,
-) -> Result<u64, BundleFileError> {
+) -> Result<WrittenBundle, BundleFileError> {
     let size = reader.head().size;
     let (first, last) = (*range.start(), *range.end());
     let count = last.checked_sub(first).map(|more| more + 1);
@@ -147,7 +159,7 @@ pub fn write_bundle(
         }
         blocks.push(entry);
     }
-    let bundle = Bundle {
+    let mut bundle = Bundle {
         checkpoint: String::from_utf8_lossy(&reader.head().note).into_owned(),
         first,
         count,
@@ -158,6 +170,7 @@ pub fn write_bundle(
         disclosures,
         sealed: sealed.len() as u64,
     };
+    let times_left_out = attach_times(&mut bundle, &blocks, with)?;
     // Verify the bundle before writing it.
     bundle::verify(&bundle, blocks.clone(), TrustedKeys::default())?;
     let root = bundle.block()?;
@@ -171,7 +184,33 @@ pub fn write_bundle(
         car.write(&block).map_err(BundleFileError::Write)?;
     }
     car.finish().map_err(BundleFileError::Write)?;
-    Ok(sealed.len() as u64)
+    Ok(WrittenBundle {
+        sealed: bundle.sealed,
+        times_left_out,
+    })
+}
+
+fn attach_times(
+    bundle: &mut Bundle,
+    entries: &[UnverifiedEntry],
+    with: &Inclusions<'_>,
+) -> Result<Option<u64>, LogError> {
+    let fields = entries.iter().map(UnverifiedEntry::fields_unverified);
+    let deliveries = Vec::from_iter(
+        fields
+            .filter(|one| one.action == Action::DELIVER)
+            .map(|one| one.seq),
+    );
+    let own = with.home.map(own_dir);
+    let Some(directory) = with
+        .directory
+        .or(own.as_deref())
+        .filter(|_| !deliveries.is_empty())
+    else {
+        return Ok(None);
+    };
+    let cosignatures = witness_journal::cosignatures(directory, bundle.checkpoint.as_bytes())?;
+    Ok(bundled_times::attach(bundle, &cosignatures, &deliveries))
 }
 
 /// Adds the requested details of an entry. Skips erased ones.

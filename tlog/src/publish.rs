@@ -19,6 +19,7 @@ use super::{
 
 /// Store key of the root that was published last.
 const KEY_PUBLISHED: &[u8] = b"log-published";
+const KEY_PUBLISHED_ROUNDS: &[u8] = b"log-published-rounds";
 
 /// Error when a log is published.
 #[derive(Debug, thiserror::Error)]
@@ -58,6 +59,19 @@ pub fn published(store: &Store) -> Result<Option<Cid>, StoreError> {
 /// # Errors
 /// The log cannot be read or is invalid, or the store failed.
 pub fn publish(reader: &LogReader, store: &Store) -> Result<Published, PublishLogError> {
+    publish_as(KEY_PUBLISHED, reader, store)
+}
+
+/// Publishes the log of rounds of a server, beside its own log.
+pub fn publish_rounds(reader: &LogReader, store: &Store) -> Result<Published, PublishLogError> {
+    publish_as(KEY_PUBLISHED_ROUNDS, reader, store)
+}
+
+fn publish_as(
+    store_key: &[u8],
+    reader: &LogReader,
+    store: &Store,
+) -> Result<Published, PublishLogError> {
     let keys = key_history(reader)?;
     let checkpoint = verified_checkpoint(reader, &keys)?;
     let size = checkpoint.checkpoint().size();
@@ -80,8 +94,8 @@ pub fn publish(reader: &LogReader, store: &Store) -> Result<Published, PublishLo
     }
     let root = folder(files, &mut |block| put(block).map(drop))?.cid;
     let _turn = store.keep_turn()?;
-    let before = store.value(Table::Config, KEY_PUBLISHED)?;
-    store.set(Table::Config, KEY_PUBLISHED, &root.to_bytes())?;
+    let before = store.value(Table::Config, store_key)?;
+    store.set(Table::Config, store_key, &root.to_bytes())?;
     let public = Share {
         public: true,
         ..Share::default()

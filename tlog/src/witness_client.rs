@@ -146,7 +146,7 @@ pub fn cosign(
 }
 
 /// Same as [`cosign`], with a timeout for each witness.
-pub(crate) fn cosign_with_timeout(
+pub fn cosign_with_timeout(
     reader: &LogReader,
     witnesses: &[Witness],
     timeout_after: Duration,
@@ -217,6 +217,7 @@ pub fn add_cosignatures(
         cosignature::add(&mut cosigned, key, line.clone())?;
     }
     let note = cosigned.to_string();
+    super::witness_journal::append(&own_dir(home), note.as_bytes())?;
     if note.as_bytes() != reader.head().note {
         writer.publish(note.as_bytes())?;
     }
