@@ -3,12 +3,17 @@
 //! A delivery is due when the one before it reaches the promised age. It is late if it comes within half an interval after
 //! that. Otherwise its period is missing, and the next one is due an interval later.
 
+mod dating;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
 
 use cid::Cid;
 use jiff::Timestamp;
 use serde::Serialize;
 
+pub use self::dating::{Dating, Doubt};
 use crate::{
     Fingerprint, History, Promise,
     history::{Delivery, Promised},
@@ -17,6 +22,8 @@ use crate::{
 
 /// Maximum number of missing periods in a row that get a line each.
 const MISSING_LINES_MAX: u64 = 60;
+/// Length of the period of a delivery without a promise.
+const UNPROMISED_PERIOD_MS: u64 = 24 * 3_600_000;
 
 /// The periods of all plans in a log.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -45,6 +52,9 @@ pub struct Period {
     /// Subscriber that signed it.
     pub received_by: Option<Fingerprint>,
     pub time_by: TimeSource,
+    /// Reason for which the rounds do not bear out the delivery. Then it is not confirmed, even with a receipt.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<Doubt>,
     #[serde(skip)]
     pub contents: Option<Cid>,
 }
@@ -54,7 +64,7 @@ pub struct Period {
 pub enum State {
     /// Delivered in time, with a receipt.
     Confirmed,
-    /// Delivered in time, without a receipt.
+    /// Delivered in time, without a receipt or with a [`Doubt`].
     Unconfirmed,
     Late,
     Missing,
@@ -103,6 +113,7 @@ struct Timeline<'a> {
     history: &'a History,
     plan: &'a str,
     horizon: Horizon,
+    dating: &'a dyn Fn(u64) -> Dating,
     running: Option<Running>,
     /// Stated time of the last delivery.
     previous_ms: Option<u64>,
@@ -111,6 +122,12 @@ struct Timeline<'a> {
 
 #[must_use]
 pub fn judge(history: &History, horizon: Horizon) -> Report {
+    judge_dated(history, horizon, &|_| Dating::default())
+}
+
+/// Judges with outside evidence, which `dating` returns for the index of an entry.
+#[must_use]
+pub fn judge_dated(history: &History, horizon: Horizon, dating: &dyn Fn(u64) -> Dating) -> Report {
     let promised = history.promises.iter().map(|one| &one.plan);
     let plans = promised.chain(history.deliveries.iter().map(|one| &one.plan));
     let mut report = Report::default();
@@ -119,6 +136,7 @@ pub fn judge(history: &History, horizon: Horizon) -> Report {
             history,
             plan,
             horizon,
+            dating,
             running: None,
             previous_ms: None,
             periods: &mut report.periods,
@@ -208,7 +226,9 @@ impl Timeline<'_> {
     }
 
     fn change(&mut self, promised: &Promised, later: &[&Delivery]) {
-        let now_ms = self.place(promised.time_ms, later);
+        let now_ms = self
+            .place(promised.time_ms, later)
+            .max((self.dating)(promised.seq).not_before_ms);
         let Some(old) = self.running else {
             self.running = promised.promise.map(|new| Running::new(new, now_ms));
             return;
@@ -239,12 +259,14 @@ impl Timeline<'_> {
 
     fn deliver(&mut self, delivery: &Delivery, limit_ms: u64, later: &[&Delivery]) {
         let receipt = delivery.receipts.iter().min_by_key(|one| one.time_ms);
-        let made_ms = match self.running.zip(receipt) {
+        let dating = (self.dating)(delivery.seq);
+        let placed_ms = match self.running.zip(receipt) {
             Some((running, receipt)) => {
                 running.corrected(delivery.time_ms, receipt.time_ms, limit_ms)
             }
             None => self.place(delivery.time_ms, later),
         };
+        let made_ms = placed_ms.max(dating.not_before_ms);
         self.previous_ms = Some(delivery.time_ms);
         let grace_ms = self.running.map_or(0, |one| one.promise.interval_s * 500);
         self.miss_before(made_ms.saturating_sub(grace_ms));
@@ -259,6 +281,17 @@ impl Timeline<'_> {
                 made_ms != delivery.time_ms || self.running.is_some_and(|one| made_ms < one.base_ms)
             }
         };
+        let end_ms = due_ms.unwrap_or(made_ms.saturating_add(UNPROMISED_PERIOD_MS));
+        let doubt = dating.doubt_after(end_ms.saturating_add(grace_ms));
+        // A witness confirms no date that was still to come.
+        let is_witnessed = due_ms
+            .and(dating.witnessed_ms.or(self.horizon.witnessed_ms))
+            .is_some_and(|seen_ms| {
+                is_in_time(seen_ms) && made_ms.saturating_sub(seen_ms) <= CLOCK_SKEW_MS
+            });
+        // A reader of rounds has verified the cosignatures, but not the receipt.
+        let is_received = receipt.is_some_and(|receipt| is_in_time(receipt.time_ms))
+            && !(is_witnessed && dating.shown_ms.is_some());
         let signer = receipt.and_then(|receipt| {
             let mut subscribers = self.history.subscribers.iter().rev();
             subscribers.find(|one| one.node == receipt.node)
@@ -267,8 +300,8 @@ impl Timeline<'_> {
             plan: self.plan.to_owned(),
             state: match receipt {
                 _ if !is_in_time(made_ms) => State::Late,
-                Some(_) => State::Confirmed,
-                None => State::Unconfirmed,
+                Some(_) if doubt.is_none() => State::Confirmed,
+                _ => State::Unconfirmed,
             },
             due: due_ms.map(time),
             count: 1,
@@ -277,18 +310,16 @@ impl Timeline<'_> {
             entry: Some(delivery.seq),
             received: receipt.map(|receipt| time(receipt.time_ms)),
             received_by: signer.map(|signer| signer.fingerprint),
-            time_by: if is_misdated {
+            time_by: if is_misdated || doubt.is_some() {
                 TimeSource::Operator
-            } else if receipt.is_some_and(|receipt| is_in_time(receipt.time_ms)) {
+            } else if is_received {
                 TimeSource::Receipt
-            } else if due_ms
-                .and(self.horizon.witnessed_ms)
-                .is_some_and(is_in_time)
-            {
+            } else if is_witnessed {
                 TimeSource::Witness
             } else {
                 TimeSource::Operator
             },
+            doubt,
             contents: Some(delivery.contents),
         });
         self.running = (self.running).map(|old| Running::new(old.promise, made_ms));
@@ -318,6 +349,7 @@ impl Timeline<'_> {
                 received: None,
                 received_by: None,
                 time_by: TimeSource::Operator,
+                doubt: None,
                 contents: None,
             });
             running.due_ms = (running.due_ms).saturating_add(count.saturating_mul(interval_ms));
@@ -330,191 +362,4 @@ impl Timeline<'_> {
 pub fn time(time_ms: u64) -> Timestamp {
     let seconds = (time_ms / 1000).cast_signed();
     Timestamp::from_second(seconds.min(Timestamp::MAX.as_second())).unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{State::*, *};
-    use crate::format::entries::Receipt;
-
-    const HOUR: u64 = 60 * 60 * 1000;
-
-    /// Returns a history with a nightly promise at hour 0. An event is an hour, with a delivery or with a new promise in hours.
-    fn history(events: &[(f64, Option<u64>)]) -> History {
-        let mut history = History::default();
-        for (seq, &(hour, hours)) in (0..).zip([&(0.0, Some(26))].into_iter().chain(events)) {
-            let (time_ms, plan) = ((hour * HOUR as f64) as u64, "nightly".to_owned());
-            let Some(hours) = hours else {
-                history.deliveries.push(Delivery {
-                    seq,
-                    entry: Cid::default(),
-                    time_ms,
-                    session: [0; 16],
-                    root: Cid::default(),
-                    contents: Cid::default(),
-                    plan,
-                    receipts: Vec::new(),
-                });
-                continue;
-            };
-            let promise = (hours > 0).then(|| Promise {
-                max_age_s: hours * 3600,
-                interval_s: (hours - 2) * 3600,
-            });
-            history.promises.push(Promised {
-                seq,
-                time_ms,
-                plan,
-                promise,
-            });
-        }
-        history
-    }
-
-    fn periods(history: &History, until_hour: u64) -> Vec<Period> {
-        let horizon = Horizon {
-            complete_ms: until_hour * HOUR,
-            witnessed_ms: None,
-        };
-        judge(history, horizon).periods
-    }
-
-    #[test]
-    fn judges_each_period() {
-        let (ok, at) = (Unconfirmed, |hour| (hour, None));
-        let cases: [(&[_], _, &[_]); 9] = [
-            (&[at(3.0), at(27.0)], 53, &[ok, ok]),
-            (&[at(3.0), at(27.0)], 54, &[ok, ok, Missing]),
-            (&[at(3.0), at(33.0), at(51.0)], 51, &[ok, Late, ok]),
-            (&[at(3.0), at(75.0)], 75, &[ok, Missing, Missing, ok]),
-            // A longer promise counts at once, but excuses nothing that was due.
-            (&[at(3.0), (9.0, Some(170)), at(171.0)], 171, &[ok, ok]),
-            (
-                &[at(3.0), (30.0, Some(170)), at(99.0)],
-                99,
-                &[ok, Missing, ok],
-            ),
-            (&[at(3.0), (20.0, Some(3)), at(22.0)], 22, &[ok, ok]),
-            (&[at(3.0), (20.0, Some(26))], 30, &[ok, Missing]),
-            (&[at(3.0), (4.0, Some(0))], 999, &[ok]),
-        ];
-        for (events, until_hour, expected) in cases {
-            let periods = periods(&history(events), until_hour).into_iter();
-            let states = Vec::from_iter(periods.map(|period| period.state));
-            assert_eq!(states, expected, "{events:?}");
-        }
-    }
-
-    #[test]
-    fn misses_exactly_the_nights_without_a_run() {
-        let mut random = fastrand::Rng::with_seed(1);
-        for _ in 0..200 {
-            // Runs take up to an hour, and summer time moves them by another one.
-            let runs = (0..100).filter(|night| *night == 0 || *night == 99 || random.u8(..9) > 0);
-            let runs = Vec::from_iter(runs).into_iter().map(|night| {
-                let start = f64::from(night * 24 + i32::from(night > 50));
-                (start + random.f64(), None)
-            });
-            let runs = Vec::from_iter(runs);
-            let periods = periods(&history(&runs), 100 * 24);
-            let count = |state| periods.iter().filter(|one| one.state == state).count();
-            assert_eq!((count(Missing), count(Late)), (100 - runs.len(), 0));
-        }
-    }
-
-    #[test]
-    fn only_a_receipt_in_time_confirms_the_time() {
-        let mut history = history(&[(3.0, None), (27.0, None)]);
-        for (delivery, hour) in history.deliveries.iter_mut().zip([4, 99]) {
-            delivery.receipts.push(Receipt {
-                node: String::new(),
-                time_ms: hour * HOUR,
-                signature: Vec::new(),
-            });
-        }
-        let periods = periods(&history, 0).into_iter();
-        assert_eq!(
-            Vec::from_iter(periods.map(|period| (period.state, period.time_by))),
-            [
-                (Confirmed, TimeSource::Receipt),
-                (Confirmed, TimeSource::Operator)
-            ]
-        );
-    }
-
-    #[test]
-    fn receipt_corrects_a_wrong_clock_and_hides_no_gap() {
-        for (stated, last, missing) in
-            [(9000.0, 51, 0), (1.0, 51, 0), (9000.0, 75, 1), (1.0, 75, 1)]
-        {
-            let mut history = history(&[(3.0, None), (stated, None), (f64::from(last), None)]);
-            history.deliveries[1].receipts.push(Receipt {
-                node: String::new(),
-                time_ms: 27 * HOUR,
-                signature: Vec::new(),
-            });
-            let periods = periods(&history, 76);
-            let broken = periods
-                .iter()
-                .filter(|one| matches!(one.state, Missing | Late));
-            assert_eq!(broken.count(), missing, "{stated} {last}");
-        }
-    }
-
-    #[test]
-    fn order_corrects_a_wrong_clock_and_hides_no_gap() {
-        let cases: [(&[u32], u64, usize); 13] = [
-            (&[3, 9000, 51], 52, 0),
-            (&[3, 9000, 75], 76, 1),
-            (&[3, 9000, 9024, 75], 76, 0),
-            (&[3, 99, 51, 75, 99], 100, 0),
-            (&[3, 9000], 28, 0),
-            (&[3, 9000, 4], 60, 2),
-            (&[3, 27, 1, 75], 76, 0),
-            (&[3, 27, 10, 75], 76, 0),
-            (&[3, 27, 1, 99], 100, 1),
-            (&[3, 27, 1], 52, 0),
-            (&[3, 27, 1], 100, 1),
-            (&[3, 27, 51, 1, 25, 123], 124, 0),
-            (&[3, 75, 99, 123, 20, 171], 172, 2),
-        ];
-        for (hours, until_hour, expected) in cases {
-            let events = Vec::from_iter(hours.iter().map(|hour| (f64::from(*hour), None)));
-            let periods = periods(&history(&events), until_hour);
-            let broken = periods.iter().filter(|one| one.state != Unconfirmed);
-            assert_eq!(broken.count(), expected, "{hours:?}");
-        }
-        let promised = history(&[(3.0, None), (9000.0, Some(50)), (27.0, None)]);
-        assert_eq!(periods(&promised, 28).len(), 2);
-    }
-
-    #[test]
-    fn receipt_confirms_no_time_that_it_contradicts() {
-        for (stated, source) in [
-            (1.0, TimeSource::Operator),
-            (26.0, TimeSource::Receipt),
-            (27.01, TimeSource::Receipt),
-            (28.0, TimeSource::Operator),
-            (9000.0, TimeSource::Operator),
-        ] {
-            let mut history = history(&[(3.0, None), (stated, None)]);
-            history.deliveries[1].receipts.push(Receipt {
-                node: String::new(),
-                time_ms: 27 * HOUR,
-                signature: Vec::new(),
-            });
-            let period = &periods(&history, 30)[1];
-            assert_eq!(
-                (period.state, period.time_by),
-                (Confirmed, source),
-                "{stated}"
-            );
-        }
-    }
-
-    #[test]
-    fn a_long_outage_is_one_line() {
-        let periods = periods(&history(&[]), 1_000_000 * 24 + 26);
-        assert_eq!((periods.len(), periods[0].count), (1, 1_000_000));
-    }
 }
