@@ -1,0 +1,214 @@
+//! Judges the periods of one tenant at a time, so that those of all tenants are never in memory together.
+
+use std::collections::BTreeMap;
+
+use cid::Cid;
+use jiff::Timestamp;
+use protocol::log::policy::Policy;
+use serde::Serialize;
+use tlog::{LogError, OwnPolicy, WitnessedTimes};
+
+use super::{
+    calendar::{Calendar, RoundsSummary, Witnesses, lineage},
+    fetch,
+    ledger::{EventKind, ItemKind, Ledger, Track},
+    writer::{no_rounds, own_changes},
+};
+use crate::{
+    DeliveryError, History,
+    format::{
+        entries::Receipt,
+        round::{Label, LeafOutcome, Round},
+    },
+    history::{Delivery, Promised},
+    periods::{self, Doubt, Horizon, time},
+    rounds::{Replica, RoundLog, reading},
+};
+
+/// Verified rounds with the facts of all their tenants.
+#[derive(Debug)]
+pub struct Audit {
+    /// Names that the operator states for labels.
+    pub names: BTreeMap<Label, String>,
+    pub(super) calendar: Calendar,
+    pub(super) ledger: Ledger,
+}
+
+#[derive(Clone, Debug)]
+pub struct JudgedTenant {
+    pub report: periods::Report,
+    /// Time until which its periods are judged.
+    pub until: Timestamp,
+    /// State in its last leaf. It excuses no period.
+    pub outcome: LeafOutcome,
+    pub events: Vec<TenantEvent>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct TenantEvent {
+    pub event: EventKind,
+    /// Index and date of the round that states it.
+    pub round: u64,
+    pub time: Timestamp,
+}
+
+impl Audit {
+    /// Audits the rounds in the home of their server. `trusted` has the witnesses whose times count.
+    pub fn of_server(log: &RoundLog, trusted: Option<&Policy>) -> Result<Self, DeliveryError> {
+        let own = OwnPolicy::read_home(log.path()).map_err(LogError::Policy)?;
+        let audit = Self::read(
+            &log.replica(),
+            trusted,
+            own.as_ref().map(OwnPolicy::policy),
+            |round| own_changes(log, round),
+        )?;
+        Ok(Self {
+            names: log.names(),
+            ..audit
+        })
+    }
+
+    /// Audits the rounds with the changes that an auditor's node has fetched.
+    pub fn of_follower(replica: &Replica, trusted: Option<&Policy>) -> Result<Self, DeliveryError> {
+        Self::read(replica, trusted, replica.policy()?.as_ref(), |round| {
+            fetch::kept(replica, round)?.ok_or_else(|| {
+                DeliveryError::not_allowed(
+                    format!("this home lacks the leaves of round {}", round.seq),
+                    "`souverain sync` fetches them, once the operator has run `souverain log auditor add PEER_ID --all-tenants`",
+                )
+            })
+        })
+    }
+
+    #[must_use]
+    pub fn summary(&self) -> &RoundsSummary {
+        &self.calendar.summary
+    }
+
+    /// Iterates over all tenants, also removed ones.
+    pub fn labels(&self) -> impl Iterator<Item = &Label> {
+        self.ledger.tenants.keys()
+    }
+
+    /// Returns `None` for an unknown label. `until_ms` replaces the time until which the rounds are complete.
+    #[must_use]
+    pub fn judge(&self, label: &Label, until_ms: Option<u64>) -> Option<JudgedTenant> {
+        Some(judge(
+            self.ledger.tenants.get(label)?,
+            &self.calendar,
+            until_ms,
+        ))
+    }
+
+    fn read(
+        replica: &Replica,
+        trusted: Option<&Policy>,
+        stated: Option<&Policy>,
+        changes: impl Fn(&Round) -> Result<Vec<u8>, DeliveryError>,
+    ) -> Result<Self, DeliveryError> {
+        let log = replica.reader()?.ok_or_else(no_rounds)?;
+        let rounds = reading::rounds(&log, 0)?;
+        if rounds.is_empty() {
+            return Err(no_rounds());
+        }
+        let mut ledger = Ledger::default();
+        for round in lineage(&rounds) {
+            ledger.add(round, &changes(round)?)?;
+        }
+        let times = trusted
+            .or(stated)
+            .map(|policy| WitnessedTimes::read(policy, replica.directory(), &log));
+        let witnesses = times.transpose()?.map(|times| Witnesses {
+            times,
+            are_trusted: trusted.is_some(),
+        });
+        Ok(Self {
+            names: BTreeMap::new(),
+            calendar: Calendar::new(&rounds, witnesses.as_ref()),
+            ledger,
+        })
+    }
+}
+
+pub(super) fn judge(track: &Track, calendar: &Calendar, until_ms: Option<u64>) -> JudgedTenant {
+    let is_removed = track.outcome == LeafOutcome::Removed;
+    let removal = track.events.last().filter(|_| is_removed);
+    let removed_ms = removal.map_or(u64::MAX, |(position, _)| calendar.certain_ms(*position));
+    let complete_ms = until_ms.unwrap_or(calendar.complete_ms).min(removed_ms);
+    let dating = |position: u64| {
+        let item = &track.items[position as usize];
+        let mut dating = calendar.dating(item.time_ms, item.arrival);
+        if matches!(
+            item.kind,
+            ItemKind::Delivery {
+                is_withdrawn: true,
+                ..
+            }
+        ) {
+            dating.doubt = Some(Doubt::Withdrawn);
+        }
+        dating
+    };
+    let horizon = Horizon {
+        complete_ms,
+        witnessed_ms: None,
+    };
+    let mut report = periods::judge_dated(&history(track, calendar.complete_ms), horizon, &dating);
+    for period in &mut report.periods {
+        period.entry = period
+            .entry
+            .map(|position| track.items[position as usize].seq);
+        period.cid = None;
+        period.contents = None;
+    }
+    if is_removed {
+        report.open.clear();
+    }
+    let events = track.events.iter().map(|&(position, event)| {
+        let (round, time_ms) = calendar.round(position);
+        TenantEvent {
+            event,
+            round,
+            time: time(time_ms),
+        }
+    });
+    JudgedTenant {
+        report,
+        until: time(complete_ms),
+        outcome: track.outcome,
+        events: events.collect(),
+    }
+}
+
+/// Numbers the entries by their positions, because a restarted log uses indices again. Facts name no snapshot and no node.
+fn history(track: &Track, end_ms: u64) -> History {
+    let mut history = History::default();
+    for (seq, item) in (0..).zip(&track.items) {
+        let time_ms = item.time_ms;
+        let plan = item.plan.to_string();
+        match item.kind {
+            ItemKind::Promise(promise) => history.promises.push(Promised {
+                seq,
+                time_ms,
+                plan,
+                promise,
+            }),
+            ItemKind::Delivery { received_ms, .. } => history.deliveries.push(Delivery {
+                seq,
+                entry: Cid::default(),
+                time_ms,
+                session: [0; 16],
+                root: Cid::default(),
+                contents: Cid::default(),
+                plan,
+                receipts: Vec::from_iter(received_ms.map(|time_ms| Receipt {
+                    node: String::new(),
+                    time_ms,
+                    signature: Vec::new(),
+                })),
+            }),
+        }
+    }
+    history.end_ms = end_ms;
+    history
+}
