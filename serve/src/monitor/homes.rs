@@ -15,7 +15,10 @@ use crate::{
     Failure, Service, agents,
     alerts::{self, Cause, Finding, Kind},
     copies,
-    deliveries::watch::{self, Promises},
+    deliveries::{
+        watch::{self, Promises},
+        watched,
+    },
     error::Result,
     logs, metrics,
     snapshots::{self, StoreSummary},
@@ -142,6 +145,7 @@ pub(super) fn check(
     if is_own {
         kinds.extend([Kind::DeliveryMissed, Kind::DeliverySmaller]);
         findings.extend(watch::failing_subscriptions(&tenant.home));
+        findings.extend(watched::findings(&tenant.home));
     }
     // If the account is unreadable, the state of the tickets is unknown, so leave their incident unchanged.
     if tenant.problem.is_none() {
