@@ -11,6 +11,7 @@ use crate::{Error, Session, settings::text};
 
 #[derive(Clone, Debug, clap::Args, serde::Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
+#[command(mut_arg("all_tenants", |arg| arg.hide(true)))]
 #[non_exhaustive]
 pub struct Options {
     #[command(flatten)]
@@ -70,6 +71,11 @@ pub struct Report {
 
 /// Counts the entries to archive, and writes nothing.
 pub fn prepare<'a>(session: &'a Session, options: &Options) -> Result<Planned<'a>, Error> {
+    if options.log.all_tenants {
+        return Err(Error::usage(
+            "the log of rounds cannot be archived: each audit needs all of its entries",
+        ));
+    }
     let home = session.open_home()?;
     let selection = ArchiveSelection {
         followed: options

@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use delivery::rounds::{self, RoundLog};
 use serde::Serialize;
 use tlog::{OwnLog, Recorded, now_ms};
 
-use super::LogOption;
+use super::{LogOption, log_option::round_log};
 use crate::{Error, Session, input::secrets};
 
 #[derive(Clone, Debug, clap::Args)]
@@ -17,6 +18,9 @@ pub struct RecoverOptions {
     /// Use the recovery key in this file [default: the latest log-recovery-N.key in the home]
     #[arg(long, value_name = "FILE")]
     pub recovery_file: Option<PathBuf>,
+    /// Replace the key of the server's log of rounds
+    #[arg(long)]
+    pub all_tenants: bool,
 }
 
 impl RecoverOptions {
@@ -24,6 +28,7 @@ impl RecoverOptions {
         Self {
             from,
             recovery_file: None,
+            all_tenants: false,
         }
     }
 }
@@ -45,6 +50,13 @@ pub struct NewKey {
 }
 
 pub fn current(session: &Session, log: &LogOption) -> Result<CurrentKey, Error> {
+    if log.all_tenants
+        && log
+            .directory(session)?
+            .starts_with(RoundLog::path_in(&session.home()?))
+    {
+        round_log(session)?;
+    }
     let keys = tlog::key_history(&log.open(session)?)?;
     Ok(CurrentKey {
         origin: keys.origin().to_string(),
@@ -58,14 +70,39 @@ pub fn rotate(session: &Session) -> Result<NewKey, Error> {
     Ok(key)
 }
 
+/// Replaces the key of the server's log of rounds.
+pub fn rotate_for_rounds(session: &Session) -> Result<NewKey, Error> {
+    let (key, _) = replace_for_rounds(session, |log| Ok(log.rotate(now_ms())?))?;
+    Ok(key)
+}
+
 /// Replaces a lost or stolen key. Also returns the path of the new recovery key, which belongs offline.
 pub fn recover(session: &Session, options: &RecoverOptions) -> Result<(NewKey, PathBuf), Error> {
-    replace(session, |log| {
+    let record = |log: &OwnLog<'_>| {
         let file = options.recovery_file.as_deref();
         file.map(|file| secrets::require_file("--recovery-file", file))
             .transpose()?;
         Ok(log.recover_key(now_ms(), options.from, file)?)
-    })
+    };
+    if options.all_tenants {
+        replace_for_rounds(session, record)
+    } else {
+        replace(session, record)
+    }
+}
+
+fn replace_for_rounds(
+    session: &Session,
+    record: impl FnOnce(&OwnLog<'_>) -> Result<Recorded, Error>,
+) -> Result<(NewKey, PathBuf), Error> {
+    let log = round_log(session)?;
+    let id = session.id.into_bytes();
+    let recorded = rounds::change_key(&log, id, record)?;
+    let key = NewKey {
+        vkey: recorded.vkey.to_string(),
+        seq: recorded.first,
+    };
+    Ok((key, log.home()?.log_recovery_path(recorded.epoch)))
 }
 
 fn replace(

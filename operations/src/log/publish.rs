@@ -3,8 +3,8 @@
 use network::control::Client;
 use protocol::log::entry::Action;
 use serde::Serialize;
-use tlog::open_own;
 
+use super::LogOption;
 use crate::{Error, Session};
 
 /// Published folder. `size` is the number of its entries.
@@ -18,17 +18,23 @@ pub struct Report {
 
 /// Publishes the own log. The node stops serving the folder that it published before.
 pub fn run(session: &Session) -> Result<Report, Error> {
-    session.logged(|| publish(session))
+    session.logged(|| publish(session, &LogOption::default()))
 }
 
-fn publish(session: &Session) -> Result<Report, Error> {
+/// Publishes the log of rounds, which has no leaf and no name. The home's own log records that.
+pub fn run_for_rounds(session: &Session) -> Result<Report, Error> {
+    session.logged(|| publish(session, &LogOption::ROUNDS))
+}
+
+fn publish(session: &Session, log: &LogOption) -> Result<Report, Error> {
     let store = session.open_store_and_log("log publish", Action::SHARE)?;
     let home = session.home()?;
-    let reader = open_own(&home)?.ok_or_else(|| {
-        Error::failed("this home has no log yet")
-            .with_hint("the first operation that changes the home creates the log")
-    })?;
-    let published = tlog::publish(&reader, &store)?;
+    let reader = log.open(session)?;
+    let published = if log.all_tenants {
+        tlog::publish_rounds(&reader, &store)?
+    } else {
+        tlog::publish(&reader, &store)?
+    };
     drop(store);
     session.log_entry.add_subject(&published.root);
     session.log_entry.add_detail("with", "public");

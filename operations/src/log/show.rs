@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 #[non_exhaustive]
 pub struct Options {
     /// Proof or bundle to print instead of a log
-    #[arg(value_name = "FILE", conflicts_with_all = ["origin", "action", "outcome", "about", "from", "to", "follow"])]
+    #[arg(value_name = "FILE", conflicts_with_all = ["origin", "all_tenants", "action", "outcome", "about", "from", "to", "follow"])]
     pub file: Option<PathBuf>,
     #[command(flatten)]
     pub log: LogOption,

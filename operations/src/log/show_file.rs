@@ -2,16 +2,21 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use delivery::rounds::audit;
 use protocol::log::{
     bundle::TrustedKeys,
     entry::UnverifiedEntry,
     fork::Blame,
     proof::{PROOF_SIZE_MAX, UnverifiedProof},
+    tree::leaf_hash,
 };
 
 use super::{
     Entry, OnEntry,
     details::{DetailTexts, DetailsReader},
+    held_copy,
+    known_logs::known_log,
+    rounds_file::{self, RoundsFile},
     verify::warn_of_revoked_entries,
 };
 use crate::{
@@ -26,6 +31,9 @@ pub(super) fn show_file(
     keys: Option<&KeyOptions>,
     on_entry: OnEntry<'_>,
 ) -> Result<(), Error> {
+    if RoundsFile::is_at(path) {
+        return show_rounds(session, path, on_entry);
+    }
     let bytes = read_signed(path, PROOF_SIZE_MAX)?;
     match tlog::is_bundle(&bytes) {
         true => show_bundle(session, path, keys, on_entry),
@@ -35,6 +43,18 @@ pub(super) fn show_file(
     }
 }
 
+fn show_rounds(session: &Session, path: &Path, on_entry: OnEntry<'_>) -> Result<(), Error> {
+    let log = RoundsFile::verify(session, path, TrustedKeys::default())?.log;
+    let size = log.checkpoint.checkpoint().size();
+    for (index, block) in (0..size).zip(audit::entries(rounds_file::open(path)?)?) {
+        let entry = UnverifiedEntry::parse(block?.bytes())
+            .map_err(|reason| tlog::LogError::Entry { index, reason })?;
+        on_entry(&Entry::new(entry.fields_unverified(), None, &entry.cid()))?;
+    }
+    session.note("`souverain log deliveries FILE --vkey KEY` checks the key, and prints the periods of all tenants");
+    warn_of_revoked_entries(session, log.keys.revoked_of(size))
+}
+
 fn show_bundle(
     session: &Session,
     path: &Path,
@@ -42,6 +62,7 @@ fn show_bundle(
     on_entry: OnEntry<'_>,
 ) -> Result<(), Error> {
     let (audited, bundle, sealed) = tlog::verify_bundle(path, TrustedKeys::default())?;
+    held_copy::compare_bundle(session, &audited, &bundle)?;
     let reader = keys.map(|keys| DetailsReader::of_bundle(session, keys, sealed));
     let mut reader = reader.transpose()?;
     let mut disclosed: BTreeMap<u64, DetailTexts> = BTreeMap::new();
@@ -89,8 +110,21 @@ fn show_proof(
         Error::failed("the proof contains no entry that this program can read")
             .with_hint("`souverain log verify FILE --vkey KEY` checks the proof")
     })?;
-    on_entry(&Entry::new(entry.fields_unverified(), None, &entry.cid()))?;
     let checkpoint = proof.checkpoint_unverified().checkpoint_unverified();
+    if let Some((_, keys)) =
+        known_log(session, checkpoint.origin().as_str()).and_then(|known| known.copy)
+        && let Ok((key, _)) = keys.verify(proof.checkpoint_unverified())
+        && let Ok(signed) = proof.clone().verify(&leaf_hash(entry.bytes()), key)
+    {
+        held_copy::compare_proof(
+            session,
+            &signed,
+            key,
+            proof.index_unverified(),
+            entry.bytes(),
+        )?;
+    }
+    on_entry(&Entry::new(entry.fields_unverified(), None, &entry.cid()))?;
     session.note(format!(
         "not proven yet: `souverain log verify FILE --vkey KEY`, with the key of the log {}, proves that this log contains the \
          entry. Nothing proves that the entry is true",

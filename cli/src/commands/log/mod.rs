@@ -43,7 +43,11 @@ pub(crate) enum Command {
     /// Everyone can fetch the folder, with `ipfs get` or from a gateway, and verify it with
     /// `souverain log verify FOLDER --vkey KEY` or other software for c2sp.org/tlog-tiles. It does not contain the encrypted
     /// details. This node then stops serving the folder that it published before; most of its blocks are also in the new one.
-    Publish,
+    Publish {
+        /// Publish the log of rounds, which has no leaves and no names
+        #[arg(long)]
+        all_tenants: bool,
+    },
     /// Move old log entries into CAR files
     ///
     /// Moves bundles of 256 entries, in which all entries are old enough, to `log/own/archive` in the home, with their encrypted
@@ -59,13 +63,17 @@ pub(crate) enum Command {
     /// `souverain log verify FILE --vkey KEY` verifies it without a home or a network.
     #[command(after_help = "Examples:\n  \
     souverain log bundle audit.car\n  \
-    souverain log bundle audit.car --from 100 --to 199 --disclose source -i identity.txt")]
+    souverain log bundle audit.car --from 100 --to 199 --disclose source -i identity.txt\n  \
+    souverain log bundle all.car --all-tenants --disclose names")]
     Bundle(log::bundle::Options),
     /// Print for each period whether a tenant got its delivery
     ///
     /// A period is delivered and confirmed, delivered without a receipt, late, or missing. Each line says whether the time is only
     /// the operator's word, or a receipt or witnesses confirm it. This needs no network, and for a bundle no home. Only periods
     /// that were due while the log is known to be complete are judged; the exit code does not depend on them.
+    ///
+    /// For a file of `souverain log bundle --all-tenants`, this verifies each round, and judges each tenant. Then --origin chooses
+    /// one tenant by its name or label, and --policy also accepts rounds that are not yet witnessed.
     #[command(after_help = "Examples:\n  \
     souverain log deliveries\n  \
     souverain log deliveries acme.car --vkey souverain/bafy…+1a2b3c4d+AQ… --html acme.html")]
@@ -94,7 +102,20 @@ pub(crate) enum Command {
     ///
     /// The cosignatures are stored with the checkpoint until the log grows. The exit code is 3 if they are not a quorum of the
     /// policy, or if a witness knows a longer or a different log.
-    Cosign,
+    Cosign {
+        /// Ask the witnesses of the server's log of rounds, as each round does by itself
+        #[arg(long)]
+        all_tenants: bool,
+    },
+    /// Follow an operator's log of rounds, and compare it with the copies of others
+    ///
+    /// From now on, `souverain sync` and the agent compare the log with its witnesses and the named peers, and the agent answers
+    /// others who follow it. If the operator's policy names the printed key, this node cosigns each round. Nobody becomes a member
+    /// of the federation. `souverain log forget ORIGIN` ends all this. The exit code is 3 if the log has two histories.
+    #[command(after_help = "Examples:\n  \
+        souverain log follow souverain/bafy…+1a2b3c4d+AQ… --peer https://data.example.org\n  \
+        souverain log follow acme --peer /dns/auditor.example/tcp/4001/p2p/12D3…")]
+    Follow(log::follow::Options),
     #[command(subcommand)]
     Key(keys::KeyCommand),
     #[command(subcommand)]
@@ -117,8 +138,12 @@ impl Command {
                     None => ui.print_raw(proof.proof.as_bytes()),
                 }
             }
-            Self::Publish => {
-                let folder = log::publish::run(context)?;
+            Self::Publish { all_tenants } => {
+                let folder = if all_tenants {
+                    log::publish::run_for_rounds(context)?
+                } else {
+                    log::publish::run(context)?
+                };
                 ui.note(format!(
                     "{} entries, {} new blocks",
                     folder.size, folder.new_blocks
@@ -143,7 +168,8 @@ impl Command {
                 ui.print_result("vkey", &key, &key.vkey)
             }
             Self::Policy(args) => args.run(context),
-            Self::Cosign => witnesses::cosign(context),
+            Self::Cosign { all_tenants } => witnesses::cosign(context, all_tenants),
+            Self::Follow(options) => witnesses::follow(context, &options),
             Self::Key(command) => command.run(context),
             Self::Auditor(command) => command.run(context),
         }

@@ -3,7 +3,7 @@
 use operations::{
     Error,
     log::verify::{Archive, Bundled, Checkpoint, Proof, Verdict, VerifiedLog},
-    text::Printable,
+    text::{Printable, tenants},
 };
 use protocol::log::entry::Outcome;
 
@@ -48,6 +48,9 @@ fn print_bundle(context: &Context, shown: &Bundled) -> Result<(), Error> {
         shown.size,
         context.label(&shown.origin)
     );
+    if let Some(count) = shown.tenants {
+        text.push_str(&format!(", with the leaves of {}", tenants(count)));
+    }
     if shown.has_policy {
         text.push_str(&format!(", cosigned by {} witnesses", shown.cosigned));
     }

@@ -16,7 +16,7 @@ use protocol::{
     note::{NoteError, VerifierKey},
 };
 use snapshot::blocks::CarFile;
-use tlog::{LogFolder, LogSource, VerifyError};
+use tlog::{LogFolder, LogSource, VerifyError, comparison::Shown};
 
 use super::{
     Archive, Bundled, Checkpoint, Disclosed, Proof, Requirements, Verdict, whole_log::verify_log,
@@ -24,7 +24,11 @@ use super::{
 use crate::{
     Error, ErrorCode, Session,
     input::{OrName, read_signed},
-    log::known_logs::{is_known, known_log},
+    log::{
+        held_copy,
+        known_logs::{is_known, known_log},
+        rounds_file::RoundsFile,
+    },
     text::Printable,
 };
 
@@ -45,6 +49,9 @@ pub(crate) fn verify_path(
     }
     if requirements.tree {
         return Err(Error::usage("`--tree` is for whole logs, not for files"));
+    }
+    if RoundsFile::is_at(path) {
+        return verify_rounds_file(session, path, requirements);
     }
     let bytes = read_signed(path, PROOF_SIZE_MAX)?;
     if tlog::is_bundle(&bytes) {
@@ -124,6 +131,14 @@ fn verify_checkpoint(
         }
         error => VerifyError::Checkpoint(error),
     })?;
+    let shown = Shown {
+        checkpoint: &signed,
+        signer: &vkey,
+        tree: None,
+        range: 0..0,
+        entry: &|_| None,
+    };
+    held_copy::compare(session, &shown)?;
     Ok(Verdict::Checkpoint(Checkpoint {
         origin: vkey.name().to_owned(),
         size: signed.checkpoint().size(),
@@ -142,11 +157,14 @@ fn verify_bundle(
     let vkey = requirements.key(session)?;
     let trust = TrustedKeys {
         vkey: vkey.as_ref(),
-        policy: policy.as_ref(),
+        policy: None,
     };
     let (audited, bundle, _) = tlog::verify_bundle(path, trust)?;
+    let (held, _) = held_copy::compare_bundle(session, &audited, &bundle)?;
+    let cosigned = held_copy::require_quorum(&audited.checkpoint, policy.as_ref())?;
     let to = bundle.first + bundle.count - 1;
-    let vouched = requirements.vkey.is_some() || is_known(session, audited.vkey.name());
+    let vouched =
+        requirements.vkey.is_some() || held.is_known || is_known(session, audited.vkey.name());
     let revoked = |(_, validity): &&(_, Validity)| *validity != Validity::Valid;
     let shown = Bundled {
         origin: audited.vkey.name().to_owned(),
@@ -157,7 +175,9 @@ fn verify_bundle(
         vouched,
         trusted: vouched,
         revoked: audited.entries.iter().filter(revoked).count() as u64,
-        cosigned: audited.cosigned.len() as u64,
+        cosigned: cosigned.len() as u64,
+        later_size: held.later_size,
+        tenants: None,
         has_policy: policy.is_some(),
         disclosed: audited
             .disclosed
@@ -170,14 +190,41 @@ fn verify_bundle(
             .collect(),
     };
     if audited.forks.contains(&Blame::Log) {
-        return Err(Error::unverified(format!(
-            "the log {} is forked: it signed two different histories",
-            shown.origin
-        ))
-        .with_code(ErrorCode::LogForked)
-        .with_hint("trust none of its entries; the fork proof is in the bundle"));
+        return Err(held_copy::forked(&shown.origin)
+            .with_hint("trust none of its entries; the fork proof is in the bundle"));
     }
     Ok(Verdict::Bundle(shown))
+}
+
+fn verify_rounds_file(
+    session: &Session,
+    path: &Path,
+    requirements: &Requirements,
+) -> Result<Verdict, Error> {
+    let policy = requirements.read_policy()?;
+    let vkey = requirements.key(session)?;
+    let trust = TrustedKeys {
+        vkey: vkey.as_ref(),
+        policy: policy.as_ref(),
+    };
+    let RoundsFile { log, audit, held } = RoundsFile::verify(session, path, trust)?;
+    let size = log.checkpoint.checkpoint().size();
+    let vouched = vkey.is_some() || held.is_known;
+    Ok(Verdict::Bundle(Bundled {
+        origin: log.vkey.name().to_owned(),
+        from: 0,
+        to: size - 1,
+        size,
+        vkey: log.vkey.to_string(),
+        vouched,
+        trusted: vouched,
+        revoked: log.keys.revoked_of(size),
+        cosigned: held_copy::require_quorum(&log.checkpoint, policy.as_ref())?.len() as u64,
+        has_policy: policy.is_some(),
+        disclosed: Vec::new(),
+        later_size: held.later_size,
+        tenants: Some(audit.labels().count()),
+    }))
 }
 
 fn verify_proof(
@@ -194,6 +241,7 @@ fn verify_proof(
     let checkpoint = proof
         .verify(&leaf_hash(&entry), &vkey)
         .map_err(|error: ProofError| Error::from(error))?;
+    held_copy::compare_proof(session, &checkpoint, &vkey, seq, &entry)?;
     requirements.count_cosignatures(checkpoint.clone())?;
     // The logs of other programs can have entries in other formats. They are proven too, but not printed.
     let parsed = UnverifiedEntry::parse(&entry).ok();

@@ -7,12 +7,15 @@ mod whole_log;
 
 use std::path::PathBuf;
 
+use delivery::rounds::{RoundLog, audit::Audit, reading};
 use tlog::{LogFolder, LogSource};
 
 use self::whole_log::verify_log;
 use super::{
+    held_copy::forked,
     known_logs::own_key,
     log_option::{LogOption, resolve_origin},
+    rounds_file::warn_of_rounds,
 };
 use crate::{Error, ErrorCode, Session, input::SnapshotRef};
 
@@ -30,12 +33,18 @@ pub struct Options {
     /// [default: the home's own log]
     #[arg(value_name = "ORIGIN|CID|FILE|DIR|URL")]
     pub what: Option<String>,
+    /// Verify the log of rounds, and on its server the leaves of all tenants
+    #[arg(long, conflicts_with = "what")]
+    pub all_tenants: bool,
     #[command(flatten)]
     pub requirements: Requirements,
 }
 
 /// Verifies a log, or a file made from one. The caller must read the [`Verdict`]: success alone does not confirm the key.
 pub fn run(session: &Session, options: &Options) -> Result<Verdict, Error> {
+    if options.all_tenants {
+        return verify_rounds(session, &options.requirements);
+    }
     let Some(what) = &options.what else {
         return verify_own(session, options);
     };
@@ -59,9 +68,7 @@ pub fn run(session: &Session, options: &Options) -> Result<Verdict, Error> {
              published log in this home, a file, a folder or a URL",
             )
     })?;
-    let log = LogOption {
-        origin: Some(what.clone()),
-    };
+    let log = LogOption::followed(what);
     let source = LogSource::Files(Box::new(log.open(session)?));
     verify_log(session, &source, vkey, &options.requirements)
 }
@@ -94,4 +101,23 @@ fn verify_own(session: &Session, options: &Options) -> Result<Verdict, Error> {
     };
     let source = LogSource::Files(Box::new(reader));
     verify_log(session, &source, Some(&vkey), &options.requirements)
+}
+
+fn verify_rounds(session: &Session, requirements: &Requirements) -> Result<Verdict, Error> {
+    let source = LogSource::Files(Box::new(LogOption::ROUNDS.open(session)?));
+    let verdict = verify_log(
+        session,
+        &source,
+        requirements.key(session)?.as_ref(),
+        requirements,
+    )?;
+    if let Some(log) = RoundLog::open(&session.home()?)? {
+        if log.replica().fork()?.is_some() {
+            return Err(forked(log.origin()).with_hint("the next run begins a new log of rounds"));
+        }
+        if !requirements.tree && reading::newest_round(&log.reader()?)?.is_some() {
+            warn_of_rounds(session, Audit::of_server(&log, None)?.summary())?;
+        }
+    }
+    Ok(verdict)
 }

@@ -55,6 +55,12 @@ pub struct Bundled {
     #[serde(skip)]
     pub has_policy: bool,
     pub disclosed: Vec<Disclosed>,
+    /// Number of entries in this home's copy of the log, if the bundle is older.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub later_size: Option<u64>,
+    /// Number of tenants in a bundle of all tenants, also removed ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tenants: Option<usize>,
 }
 
 /// Detail that a bundle discloses.
