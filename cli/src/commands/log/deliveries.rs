@@ -3,7 +3,10 @@
 use jiff::Timestamp;
 use operations::{
     Error,
-    log::deliveries::{self, Options, Period, Report, State, Total, describe_state, describe_time},
+    log::deliveries::{
+        self, AllTenants, Findings, Options, Period, Report, State, Total, describe_state,
+        describe_time,
+    },
     text::Printable,
 };
 use serde::Serialize;
@@ -12,6 +15,8 @@ use crate::{context::Context, output::ShortList};
 
 /// Maximum number of late and missing periods to print for each hosted tenant, except in JSON.
 const PERIODS_MAX: usize = 3;
+/// Number of periods in a log of rounds up to which the text has them all.
+const ALL_PERIODS_MAX: u64 = 100;
 
 #[derive(Serialize)]
 struct TenantPeriod<'a> {
@@ -20,8 +25,27 @@ struct TenantPeriod<'a> {
     period: &'a Period,
 }
 
+#[derive(Serialize)]
+struct LabelledPeriod<'a> {
+    tenant: Option<&'a str>,
+    label: Option<&'a str>,
+    #[serde(flatten)]
+    period: &'a Period,
+}
+
+#[derive(Serialize)]
+struct Rounds<'a> {
+    #[serde(flatten)]
+    all: &'a AllTenants,
+    remarks: &'a [String],
+    limits: &'a [&'a str],
+}
+
 pub(super) fn run(context: &Context, options: &Options) -> Result<(), Error> {
-    let reports = deliveries::run(context, options)?;
+    let reports = match deliveries::examine(context, options)? {
+        Findings::Logs(reports) => reports,
+        Findings::Rounds(all) => return print_rounds(context, &all),
+    };
     for report in reports.iter().filter(|report| !report.hosted) {
         for period in &report.periods {
             context.ui.print_result("period", period, line(period))?;
@@ -49,6 +73,53 @@ pub(super) fn run(context: &Context, options: &Options) -> Result<(), Error> {
         .print_result("deliveries_total", &total, &total)?;
     context.note("`--origin NAME` prints all periods of one tenant");
     total.require_complete()
+}
+
+fn print_rounds(context: &Context, all: &AllTenants) -> Result<(), Error> {
+    let ui = &context.ui;
+    let total = Total::of(&all.tenants).unwrap_or_default();
+    let count = total.confirmed + total.unconfirmed + total.late + total.missing;
+    let prints_all = ui.is_json() || total.tenants == 1 || count <= ALL_PERIODS_MAX;
+    for report in &all.tenants {
+        context.stop_if_interrupted()?;
+        let mut lines = vec![format!("{}: {}", report.title(), report.counts())];
+        lines.extend(report.happenings());
+        ui.print_result("deliveries", report, lines.join("\n  "))?;
+        let periods = if prints_all {
+            &all.periods(report)[..]
+        } else {
+            &report.periods[report.periods.len().saturating_sub(PERIODS_MAX)..]
+        };
+        for period in periods {
+            let body = LabelledPeriod {
+                tenant: report.tenant.as_deref(),
+                label: report.label.as_deref(),
+                period,
+            };
+            ui.print_result("period", &body, format!("  {}", line(period)))?;
+        }
+    }
+    let remarks = all.remarks();
+    let limits = all.limits();
+    let text = format!(
+        "Operator: {}\n{}\n{}",
+        Printable(all.title()),
+        remarks.join("\n"),
+        limits.join("\n")
+    );
+    ui.print_result(
+        "rounds",
+        &Rounds {
+            all,
+            remarks: &remarks,
+            limits,
+        },
+        text,
+    )?;
+    if !prints_all {
+        context.note("`--json` and `--html FILE` have all periods; with a bundle, `--origin LABEL` prints those of one tenant");
+    }
+    ui.print_result("deliveries_total", &total, &total)
 }
 
 fn print_tenant(context: &Context, report: &Report) -> Result<(), Error> {

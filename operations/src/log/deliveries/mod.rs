@@ -1,42 +1,40 @@
 //! Shows from a log alone whether the operator has kept its promise in each period.
 
+mod evidence;
 mod page;
+mod rounds;
+mod rounds_page;
 mod tenants;
 
-use std::{
-    io::Write,
-    path::{Path, PathBuf},
-};
+use std::{io::Write, path::PathBuf};
 
-pub use delivery::periods::{OpenPromise, Period, State, TimeSource};
 use delivery::{
-    Fingerprint, History,
-    periods::{self, Horizon, time},
-    subscription,
+    Fingerprint,
+    periods::{self, Dating, time},
+};
+pub use delivery::{
+    format::round::LeafOutcome,
+    periods::{Doubt, OpenPromise, Period, State, TimeSource},
+    rounds::audit::{EventKind, RoundState, RoundsSummary, Span, TenantEvent},
 };
 use jiff::Timestamp;
-use protocol::log::{
-    bundle::TrustedKeys, checkpoint::UnverifiedCheckpoint, fork::Blame, keys::Validity,
-};
 use serde::Serialize;
 use snapshot::clock;
-use store::log::LogReader;
-use tlog::LogError;
 
+use self::evidence::Evidence;
 pub use self::{
     page::{describe_state, describe_time},
+    rounds::AllTenants,
     tenants::Total,
 };
-use super::{LogOption, known_logs::is_known, verify::Requirements};
-use crate::{
-    Error, ErrorCode, Session, input::OrName, output_file::OutputFile, types::VerifierKey,
-};
+use super::{LogOption, verify::Requirements};
+use crate::{Error, Session, input::OrName, output_file::OutputFile, types::VerifierKey};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
 pub struct Options {
     /// File of `souverain log bundle`, or log.car from the tenant's bucket [default: the tenants and subscriptions of this home, or its own log]
-    #[arg(value_name = "BUNDLE", conflicts_with = "origin")]
+    #[arg(value_name = "BUNDLE")]
     pub bundle: Option<PathBuf>,
     #[command(flatten)]
     pub log: LogOption,
@@ -60,6 +58,9 @@ pub struct Options {
 pub struct Report {
     /// Name of the hosted tenant, or of the subscription of this home to the log.
     pub tenant: Option<String>,
+    /// Label of the tenant in the log of rounds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
     /// True in the overview of all tenants of a server. Then `periods` has only the late and missing ones.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hosted: bool,
@@ -77,41 +78,54 @@ pub struct Report {
     pub subscribers: Vec<Fingerprint>,
     pub confirmed: u64,
     pub unconfirmed: u64,
+    /// Number of the unconfirmed periods that have a [`Doubt`].
+    pub doubtful: u64,
     pub late: u64,
     pub missing: u64,
     pub left: bool,
+    /// Number of entries in this home's copy of the log, if the bundle is older.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub later_size: Option<u64>,
+    /// State of the tenant in the last round, as the operator says.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<LeafOutcome>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub events: Vec<TenantEvent>,
     pub promises: Vec<OpenPromise>,
     #[serde(skip)]
     pub periods: Vec<Period>,
 }
 
-/// Verified entries, and what is known about their log.
-struct Evidence {
-    history: History,
-    tenant: Option<String>,
-    vkey: VerifierKey,
-    is_trusted: bool,
-    from: u64,
-    horizon: Horizon,
+#[derive(Debug)]
+pub enum Findings {
+    /// A report for each log of a tenant.
+    Logs(Vec<Report>),
+    Rounds(Box<AllTenants>),
 }
 
 /// Returns a report for each log. Needs no network and no identity, and for a bundle no home.
 pub fn run(session: &Session, options: &Options) -> Result<Vec<Report>, Error> {
-    let mut hosted = Vec::new();
-    let logs = match &options.bundle {
-        Some(path) => vec![options.read_bundle(session, path)?],
-        None => {
-            hosted = options.judge_tenants(session)?;
-            options.read_home(session, !hosted.is_empty())?
-        }
+    Ok(match examine(session, options)? {
+        Findings::Logs(reports) => reports,
+        Findings::Rounds(all) => all.tenants,
+    })
+}
+
+/// Works like [`run`], and for a log of rounds also returns what concerns all tenants.
+pub fn examine(session: &Session, options: &Options) -> Result<Findings, Error> {
+    let findings = match options.judge_rounds(session)? {
+        Some(all) => Findings::Rounds(Box::new(all)),
+        None => Findings::Logs(options.judge_logs(session)?),
     };
-    let reports = Vec::from_iter(logs.into_iter().map(|log| options.judge(log)).chain(hosted));
     if let Some(path) = &options.html {
         let mut file = OutputFile::create(path)?;
-        file.writer().write_all(page::render(&reports).as_bytes())?;
+        match &findings {
+            Findings::Logs(reports) => file.writer().write_all(page::render(reports).as_bytes())?,
+            Findings::Rounds(all) => rounds_page::write(all, file.writer())?,
+        }
         file.publish()?;
     }
-    Ok(reports)
+    Ok(findings)
 }
 
 impl Options {
@@ -123,141 +137,90 @@ impl Options {
         }
     }
 
-    fn read_bundle(&self, session: &Session, path: &Path) -> Result<Evidence, Error> {
-        let requirements = self.requirements();
-        let (vkey, policy) = (requirements.key(session)?, requirements.read_policy()?);
-        let trust = TrustedKeys {
-            vkey: vkey.as_ref(),
-            policy: policy.as_ref(),
-        };
-        let (verified, bundle, _) = tlog::verify_bundle(path, trust)?;
-        if verified.forks.contains(&Blame::Log) {
-            return Err(forked());
-        }
-        let mut history = History::default();
-        for (entry, _) in (verified.entries.iter()).filter(|(_, one)| *one == Validity::Valid) {
-            history.add(entry.cid(), entry.fields());
-        }
-        Ok(Evidence {
-            tenant: None,
-            is_trusted: vkey.is_some() || is_known(session, verified.vkey.name()),
-            vkey: verified.vkey,
-            from: bundle.first,
-            horizon: Horizon {
-                complete_ms: history.end_ms,
-                witnessed_ms: witnessed_ms(&verified.cosigned).filter(|_| policy.is_some()),
-            },
-            history,
-        })
+    fn until_ms(&self) -> Option<u64> {
+        self.until
+            .map(|until| until.as_millisecond().try_into().unwrap_or_default())
     }
 
-    fn read_home(&self, session: &Session, has_tenants: bool) -> Result<Vec<Evidence>, Error> {
-        let mut subscriptions = subscription::list(session.open_home()?.path())?;
-        let named = self.log.origin.as_deref();
-        subscriptions.retain(|one| !one.is_pending && named.is_none_or(|name| one.has_name(name)));
-        if subscriptions.is_empty() && !has_tenants {
-            let now = self.log.is_own().then(clock::now_ms);
-            return Ok(vec![self.read_log(
-                session,
-                &self.log.open(session)?,
-                now,
-            )?]);
-        }
-        let read = |subscription: subscription::Subscription| {
-            let origin = Some(subscription.origin().to_owned());
-            let log = LogOption { origin }.open(session)?;
-            let complete_ms = subscription.complete_ms();
-            Ok(Evidence {
-                tenant: Some(subscription.tenant),
-                ..self.read_log(session, &log, complete_ms)?
-            })
-        };
-        subscriptions.into_iter().map(read).collect()
-    }
-
-    /// `complete_ms` is the last time at which the home is known to have had all entries.
-    fn read_log(
-        &self,
-        session: &Session,
-        log: &LogReader,
-        complete_ms: Option<u64>,
-    ) -> Result<Evidence, Error> {
-        let (history, keys) = (History::read(log)?, tlog::key_history(log)?);
-        let forks = tlog::stored_forks(session.open_home()?.path())?;
-        if (forks.iter()).any(|fork| fork.accuses_log && fork.origin == *keys.origin()) {
-            return Err(forked());
-        }
-        let checkpoint = UnverifiedCheckpoint::parse(&log.head().note);
-        let signed = checkpoint.and_then(|checkpoint| Ok(keys.verify(&checkpoint)?.1));
-        let cosigned = match self.requirements().read_policy()? {
-            Some(policy) => {
-                policy
-                    .verify_quorum(signed.map_err(LogError::from)?)?
-                    .cosigned
+    fn judge_logs(&self, session: &Session) -> Result<Vec<Report>, Error> {
+        if let Some(path) = &self.bundle {
+            if self.log.origin.is_some() {
+                return Err(Error::usage(
+                    "`--origin` cannot be used with the bundle of one log",
+                ));
             }
-            None => Vec::new(),
-        };
-        Ok(Evidence {
-            tenant: None,
-            vkey: keys.key().clone(),
-            is_trusted: true,
-            from: 0,
-            horizon: Horizon {
-                complete_ms: complete_ms.unwrap_or(history.end_ms),
-                witnessed_ms: witnessed_ms(&cosigned),
-            },
-            history,
-        })
+            return Ok(vec![self.judge(self.read_bundle(session, path)?)]);
+        }
+        let hosted = self.judge_tenants(session)?;
+        let logs = self.read_home(session, !hosted.is_empty())?;
+        Ok(logs
+            .into_iter()
+            .map(|log| self.judge(log))
+            .chain(hosted)
+            .collect())
     }
 
     fn judge(&self, mut log: Evidence) -> Report {
-        if let Some(until) = self.until {
-            log.horizon.complete_ms = until.as_millisecond().try_into().unwrap_or_default();
+        // A bundle that is known to be old must accuse nobody.
+        if let Some(until_ms) = self
+            .until_ms()
+            .filter(|until_ms| log.later_size.is_none() || *until_ms < log.horizon.complete_ms)
+        {
+            log.horizon.complete_ms = until_ms;
         }
-        let periods::Report { periods, open } = periods::judge(&log.history, log.horizon);
-        let count = |state| {
-            let matching = periods.iter().filter(|period| period.state == state);
-            matching.map(|period| period.count).sum()
+        let dating = |index| Dating {
+            witnessed_ms: log.witnessed_ms(index),
+            ..Dating::default()
         };
+        let judged = periods::judge_dated(&log.history, log.horizon, &dating);
         Report {
             tenant: log.tenant,
-            hosted: false,
-            error: None,
+            label: log.label,
             vkey: log.vkey.to_string(),
             trusted: log.is_trusted,
             from: log.from,
             until: time(log.horizon.complete_ms),
             subscribers: Vec::from_iter(log.history.subscribers.iter().map(|one| one.fingerprint)),
-            confirmed: count(State::Confirmed),
-            unconfirmed: count(State::Unconfirmed),
-            late: count(State::Late),
-            missing: count(State::Missing),
             left: log.history.left.is_some(),
-            promises: open,
-            periods,
+            later_size: log.later_size,
+            ..Report::counting(judged)
         }
     }
 }
 
 impl Report {
+    fn counting(periods::Report { periods, open }: periods::Report) -> Self {
+        let with = |state| periods.iter().filter(move |period| period.state == state);
+        let count = |state| with(state).map(|period| period.count).sum();
+        Self {
+            confirmed: count(State::Confirmed),
+            unconfirmed: count(State::Unconfirmed),
+            doubtful: with(State::Unconfirmed)
+                .filter(|period| period.doubt.is_some())
+                .count() as u64,
+            late: count(State::Late),
+            missing: count(State::Missing),
+            promises: open,
+            periods,
+            ..Self::default()
+        }
+    }
+
     /// Returns the numbers of the periods, such as `2 confirmed, 0 without a receipt, 0 late, 1 missing`.
     #[must_use]
     pub fn counts(&self) -> String {
-        format!(
-            "{} confirmed, {} without a receipt, {} late, {} missing",
-            self.confirmed, self.unconfirmed, self.late, self.missing
-        )
+        let mut total = Total::default();
+        total.add(self);
+        total.counts()
     }
 
     /// Returns sentences about the promises, and about what the log cannot show.
     #[must_use]
     pub fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
-        for OpenPromise { plan, promise, due } in &self.promises {
-            let (hours, until) = (promise.max_age_s as f64 / 3600.0, self.until);
-            remarks.push(format!(
-                "The plan {plan} promises a delivery that is at most {hours} hours old."
-            ));
+        let until = self.until;
+        for open @ OpenPromise { due, .. } in &self.promises {
+            remarks.push(describe_promise(open));
             if (until..clock::now()).contains(due) {
                 remarks.push(format!(
                     "The next one was due at {due}, but this copy of the log says nothing after {until}."
@@ -279,6 +242,17 @@ impl Report {
                 ),
             ),
             (
+                self.label.is_some() && self.tenant.is_some(),
+                format!(
+                    "Label in the audit of all tenants: {}.",
+                    self.label.as_deref().unwrap_or_default()
+                ),
+            ),
+            (
+                self.later_size.is_some(),
+                "Later periods are not judged, because the bundle is an older one.".to_owned(),
+            ),
+            (
                 self.from > 0,
                 format!("Entries before number {} were not read.", self.from),
             ),
@@ -297,18 +271,9 @@ impl Report {
     }
 }
 
-/// Returns the time by which all these witnesses had seen the log.
-fn witnessed_ms(cosigned: &[(usize, u64)]) -> Option<u64> {
-    let times = cosigned
-        .iter()
-        .map(|(_, time_s)| time_s.saturating_mul(1000));
-    times.max()
-}
-
-fn forked() -> Error {
-    Error::unverified("the log is forked: it signed two different histories")
-        .with_code(ErrorCode::LogForked)
-        .with_hint("trust none of its entries; `souverain log fork` prints the proof")
+fn describe_promise(OpenPromise { plan, promise, .. }: &OpenPromise) -> String {
+    let hours = promise.max_age_s as f64 / 3600.0;
+    format!("The plan {plan} promises a delivery that is at most {hours} hours old.")
 }
 
 fn parse_time(text: &str) -> Result<Timestamp, &'static str> {

@@ -5,15 +5,17 @@ use std::fmt::Write;
 use audit::output::html::{POLICY, STYLE, escape};
 use jiff::Timestamp;
 
-use super::{Period, Report, State, TimeSource, Total};
+use super::{Doubt, Period, Report, State, TimeSource, Total};
 
 /// Maximum number of periods that the overview lists for one tenant.
 const PERIODS_MAX: usize = 30;
+pub(super) const PAGE_END: &str = "</main>\n</body>\n</html>\n";
 
 #[must_use]
 pub fn describe_state(period: &Period) -> String {
     match (period.state, period.count) {
         (State::Confirmed, _) => "delivered and confirmed".to_owned(),
+        (State::Unconfirmed, _) if period.doubt.is_some() => "unproven".to_owned(),
         (State::Unconfirmed, _) => "delivered without a receipt".to_owned(),
         (State::Late, _) => "LATE".to_owned(),
         (State::Missing, 1) => "MISSING".to_owned(),
@@ -26,7 +28,18 @@ pub fn describe_state(period: &Period) -> String {
 pub fn describe_time(period: &Period) -> &'static str {
     match period.time_by {
         _ if period.delivered.is_none() => "",
-        TimeSource::Operator => "only the operator's word",
+        TimeSource::Operator => match period.doubt {
+            None => "only the operator's word",
+            Some(Doubt::DatedEarly) => {
+                "only the operator's word, and before a round or cosignature that lacked it"
+            }
+            Some(Doubt::DatedAhead) => {
+                "only the operator's word, and after a round or cosignature that had it"
+            }
+            Some(Doubt::ShownLate) => "only the operator's word, and first shown long after",
+            Some(Doubt::NotWitnessed) => "only the operator's word, not yet witnessed",
+            Some(Doubt::Withdrawn) => "only the operator's word, and no longer in the tenant's log",
+        },
         TimeSource::Receipt => "confirmed by the receipt",
         TimeSource::Witness => "confirmed by witnesses",
     }
@@ -36,12 +49,17 @@ pub(super) fn render(reports: &[Report]) -> String {
     let overview = Total::of(reports).map(|total| overview(&total, reports));
     let single = reports.iter().filter(|report| !report.hosted).map(article);
     let articles: String = overview.into_iter().chain(single).collect();
+    page_start("Deliveries") + &articles + PAGE_END
+}
+
+/// The title must be escaped.
+pub(super) fn page_start(title: &str) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"{POLICY}\">\n\
-         <link rel=\"icon\" href=\"data:,\">\n<title>Deliveries</title>\n<style>\n{STYLE}</style>\n</head>\n\
-         <body>\n<main class=\"report\">\n{articles}</main>\n</body>\n</html>\n"
+         <link rel=\"icon\" href=\"data:,\">\n<title>{title}</title>\n<style>\n{STYLE}</style>\n</head>\n\
+         <body>\n<main class=\"report\">\n"
     )
 }
 
@@ -140,6 +158,6 @@ fn row(period: &Period) -> String {
     )
 }
 
-fn minute(time: Option<Timestamp>) -> String {
+pub(super) fn minute(time: Option<Timestamp>) -> String {
     time.map_or_else(String::new, |time| time.strftime("%F %R").to_string())
 }

@@ -24,6 +24,8 @@ pub struct Total {
     pub unchecked: usize,
     pub confirmed: u64,
     pub unconfirmed: u64,
+    /// See [`Report::doubtful`].
+    pub doubtful: u64,
     pub late: u64,
     pub missing: u64,
 }
@@ -34,15 +36,39 @@ impl Total {
     pub fn of(reports: &[Report]) -> Option<Self> {
         let mut total = Self::default();
         for report in reports.iter().filter(|report| report.hosted) {
-            total.tenants += 1;
-            total.affected += usize::from(report.late + report.missing > 0);
-            total.unchecked += usize::from(report.error.is_some());
-            total.confirmed += report.confirmed;
-            total.unconfirmed += report.unconfirmed;
-            total.late += report.late;
-            total.missing += report.missing;
+            total.add(report);
         }
         (total.tenants > 0).then_some(total)
+    }
+
+    pub(super) fn add(&mut self, report: &Report) {
+        self.tenants += 1;
+        self.affected += usize::from(report.late + report.missing > 0);
+        self.unchecked += usize::from(report.error.is_some());
+        self.confirmed += report.confirmed;
+        self.unconfirmed += report.unconfirmed;
+        self.late += report.late;
+        self.missing += report.missing;
+        self.doubtful += report.doubtful;
+    }
+
+    pub(super) fn counts(&self) -> String {
+        let Self {
+            confirmed,
+            doubtful,
+            late,
+            missing,
+            ..
+        } = self;
+        let text = format!(
+            "{confirmed} confirmed, {} without a receipt, {late} late, {missing} missing",
+            self.unconfirmed - doubtful
+        );
+        if *doubtful == 0 {
+            text
+        } else {
+            format!("{text}, {doubtful} unproven")
+        }
     }
 
     /// Fails if the numbers lack a tenant.
@@ -60,20 +86,13 @@ impl Total {
 
 impl fmt::Display for Total {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            confirmed,
-            unconfirmed,
-            late,
-            missing,
-            ..
-        } = self;
         let mut parts = Vec::new();
         if self.unchecked > 0 {
             parts.push(format!("{} NOT CHECKED", tenants(self.unchecked)));
         }
         if self.unchecked < self.tenants {
             let judged = tenants(self.tenants - self.unchecked);
-            parts.push(format!("{judged}: {confirmed} confirmed, {unconfirmed} without a receipt, {late} late, {missing} missing"));
+            parts.push(format!("{judged}: {}", self.counts()));
         }
         f.write_str(&parts.join("; "))
     }
@@ -98,7 +117,7 @@ impl Options {
         self.requirements().read_policy()?;
         let is_overview = self.log.is_own();
         let judge = |session: &Session, _: &Tenant| {
-            let log = LogOption::default().open(session)?;
+            let log = LogOption::default();
             Ok(self.judge(self.read_log(session, &log, Some(clock::now_ms()))?))
         };
         let mut reports = Vec::new();
