@@ -1,5 +1,6 @@
 //! Everything that keeps or returns copies of snapshots: disks, buckets, peers, Kubo, pinning services and clusters.
 
+pub mod attachments;
 pub mod cluster;
 pub mod copies;
 pub mod erasure;

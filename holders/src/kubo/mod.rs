@@ -4,6 +4,7 @@
 //! local store keeps all published blocks. Deduplication, listing and resuming therefore do not depend on
 //! Kubo.
 
+mod attached;
 mod endpoint;
 mod error;
 mod fetch;
