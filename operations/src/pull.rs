@@ -8,6 +8,7 @@ use holders::{
     puller::{Puller, pull_streams},
 };
 use network::{
+    control::Client,
     fetch::GatewayUrl,
     node::{Dht, Listen, Multiaddr, NodeOptions, SwarmKey},
     redirects::Redirects,
@@ -22,7 +23,7 @@ use store::Store;
 
 use crate::{
     Error, Session,
-    input::{KeyOptions, OrName, SnapshotRef, peer_address, secrets},
+    input::{KeyOptions, OrName, SnapshotRef, ipfs, peer_address, secrets},
     pin::{KuboOptions, pin_error},
     settings::text,
 };
@@ -200,6 +201,15 @@ impl Sources {
     /// Returns true if the options name a peer, a gateway or a private network.
     fn is_named(&self) -> bool {
         !self.peer.is_empty() || !self.gateway.is_empty() || self.swarm_key.is_some()
+    }
+
+    /// Adds the gateway in `IPFS_GATEWAY`, if neither the options nor a running agent know a source.
+    pub(crate) fn or_gateway(&self, session: &Session) -> Result<Self, Error> {
+        let mut sources = self.clone();
+        if !self.is_named() && Client::connect(&session.home()?).is_none() {
+            sources.gateway.extend(ipfs::gateway()?);
+        }
+        Ok(sources)
     }
 
     /// Starts a node for the pull, or connects to the running agent.

@@ -1,6 +1,7 @@
 //! Sends requests to a peer: through the running agent, with a temporary node of the home, or as a guest.
 
 use std::{
+    io,
     path::PathBuf,
     sync::{Arc, atomic::Ordering},
     thread,
@@ -8,8 +9,9 @@ use std::{
 };
 
 use cid::Cid;
-use libp2p::{Multiaddr, PeerId};
+use libp2p::{Multiaddr, PeerId, core::upgrade::NegotiationError};
 use libp2p_identity::Keypair;
+use libp2p_stream::OpenStreamError;
 use network::{
     control::{
         Client,
@@ -187,6 +189,7 @@ impl TemporaryNode {
         request: &Request,
         progress: &Progress,
     ) -> Result<Answer, CopyError> {
+        let asks_for_copies = matches!(request, Request::Nonces { .. });
         let request = request.encode();
         let stopped = || async {
             while !progress.stop.load(Ordering::Relaxed) {
@@ -200,7 +203,14 @@ impl TemporaryNode {
                     () = stopped() => Err(CopyError::Interrupted),
                 }
             })?;
-            let answer = answer.map_err(|error| PeerError::Unreachable(error.to_string()))?;
+            let answer = answer.map_err(|error| {
+                // Other IPFS software holds no copies, but can have the blocks.
+                if asks_for_copies && is_unsupported(&error) {
+                    PeerError::NoIdentity
+                } else {
+                    PeerError::Unreachable(error.to_string())
+                }
+            })?;
             Ok(Answer::decode(&answer).ok_or(PeerError::Unexpected)?)
         })
     }
@@ -288,4 +298,14 @@ fn until_ready(ask: impl Fn() -> Result<Answer, CopyError>) -> Result<Answer, Co
             answer => return Ok(answer),
         }
     }
+}
+
+/// Returns true if a peer has refused the protocol: when the stream was opened, or after the request, which does not wait for that.
+fn is_unsupported(error: &io::Error) -> bool {
+    error.get_ref().is_some_and(|cause| {
+        matches!(
+            cause.downcast_ref(),
+            Some(OpenStreamError::UnsupportedProtocol(_))
+        ) || matches!(cause.downcast_ref(), Some(NegotiationError::Failed))
+    })
 }

@@ -1,6 +1,7 @@
 //! Values of options, and the files with keys that they name.
 
 mod age;
+pub(crate) mod ipfs;
 mod key_options;
 mod multiaddr;
 mod nearest;

@@ -202,8 +202,15 @@ pub enum SnapshotRefError {
 impl FromStr for SnapshotRef {
     type Err = SnapshotRefError;
 
-    /// Accepts CIDs in any base, also of version 0, and `/ipfs/CID`, as other programs print them.
+    /// Accepts CIDs in any base, also of version 0, `/ipfs/CID` and `ipfs://CID`, as other programs print them.
     fn from_str(text: &str) -> Result<Self, SnapshotRefError> {
+        if let Some(rest) = text.strip_prefix("ipfs://") {
+            let cid = rest
+                .trim_end_matches('/')
+                .parse()
+                .map_err(|_| SnapshotRefError::NotName)?;
+            return Ok(Self::Cid(version_1(cid)));
+        }
         let text = text.strip_prefix("/ipfs/").unwrap_or(text);
         if let Ok(cid) = text.parse::<Cid>() {
             return Ok(Self::Cid(version_1(cid)));

@@ -50,7 +50,7 @@ pub(crate) use self::{
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]
 pub struct Options {
-    /// Full CID of the snapshot, or its name if this home lists it
+    /// Full CID of the snapshot, also as ipfs://CID, or its name if this home lists it
     #[arg(value_name = "CID")]
     pub snapshot: SnapshotRef,
     #[command(flatten)]
@@ -195,7 +195,10 @@ impl Options {
             session.log_entry.add_detail("target", &into.to_string());
         }
         let erasures = self.fetch_erasures(session)?;
-        let puller = self.pull_sources.puller(session, root)?;
+        let puller = self
+            .pull_sources
+            .or_gateway(session)?
+            .puller(session, root)?;
         let (arrivals, progress) = (Arrivals::default(), &session.progress);
         puller.pull(&Scope::Top, &began, &arrivals, progress)?;
         let store = &*puller.store()?;
@@ -279,7 +282,10 @@ impl Options {
     /// Reads the lists of erasures, after fetching those that have a CID.
     fn fetch_erasures(&self, session: &Session) -> Result<Erasures, Error> {
         for root in self.erasures.roots() {
-            let puller = self.pull_sources.puller(session, root)?;
+            let puller = self
+                .pull_sources
+                .or_gateway(session)?
+                .puller(session, root)?;
             puller.pull(
                 &Scope::Whole,
                 &session.now(),

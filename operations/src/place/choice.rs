@@ -43,6 +43,7 @@ impl Place {
         let mut sources = self.reader.holders().iter().map(|holder| &holder.source);
         match name {
             _ if self.all.get().is_some()
+                || !self.named.is_empty()
                 || !sources.any(|source| matches!(source, Source::Packs(_))) =>
             {
                 Ok(None)

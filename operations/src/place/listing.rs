@@ -67,6 +67,13 @@ impl Place {
     }
 
     fn offers(&self, session: &Session, only: Option<&Cid>) -> Result<Vec<Offer>, Error> {
+        if only.is_none() && !self.named.is_empty() {
+            let offers = self
+                .named
+                .iter()
+                .map(|root| self.offers(session, Some(root)));
+            return Ok(offers.collect::<Result<Vec<_>, _>>()?.concat());
+        }
         if only.is_none()
             && !self
                 .reader

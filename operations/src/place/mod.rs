@@ -31,7 +31,7 @@ pub use self::options::{HolderOptions, PlaceOptions};
 pub(crate) use self::{listing::Found, options::peer_addresses};
 use crate::{
     Error, Reporter, Session,
-    input::{KeyOptions, SnapshotInput},
+    input::{KeyOptions, SnapshotInput, ipfs},
     session::HeldBlocks,
     text::Printable,
 };
@@ -44,6 +44,8 @@ pub struct Place {
     pub(crate) identities: Identities,
     /// For each holder, the node whose copies count.
     nodes: Vec<Option<String>>,
+    /// Snapshots of `ipfs://CID`. If there are any, they replace the lists of the holders.
+    named: Vec<Cid>,
     /// For each holder, its path if it is a directory.
     directories: Vec<Option<PathBuf>>,
     /// Directory of the home, which has the capsules of erasable snapshots.
@@ -89,13 +91,12 @@ impl PlaceOptions {
             home,
             identities: &identities,
         };
-        let dialed = unless_all_fail(
-            session,
-            self.holders.from.iter().map(|text| dialer.dial(text)),
-        )?;
+        let (named, places) = ipfs::split(&self.holders.from)?;
+        let dialed = unless_all_fail(session, places.iter().map(|text| dialer.dial(text)))?;
         let node = &self.holders.node;
         let place = Place {
             identities,
+            named,
             nodes: dialed
                 .iter()
                 .map(|one| node.clone().or(one.folder.clone()))

@@ -37,7 +37,7 @@ pub struct PlaceOptions {
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
 pub struct HolderOptions {
-    /// Read at this holder instead of the home: its name, a directory, a bucket, a peer, the URL of a gateway, or kubo:URL; repeat it to name the next one to try
+    /// Read at this holder instead of the home: its name, a directory, a bucket, a peer, the URL of a gateway, kubo:URL, or ipfs://CID; repeat it to name the next one to try
     // Parsed later: clap prints values that it rejects, and this one can contain a password.
     #[arg(long, value_name = "PLACE")]
     pub from: Vec<String>,
