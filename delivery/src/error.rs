@@ -16,7 +16,9 @@ use snapshot::{
 use store::StoreError;
 use tlog::{BundleFileError, LogError, statement::migration::StatementError};
 
-use crate::format::{fingerprint::Fingerprint, ticket::TicketError, wire::Refusal};
+use crate::format::{
+    fingerprint::Fingerprint, round::InvalidRound, ticket::TicketError, wire::Refusal,
+};
 
 #[derive(Debug, thiserror::Error)]
 pub enum DeliveryError {
@@ -44,6 +46,10 @@ pub enum DeliveryError {
     Copy(#[from] CopyError),
     #[error(transparent)]
     Ticket(#[from] TicketError),
+    #[error(transparent)]
+    Mirror(#[from] MirrorError),
+    #[error(transparent)]
+    Round(#[from] InvalidRound),
     #[error(transparent)]
     Start(#[from] network::lock::StartError),
     #[error("cannot {verb} {}", path.display())]
@@ -73,8 +79,35 @@ pub enum DeliveryError {
     Forked,
     #[error("the operator's log was rolled back: it has {size} entries, but had {seen}")]
     RolledBack { size: u64, seen: u64 },
+    #[error("round {seq} has {}", reason.0)]
+    FalseRound { seq: u64, reason: InvalidRound },
+    #[error("the bundle has {0}")]
+    FalseBundle(&'static str),
     #[error("interrupted")]
     Interrupted,
+}
+
+/// Fault of a mirror, which says nothing about the operator. The caller names the mirror.
+#[derive(Debug, thiserror::Error)]
+pub enum MirrorError {
+    #[error("{0}")]
+    Unreachable(String),
+    #[error("it does not have the operator's log for the tenant")]
+    NoLog,
+    #[error("it has nothing that this key opens")]
+    WrongKey,
+    #[error("it lacks {0}")]
+    Lacks(&'static str),
+    #[error("the mirror sent {0}")]
+    Invalid(&'static str),
+}
+
+impl MirrorError {
+    pub(crate) fn unreachable(cause: &dyn std::error::Error) -> Self {
+        Self::Unreachable(network::web::printable(&snapshot::reading::error_chain(
+            cause,
+        )))
+    }
 }
 
 impl DeliveryError {

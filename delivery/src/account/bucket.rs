@@ -18,6 +18,9 @@ use crate::{Account, DeliveryError, account::State, error::random, files};
 /// Names of the files beside the copies, in the folder of the tenant's home.
 pub const LOG_FILE: &str = "log.car";
 pub const ERASURES_FILE: &str = "erasures.txt";
+pub(crate) const DEPARTURE_FILE: &str = "departure.txt";
+/// Number of bytes at the start of the bundle that contain its checkpoint.
+pub(crate) const LOG_START_LEN: u64 = 64 << 10;
 const HOLDER_NAME: &str = Settings::TENANT_BUCKET;
 const VALUE_LEN_MAX: usize = 256;
 
@@ -110,25 +113,35 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
     let log = tlog::open_own(home)?.ok_or(LogError::Empty)?;
     let (size, mut bundle) = (log.head().size, Vec::new());
     let range = size.saturating_sub(BUNDLE_ENTRIES_MAX)..=size - 1;
-    tlog::write_bundle(&log, range, &Inclusions::default(), &mut bundle)?;
-    let mut sent = vec![(LOG_FILE.to_owned(), bundle)];
+    let cosignatures = Inclusions {
+        home: Some(home),
+        ..Inclusions::default()
+    };
+    tlog::write_bundle(&log, range, &cosignatures, &mut bundle)?;
+    let mut sent = Vec::new();
     let erasures = ErasureList::of_home(caller.home)?;
     sent.extend(erasures.map(|list| (ERASURES_FILE.to_owned(), list.encode().into_bytes())));
     let state = State::read(home)?;
     for plan in state.promises.keys() {
         if let Some(newest) = Account::new(caller.home, caller.session).newest(plan)? {
-            let name = format!("contents/{}.json", newest.root);
+            let name = contents_file(&newest.root);
             sent.extend(files::kept(home, &newest.contents)?.map(|bytes| (name, bytes)));
         }
     }
     let statement = state.left().map(|left| left.statement.clone().into_bytes());
-    sent.extend(statement.map(|bytes| ("departure.txt".to_owned(), bytes)));
+    sent.extend(statement.map(|bytes| (DEPARTURE_FILE.to_owned(), bytes)));
+    // Last, so that a reader finds the files that the log names.
+    sent.push((LOG_FILE.to_owned(), bundle));
     let environment = &Environment::new([]);
     let caller = Caller {
         environment,
         ..caller
     };
     Ok(settings.put_files(caller, sent)?)
+}
+
+pub(crate) fn contents_file(root: &Cid) -> String {
+    format!("contents/{root}.json")
 }
 
 pub(crate) fn has_copy(home: &Path, root: &Cid) -> Result<bool, DeliveryError> {

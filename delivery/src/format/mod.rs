@@ -1,6 +1,7 @@
 //! Formats of deliveries. No files, sockets or clocks.
 
 pub mod announcement;
+pub mod audit;
 pub mod contents;
 pub mod entries;
 pub mod fingerprint;

@@ -5,7 +5,7 @@ use libp2p_identity::Keypair;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
-use super::{fingerprint::Fingerprint, has_signed, sign};
+use super::{audit::Reply, fingerprint::Fingerprint, has_signed, sign};
 
 /// Path of the requests on the listener of the server.
 pub const HTTP_PATH: &str = "/deliveries";
@@ -55,6 +55,12 @@ pub enum Ask {
     },
     /// Returns entries to a server that has lost them.
     Restore(Offer),
+    /// Exchanges entries of the log of rounds, in both directions.
+    Rounds(super::round::Part),
+    /// The proof that the tenant is in the newest entry of the log of rounds with this origin.
+    Leaf {
+        rounds: String,
+    },
     /// Confirms the delivery in the entry with this index.
     Receipt {
         seq: u64,
@@ -120,6 +126,15 @@ pub enum Answer {
     },
     /// Index of the next entry that the server lacks.
     Wanted(u64),
+    Rounds(super::round::Part),
+    Leaf {
+        /// A [`LeafProof`](super::round::LeafProof), unless the round lacks the tenant.
+        proof: Option<ByteBuf>,
+        /// True if the sender may lack later rounds, or their leaves.
+        behind: bool,
+    },
+    /// Answer to the node of an auditor.
+    Changes(Reply),
     Refused(Refusal),
 }
 
@@ -186,6 +201,15 @@ impl Request {
 }
 
 impl Answer {
+    /// Returns as much of a file as an answer takes.
+    pub(crate) fn part_of(file: &[u8], offset: u64) -> Self {
+        let rest = &file[offset.min(file.len() as u64) as usize..];
+        Self::File {
+            size: file.len() as u64,
+            part: rest[..rest.len().min(ANSWER_FILL)].to_vec().into(),
+        }
+    }
+
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         encode(self)

@@ -61,7 +61,9 @@ pub(crate) fn remove(service: &Service, token: Option<&str>, tenant: &Tenant) ->
 
 /// Writes the newest log of a tenant to its bucket, if it has one.
 pub(crate) fn send_log(session: [u8; 16], tenant: &Tenant) -> Result<()> {
-    with_caller(session, None, tenant, bucket::send_log)
+    with_caller(session, None, tenant, |caller| {
+        delivery::mirror::send_to_bucket(caller, &tenant.name)
+    })
 }
 
 pub(crate) fn missing() -> ServeError {

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// A holder that takes this long to fail counts as silent.
-const SILENCE: Duration = Duration::from_secs(60);
+pub(super) const SILENCE: Duration = Duration::from_secs(60);
 /// Number of tenants in a row for which a holder of the server must be silent before a round gives it up.
 const SILENCES_MAX: usize = 8;
 
@@ -31,11 +31,11 @@ impl Silences {
         self.0.lock().expect("no panic while it is held")
     }
 
-    fn is_given_up(&self, name: &Name) -> bool {
+    pub(super) fn is_given_up(&self, name: &Name) -> bool {
         self.counts().get(name) >= Some(&SILENCES_MAX)
     }
 
-    fn add(&self, name: &Name, is_silent: bool) {
+    pub(super) fn add(&self, name: &Name, is_silent: bool) {
         let mut counts = self.counts();
         let count = counts.entry(name.clone()).or_default();
         *count = if is_silent { *count + 1 } else { 0 };
