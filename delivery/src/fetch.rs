@@ -60,7 +60,8 @@ pub fn contents(client: &Client, home: &Path, digest: &Cid) -> Result<Contents, 
 
 /// Adds a list of erasures to that of the home. Returns the number of new erasures.
 pub fn erasures(client: &Client, home: &Home, digest: &Cid) -> Result<usize, DeliveryError> {
-    let list = ErasureList::parse(&download(client, digest)?);
+    file(client, home.path(), digest)?;
+    let list = files::kept(home.path(), digest)?.and_then(|bytes| ErasureList::parse(&bytes));
     let list = list.ok_or(DeliveryError::Invalid("a malformed list of erasures"))?;
     let before = ErasureList::of_home(home)?.map_or(0, |list| list.count());
     Ok(list.add_to(home)?.count().saturating_sub(before))
@@ -77,6 +78,11 @@ pub fn file(
         files::write(&path, &download(client, digest)?)?;
     }
     Ok(path)
+}
+
+/// Deletes a file that a later one has replaced.
+pub fn discard(home: &Path, digest: &Cid) -> Result<(), DeliveryError> {
+    files::remove(&files::kept_path(home, digest))
 }
 
 fn download(client: &Client, wanted: &Cid) -> Result<Vec<u8>, DeliveryError> {

@@ -28,13 +28,16 @@ const NOT_THE_LOG: DeliveryError = DeliveryError::Invalid("a log that does not m
 
 /// Fetches the new entries. Returns the log, and the index from which the subscriber can decrypt deliveries.
 ///
-/// A server that has lost entries gets them back first.
+/// A server that has lost entries gets them back first. A mirror with fewer entries is only behind.
 pub fn update(
     home: &Path,
     subscription: &Subscription,
     client: &Client,
 ) -> Result<(LogReader, u64), DeliveryError> {
     let fetched = fetch(home, subscription, client);
+    if !client.is_at_server() {
+        return fetched.map_err(|error| client.attribute(error));
+    }
     let size = match fetched {
         Err(DeliveryError::RolledBack { size, .. }) => size,
         // The backup of the server can be older than the subscription.
@@ -101,6 +104,9 @@ fn fetch(
             continue;
         }
         let (_, signed) = keys.verify(&checkpoint).map_err(|_| NOT_THE_LOG)?;
+        if size < have && !client.is_at_server() {
+            return Ok((known.ok_or(NOT_THE_LOG)?, since));
+        }
         if size < have {
             return Err(DeliveryError::RolledBack { size, seen: have });
         }
@@ -108,7 +114,9 @@ fn fetch(
             return Err(NOT_THE_LOG);
         }
         if writer.head().is_none_or(|head| head.size < size) {
-            writer.publish(signed.to_string().as_bytes())?;
+            let note = signed.to_string();
+            writer.publish(note.as_bytes())?;
+            tlog::witness_journal::append(&subscription.log_directory(home), note.as_bytes())?;
         }
         return Ok((writer.reader()?.ok_or(LogError::Empty)?, since));
     }
@@ -139,6 +147,10 @@ fn compare(
     let directory = subscription.log_directory(home);
     tlog::store_fork(&Disk::default(), &directory, &fork)
         .map_err(DeliveryError::io("keep a fork proof in", &directory))?;
+    // A mirror can have an entry that a thief has signed with a revoked key.
+    if !client.is_at_server() && !subscription.is_forked(home)? {
+        return Err(NOT_THE_LOG);
+    }
     if let Err(error) = give_back::offer(home, subscription, log, client, index) {
         tracing::debug!(%error, "cannot show the server the other history");
     }

@@ -26,7 +26,7 @@ struct Failure {
 }
 
 /// Returns a client that uses the proxy in `HTTPS_PROXY`, because networks that allow only HTTPS often need one.
-pub(super) fn client() -> reqwest::Result<Client> {
+pub(crate) fn client() -> reqwest::Result<Client> {
     let mut named = ["HTTPS_PROXY", "https_proxy"]
         .map(std::env::var)
         .into_iter();
@@ -37,7 +37,7 @@ pub(super) fn client() -> reqwest::Result<Client> {
     .build()
 }
 
-pub(super) async fn post(client: &Client, server: &Url, request: &[u8]) -> Result<Vec<u8>, Cause> {
+pub(crate) async fn post(client: &Client, server: &Url, request: &[u8]) -> Result<Vec<u8>, Cause> {
     let url = format!("{}{HTTP_PATH}", server.as_str().trim_end_matches('/'));
     let mut delays = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX).take(RETRIES_MAX);
     loop {

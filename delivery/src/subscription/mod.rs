@@ -2,6 +2,7 @@
 
 mod keys;
 mod losses;
+mod mirrors;
 mod routes;
 
 use std::{
@@ -20,12 +21,14 @@ use store::log::LogReader;
 pub use self::{
     keys::{Keys, Mismatch},
     losses::Spared,
+    mirrors::{Mirror, Mirrors},
     routes::Learned,
 };
 use crate::{
     Address, Contents, DeliveryError, Fingerprint, History, Omitted, Ticket, files,
     format::{contents::Loss, fingerprint},
     periods::{self, Horizon, OpenPromise, time},
+    rounds::standing::Standing,
 };
 
 const DIRECTORY: &str = "subscriptions";
@@ -66,6 +69,10 @@ pub struct Subscription {
     pub good: BTreeMap<String, u64>,
     #[serde(default)]
     pub spared: Vec<Spared>,
+    #[serde(default)]
+    pub standing: Standing,
+    #[serde(default)]
+    pub mirrors: Mirrors,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,12 +145,44 @@ impl Subscription {
         ticket: &Ticket,
         recipients: &RecipientSet,
     ) -> Result<Self, DeliveryError> {
-        let new = Self {
-            tenant: ticket.tenant.to_string(),
-            log: ticket.log.to_string(),
-            addresses: ticket.addresses.clone(),
-            fingerprint: Fingerprint::of(&digest(home, ticket.log.name(), recipients).0),
+        let blank = Self::without_server(
+            home,
+            ticket.tenant.to_string(),
+            ticket.log.to_string(),
+            recipients,
+        );
+        let old = files::read_state::<Self>(&blank.path(home.path()))?;
+        let mut new = old.unwrap_or_else(|| Self {
             is_pending: true,
+            ..blank.clone()
+        });
+        if !new.has_server() {
+            new.tenant = blank.tenant;
+            new.mirrors.lacks_server = false;
+        }
+        Ok(Self {
+            addresses: ticket.addresses.clone(),
+            learned: blank.learned,
+            fingerprint: blank.fingerprint,
+            ..new
+        })
+    }
+
+    /// Returns a subscription that asks only its mirrors. `log` is the key of the operator's log, or its origin.
+    #[must_use]
+    pub fn without_server(
+        home: &Home,
+        tenant: String,
+        log: String,
+        recipients: &RecipientSet,
+    ) -> Self {
+        let origin = log.split('+').next().unwrap_or_default();
+        Self {
+            fingerprint: Fingerprint::of(&digest(home, origin, recipients).0),
+            tenant,
+            log,
+            addresses: Vec::new(),
+            is_pending: false,
             subscribed_ms: now_ms(),
             keep: serde_json::Map::new(),
             handled: 0,
@@ -152,18 +191,19 @@ impl Subscription {
             received: BTreeMap::new(),
             good: BTreeMap::new(),
             spared: Vec::new(),
+            standing: Standing::default(),
             learned: Learned::default(),
             keys: Keys::default(),
-        };
-        Ok(match files::read_state::<Self>(&new.path(home.path()))? {
-            Some(old) => Self {
-                addresses: new.addresses,
-                learned: new.learned,
-                fingerprint: new.fingerprint,
-                ..old
+            mirrors: Mirrors {
+                lacks_server: true,
+                ..Mirrors::default()
             },
-            None => new,
-        })
+        }
+    }
+
+    #[must_use]
+    pub fn has_server(&self) -> bool {
+        !self.mirrors.lacks_server
     }
 
     #[must_use]
@@ -266,7 +306,7 @@ impl Subscription {
             is_forked,
             losses: lost,
             omissions,
-            problem,
+            problem: problem.or(self.standing.problem(home, &self.tenant)?),
         })
     }
 
@@ -285,6 +325,16 @@ impl Subscription {
                 format!("{what}, and the operator's log has none"),
                 "ask the operator; `souverain log deliveries` shows each period",
             ),
+            _ if !self.has_server() && self.error.is_none() => {
+                let mirrors =
+                    Vec::from_iter(self.mirrors.places.iter().map(Mirror::to_string)).join(" or ");
+                (
+                    format!(
+                        "{what}, and has not arrived from the mirror {mirrors}, which may be behind"
+                    ),
+                    "`souverain sync` asks again; if the service is gone, `souverain subscribe --cancel` ends the subscription, and its deliveries stay",
+                )
+            }
             _ => (
                 match &self.error {
                     Some(error) => format!("{what}, and has not arrived: {error}"),
@@ -343,7 +393,7 @@ impl Subscription {
         files::path(home, DIRECTORY).join(format!("{}.json", self.genesis()))
     }
 
-    fn genesis(&self) -> &str {
+    pub(crate) fn genesis(&self) -> &str {
         self.origin().trim_start_matches(ORIGIN_PREFIX)
     }
 }

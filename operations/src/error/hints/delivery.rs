@@ -1,7 +1,7 @@
 //! Hints for errors of deliveries.
 
 use ::delivery::{
-    DeliveryError,
+    DeliveryError, MirrorError,
     format::{ticket::TicketError, wire::Refusal},
 };
 
@@ -39,7 +39,24 @@ impl Explain for DeliveryError {
                 "try again later; `souverain subscribe --address ADDRESS` names another way to the server",
             ),
             Self::Refused(refusal) => advice_on(*refusal),
-            Self::Invalid(_) => unverified("nothing of it was accepted; tell the operator"),
+            Self::Mirror(MirrorError::Invalid(_)) => unverified(
+                "nothing of it was accepted; `souverain subscribe --from MIRROR` adds another mirror",
+            ),
+            Self::Mirror(MirrorError::WrongKey) => failed(
+                "pass a current key of the tenant to `souverain subscribe --from MIRROR --identity FILE`; without the log, `souverain recover` reads a holder",
+            ),
+            Self::Mirror(_) => failed(
+                "check the mirror, or add another one with `souverain subscribe --from MIRROR`; without the log, `souverain recover` reads a holder",
+            ),
+            Self::Invalid(_) | Self::Round(_) => {
+                unverified("nothing of it was accepted; tell the operator")
+            }
+            Self::FalseRound { .. } => {
+                unverified("keep the file, and ask the operator to explain that round")
+            }
+            Self::FalseBundle(_) => {
+                unverified("the file is cut off or altered; ask the operator for another")
+            }
             Self::Forked => unverified(
                 "`souverain log fork` prints the proof; earlier deliveries stay, and new ones need a new log and a ticket for it",
             ),
@@ -64,7 +81,9 @@ impl Explain for DeliveryError {
             Self::Start(error) => error.code(),
             Self::Io { cause, .. } => cause.code(),
             Self::Ticket(TicketError::LaterVersion) => Some(ErrorCode::LaterVersion),
-            Self::Damaged(_) | Self::Refused(Refusal::Damaged) => Some(ErrorCode::Damaged),
+            Self::Damaged(_) | Self::FalseBundle(_) | Self::Refused(Refusal::Damaged) => {
+                Some(ErrorCode::Damaged)
+            }
             Self::NotAllowed { .. } => Some(ErrorCode::Conflict),
             Self::UnknownFingerprint(_) => Some(ErrorCode::NotFound),
             Self::Unreachable(_) => Some(ErrorCode::Unreachable),
@@ -74,6 +93,12 @@ impl Explain for DeliveryError {
             Self::Refused(Refusal::Busy) => Some(ErrorCode::Busy),
             Self::Refused(Refusal::Gone) => Some(ErrorCode::NoSuchSnapshot),
             Self::Refused(Refusal::Recipients) => Some(ErrorCode::InvalidKey),
+            Self::Mirror(error) => Some(match error {
+                MirrorError::Unreachable(_) => ErrorCode::Unreachable,
+                MirrorError::NoLog | MirrorError::Lacks(_) => ErrorCode::NotFound,
+                MirrorError::WrongKey => ErrorCode::WrongKey,
+                MirrorError::Invalid(_) => ErrorCode::Damaged,
+            }),
             Self::Forked => Some(ErrorCode::LogForked),
             Self::RolledBack { .. } => Some(ErrorCode::LogBehind),
             Self::Interrupted => Some(ErrorCode::Interrupted),

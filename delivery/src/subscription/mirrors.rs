@@ -1,0 +1,72 @@
+//! The mirrors of a subscription, and the work that their deliveries leave for the server.
+
+use std::{collections::BTreeSet, fmt, path::PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use super::Subscription;
+use crate::{History, history::Delivery};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Mirrors {
+    pub places: Vec<Mirror>,
+    /// True if the node has subscribed at a mirror, so that no server knows it.
+    pub lacks_server: bool,
+    /// Files with keys of the tenant that are not the home's own.
+    pub identities: Vec<PathBuf>,
+    /// Index from which deliveries are encrypted to a key of this node.
+    pub since: u64,
+    /// Index and time of each receipt that the server does not have yet.
+    pub receipts: Vec<(u64, u64)>,
+    /// Indexes of the deliveries that a mirror lacked, until a later one of their plan arrives.
+    pub missed: BTreeSet<u64>,
+    /// Digest of the list of erasures that the home keeps for other nodes.
+    pub erasures: Option<String>,
+}
+
+/// Place that has the signed data of a subscription. It contains no secret.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Mirror {
+    /// Absolute path, bucket, multiaddr, `kubo:URL`, or the URL of a gateway.
+    pub address: String,
+    /// `/ipfs/CID` or `/ipns/NAME` of the mirror's directory, for a place that cannot list it.
+    pub root: Option<String>,
+    /// Folder of the tenant, once it is known. It saves trying those of all others.
+    pub folder: Option<String>,
+    pub credentials: Option<PathBuf>,
+    pub endpoint: Option<String>,
+    pub region: Option<String>,
+    pub profile: Option<String>,
+}
+
+impl Subscription {
+    /// Records that a delivery needs no more work, unless a mirror has lacked it. Then it stays wanted until a later one of its plan arrives.
+    pub fn move_past(&mut self, history: &History, delivery: &Delivery, is_missed: bool) {
+        self.handled = self.handled.max(delivery.seq + 1);
+        let missed = &mut self.mirrors.missed;
+        if is_missed {
+            missed.insert(delivery.seq);
+            return;
+        }
+        let earlier = history
+            .deliveries
+            .iter()
+            .take_while(|one| one.seq <= delivery.seq);
+        for replaced in earlier.filter(|one| one.plan == delivery.plan) {
+            missed.remove(&replaced.seq);
+        }
+    }
+}
+
+impl fmt::Display for Mirror {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{}{}",
+            self.address,
+            self.root.as_deref().unwrap_or_default()
+        )
+    }
+}
