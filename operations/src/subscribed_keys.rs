@@ -94,6 +94,9 @@ pub(crate) fn warn(
     home: &Home,
     subscription: &Subscription,
 ) -> Result<(), Error> {
+    if !subscription.has_server() {
+        return Ok(());
+    }
     let tenant = &subscription.tenant;
     if let Some(Problem { what, hint }) = subscription.key_problem() {
         session.caution("key-change", format!("{what}; {hint}"))?;

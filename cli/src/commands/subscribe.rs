@@ -9,6 +9,7 @@ use std::{
 use operations::{
     Error,
     subscribe::{self, Fingerprint, Report, Ticket},
+    text::Printable,
 };
 
 use crate::context::Context;
@@ -18,24 +19,27 @@ use crate::context::Context;
 /// Creates a home if there is none, and sends its recipients to the server. Prints a fingerprint: the operator sees the same one.
 /// Then `souverain agent run` or `souverain sync` gets the deliveries. With rules, old deliveries are forgotten after each new one.
 ///
-/// Without a ticket, changes the addresses or the rules of a subscription, or confirms new recipients with `--identity`.
+/// With `--from` and a key of the tenant, a new home needs no ticket and no server. See docs/mirrors.md.
+///
+/// Without a ticket, changes the addresses, the mirrors or the rules of a subscription, or confirms new recipients with `--identity`.
 /// See docs/deliveries.md.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     souverain subscribe - < ticket\n  \
+    souverain subscribe --from s3://acme/data --identity key.txt\n  \
     souverain subscribe --keep-daily 7 --keep-monthly 12")]
 pub(crate) struct Args {
     /// File with the ticket or the mail that has it, or - for standard input
-    #[arg(value_name = "FILE")]
+    #[arg(value_name = "FILE", conflicts_with = "vkey")]
     ticket: Option<PathBuf>,
     /// Choose the subscription to change by its name or fingerprint, if the home has several
     #[arg(long, value_name = "NAME", conflicts_with = "ticket")]
     name: Option<String>,
     /// Let another node of the tenant get deliveries, by the fingerprint that its `subscribe` has printed
-    #[arg(long, value_name = "FINGERPRINT", conflicts_with_all = ["ticket", "address", "RuleOptions"])]
+    #[arg(long, value_name = "FINGERPRINT", conflicts_with_all = ["ticket", "address", "from", "not_from", "RuleOptions"])]
     confirm: Option<Fingerprint>,
     /// End the subscription in this home; its deliveries stay
-    #[arg(long, conflicts_with_all = ["ticket", "confirm", "address", "RuleOptions"])]
+    #[arg(long, conflicts_with_all = ["ticket", "confirm", "address", "from", "not_from", "RuleOptions"])]
     cancel: bool,
     #[command(flatten)]
     options: subscribe::Options,
@@ -55,6 +59,16 @@ impl Args {
             let report = subscribe::cancel(context, name)?;
             let text = format!("ended the subscription to {}", report.tenant);
             print("unsubscribed", &report, text)
+        } else if !self.options.mirrors.from.is_empty() {
+            let report = subscribe::from_mirror(context, name, &self.options, &mut |_| Ok(()))?;
+            let text = format!(
+                "subscribed to {} with the mirror {}",
+                report.tenant,
+                Printable(&report.mirrors.join(" and "))
+            );
+            print("subscription", &report, text)?;
+            context.note("`souverain sync` gets the deliveries");
+            Ok(())
         } else if !self.options.is_empty() {
             let report = subscribe::change(context, name, &self.options)?;
             let text = format!("changed the subscription to {}", report.tenant);

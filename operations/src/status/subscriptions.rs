@@ -37,8 +37,14 @@ pub struct Subscribed {
     /// Error of the last attempt to get deliveries.
     pub error: Option<String>,
     pub problem: Option<String>,
+    /// Key of the log of rounds, and the label under which it has the tenant.
+    pub rounds_key: Option<String>,
+    pub label: Option<String>,
+    /// Newest round that has passed the check.
+    pub round: Option<u64>,
     /// Data that the newest deliveries lack.
     pub omissions: Vec<Omitted>,
+    pub mirrors: Vec<String>,
 }
 
 /// Reports each subscription, and returns the first problem.
@@ -63,9 +69,24 @@ pub(super) fn report(
             checked: subscription.checked_ms.map(time),
             promises: health.promises,
             error: subscription.error.clone(),
+            rounds_key: subscription.standing.log.clone(),
+            label: subscription.standing.label.clone(),
+            round: subscription.standing.round,
             problem: health.problem.as_ref().map(|one| one.what.clone()),
             omissions: health.omissions.clone(),
+            mirrors: subscription
+                .mirrors
+                .places
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
         }))?;
+        for mirror in &subscription.mirrors.places {
+            session.note(Printable(&format!(
+                "{} has the mirror {mirror}",
+                subscription.tenant
+            )));
+        }
         report_omissions(session, &subscription.tenant, &health.omissions)?;
         let mut losses = Vec::from_iter(health.losses.iter().map(ToString::to_string));
         if losses.is_empty() && subscription.is_smaller() {

@@ -1,8 +1,11 @@
 //! Gets the new deliveries and erasures of the subscriptions of a home, and confirms them.
 
+mod fallback;
 mod news;
 mod omitted;
+mod pending;
 mod receive;
+mod round;
 mod sizes;
 
 use std::{
@@ -18,8 +21,11 @@ use network::retry::Backoff;
 use serde::Serialize;
 use snapshot::{catalog, home::Home};
 
-use self::receive::Receiver;
-use crate::{Error, Session, forget, subscribe, subscribed_keys, text::as_text};
+use self::{
+    fallback::{Cautions, Fallback},
+    receive::Receiver,
+};
+use crate::{Error, Session, followed_rounds, forget, subscribe, subscribed_keys, text::as_text};
 
 /// Delays between the attempts of [`keep_up`] to reach a server.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
@@ -42,7 +48,7 @@ pub struct Options {
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub enum Event<'a> {
-    /// A delivery is in the home, and the server has its receipt.
+    /// A delivery is in the home, and the server has its receipt, unless it came from a mirror.
     Received(&'a Received),
     /// This number of erasures has arrived for a tenant.
     Erasures {
@@ -81,13 +87,24 @@ pub struct Received {
 
 type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
-/// Asks each server once. Goes on after one has failed, and returns the first error.
+/// Asks each server once, and the mirrors if it fails. Goes on after one has failed, and returns the first error.
 pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
     let (home, mut first) = (session.open_home()?, None);
-    for mut subscription in subscribe::matching(&home, options.name.as_deref())? {
+    let name = options.name.as_deref();
+    if name.is_none() && followed_rounds::only_follows(home.path())? {
+        return followed_rounds::meet_all(session, &home, None);
+    }
+    for mut subscription in subscribe::matching(&home, name)? {
         session.stop_if_interrupted()?;
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
-        match once(session, &home, &mut subscription, &client, on_event) {
+        match once(
+            session,
+            &home,
+            &mut subscription,
+            &client,
+            &mut Cautions::new(),
+            on_event,
+        ) {
             Err(error) if first.is_some() => session.warn("sync-failed", error)?,
             done => first = first.or(done.err()),
         }
@@ -95,7 +112,8 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             accept_newest(session, &home, &mut subscription)?;
         }
     }
-    first.map_or(Ok(()), Err)
+    let compared = followed_rounds::meet_all(session, &home, name);
+    first.map_or(compared, Err)
 }
 
 /// Gets the deliveries of the log with this origin as they are made. Reports failures as warnings, and tries again.
@@ -109,6 +127,7 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
     let addresses = subscription.addresses.clone();
     let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
     let mut last_error = None;
+    let mut cautions = Cautions::new();
     while subscription.reload(home.path())? && subscription.addresses == addresses {
         if routes != subscription.routes() {
             routes = subscription.routes();
@@ -117,20 +136,30 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
         let keys = subscribed_keys::wanted(&home, &subscription);
         let (began, done) = (
             Instant::now(),
-            once(session, &home, &mut subscription, &client, on_event),
+            once(
+                session,
+                &home,
+                &mut subscription,
+                &client,
+                &mut cautions,
+                on_event,
+            ),
         );
         session.stop_if_interrupted()?;
         let error = done.as_ref().err().map(ToString::to_string);
         if let Some(new) = error.as_ref().filter(|_| error != last_error) {
             session.warn("sync-failed", new)?;
         }
-        if error.is_none() {
+        // A mirror announces nothing, so it is asked at the longest delay.
+        let is_at_server =
+            error.is_none() && subscription.has_server() && subscription.error.is_none();
+        if is_at_server {
             backoff.reset();
         }
         last_error = error;
         // The pause also keeps a server that answers at once from getting a flood of requests.
         pause(session, backoff.next_delay())?;
-        while last_error.is_none()
+        while is_at_server
             && began.elapsed() < RECORD_INTERVAL
             && keys == subscribed_keys::wanted(&home, &subscription)
             && matches!(follow::wait(&subscription, &client), Ok(false))
@@ -180,6 +209,7 @@ fn once(
     home: &Home,
     subscription: &mut Subscription,
     client: &Client,
+    cautions: &mut Cautions,
     on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
     let _lock = subscribe::lock(session, home)?;
@@ -187,16 +217,34 @@ fn once(
         return Ok(());
     }
     let before = subscription.clone();
-    let mut receiver = Receiver {
-        session,
-        home,
-        subscription,
-        client,
-        on_event,
-    };
-    let done = session.logged(|| receiver.catch_up());
+    let mut done = Ok(());
+    if subscription.has_server() {
+        let mut receiver = Receiver {
+            session,
+            home,
+            subscription,
+            client,
+            on_event,
+        };
+        done = session.logged(|| receiver.catch_up());
+    }
+    let server_error = done.as_ref().err().map(ToString::to_string);
+    let needs_mirror = (done.is_err() || !subscription.has_server())
+        && !subscription.is_pending
+        && !subscription.mirrors.places.is_empty();
+    if needs_mirror && session.stop_if_interrupted().is_ok() {
+        let mut fallback = Fallback {
+            session,
+            home,
+            subscription,
+            on_event,
+        };
+        done = fallback.run(done.err(), cautions);
+    } else {
+        cautions.clear();
+    }
     if session.stop_if_interrupted().is_ok() {
-        subscription.error = done.as_ref().err().map(ToString::to_string);
+        subscription.error = server_error.or_else(|| done.as_ref().err().map(ToString::to_string));
     }
     let saved = match *subscription == before {
         true => Ok(()),

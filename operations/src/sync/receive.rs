@@ -11,8 +11,7 @@ use delivery::{
     fetch, follow,
     format::{
         contents::{Loss, Shrinkage},
-        entries::Receipt,
-        wire::{Ask, Refusal},
+        wire::Refusal,
     },
     history::Delivery,
     periods::time,
@@ -24,7 +23,7 @@ use store::Store;
 
 use super::{Event, OnEvent, Received, news, sizes};
 use crate::{
-    Error, Session, forget, input::KeyOptions, settings, subscribed_keys, text::Printable,
+    Error, Session, forget, input::KeyOptions, mirrors, settings, subscribed_keys, text::Printable,
 };
 
 pub(super) struct Receiver<'a, 'e> {
@@ -38,52 +37,66 @@ pub(super) struct Receiver<'a, 'e> {
 impl Receiver<'_, '_> {
     pub(super) fn catch_up(&mut self) -> Result<(), Error> {
         let (home, asked_ms) = (self.home.path(), now_ms());
-        let (log, since) = follow::update(home, self.subscription, self.client)?;
-        (self.subscription.is_pending, self.subscription.checked_ms) = (false, Some(asked_ms));
-        let (tenant, handled) = (&self.subscription.tenant.clone(), self.subscription.handled);
+        let (log, since) = follow::update(home, self.subscription, self.client)
+            .inspect_err(|error| self.give_back_rounds(error))?;
         let history = History::read(&log)?;
-        self.learn_addresses(&history);
+        // A mirror cannot show that the log is complete.
+        if self.client.is_at_server() {
+            self.subscription.is_pending = false;
+            self.subscription.checked_ms = Some(asked_ms);
+            self.subscription.mirrors.since = since;
+            self.send_kept_receipts(&history);
+        }
+        if self.subscription.has_server() {
+            self.learn_addresses(&history);
+        }
+        // No fault of a round keeps data from the tenant.
+        let checked = self.check_round(&log, &history);
+        self.handle(log.head().size, &history, since).and(checked)
+    }
+
+    fn handle(&mut self, size: u64, history: &History, since: u64) -> Result<(), Error> {
+        let home = self.home.path();
+        let tenant = &self.subscription.tenant.clone();
+        let handled = self.subscription.handled;
         // Before the deliveries, so that a failure among them keeps no leaked key in use.
         let identities = || {
             KeyOptions::default()
                 .load_without_prompt(Some(self.home))
                 .ok()
         };
-        subscribed_keys::update(
-            self.session,
-            self.home,
-            self.client,
-            self.subscription,
-            identities,
-        )?;
+        if self.client.is_at_server() {
+            subscribed_keys::update(
+                self.session,
+                self.home,
+                self.client,
+                self.subscription,
+                identities,
+            )?;
+        }
         if history.left.is_none() {
             subscribed_keys::warn(self.session, self.home, self.subscription)?;
         }
-        if handled == log.head().size {
+        if handled == size && self.subscription.mirrors.missed.is_empty() {
             let deliveries = 0;
             return (self.on_event)(Event::Complete { tenant, deliveries });
         }
         let is_new = |(seq, _): &(u64, Cid)| *seq >= handled;
         let own = self.home.peer_id().to_string();
-        news::warn_of_subscribers(self.session, self.subscription, &history, &own)?;
-        news::warn_of_promises(self.session, &history, handled)?;
-        // First, so that no restore of a new delivery lacks them.
-        if let Some((_, digest)) = history.erasures.filter(is_new) {
-            match fetch::erasures(self.client, self.home, &digest) {
-                // The log has just got an entry for a longer list.
-                Ok(0) | Err(DeliveryError::Refused(Refusal::Gone)) => {}
-                count => (self.on_event)(Event::Erasures {
-                    tenant,
-                    count: count?,
-                })?,
-            }
+        // A node without a ticket has no entry from which on the others would be news.
+        if handled > 0 || self.subscription.has_server() {
+            news::warn_of_subscribers(self.session, self.subscription, history, &own)?;
         }
-        let deliveries = self.receive_all(&history, handled.max(since))?;
+        news::warn_of_promises(self.session, history, handled)?;
+        // First, so that no restore of a new delivery lacks them.
+        self.receive_erasures(history)?;
+        let deliveries = self.receive_all(history, handled.max(since))?;
         if let Some((_, digest)) = history.left.filter(is_new) {
-            let statement = &fetch::file(self.client, home, &digest)?;
+            let statement = &fetch::file(self.client, home, &digest)
+                .map_err(|error| self.client.attribute(error))?;
             (self.on_event)(Event::Left { tenant, statement })?;
         }
-        self.subscription.handled = log.head().size;
+        self.subscription.handled = size;
         if deliveries > 0 {
             // This adds the receipts to the copy of the log. The next attempt reports a lasting error.
             let _ = follow::update(home, self.subscription, self.client);
@@ -93,7 +106,7 @@ impl Receiver<'_, '_> {
             && !self.subscription.keep.is_empty()
             && !self.subscription.keys.are_wrong()
         {
-            self.forget(&history)?;
+            self.forget(history)?;
         }
         (self.on_event)(Event::Complete { tenant, deliveries })
     }
@@ -101,7 +114,12 @@ impl Receiver<'_, '_> {
     /// Returns the number of deliveries that have arrived. One that the server cannot send does not hold up later ones.
     fn receive_all(&mut self, history: &History, from: u64) -> Result<usize, Error> {
         let (mut count, mut gone) = (0, 0);
-        for delivery in history.deliveries.iter().filter(|one| one.seq >= from) {
+        let missed = self.subscription.mirrors.missed.clone();
+        for delivery in history
+            .deliveries
+            .iter()
+            .filter(|one| one.seq >= from || missed.contains(&one.seq))
+        {
             let is_newest = history
                 .deliveries
                 .last()
@@ -116,6 +134,7 @@ impl Receiver<'_, '_> {
                         Ok((fetched, contents?))
                     });
             drop(step);
+            let is_missed = fetched.is_err() && !self.client.is_at_server();
             match fetched {
                 Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
                     count += 1;
@@ -132,22 +151,29 @@ impl Receiver<'_, '_> {
                     }))?;
                 }
                 Ok(_) => {}
+                Err(DeliveryError::Refused(_) | DeliveryError::Invalid(_))
+                    if missed.contains(&delivery.seq) => {}
                 Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => gone += 1,
                 Err(
                     error @ (DeliveryError::Refused(Refusal::Damaged) | DeliveryError::Invalid(_)),
                 ) if !is_newest => {
+                    let error = self.client.attribute(error);
                     let text = format!("the delivery {} is skipped: {error}", delivery.root);
                     self.session.warn("delivery-skipped", text)?;
                 }
-                Err(error) => return Err(error.into()),
+                Err(error) => return Err(self.client.attribute(error).into()),
             }
-            self.subscription.handled = delivery.seq + 1;
+            self.subscription.move_past(history, delivery, is_missed);
             self.subscription.save(self.home.path())?;
         }
         if gone > 0 {
-            (self.session).note(format!(
-                "older deliveries that the server no longer has: {gone}"
-            ));
+            let lack = if self.client.is_at_server() {
+                "the server no longer has"
+            } else {
+                "the mirror does not have"
+            };
+            self.session
+                .note(format!("older deliveries that {lack}: {gone}"));
         }
         Ok(count)
     }
@@ -259,12 +285,7 @@ impl Receiver<'_, '_> {
         self.subscription
             .received
             .insert(delivery.plan.clone(), received);
-        let receipt = Receipt::sign(home.node_key(), &delivery.entry, time_ms);
-        self.client.tell(Ask::Receipt {
-            seq,
-            time: time_ms,
-            signature: receipt.signature.into(),
-        })?;
+        self.confirm(delivery, time_ms)?;
         Ok(true)
     }
 
@@ -276,7 +297,8 @@ impl Receiver<'_, '_> {
         root: &Cid,
         good: Option<&Delivery>,
     ) -> Result<Option<Vec<String>>, Error> {
-        let Ok(identities) = KeyOptions::default().load_without_prompt(Some(self.home)) else {
+        let Ok(identities) = mirrors::keys(self.subscription).load_without_prompt(Some(self.home))
+        else {
             return Ok(Some(Vec::new()));
         };
         match snapshot::open::open(store, root, &identities, None) {
@@ -311,7 +333,8 @@ impl Receiver<'_, '_> {
         sources: &[String],
         routine: &[Loss],
     ) -> bool {
-        let Ok(identities) = KeyOptions::default().load_without_prompt(Some(self.home)) else {
+        let Ok(identities) = mirrors::keys(self.subscription).load_without_prompt(Some(self.home))
+        else {
             return false;
         };
         let [Ok(old), Ok(new)] =
@@ -332,7 +355,9 @@ impl Receiver<'_, '_> {
         } = &mut *self.subscription;
         let known = learned.routes(addresses).concat();
         learned.update(addresses, &history.announcements);
-        learned.is_preferred = !self.client.uses_any_of(addresses);
+        if self.client.is_at_server() {
+            learned.is_preferred = !self.client.uses_any_of(addresses);
+        }
         for new in learned.announced.iter().filter(|one| !known.contains(one)) {
             self.session.note(Printable(&format!(
                 "the server of {tenant} has a new address: {new}"

@@ -1,4 +1,6 @@
-//! Subscribes a home to the deliveries of a tenant, with a ticket of the operator.
+//! Subscribes a home to the deliveries of a tenant, with a ticket of the operator or at a mirror.
+
+mod from_mirror;
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -21,6 +23,7 @@ use serde_json::json;
 use snapshot::home::{Home, write_private};
 use zeroize::Zeroizing;
 
+pub use self::from_mirror::{MirrorOptions, from_mirror};
 use crate::{
     Error, ErrorCode, Session, forget::RuleOptions, init, input::KeyOptions, settings::Settings,
     subscribed_keys, text::Printable,
@@ -38,6 +41,8 @@ pub struct Options {
     /// Show with the identities in this file that you have a key of the tenant already; a new home takes it as its own; can be repeated
     #[arg(long = "identity", short = 'i', value_name = "FILE")]
     pub identities: Vec<PathBuf>,
+    #[command(flatten)]
+    pub mirrors: MirrorOptions,
     /// Rules that forget old deliveries. Without any, all stay.
     #[command(flatten)]
     pub rules: RuleOptions,
@@ -55,6 +60,7 @@ pub struct Report {
     /// Key of the operator's log for the tenant.
     pub log: String,
     pub addresses: Vec<Address>,
+    pub mirrors: Vec<String>,
     pub keep: Settings,
 }
 
@@ -92,16 +98,11 @@ pub fn run(
     on_new_home: &mut dyn FnMut(&init::Report) -> Result<(), Error>,
 ) -> Result<Report, Error> {
     options.rules.check()?;
-    if session.open_home_if_any()?.is_none() {
-        if let [identity] = &options.identities[..] {
-            adopt(identity, &session.home()?)?;
-        }
-        on_new_home(&init::run(session, &init::Options::default())?)?;
-    }
-    let home = session.open_home()?;
+    let home = open_or_create_home(session, options, on_new_home)?;
     let (recipients, _lock) = (home.default_recipients()?, lock(session, &home)?);
     let mut subscription = Subscription::new(&home, ticket, &recipients)?;
     options.apply_to(&mut subscription);
+    from_mirror::change(session, &home, &mut subscription, options)?;
     session.logged(|| {
         session.log_entry.begin(&home, Action::SUBSCRIBE)?;
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
@@ -143,17 +144,24 @@ pub fn run(
     })
 }
 
-/// Changes the addresses or the rules of a subscription. `name` can be left out if the home has only one.
+/// Changes the addresses, the mirrors or the rules of a subscription. `name` can be left out if the home has only one.
 ///
-/// With identities, also sends the recipients of the home.
+/// With identities and no new mirror, also sends the recipients of the home.
 pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Result<Report, Error> {
     options.rules.check()?;
     let home = session.open_home()?;
     let _lock = lock(session, &home)?;
     let mut subscription = find(&home, name)?;
+    if !options.address.is_empty() {
+        require_server(&subscription)?;
+    }
     options.apply_to(&mut subscription);
+    from_mirror::change(session, &home, &mut subscription, options)?;
     subscription.save(home.path())?;
-    if !options.identities.is_empty() {
+    if !options.identities.is_empty()
+        && options.mirrors.from.is_empty()
+        && subscription.has_server()
+    {
         let keys = KeyOptions::with_identities(&options.identities);
         let identities = keys.load(Some(&home), &session.reporter)?;
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
@@ -174,6 +182,7 @@ pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Resul
 pub fn confirm(session: &Session, name: Option<&str>, other: Fingerprint) -> Result<Report, Error> {
     let home = session.open_home()?;
     let subscription = find(&home, name)?;
+    require_server(&subscription)?;
     session.logged(|| {
         session.log_entry.begin(&home, Action::CONFIG)?;
         session
@@ -243,6 +252,30 @@ pub(crate) fn find(home: &Home, name: Option<&str>) -> Result<Subscription, Erro
     }
 }
 
+fn open_or_create_home(
+    session: &Session,
+    options: &Options,
+    on_new_home: &mut dyn FnMut(&init::Report) -> Result<(), Error>,
+) -> Result<Home, Error> {
+    if session.open_home_if_any()?.is_none() {
+        if let [identity] = &options.identities[..] {
+            adopt(identity, &session.home()?)?;
+        }
+        on_new_home(&init::run(session, &init::Options::default())?)?;
+    }
+    session.open_home()
+}
+
+fn require_server(subscription: &Subscription) -> Result<(), Error> {
+    if subscription.has_server() {
+        return Ok(());
+    }
+    Err(
+        Error::failed("this home has subscribed at a mirror, so no server knows it")
+            .with_hint("ask the operator for a ticket, and run `souverain subscribe - < ticket`"),
+    )
+}
+
 /// Puts a plain age identity where a new home takes it as its own, so that the home can open earlier deliveries.
 fn adopt(identity: &Path, home: &Path) -> Result<(), Error> {
     let is_occupied = fs::read_dir(home).is_ok_and(|mut entries| entries.next().is_some());
@@ -262,7 +295,7 @@ fn adopt(identity: &Path, home: &Path) -> Result<(), Error> {
 
 /// Fails unless the log with the key in the ticket has the subscription. So only the real server can accept it.
 fn check_log(home: &Home, subscription: &mut Subscription, client: &Client) -> Result<(), Error> {
-    follow::update(home.path(), subscription, client)?;
+    subscription.mirrors.since = follow::update(home.path(), subscription, client)?.1;
     let history = subscription.history(home.path())?;
     subscription
         .learned
@@ -277,7 +310,11 @@ impl Options {
     /// Returns true if the options change nothing in a subscription.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.address.is_empty() && self.rules.is_empty() && self.identities.is_empty()
+        self.address.is_empty()
+            && self.rules.is_empty()
+            && self.identities.is_empty()
+            && self.mirrors.from.is_empty()
+            && self.mirrors.not_from.is_empty()
     }
 
     fn apply_to(&self, subscription: &mut Subscription) {
@@ -314,6 +351,12 @@ impl Report {
             pending: subscription.is_pending,
             log: subscription.log.clone(),
             addresses: subscription.addresses.clone(),
+            mirrors: subscription
+                .mirrors
+                .places
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             keep: subscription.keep.clone(),
         }
     }

@@ -1,0 +1,155 @@
+//! Asks the mirrors of a subscription whose server has failed, or that has none.
+
+use std::{collections::BTreeSet, mem, rc::Rc};
+
+use delivery::{
+    mirror,
+    subscription::{Mirror, Subscription},
+};
+use snapshot::{home::Home, keys::Identities};
+
+use super::{Event, OnEvent, receive::Receiver};
+use crate::{Error, ErrorCode, Session, mirrors, text::Printable};
+
+/// Codes and texts of the warnings of one attempt. An agent does not repeat them in the next.
+pub(super) type Cautions = BTreeSet<(&'static str, String)>;
+
+pub(super) struct Fallback<'a, 'e> {
+    pub(super) session: &'a Session,
+    pub(super) home: &'a Home,
+    pub(super) subscription: &'a mut Subscription,
+    pub(super) on_event: OnEvent<'e>,
+}
+
+/// Results of the mirrors so far.
+#[derive(Default)]
+struct Tally {
+    deliveries: usize,
+    /// Number of entries at each mirror that has the log.
+    sizes: Vec<(Mirror, u64)>,
+    cautions: Cautions,
+}
+
+impl Fallback<'_, '_> {
+    /// Asks all mirrors, because any can be behind. Succeeds if one has everything, and the server has only been unavailable.
+    pub(super) fn run(
+        &mut self,
+        server: Option<Error>,
+        reported: &mut Cautions,
+    ) -> Result<(), Error> {
+        let identities = mirrors::identities(
+            self.session,
+            Some(self.home),
+            &mirrors::keys(self.subscription),
+        )?;
+        let mut tally = Tally::default();
+        let mut used = Vec::new();
+        let mut failures = Vec::new();
+        for position in 0..self.subscription.mirrors.places.len() {
+            let done = self.ask(position, identities.clone(), &mut tally);
+            self.session.stop_if_interrupted()?;
+            let mirror = &self.subscription.mirrors.places[position];
+            match done {
+                Ok(()) => used.push(mirror.to_string()),
+                // The operator's signatures prove it, whoever has shown them.
+                Err(error) if error.code() == ErrorCode::LogForked => return Err(error),
+                Err(error) => failures.push(mirrors::failed(mirror, error)),
+            }
+        }
+        let history = self.subscription.history(self.home.path())?;
+        let Tally {
+            deliveries,
+            sizes,
+            mut cautions,
+        } = tally;
+        cautions.extend(sizes.iter().filter_map(|(mirror, size)| {
+            Some(("mirror-behind", mirrors::lag(mirror, *size, &history)?))
+        }));
+        let tenant = &self.subscription.tenant;
+        let error = match server {
+            Some(error) if !used.is_empty() && is_unavailable(&error) => {
+                cautions.insert((
+                    "mirror-used",
+                    format!(
+                        "{error}; asked the mirror {} for {tenant} instead",
+                        Printable(&used.join(" and "))
+                    ),
+                ));
+                None
+            }
+            None if used.is_empty() => failures.pop(),
+            error => error,
+        };
+        cautions.extend(
+            failures
+                .iter()
+                .map(|error| ("mirror-skipped", error.to_string())),
+        );
+        let earlier = mem::replace(reported, cautions);
+        for (code, text) in reported.difference(&earlier) {
+            self.session.caution(code, text)?;
+        }
+        error.map_or(Ok(()), Err)?;
+        (self.on_event)(Event::Complete { tenant, deliveries })?;
+        super::round::verdict(self.home.path(), self.subscription)
+    }
+
+    fn ask(
+        &mut self,
+        position: usize,
+        identities: Option<Rc<Identities>>,
+        tally: &mut Tally,
+    ) -> Result<(), Error> {
+        let origin = self.subscription.origin().to_owned();
+        let place = &mut self.subscription.mirrors.places[position];
+        let view = mirrors::open(self.session, self.home, &origin, place, identities)?;
+        let name = place.to_string();
+        tally.sizes.push((place.clone(), view.head.size()));
+        let client = &mirror::client(
+            self.home,
+            self.subscription,
+            view,
+            self.session.progress.stop.clone(),
+        )?;
+        let on_event = &mut |event: Event<'_>| {
+            tally.deliveries += usize::from(matches!(event, Event::Received(_)));
+            if matches!(event, Event::Complete { .. }) {
+                return Ok(());
+            }
+            (self.on_event)(event)
+        };
+        let mut receiver = Receiver {
+            session: self.session,
+            home: self.home,
+            subscription: self.subscription,
+            client,
+            on_event,
+        };
+        self.session.logged(|| receiver.catch_up())?;
+        let Subscription {
+            tenant,
+            standing,
+            received,
+            ..
+        } = &*self.subscription;
+        if tally.deliveries > 0
+            && standing.log.is_some()
+            && received
+                .values()
+                .any(|newest| newest.seq >= standing.covered)
+        {
+            tally.cautions.insert(("round-unproven", format!("the mirror {} does not show that the newest delivery for {tenant} is in a round", Printable(&name))));
+        } else {
+            tally.cautions.clear();
+        }
+        Ok(())
+    }
+}
+
+/// Returns false if the server has refused the node, or has failed a check. No mirror makes up for that.
+fn is_unavailable(error: &Error) -> bool {
+    matches!(
+        error.code(),
+        ErrorCode::Unreachable | ErrorCode::Busy | ErrorCode::NoSuchSnapshot | ErrorCode::Damaged
+    )
+}
