@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use privacy::tenant::ExportableTable;
+use privacy::{map::Map, tenant::ExportableTable};
 
 use crate::Error;
 
@@ -62,13 +62,20 @@ pub(super) fn refuse_emptied_map(
                 .iter()
                 .any(|table| table.name == then.name && table.rows != WITHHELD)
     };
-    let Some(table) = read(home, plan).into_iter().flatten().find(is_disclosed) else {
-        return Ok(());
+    let is_lost = match read(home, plan) {
+        Some(tables) => tables.iter().any(is_disclosed),
+        None => {
+            fs::read(home.join(format!("plans/{plan}.owners")))
+                .is_ok_and(|path| path == map.as_os_str().as_encoded_bytes())
+                && !Map::read(map)?.has_owners()
+        }
     };
+    if !is_lost {
+        return Ok(());
+    }
     let error = format!(
-        "the map {} is empty or has lost its [owners], so tenants would get withheld data of {}",
-        map.display(),
-        table.name
+        "the map {} is empty or has lost its [owners], so tenants would get withheld data",
+        map.display()
     );
     Err(Error::failed(error).with_hint(
         "restore the map, or draft a new one; to do without it, remove the plan and add it again",

@@ -1,18 +1,20 @@
 //! Adds and changes plans. The rest of the file stays as it is, with its comments.
 
 use std::{
-    fs::{self, File},
+    fs::{self, DirBuilder, File},
     io,
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
+use privacy::map::Map;
 use snapshot::{disk::durable_file, name::Name};
 use toml_edit::{Document, DocumentMut, Item, TableLike};
 
 use super::{
     Plan, Setting, Stage, file, lines, select,
     setting::{quoted_key, spelling, split_key, table_of},
-    split_source,
+    split_source, state,
 };
 use crate::{Error, ErrorCode, Session, text::Printable};
 
@@ -153,6 +155,23 @@ impl Planned {
 
     /// Writes the file.
     pub fn apply(&self) -> Result<(), Error> {
+        // No round has shown yet what the map withholds, so the first one must at least find its owners.
+        if let Some(map) = self.plan.export.tenant.rows.map_file()
+            && self.plan.delivers()
+            && Map::read(map).is_ok_and(|map| map.has_owners())
+        {
+            let home = self.path.with_file_name("");
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(home.join("plans"))?;
+            state::keep(
+                &home,
+                &self.plan.name,
+                "owners",
+                map.as_os_str().as_encoded_bytes(),
+            )?;
+        }
         write(&self.path, &self.after)
     }
 

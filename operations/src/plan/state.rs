@@ -19,7 +19,7 @@ use store::file_lock::try_lock;
 use crate::{Error, Session};
 
 /// Extensions of the files with results of runs.
-pub(super) const RESULTS: [&str; 4] = ["json", "dialects", "tables", "round"];
+pub(super) const RESULTS: [&str; 5] = ["json", "dialects", "tables", "round", "owners"];
 
 /// Result of the last run of a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]

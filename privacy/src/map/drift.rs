@@ -93,6 +93,12 @@ impl Map {
                         drift.suspect_columns.push((table.index, suspects, problem));
                     }
                 }
+                if key == "withhold" && !tables.is_empty() {
+                    drift.suspect_columns.extend(
+                        self.namesakes(schema, name)
+                            .map(|(table, column)| (table, vec![column], problem.clone())),
+                    );
+                }
                 // A dropped table would still have its line, so this name can be wrong.
                 if tables.is_empty()
                     && key == "withhold"
@@ -175,6 +181,26 @@ impl Map {
             }
         }
         drift
+    }
+
+    /// Iterates over the columns with the name of a missing one that no tenant has got yet. It may have moved there.
+    fn namesakes<'a>(
+        &'a self,
+        schema: &'a Schema,
+        name: &'a str,
+    ) -> impl Iterator<Item = (usize, usize)> {
+        let old = name.rsplit('.').next().unwrap_or_default();
+        schema.user_tables().filter_map(move |table| {
+            let column = table.column(old).ok()?;
+            let is_hidden = self.withhold.contains(&table.label(column))
+                || self
+                    .owner_of(schema, table)
+                    .is_some_and(|line| matches!(line.owner, Owner::Person | Owner::Operator));
+            let is_new = self
+                .delivered_columns(table)
+                .is_none_or(|known| !known.is_empty() && !known.contains(old));
+            (is_new && !is_hidden).then_some((table.index, column))
+        })
     }
 
     pub(crate) fn delivered_columns(&self, table: &Table) -> Option<&BTreeSet<String>> {

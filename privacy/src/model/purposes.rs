@@ -14,6 +14,9 @@ const OPERATORS: &[&str] = &[
     "superadmin",
     "kyc",
     "aml",
+    "takedown",
+    "dmca",
+    "subpoena",
 ];
 
 /// Words that mean the operator before one of [`JUDGEMENTS`].

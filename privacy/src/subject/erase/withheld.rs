@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map as Object, Value, json};
-use tables::schema::{Schema, Table};
+use tables::schema::{ColumnDefinition, Schema, Table};
 
 use super::{entry_map, held::Reach, list::Erasure, origin::Exports};
 use crate::{
@@ -89,7 +89,10 @@ pub(super) fn remove(
                 let mut shown = evidence::columns(table, &[]);
                 shown.retain(|own| *own != column && !ever.contains(own));
                 let shown = BTreeSet::from_iter(person::evidence(row, &shown)?);
-                by_key.insert(key, KnownRow::by_key(identifiers, &shown & &known.values));
+                let shown = &shown & &known.values;
+                if !(shown.is_empty() && may_be_reused(&search.schema, table, column)) {
+                    by_key.insert(key, KnownRow::by_key(identifiers, shown));
+                }
             }
             for value in person::evidence(row, now)? {
                 known.values.remove(&value);
@@ -127,6 +130,16 @@ pub(super) fn remove(
             .retain(|digest| !removed.contains(digest) || shown.contains(digest));
     }
     Ok(keyed)
+}
+
+/// Returns true if the engine gives the key of a deleted row to the next one, as SQLite does by default.
+fn may_be_reused(schema: &Schema, table: &Table, key: usize) -> bool {
+    let domain = &table.columns[key].domain;
+    !schema.syntax.features().is_strict
+        && domain.is_number()
+        && !schema
+            .definition(table, key)
+            .is_some_and(ColumnDefinition::never_reuses_keys)
 }
 
 /// Returns the identifiers in the tenant's own rows of the person.

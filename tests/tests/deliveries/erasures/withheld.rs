@@ -115,3 +115,29 @@ fn entry_applies_to_placeholders_and_has_no_withheld_value() {
         assert_eq!(hashes, [[0, 1], [1, 1]]);
     }
 }
+
+#[test]
+fn key_alone_decides_only_if_it_is_never_reused() {
+    for (key, entries) in [("KEY, email", 1), ("KEY AUTOINCREMENT, email", 2)] {
+        let server = Sandbox::new();
+        server.sqlite("shop.sqlite", &SHOP.replace("KEY, email", key));
+        server.write("owners.toml", MAP.replace("'last_name'", ""));
+        let service = Service::without_deliveries(server, ["1", "2", "3"]);
+        for line in [
+            "subject map sqlite:shop.sqlite",
+            "plan add nightly sqlite:shop.sqlite --each-tenant tenant_id --map owners.toml",
+            "run nightly",
+        ] {
+            service.ok(&Vec::from_iter(line.split(' ')));
+        }
+        service.erase(&["--all-tenants"]);
+        assert_eq!(
+            service
+                .list(0)
+                .expect("a list")
+                .matches("\nerasure ")
+                .count(),
+            entries
+        );
+    }
+}

@@ -198,6 +198,11 @@ fn migration_stops_no_round_and_discloses_nothing_under_a_new_name() {
             "plan add p sqlite:a.db --each-tenant orgs.id --tenants tenants --map map.toml",
         )
         .succeeded();
+        if map != old_form {
+            sandbox.write("map.toml", "");
+            run(&sandbox, "run p").failed(1, "is empty");
+            sandbox.write("map.toml", map);
+        }
         let steps = [
             (
                 "ALTER TABLE notes RENAME TO memos; ALTER TABLE orgs RENAME score TO grade;",
@@ -216,14 +221,16 @@ fn migration_stops_no_round_and_discloses_nothing_under_a_new_name() {
             },
         );
         run(&sandbox, "run p").failed(1, "is empty");
-        sandbox.write("map.toml", map.replace("orgs.score", "teams.score"));
-        assert_eq!(run(&sandbox, "run p").code, Some(1));
-        let stale = run(
-            &sandbox,
-            "--home tenants/a dump latest orgs -i home/identity.txt",
-        )
-        .succeeded();
-        assert!(!stale.stdout.contains("other"), "{stale:?}");
+        for wrong in ["teams.score", "notes.score"] {
+            sandbox.write("map.toml", map.replace("orgs.score", wrong));
+            assert_eq!(run(&sandbox, "run p").code, Some(1));
+            let stale = run(
+                &sandbox,
+                "--home tenants/a dump latest orgs -i home/identity.txt",
+            )
+            .succeeded();
+            assert!(!stale.stdout.contains("other"), "{stale:?}");
+        }
         sandbox.write("map.toml", map);
         for (night, (migration, code)) in steps.into_iter().enumerate() {
             sandbox.sqlite(
