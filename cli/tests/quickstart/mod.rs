@@ -90,7 +90,7 @@ fn long_demo_prints_committed_text() {
 #[test]
 fn keeps_its_directory_on_request_and_prints_steps_as_json() {
     let sandbox = Sandbox::empty();
-    let demos = [("short", None, 15), ("long", Some("--all"), 31)];
+    let demos = [("short", None, 16), ("long", Some("--all"), 31)];
     for (directory, more, steps) in demos.into_iter().take(part::size(1, 2)) {
         let args = ["quickstart", "--json", "--keep", directory];
         let args: Vec<_> = args.into_iter().chain(more).collect();

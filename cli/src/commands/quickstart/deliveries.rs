@@ -1,4 +1,4 @@
-//! Start of the short demo: three tenants get their data, a night is missed, and the service disappears.
+//! Start of the short demo: three tenants get their data, the server is lost, a night is missed, and the service disappears.
 
 use std::{fs, time::Instant};
 
@@ -7,6 +7,7 @@ use rusqlite::Connection;
 use serde_json::Value;
 
 use super::{
+    lost_server::{self, OPERATOR, VAULT, as_operator},
     short::{json, objects, sum},
     stage::{Stage, shown},
 };
@@ -27,22 +28,26 @@ WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 900)
 const TASKS_OF_ACME: &str = "SELECT t.id || t.title FROM tasks t JOIN projects p ON p.id = t.project_id WHERE p.tenant_id = 1 ORDER BY t.id";
 const ALL_TASKS: &str = "SELECT id || title FROM tasks ORDER BY id";
 
-const OPERATOR: [&str; 2] = ["--home", "saas/home"];
-const HOMES: [&str; 2] = ["--tenants", "saas/tenants"];
-
 pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), Error> {
     write_service(stage)?;
-    stage.souverain(&[&OPERATOR[..], &["init"]].concat())?;
+    as_operator(stage, &["init"])?;
+    as_operator(stage, &["copy", "add", "vault", VAULT])?;
     let plan = ["plan", "add", "nightly", "sqlite:saas/app.sqlite"];
     let each = [
         "--each-tenant",
         "tenants.id",
         "--files",
         "saas/uploads/{id}",
+        "--copy-to",
+        "vault",
     ];
     stage.souverain(&[&OPERATOR[..], &plan, &each].concat())?;
-    let listen = ["--p2p", "/ip4/127.0.0.1/tcp/0", "--listen", "127.0.0.1:0"];
-    let server = stage.start(&[&OPERATOR[..], &["-q", "serve"], &HOMES, &listen].concat())?;
+    let server = stage.start(&lost_server::serve("/ip4/127.0.0.1/tcp/0"))?;
+    let address = server
+        .address()
+        .and_then(|one| one.split("/p2p/").next())
+        .unwrap_or_default()
+        .to_owned();
     stage.print_summary(
         "As the operator of a SaaS, plan one delivery for all tenants",
         "one node serves all tenants; with `--schedule '15 3 * * *'`, it would also start each run",
@@ -50,8 +55,10 @@ pub(super) fn run(stage: &mut Stage<'_>) -> Result<(), Error> {
     subscribe(stage)?;
     deliver(stage)?;
     drop(server);
+    lost_server::recover(stage, &address, &TENANTS.map(|(name, _)| name))?;
     stage.days_ahead = 2;
     miss_a_night(stage)?;
+    lost_server::audit(stage)?;
     restore(stage)?;
     stage.days_ahead = 0;
     Ok(())
@@ -67,6 +74,7 @@ fn write_service(stage: &Stage<'_>) -> Result<(), Error> {
         )?;
     }
     fs::create_dir(stage.path("saas/tenants"))?;
+    fs::create_dir(stage.path(VAULT))?;
     Connection::open(stage.path("saas/app.sqlite"))
         .and_then(|database| database.execute_batch(DATABASE))
         .map_err(|cause| Error::failed("cannot write the sample data").with_cause(&cause))
@@ -113,21 +121,7 @@ fn miss_a_night(stage: &mut Stage<'_>) -> Result<(), Error> {
         "`status` fails, because {} delivery is older than the operator's log has promised",
         states.iter().filter(is_overdue).count()
     );
-    stage.print_summary("Miss a night: the tenant notices", &result)?;
-
-    stage.souverain(&[&OPERATOR[..], &["run", "nightly"]].concat())?;
-    stage.souverain(&["--home", "saas/tenants/acme", "log", "bundle", "acme.car"])?;
-    let judge = ["log", "deliveries", "acme.car", "--html", "deliveries.html"];
-    let periods = json(stage, &[&["--home", "nowhere"][..], &judge].concat())?;
-    let [confirmed, missing, unconfirmed] =
-        ["confirmed", "missing", "unconfirmed"].map(|state| sum(&periods, state));
-    let result = format!(
-        "{confirmed} night is delivered and confirmed, {missing} is missing, and {unconfirmed} has no receipt yet"
-    );
-    stage.print_summary(
-        "Deliver again: an auditor still sees the gap, offline",
-        &result,
-    )
+    stage.print_summary("Miss a night: the tenant notices", &result)
 }
 
 fn restore(stage: &mut Stage<'_>) -> Result<(), Error> {
@@ -137,7 +131,15 @@ fn restore(stage: &mut Stage<'_>) -> Result<(), Error> {
     );
     fs::remove_dir_all(stage.path("saas"))?;
     stage.record("$ rm -r saas", started);
-    let import = ["--home", "acme", "import", "latest", "--into", "acme-data"];
+    lost_server::subscribe_at_mirror(stage)?;
+    let import = [
+        "--home",
+        "new-acme",
+        "import",
+        "latest",
+        "--into",
+        "acme-data",
+    ];
     let restored = json(stage, &import)?;
     if column(stage, "acme-data/app.sqlite", ALL_TASKS)? != original {
         return Err(Error::unverified(
@@ -149,7 +151,10 @@ fn restore(stage: &mut Stage<'_>) -> Result<(), Error> {
         sum(&restored, "rows"),
         original.len()
     );
-    stage.print_summary("Lose the service: the tenant still has its data", &result)
+    stage.print_summary(
+        "Lose the service: a new node needs only the tenant's key and a mirror",
+        &result,
+    )
 }
 
 fn column(stage: &Stage<'_>, file: &str, query: &str) -> Result<Vec<String>, Error> {

@@ -6,6 +6,7 @@ mod burn;
 mod compare;
 mod deliveries;
 mod full;
+mod lost_server;
 mod running_agent;
 mod sample;
 mod short;

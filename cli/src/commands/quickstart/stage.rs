@@ -207,7 +207,12 @@ impl<'a> Stage<'a> {
     /// Starts an agent or a server, and waits until it is ready.
     pub(super) fn start(&mut self, args: &[&str]) -> Result<RunningAgent, Error> {
         let started = Instant::now();
-        let running = RunningAgent::start(self.command(args))?;
+        let mut command = self.command(args);
+        // The demo causes the incidents of which a server would warn.
+        if env::var_os("SOUVERAIN_LOG").is_none() {
+            command.env("SOUVERAIN_LOG", "souverain=error");
+        }
+        let running = RunningAgent::start(command)?;
         self.record(&shown(args), started);
         if running.address().is_none() {
             return Err(Error::failed(format!("did not start: {}", shown(args))));
