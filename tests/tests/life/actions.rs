@@ -26,6 +26,7 @@ impl Life {
         self.world.add_holder();
         self.world.sandbox.write("map.toml", application::MAP);
         self.world.ok(SERVER, PLAN);
+        self.appoint_auditor();
         self.world.start(1);
         (0..CUSTOMERS_MIN).for_each(|customer| self.subscribe(customer));
         self.healthy_night();
@@ -69,6 +70,8 @@ impl Life {
             Event::KilledRun => self.kill_run(),
             Event::KilledSync => self.kill_sync(chosen),
             Event::KilledServer => self.kill_server(),
+            Event::LostServer => self.lose_server(),
+            Event::Mirror => self.use_mirror(chosen),
         }
         self.expect_calm(0);
     }
@@ -287,7 +290,7 @@ impl Life {
     }
 
     /// Precedes the events in which nodes have to take part.
-    fn wake_nodes(&mut self) {
+    pub(super) fn wake_nodes(&mut self) {
         let is_current = |customer: &Customer| {
             let mut held = customer.nodes.iter().flat_map(|node| &node.held);
             held.all(|held| held.data == customer.data)

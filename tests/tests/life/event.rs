@@ -55,6 +55,9 @@ Migration,
     KilledRun,
     KilledSync,
     KilledServer,
+    /// The homes of the server and of all tenants are gone, and come back from the bucket.
+    LostServer,
+    Mirror,
 }
 
 impl Event {

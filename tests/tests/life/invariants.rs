@@ -194,7 +194,9 @@ fn in_bucket(world: &World, node: &Node, key: &str) -> String {
 
 fn sync(world: &World, node: &Node) -> CommandOutput {
     let synced = world.run(&node.home, "sync");
-    let accuses = synced.stderr.contains("forked");
+    let accuses = ["forked", "true log", "another log of rounds"]
+        .iter()
+        .any(|words| synced.stderr.contains(words));
     assert!(!accuses, "one history: an honest operator is accused");
     synced
 }
@@ -205,7 +207,7 @@ fn list(world: &World, node: &Node) -> Vec<String> {
     cids.map(str::to_owned).collect()
 }
 
-fn restore(world: &World, home: &str, source: &str) -> Data {
+pub(super) fn restore(world: &World, home: &str, source: &str) -> Data {
     let is_restored = world.succeeds(home, &format!("import {source} --into restored/"));
     assert!(is_restored, "held stays held: {home} cannot open {source}");
     let folder = world.sandbox.path("restored");

@@ -15,6 +15,7 @@ mod invariants;
 mod migration;
 mod model;
 mod night;
+mod rounds;
 mod world;
 
 use std::{
@@ -108,6 +109,7 @@ fn live(seed: u64, events: &[Event]) -> Result<(), String> {
             life.undergo(*event);
         }
         life.add_a_foreign_shard();
+        life.lie(seed);
         life.end_with_a_second_history();
         note(format_args!("seed {seed} passed {} events", events.len()));
     }));
