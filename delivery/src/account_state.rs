@@ -29,6 +29,9 @@ pub struct State {
     /// Digest of the list of erasures that the log names.
     pub erasures: Option<String>,
     pub leaving: Option<Leaving>,
+    /// Key of the log of rounds that the log names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rounds: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

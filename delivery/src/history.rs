@@ -17,6 +17,7 @@ use crate::{
         announcement,
         entries::{Promise, Receipt, inlined},
         fingerprint::Fingerprint,
+        round::joined_log,
     },
 };
 
@@ -34,6 +35,8 @@ pub struct History {
     pub left: Option<(u64, Cid)>,
     /// Index of the first entry after the last restore of the server.
     pub resumed: Option<u64>,
+    /// Key of each log of rounds that the operator has named.
+    pub rounds: Vec<protocol::note::VerifierKey>,
     /// Time of the last entry.
     pub end_ms: u64,
     /// Position in `deliveries`, by the CID of the entry.
@@ -102,8 +105,15 @@ impl History {
     pub fn read_from(log: &LogReader, from: u64) -> Result<Self, DeliveryError> {
         let (keys, size, mut history) = (tlog::key_history(log)?, log.head().size, Self::default());
         // A fast search, so that most entries are not parsed.
-        let words =
-            ["deliver", "promise", "subscribe", "leave", "announce"].map(memmem::Finder::new);
+        let words = [
+            "deliver",
+            "promise",
+            "subscribe",
+            "leave",
+            "announce",
+            "round",
+        ]
+        .map(memmem::Finder::new);
         for first in (from..size).step_by(BUNDLE_WIDTH as usize) {
             let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
             for (index, bytes) in (first..).zip(entries) {
@@ -160,6 +170,8 @@ impl History {
                 .push(announcement::parse(&fields.subject));
         } else if fields.action == Action::DELIVER_ERASURES {
             self.erasures = Some((seq, *first));
+        } else if fields.action == Action::ROUND_JOIN {
+            self.rounds.extend(joined_log(&fields.subject));
         } else if fields.action == Action::LEAVE {
             self.left = Some((seq, *first));
         }

@@ -33,7 +33,7 @@ use store::{
 use super::{
     clear_details,
     file::{read_start, remove_if_present},
-    hosted, packed_details,
+    packed_details,
     paths::{auditors_file, details_dir, open_own},
 };
 
@@ -104,15 +104,13 @@ pub(crate) fn salt(details: &[(&'static str, String)]) -> Result<Details, Detail
 
 /// Seals details to the default recipients of the home and to the auditors, and stores them. Durable on
 /// return.
-pub(crate) fn store(home: &Home, details: &Details) -> Result<Cid, DetailsError> {
+pub(crate) fn store(home: &Home, details: &Details, is_packed: bool) -> Result<Cid, DetailsError> {
     let mut recipients = home.default_recipients()?;
     if let Some(auditors) = auditors(home)? {
         recipients = recipients.union(&auditors)?;
     }
     let sealed = recipients.seal_details(details)?.into_block();
-    if hosted::is_hosted(home.path())
-        && let Some(log) = open_own(home.path())?
-    {
+    if is_packed && let Some(log) = open_own(home.path())? {
         packed_details::append(home.path(), log.head().size, &sealed).map_err(|cause| {
             DetailsError::Write {
                 path: details_dir(home.path()),

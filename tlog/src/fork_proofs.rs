@@ -111,7 +111,7 @@ pub(crate) fn is_complete(path: &Path) -> bool {
 }
 
 /// Returns the fork proofs next to a log, with their files. Skips invalid ones.
-pub(crate) fn read_forks(dir: &Path) -> Result<Vec<(PathBuf, UnverifiedFork)>, LogError> {
+pub fn read_forks(dir: &Path) -> Result<Vec<(PathBuf, UnverifiedFork)>, LogError> {
     let dir = dir.join("forks");
     let failed = |cause| LogError::io("use", &dir, cause);
     let listed = match fs::read_dir(&dir) {

@@ -125,6 +125,21 @@ impl<'a> Account<'a> {
         })
     }
 
+    /// Names the log of rounds that covers the tenant, unless its log has this key already.
+    pub fn join(&self, rounds: &protocol::note::VerifierKey) -> Result<(), DeliveryError> {
+        let key = Some(rounds.to_string());
+        if self.state()?.rounds == key {
+            return Ok(());
+        }
+        self.change(|state| {
+            state.rounds = key;
+            self.record(vec![self.event(
+                Action::ROUND_JOIN,
+                crate::format::round::joining_subjects(rounds),
+            )])
+        })
+    }
+
     /// Ends the promise of a plan that no longer exists.
     pub fn end_promise(&self, plan: &str) -> Result<(), DeliveryError> {
         self.change(|state| {

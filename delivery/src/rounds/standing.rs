@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use store::log::LogReader;
 use tlog::now_ms;
 
-use super::{Replica, reading};
+use super::{Replica, coverage, reading};
 use crate::{
     DeliveryError, History,
     client::{Client, unexpected},
@@ -336,6 +336,9 @@ impl Check<'_> {
             return Ok(Some(format!("round {seq} has an outdated state of it")));
         }
 
+        if leaf.size > self.standing.covered {
+            coverage::record(&self.replica, log, seq, leaf.size)?;
+        }
         self.standing.round = Some(seq);
         self.standing.covered = leaf.size;
         self.standing.summary = summary;

@@ -39,7 +39,8 @@ pub fn is_copied(home: &Path) -> Result<bool, LogError> {
 /// Returns true if a backup was written over the files of the log, with its times, as by `cp -a` or `rsync -a --inplace`.
 ///
 /// Each checkpoint is a new file, so its content is never older than the file. New owners, modes and links change neither time.
-pub(crate) fn is_overwritten(home: &Path) -> bool {
+#[must_use]
+pub fn is_overwritten(home: &Path) -> bool {
     let check = || {
         let file = fs::metadata(own_dir(home).join("checkpoint")).ok()?;
         let written = file.modified().ok()?;

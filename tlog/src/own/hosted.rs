@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use store::{Disk, private_file};
 
-pub use crate::own::copy_detection::{is_copied, log_identity};
+pub use crate::own::copy_detection::{is_copied, is_overwritten, log_identity};
 use crate::{LogError, file::remove_if_present, own::copy_detection, paths::own_dir};
 
 /// File that makes a home a hosted one. Homes of earlier releases have no other mark.
@@ -28,7 +28,7 @@ pub fn is_paused(home: &Path) -> Result<bool, LogError> {
     let path = pause_file(home);
     let exists = path.try_exists();
     Ok(exists.map_err(|cause| LogError::io("read", &path, cause))?
-        || (is_hosted(home) && (is_copied(home)? || copy_detection::is_overwritten(home))))
+        || (is_hosted(home) && (is_copied(home)? || is_overwritten(home))))
 }
 
 /// Pauses a log durably. Keeps the content of an existing [`pause_file`].

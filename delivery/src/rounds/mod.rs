@@ -1,0 +1,30 @@
+//! The log of rounds, in which each entry has one root over the logs of all tenants.
+//!
+//! ```text
+//! operator: hosted logs -> collect -> seal -> own, leaves -> prover ==> standing :tenant
+//!                                     guard -^   '-> replica <== parts ==> replica :anybody
+//! ```
+
+pub mod audit;
+mod collect;
+pub mod coverage;
+pub mod gossip;
+pub mod guard;
+mod key_change;
+mod leaves;
+mod own;
+mod peers;
+mod prover;
+pub mod reading;
+mod replica;
+mod seal;
+pub mod standing;
+pub mod witness;
+
+pub use self::{
+    key_change::change_key,
+    own::RoundLog,
+    prover::Prover,
+    replica::Replica,
+    seal::{Sealed, seal},
+};
