@@ -33,6 +33,7 @@ mod format1;
 mod make;
 mod negative;
 mod quotes;
+mod rounds;
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors/snapshot")
