@@ -10,7 +10,7 @@ import {
 
 export { VerifyError, parseEntry, parseProof, verifySignature };
 // Parts for the verifier of bundles in `web/log`.
-export { KeyHistory, checkWitnesses, isSignedBy };
+export { KeyHistory, checkWitnesses, isSignedBy, treeRoot };
 
 const KEYS_MAX = 4096;
 const TILE_WIDTH = 256;

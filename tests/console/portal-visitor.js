@@ -60,6 +60,9 @@ export class Visitor {
   verdict = (...text) => this.page.locator('h1', { hasText: this.#say(...text) }).waitFor();
 
   /** @type {(english: string, french?: string) => Promise<void>} */
+  read = (...text) => this.page.getByText(this.#say(...text)).waitFor();
+
+  /** @type {(english: string, french?: string) => Promise<void>} */
   alert = (...text) => this.page.getByRole('alert').getByText(this.#say(...text)).waitFor();
 
   /**

@@ -66,13 +66,16 @@ for (const [id, language, viewport] of /** @type {const} */ ([[2, 'en', DESKTOP]
     const [{ fingerprint, recipients }] = await subscribers(id);
     assert.deepEqual(recipients, [await server.shell(`age-keygen -y ${key}`)]);
     await user.page.getByRole('heading', { name: fingerprint }).waitFor();
+    await user.read('Your log is not yet in a round.', 'Votre journal ne figure pas encore dans une tournée.');
 
     await user.press('Get a delivery now', 'Recevoir une livraison maintenant');
     await user.verdict('Your data was delivered', 'Vos données ont été livrées');
+    await user.read('Your log is in round ', 'Votre journal figure dans la tournée ');
     const delivery = await user.save('Save', 'Enregistrer');
     const reader = await user.save('Save the reader', 'Enregistrer le lecteur');
     await user.check();
     assert.ok(!user.sent.join().toUpperCase().includes('AGE-SECRET-KEY'));
+    await noticesFalseProof(user);
 
     await user.page.context().setOffline(true);
     await user.page.goto(pathToFileURL(reader).href);
@@ -81,6 +84,21 @@ for (const [id, language, viewport] of /** @type {const} */ ([[2, 'en', DESKTOP]
     await user.page.getByRole('button', { name: 'users' }).click();
     await user.page.getByText(`ann${id}@example.org`).waitFor();
   });
+}
+
+/** @param {Visitor} user */
+async function noticesFalseProof(user) {
+  await user.page.route('**/api/round', async (route) => {
+    const evidence = await (await route.fetch()).json();
+    const proof = Buffer.from(evidence.proof, 'base64');
+    proof[proof.indexOf('salt') + 10] ^= 1;
+    await route.fulfill({ json: { ...evidence, proof: proof.toString('base64') } });
+  });
+  await user.page.reload();
+  await user.read('Auditors may not see your true log.', 'Les auditeurs ne voient peut-être pas votre vrai journal.');
+  await user.read('The check of your log has failed.', 'La vérification de votre journal a échoué.');
+  await user.read('the path does not lead to the root of the round');
+  await user.page.unrouteAll({ behavior: 'ignoreErrors' });
 }
 
 test('a delivery opens in the reader with its erasures, and the saved log verifies', async () => {
@@ -187,9 +205,10 @@ test('late and missing deliveries show, and the page matches its picture', async
   await user.page.emulateMedia({ colorScheme: 'light' });
   await user.press('Get a delivery now');
   await user.page.getByText('3 deliveries were late or missing.').waitFor();
+  await user.read('Your log is in round ');
 
   await user.page.route('**/api/overview', async (route) => route.fulfill({ json: steadyOverview(await (await route.fetch()).json()) }));
-  await user.page.setViewportSize({ width: 1200, height: 1080 });
+  await user.page.setViewportSize({ width: 1200, height: 1036 });
   await user.page.reload();
   await user.verdict('Your data was delivered 6 hours ago.');
   const [picture, file] = [await capture(user.page, []), projectPath('docs/screens/portal.png')];

@@ -13,7 +13,7 @@ import { verifyReceipt } from './history.js';
  * @typedef {ReturnType<typeof parseCheckpoint>} Checkpoint
  * @typedef {Omit<Entry, 'subjects' | 'cid'> & {
  *   bytes: Uint8Array, tenant: Uint8Array, prev?: Cid, subject?: Cid[], sealed?: Cid, commit?: Record<string, Uint8Array>,
- *   control?: { key: Uint8Array }
+ *   control?: { key: Uint8Array, from?: number }
  * }} Fields
  */
 
@@ -51,6 +51,7 @@ export async function verifyBundle(file, { key, policy } = {}) {
   await checkWitnesses(checkpoint, { policy });
   return {
     origin: checkpoint.origin,
+    tenant: changes[0].tenant,
     keys,
     vkey: keys[epoch - 1],
     trusted: trusted !== undefined,
@@ -113,8 +114,8 @@ async function verifyRange({ first }, history, range, blocks) {
     ensure(seq === first + position && isLinked, `entry ${first + position} breaks the chain`);
     ensure(await history.hasSigned(/** @type {any} */ (fields)), `the log did not sign entry ${seq}`);
     const [cid, subjects] = [String(new Cid(blocks[position].cid)), subject.map(({ bytes }) => bytes)];
-    const entry = { seq, cid, time, actor, action, outcome, subjects, epoch, revoked: history.isRevoked(seq) };
-    return { ...entry, receipt: await verifyReceipt(entry) };
+    const entry = { seq, cid, time, actor, action, outcome, subjects, epoch, revoked: history.isRevoked(seq), bytes: fields.bytes };
+    return { ...entry, revokesFrom: fields.control?.from, receipt: await verifyReceipt(entry) };
   };
   const entries = [];
   for (let start = 0; start < range.length; start += BATCH_SIZE) {

@@ -19,7 +19,7 @@ import { Cid, VerifyError, decodeCbor, ensure, equal, sha256, toHex } from '../.
 export const BUNDLE_SIZE_MAX = 256 << 20;
 const HEADER_SIZE_MAX = 1024;
 const ROOT_SIZE_MAX = 1 << 20;
-const ENTRIES_MAX = 1 << 16;
+export const ENTRIES_MAX = 1 << 16;
 const CONTROLS_MAX = 8192;
 const FORKS_MAX = 16;
 const DISCLOSURES_MAX = 1024;
@@ -28,17 +28,19 @@ const DETAIL_SIZE_MAX = 16384;
 const CID_SIZE = 36;
 /** Starts of CIDs with SHA-256, by their codec. */
 const [DAG_CBOR, RAW] = ['01711220', '01551220'];
+/** CBOR of the member `kind: "rounds"`, which marks the bundle of all tenants. */
+const KIND_ROUNDS = '646b696e6466726f756e6473';
 
 /** @type {Test} */
 const isNumber = Number.isSafeInteger;
 /** @type {Test} */
-const isText = (value) => typeof value === 'string';
+export const isText = (value) => typeof value === 'string';
 /** @type {Test} */
-const isHashes = (value) => value instanceof Uint8Array && value.length % 32 === 0;
+export const isHashes = (value) => value instanceof Uint8Array && value.length % 32 === 0;
 /** @type {(isItem: Test, max: number) => Test} */
 const listOf = (isItem, max) => (value) => Array.isArray(value) && value.length <= max && value.every(isItem);
 /** @type {(members: Record<string, Test>) => Test} */
-const mapOf = (members) => (map) => typeof map === 'object' && Object.getPrototypeOf(map) === null
+export const mapOf = (members) => (map) => typeof map === 'object' && Object.getPrototypeOf(map) === null
   && Object.keys(map).every((name) => Object.hasOwn(members, name))
   && Object.entries(members).every(([name, isValid]) => isValid(map[name]));
 
@@ -90,6 +92,12 @@ export async function decodeBundle(file) {
   return { root, entries, sealed };
 }
 
+/**
+ * Returns true if a map begins with a `v` above 1. It may use types that the decoder does not know.
+ * @param {Uint8Array} bytes
+ */
+export const hasLaterVersion = (bytes) => /^[ab].6176(0[2-9a-f]|1[0-9ab])/.test(toHex(bytes.subarray(0, 4)));
+
 /** Parts of a CAR file, each behind its length. */
 class Sections {
   /** @param {Uint8Array} bytes */
@@ -140,8 +148,9 @@ async function readBlock(reader, start) {
  * @returns {Root}
  */
 function decodeRoot(bytes) {
-  // A later version may use types that the decoder does not know. `v` is the first member.
-  ensure(!/^[ab].6176(0[2-9a-f]|1[0-9ab])/.test(toHex(bytes.subarray(0, 4))), 'the bundle has a later version', 'later-version');
+  const isOfRounds = hasLaterVersion(bytes) && toHex(bytes.subarray(0, ROOT_SIZE_MAX)).includes(KIND_ROUNDS);
+  ensure(!isOfRounds, 'the bundle is that of all tenants', 'all-tenants');
+  ensure(!hasLaterVersion(bytes), 'the bundle has a later version', 'later-version');
   ensure(bytes.length <= ROOT_SIZE_MAX, 'the root block of the bundle is too long');
   const root = decodeCbor(bytes);
   ensure(isRoot(root), 'the root block of the bundle is malformed');

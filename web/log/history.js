@@ -103,7 +103,7 @@ export async function verifyReceipt({ action, actor, subjects }) {
  * @param {Entry} entry
  * @returns {Promised[]}
  */
-function readPromise({ subjects, time }) {
+export function readPromise({ subjects, time }) {
   const bytes = inlined(subjects);
   const parts = /^\+?(\d+) \+?(\d+) ([^]*)$/.exec(lossyText(bytes));
   if (!parts || !equal(join(parts[0]), bytes)) return [];
@@ -130,7 +130,7 @@ function fingerprint(cid) {
  * @param {Uint8Array[]} subjects
  * @returns {Uint8Array}
  */
-function inlined(subjects) {
+export function inlined(subjects) {
   return join(...subjects.map(multihash).filter(({ code }) => code === HASH_IDENTITY).map(({ digest }) => digest));
 }
 
@@ -138,13 +138,13 @@ function inlined(subjects) {
  * Returns the first byte of the hash function, and the digest. The decoder of CBOR has checked the form of the CID.
  * @param {Uint8Array} cid
  */
-function multihash(cid) {
+export function multihash(cid) {
   const after = (/** @type {number} */ start) => cid.findIndex((byte, index) => index >= start && byte < 0x80) + 1;
   const start = cid[0] === 1 ? after(1) : 0;
   return { code: cid[start], digest: cid.subarray(after(start) + 1) };
 }
 
-const isOk = (/** @type {Entry} */ { outcome, subjects }) => outcome === 'ok' && subjects.length > 0;
+export const isOk = (/** @type {Entry} */ { outcome, subjects }) => outcome === 'ok' && subjects.length > 0;
 const cidText = (/** @type {Uint8Array} */ bytes) => String(new Cid(bytes));
 const lossyText = (/** @type {Uint8Array} */ bytes) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);
-const planOf = (/** @type {Uint8Array[]} */ subjects) => lossyText(inlined(subjects.slice(2)));
+export const planOf = (/** @type {Uint8Array[]} */ subjects) => lossyText(inlined(subjects.slice(2)));

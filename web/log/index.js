@@ -4,3 +4,4 @@ export { VerifyError } from '../../serve/console/verifier.js';
 export { verifyBundle } from './bundle.js';
 export { erasureListStatus, findSigner } from './history.js';
 export { reportDeliveries } from './periods.js';
+export { findInRound } from './rounds.js';

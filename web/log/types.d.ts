@@ -1,4 +1,4 @@
-// Types of `verifyBundle`, `findSigner` and `reportDeliveries`, which index.js exports. Times are milliseconds since 1970.
+// Types of the functions that index.js exports. Times are milliseconds since 1970.
 
 /**
  * `code` of the `VerifyError` that `verifyBundle` throws. Only `invalid` and `forked` say that the data is false.
@@ -6,6 +6,7 @@
  * - `invalid`: the bundle was changed, is truncated, or breaks a rule of the log.
  * - `forked`: the bundle proves that the log signed two different histories.
  * - `not-a-bundle`: the file is something else, such as a snapshot.
+ * - `all-tenants`: the file is an auditor's bundle of all tenants, which names no snapshot.
  * - `bad-key`, `bad-policy`: the text that the user gave is no log key, or no witness policy.
  * - `other-log`: the key is that of another log.
  * - `other-key`: the log never had this key, as far as the bundle goes.
@@ -14,7 +15,7 @@
  */
 export type ErrorCode =
   | 'invalid' | 'forked' | 'not-a-bundle' | 'bad-key' | 'bad-policy' | 'other-log' | 'other-key' | 'no-quorum'
-  | 'later-version' | 'too-large' | 'unsupported';
+  | 'all-tenants' | 'later-version' | 'too-large' | 'unsupported';
 
 export interface Trust {
   /** Verifier key of the log. Without it, the result says only that the bundle is consistent. */
@@ -35,6 +36,9 @@ export interface Entry {
   subjects: Uint8Array[];
   epoch: number;
   revoked: boolean;
+  /** Index of the first entry that this recovery revokes. */
+  revokesFrom?: number;
+  bytes: Uint8Array;
   /** Receipt that the actor has signed, with the CID of the entry `deliver`. */
   receipt?: { entry: string; time: number };
 }
@@ -42,6 +46,8 @@ export interface Entry {
 /** Verified bundle. It has plain data only, so it can pass between a worker and its page. */
 export interface Log {
   origin: string;
+  /** Random bytes that each entry has. */
+  tenant: Uint8Array;
   /** Verifier key of each epoch, from epoch 1. */
   keys: string[];
   /** Verifier key that signed the checkpoint. */
@@ -109,3 +115,21 @@ export interface Report {
  * - `unknown`: they name only other lists. The list can be newer than the bundle.
  */
 export type ListStatus = 'none' | 'missing' | 'newest' | 'older' | 'unknown';
+
+/** Leaf that is in a signed round. */
+export interface Leaf {
+  /** Entry of the round. */
+  entry: Uint8Array;
+  /** Absent for an outcome of a later version. */
+  outcome?: 'waiting' | 'delivered' | 'failed' | 'stopped' | 'suspended' | 'no_key' | 'left' | 'removed';
+  /** Number of the tenant's entries that the leaf covers. */
+  size: number;
+  bytes: Uint8Array;
+}
+
+/** Result of `findInRound`. */
+export type Inclusion =
+  /** `later` counts the deliveries that the round does not cover. `key` is that of the log of rounds. */
+  | { state: 'included'; round: number; time: number; later: number; key: string; label: string }
+  /** With `restored`, the round and the log differ in a way that a restore of the server explains. */
+  | { state: 'waiting' | 'restored' };

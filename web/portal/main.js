@@ -6,6 +6,7 @@ import { attempt, button, clearFeedback, explain, feedback, part } from './compo
 import { copies } from './copies.js';
 import { confirmLast, deliveries, deliveriesState, files, promise } from './deliveries.js';
 import { keyButtons, keys } from './keys.js';
+import { RoundCheck } from './round.js';
 import { Refusal, call, logIn, remember, rememberedLanguage } from './session.js';
 import { language, setLanguage, t } from './text.js';
 import { verdict } from './verdict.js';
@@ -20,6 +21,7 @@ const [bar, main] = ['.bar > div', 'main'].map((selector) => /** @type {HTMLElem
 
 /** @type {{link?: string, overview?: Overview, end?: End, error?: unknown}} */
 let state = {};
+let round = new RoundCheck();
 let [drawn, asked, timer, isPressed] = ['', 0, 0, false];
 
 /** Takes the secret out of the address, so that neither the history nor a bookmark has it. */
@@ -31,6 +33,7 @@ function start() {
   document.querySelector('dialog')?.remove();
   clearFeedback();
   state = { link: fragment.get('link') ?? undefined };
+  round = new RoundCheck();
   draw();
   update();
 }
@@ -51,6 +54,7 @@ async function update() {
   if (turn !== asked) return;
   state = next;
   draw();
+  if (state.overview && !state.overview.orders.running) round.update(state.overview);
   timer = window.setTimeout(update, state.overview?.orders.running ? BUSY_POLL_MS : POLL_MS);
 }
 
@@ -92,13 +96,13 @@ function page(overview) {
   const hasKeys = recipients.length > 0 || subscribers.length > 0;
   const isUsed = hasKeys || periods.length > 0;
   return [
-    top(kind ? status(kind, title) : title, element('p', {}, text),
+    top(kind ? status(kind, title) : title, element('p', {}, text), round.alarm,
       state.error !== undefined && element('p', {}, status('warn', t('stale'))),
       needsKey && keyButtons(overview, true),
       !suspended && unconfirmed.length > 0 && element('div', { class: 'row' }, button('lastSaved', () => confirmLast(overview))),
       !hasKeys && feedback('keys'), feedback('page')),
     !isUsed && introduction(), isUsed && deliveries(overview), !leaving && promise(overview), isUsed && files(overview), hasKeys && keys(overview),
-    copies(overview),
+    copies(overview), isUsed && round.section(),
   ];
 }
 

@@ -26,7 +26,7 @@ export function setLanguage(chosen) {
  */
 export const t = (key, values) => formatSentence(language, CATALOGUE[key][language === 'fr' ? 1 : 0], values);
 
-/** @param {string} when */
+/** @param {string | number} when */
 export const time = (when) => formatTime(language, when);
 
 /** @param {number} bytes */

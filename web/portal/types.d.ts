@@ -37,3 +37,11 @@ export interface Overview {
   leaving: { keep_until: string | null; statement: string | null } | null;
   unconfirmed: string[];
 }
+
+/** The proof of the tenant's leaf, and a bundle with the entry of its round, both in base64. */
+export interface Evidence {
+  proof: string | null;
+  bundle: string | null;
+  behind: boolean;
+  log_size: number;
+}

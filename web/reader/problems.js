@@ -80,6 +80,10 @@ export const PROBLEMS = {
   'log-invalid': ['The bundle is incomplete or was changed.', 'L’extrait du journal est incomplet ou a été modifié.', NEW_BUNDLE],
   'log-forked': ['The bundle proves that this log has signed two different histories.', 'L’extrait prouve que ce journal a signé deux historiques différents.', ASK_WHY],
   'log-not-a-bundle': ['This file is not the bundle of a log.', 'Ce fichier n’est pas un extrait de journal.', NEW_BUNDLE],
+  'log-all-tenants': ['This bundle is for the audit of all customers, and names no snapshot.', 'Cet extrait sert à l’audit de tous les clients, et ne mentionne aucun instantané.', [
+    'Choose the bundle of your own log. An auditor reads this one with “souverain log deliveries FILE --vkey KEY”.',
+    'Choisissez l’extrait de votre propre journal. Un auditeur lit celui-ci avec « souverain log deliveries FILE --vkey KEY ».',
+  ]],
   'log-bad-key': ['This is not the key of a log.', 'Ce n’est pas la clé d’un journal.', [
     'Copy the whole line. It has three parts, with “+” between them.', 'Copiez la ligne entière. Elle a trois parties, séparées par « + ».',
   ]],

@@ -6,12 +6,13 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { before, test } from 'node:test';
 import { erasureListStatus, findSigner, reportDeliveries, verifyBundle } from '../log/index.js';
+import { labelOf } from '../log/leaf.js';
 import { Scratch } from './support.js';
 
 const HOUR_MS = 3_600_000;
 const scratch = new Scratch();
 const env = { PATH: process.env.PATH, HOME: scratch.folder };
-let key;
+let key, rounds;
 
 /** Runs the program in a home, some hours from now. */
 function run(hours, home, ...args) {
@@ -34,8 +35,11 @@ async function compareReports(name, until) {
   const json = run(0, 'none', '--json', 'log', 'deliveries', name, '--vkey', key, ...options);
   const lines = json.replace(/_(\w)(?=\w*":)/g, (_, letter) => letter.toUpperCase()).split('\n').map((line) => JSON.parse(line, convert));
   for (const line of lines) ['v', 'type', 'tenant'].forEach((member) => delete line[member]);
-  const report = reportDeliveries(await verifyBundle(scratch.read(name), { key }), { until });
-  assert.deepEqual(report, { ...lines.at(-1), periods: lines.slice(0, -1) });
+  const log = await verifyBundle(scratch.read(name), { key });
+  const report = reportDeliveries(log, { until });
+  // Only a holder of the rounds can doubt a delivery. A part of the log lacks the entry that names them.
+  const ofRounds = { doubtful: 0, ...log.first === 0 && { label: Buffer.from(await labelOf(rounds, log)).toString('hex') } };
+  assert.deepEqual({ ...report, ...ofRounds }, { ...lines.at(-1), periods: lines.slice(0, -1) });
   return report;
 }
 
@@ -65,6 +69,7 @@ before(async () => {
   run(0, 'home', 'plan', 'add', 'nightly', 'sqlite:app.sqlite', '--each-tenant', 'tenants.id');
   await confirmFirstDelivery();
   key = hosted(0, 'log', 'vkey');
+  [rounds] = run(0, 'home', 'log', 'vkey', '--all-tenants').split('+');
   for (const hours of [24, 72, 104]) run(hours, 'home', 'run', 'nightly');
   hosted(105, 'log', 'key', 'rotate');
   run(106, 'home', 'plan', 'add', 'extra', 'sqlite:app.sqlite', '--each-tenant', 'tenants.id', '--max-age', '9d');

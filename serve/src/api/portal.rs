@@ -34,6 +34,7 @@ use crate::{
         links::{self, NewPortalLink, PortalLink},
         orders,
         overview::Overview,
+        round::Evidence,
     },
     tenants::Tenant,
     tokens::{self, Scope},
@@ -50,6 +51,7 @@ pub(super) fn page_routes() -> Router {
         ("overview", get(read_overview)),
         ("session", delete(log_out)),
         ("log", get(download_log)),
+        ("round", get(read_round)),
         ("erasures", get(download_erasures)),
         ("keys", post(add_key)),
         ("requests/{fingerprint}", delete(refuse_request)),
@@ -144,6 +146,12 @@ async fn log_out(caller: Caller) -> Result<StatusCode> {
 async fn read_overview(caller: Caller) -> Result<Json<Overview>> {
     caller
         .run(|caller, service| Overview::of(service, &*own_tenant(caller)?))
+        .await
+}
+
+async fn read_round(caller: Caller) -> Result<Json<Evidence>> {
+    caller
+        .run(|caller, service| Evidence::of(service, &*own_tenant(caller)?))
         .await
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod links;
 pub(crate) mod orders;
 pub(crate) mod overview;
+pub(crate) mod round;
 
 use std::borrow::Cow;
 

@@ -3,6 +3,7 @@
 mod access;
 mod deliveries;
 mod keys;
+mod round;
 
 use serde_json::Value;
 

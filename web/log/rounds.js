@@ -1,0 +1,60 @@
+// Finds the log of a tenant in a round, by section 9 of docs/round-format.md.
+
+import { VerifyError, ensure, equal, toHex, toText } from '../../serve/console/verifier/bytes.js';
+import { LOG, parseKey } from '../../serve/console/verifier/formats.js';
+import { inlined, isOk } from './history.js';
+import { labelOf, openLeaf, rootOfRound, statesLog } from './leaf.js';
+
+/** @import { Inclusion, Log } from './types.js' */
+
+/** Time by which a round may be later than an entry that it lacks. It allows for a clock that was set back. */
+const PATIENCE_MS = 26 * 3_600_000;
+
+/**
+ * Returns the place of a log in the last round of a bundle. Throws a `VerifyError` if the proof or the round is false.
+ * @param {Log} log
+ * @param {{ rounds: Log, proof?: Uint8Array, behind?: boolean }} evidence `behind` is the server's word that it was restored
+ * @returns {Promise<Inclusion>}
+ */
+export async function findInRound(log, { rounds, proof, behind = false }) {
+  ensure(log.entries.length === log.size, 'the bundle has only a part of the log', 'too-large');
+  const joins = await readJoins(log);
+  const joined = joins.at(-1);
+  const round = rounds.entries.findLast((entry) => rootOfRound(entry) && !entry.revoked);
+  // The origin is the hash of the genesis, which vouches for all keys of the bundle.
+  if (joined?.origin !== rounds.origin || !round) return { state: 'waiting' };
+  if (!rounds.keys.includes(joined.key)) return { state: 'restored' };
+
+  const label = await labelOf(rounds.origin, log);
+  const leaf = proof && await openLeaf(proof, label, rounds.keys);
+  ensure(!leaf || equal(leaf.entry, round.bytes), 'the proof is of another round');
+  const hasResumed = log.entries.some(({ action, time }) => action === 'deliver.resume' && time >= round.time);
+  const isTrue = !leaf || await statesLog(leaf, log);
+  const start = joins[joins.findLastIndex(({ origin }) => origin !== rounds.origin) + 1].seq;
+  const uncovered = log.entries.slice(Math.max(leaf?.size ?? 0, start));
+  const isCurrent = uncovered.length === 0 || round.time - uncovered[0].time <= PATIENCE_MS;
+  if (!(isTrue && isCurrent) && (behind || hasResumed || leaf?.outcome === 'stopped')) return { state: 'restored' };
+  ensure(isTrue, `round ${round.seq} has other entries or promises for this log`);
+  ensure(isCurrent, `round ${round.seq} lacks entries that are more than a day older`);
+  ensure(leaf?.outcome !== 'removed', `round ${round.seq} says that the tenant was removed`);
+  if (!leaf) return { state: 'waiting' };
+  const later = uncovered.filter((entry) => entry.action === 'deliver' && isOk(entry)).length;
+  return { state: 'included', round: round.seq, time: round.time, later, key: joined.key, label: toHex(label) };
+}
+
+/**
+ * Returns the valid entries that name a log of rounds.
+ * @param {Log} log
+ */
+async function readJoins(log) {
+  const joins = [];
+  for (const { seq, subjects } of log.entries.filter((entry) => entry.action === 'round.join' && isOk(entry) && !entry.revoked)) {
+    try {
+      const key = toText(inlined(subjects));
+      if (key === key.trim()) joins.push({ seq, key, origin: (await parseKey(key, LOG)).name });
+    } catch (error) {
+      if (!(error instanceof VerifyError)) throw error;
+    }
+  }
+  return joins;
+}
