@@ -5,6 +5,7 @@ mod format1;
 mod format1_keys;
 mod interface;
 mod long;
+mod rounds;
 mod service;
 
 use std::{
@@ -32,8 +33,10 @@ impl OldHome {
         let status = tar.current_dir(sandbox.path("")).status();
         assert!(status.expect("tar runs").success());
         // An upgrade keeps the files of a server, but unpacked ones would count as a restored backup.
-        for home in fs::read_dir(sandbox.path("tenants")).into_iter().flatten() {
-            let record = home.expect("an entry").path().join("log/own/created");
+        let tenants = fs::read_dir(sandbox.path("tenants")).into_iter().flatten();
+        let homes = tenants.map(|home| home.expect("an entry").path());
+        for home in homes.chain([sandbox.path("home/delivery/rounds")]) {
+            let record = home.join("log/own/created");
             if record.exists() {
                 fs::remove_file(record).expect("removes");
             }
