@@ -25,6 +25,7 @@ mod pause;
 pub mod periods;
 mod recap;
 pub mod rekey;
+mod replica;
 pub mod rollback;
 pub mod roster;
 pub mod rounds;

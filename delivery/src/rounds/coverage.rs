@@ -10,8 +10,8 @@ use protocol::log::policy::Policy;
 use store::{log::LogReader, private_file};
 use tlog::WitnessedTimes;
 
-use super::{reading, replica::Replica};
-use crate::{DeliveryError, History, files};
+use super::reading;
+use crate::{DeliveryError, History, files, replica::Replica};
 
 /// A record has the index of a round, and the number of entries that its leaf covers.
 const RECORD_LEN: u64 = 16;

@@ -16,7 +16,6 @@ mod own;
 mod peers;
 mod prover;
 pub mod reading;
-mod replica;
 mod seal;
 pub mod standing;
 pub mod witness;
@@ -25,6 +24,6 @@ pub use self::{
     key_change::change_key,
     own::RoundLog,
     prover::Prover,
-    replica::Replica,
     seal::{Sealed, seal},
 };
+pub use crate::replica::Replica;

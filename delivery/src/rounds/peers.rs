@@ -27,7 +27,7 @@ use reqwest::{StatusCode, Url};
 use tlog::Witness;
 use tokio::{runtime::Runtime, sync::OnceCell};
 
-use super::{Replica, replica::Take};
+use super::Replica;
 use crate::{
     Address, DeliveryError,
     client::{http, unexpected},
@@ -36,6 +36,7 @@ use crate::{
         wire::{Answer, Refusal},
     },
     node::start_node,
+    replica::Take,
 };
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);

@@ -6,7 +6,6 @@
 use std::path::Path;
 
 use protocol::log::tree;
-use serde::{Deserialize, Serialize};
 use store::log::LogReader;
 use tlog::now_ms;
 
@@ -20,7 +19,7 @@ use crate::{
         wire::{Answer, Ask, Refusal},
     },
     periods::time,
-    subscription::{Problem, Subscription},
+    subscription::{Sight, Standing, Subscription},
 };
 
 /// Minimum time for which a delivery may be in no round. The round of the next night covers one whose run was killed.
@@ -28,43 +27,6 @@ const PATIENCE_MIN_MS: u64 = 26 * 3_600_000;
 
 /// Difference between two clocks above which the date of a round is reported.
 const SKEW_MAX_MS: u64 = 3_600_000;
-
-/// Result of the checks so far. Times are by the clock of the node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Standing {
-    /// Key of the log of rounds that the tenant's log names.
-    pub log: Option<String>,
-    /// Origins of those that it named before.
-    pub former: Vec<String>,
-    /// Label of the tenant, as an auditor sees it.
-    pub label: Option<String>,
-    /// Index of the newest round with a true leaf.
-    pub round: Option<u64>,
-    /// Number of the tenant's entries that this leaf covers.
-    pub covered: u64,
-    /// Reason for which the newest round fails the check.
-    pub fault: Option<String>,
-    /// Index of the last round that appeared long after its date.
-    pub misdated: Option<u64>,
-    /// Facts of the covered entries, so that a check reads only new ones.
-    summary: Summary,
-    /// Oldest sight of entries that no round covers.
-    uncovered: Option<Sight>,
-    /// Oldest sight of a delivery that is in no round.
-    unproven: Option<Sight>,
-    /// First of the newest rounds that say that the tenant was removed.
-    removed: Option<u64>,
-    last: Option<Sight>,
-}
-
-/// Sizes of both logs, as the server itself showed them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Sight {
-    time_ms: u64,
-    entries: u64,
-    rounds: u64,
-}
 
 /// News for the tenant that accuses nobody.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -135,43 +97,6 @@ pub fn give_back(home: &Path, subscription: &Subscription, client: &Client) {
             Replica::in_home(home, origin).and_then(|replica| exchange(&replica, client))
     {
         tracing::debug!(%error, "cannot return rounds to the server");
-    }
-}
-
-impl Standing {
-    #[must_use]
-    pub fn origin(&self) -> Option<&str> {
-        self.log.as_ref()?.split('+').next()
-    }
-
-    /// Returns the origin of a log of rounds of which the home has two histories.
-    pub fn forked(&self, home: &Path) -> Result<Option<&str>, DeliveryError> {
-        for origin in self
-            .origin()
-            .into_iter()
-            .chain(self.former.iter().map(String::as_str))
-        {
-            if Replica::in_home(home, origin)?.fork()?.is_some() {
-                return Ok(Some(origin));
-            }
-        }
-        Ok(None)
-    }
-
-    pub fn problem(&self, home: &Path, tenant: &str) -> Result<Option<Problem>, DeliveryError> {
-        if let Some(origin) = self.forked(home)? {
-            return Ok(Some(Problem {
-                what: "the operator's log of rounds is forked: it signed two different histories"
-                    .to_owned(),
-                hint: format!(
-                    "deliveries still arrive. `souverain log fork` prints the proof for the operator and its auditors; once the operator has begun a new log, `souverain log forget {origin}` ends this alarm"
-                ),
-            }));
-        }
-        Ok(self.fault.as_ref().map(|fault| Problem {
-            what: format!("the operator's auditors do not see the true log of {tenant}: {fault}"),
-            hint: "deliveries still arrive. Tell the operator and its auditors; a correct round ends this alarm".to_owned(),
-        }))
     }
 }
 

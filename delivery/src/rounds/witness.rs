@@ -9,11 +9,11 @@ use tlog::{LogError, OwnPolicy, now_ms};
 use super::{
     Replica, RoundLog,
     peers::{self, Dialer, Peer},
-    replica::Take,
 };
 use crate::{
     DeliveryError, files,
     format::round::{Part, WITNESSES_MAX, WitnessList},
+    replica::Take,
 };
 
 /// Time for which a round waits for its witnesses.

@@ -4,6 +4,7 @@ mod keys;
 mod losses;
 mod mirrors;
 mod routes;
+mod standing;
 
 use std::{
     collections::BTreeMap,
@@ -18,17 +19,18 @@ use serde::{Deserialize, Serialize};
 use snapshot::{clock::now_ms, home::Home, keys::RecipientSet};
 use store::log::LogReader;
 
+pub(crate) use self::standing::Sight;
 pub use self::{
     keys::{Keys, Mismatch},
     losses::Spared,
     mirrors::{Mirror, Mirrors},
     routes::Learned,
+    standing::Standing,
 };
 use crate::{
     Address, Contents, DeliveryError, Fingerprint, History, Omitted, Ticket, files,
     format::{contents::Loss, fingerprint},
     periods::{self, Horizon, OpenPromise, time},
-    rounds::standing::Standing,
 };
 
 const DIRECTORY: &str = "subscriptions";

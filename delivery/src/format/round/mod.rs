@@ -23,8 +23,8 @@ pub use self::{
     leaf::{Label, Leaf, LeafOutcome},
     map::{LeafPath, Map},
     part::{Call, Part},
- witness_list::{WITNESSES_MAX, WitnessList},
     proof::{LeafProof, ProvenLeaf},
+    witness_list::{WITNESSES_MAX, WitnessList},
 };
 
 /// Reason for which the data of a round is refused. It completes the words "the round has".

@@ -23,10 +23,10 @@ use super::{
 use crate::{
     Address, DeliveryError,
     format::round::{Call, Part},
+    replica::Stamp,
     rounds::{
         RoundLog,
         peers::{self, Dialer, POLL_INTERVAL, Peer},
-        replica::Stamp,
     },
 };
 

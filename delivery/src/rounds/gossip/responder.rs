@@ -19,7 +19,8 @@ use crate::{
         round::{Call, Part},
         wire::{Answer, Refusal},
     },
-    rounds::{Replica, RoundLog, replica::Stamp},
+    replica::Stamp,
+    rounds::{Replica, RoundLog},
 };
 
 /// Maximum time that a call waits for news. Transports give up after 30 s.

@@ -70,11 +70,7 @@ impl Replica {
     }
 
     /// Cosigns a new checkpoint, if the operator's list has the witness, and the log has one history.
-    pub(in crate::rounds) fn cosign(
-        &self,
-        home: &Path,
-        witness: &WitnessKey,
-    ) -> Result<(), DeliveryError> {
+    pub(crate) fn cosign(&self, home: &Path, witness: &WitnessKey) -> Result<(), DeliveryError> {
         if !self.witness_keys()?.contains(witness.key())
             || self.cosigned_by(witness.key()) >= self.size()?
         {
@@ -113,7 +109,7 @@ impl Replica {
     }
 
     /// Keeps the answer of a witness for the checkpoint of `log`, also if it only has a later time.
-    pub(in crate::rounds) fn add_cosignature(
+    pub(crate) fn add_cosignature(
         &self,
         log: &LogReader,
         witness: &CosignerKey,
@@ -124,7 +120,7 @@ impl Replica {
     }
 
     /// Treats a damaged file as missing: the next part replaces it.
-    pub(in crate::rounds) fn witness_list(&self) -> Result<Option<WitnessList>, DeliveryError> {
+    pub(crate) fn witness_list(&self) -> Result<Option<WitnessList>, DeliveryError> {
         Ok(files::read(&self.directory.join(LIST))?.and_then(|bytes| WitnessList::parse(&bytes)))
     }
 

@@ -7,7 +7,7 @@ use crate::{DeliveryError, format::round::Part};
 const PARTS_MAX: usize = 4096;
 
 /// [`Replica::take`], or a function that guards it.
-pub(in crate::rounds) type Take<'a> = &'a (dyn Fn(&Part) -> Result<u64, DeliveryError> + Sync);
+pub(crate) type Take<'a> = &'a (dyn Fn(&Part) -> Result<u64, DeliveryError> + Sync);
 
 impl Replica {
     /// Gives another copy what it lacks, and takes what it has. `send` returns its [answer](Self::answer).
@@ -18,7 +18,7 @@ impl Replica {
         self.exchange_with(&|part| self.take(part), &mut send)
     }
 
-    pub(in crate::rounds) fn exchange_with(
+    pub(crate) fn exchange_with(
         &self,
         take: Take<'_>,
         send: &mut dyn FnMut(Part) -> Result<Part, DeliveryError>,

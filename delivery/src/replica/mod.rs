@@ -19,7 +19,7 @@ use protocol::log::{
 };
 use store::log::{BUNDLE_WIDTH, LogReader};
 
-pub(super) use self::exchange::Take;
+pub(crate) use self::exchange::Take;
 use crate::{DeliveryError, files, format::round::Part};
 
 /// Maximum number of entries, which are 30 years of a round each minute.
@@ -41,7 +41,7 @@ pub struct Replica {
 
 /// Value that changes whenever a copy has news for others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Stamp([Option<(u64, i64, i64)>; 4]);
+pub(crate) struct Stamp([Option<(u64, i64, i64)>; 4]);
 
 impl Replica {
     /// Returns the copy among the followed logs of a home. It exists once it has taken entries.
@@ -58,7 +58,7 @@ impl Replica {
         })
     }
 
-    pub(super) fn at(directory: PathBuf, origin: &str) -> Self {
+    pub(crate) fn at(directory: PathBuf, origin: &str) -> Self {
         Self {
             directory,
             origin: origin.to_owned(),
@@ -131,7 +131,7 @@ impl Replica {
         Ok(wanted)
     }
 
-    pub(super) fn stamp(&self) -> Stamp {
+    pub(crate) fn stamp(&self) -> Stamp {
         Stamp(
             [
                 "checkpoint",

@@ -1,0 +1,82 @@
+//! The place of a subscription in the log of rounds, as its last check found it.
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::Problem;
+use crate::{DeliveryError, format::round::Summary, replica::Replica};
+
+/// Result of the checks so far. Times are by the clock of the node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Standing {
+    /// Key of the log of rounds that the tenant's log names.
+    pub log: Option<String>,
+    /// Origins of those that it named before.
+    pub former: Vec<String>,
+    /// Label of the tenant, as an auditor sees it.
+    pub label: Option<String>,
+    /// Index of the newest round with a true leaf.
+    pub round: Option<u64>,
+    /// Number of the tenant's entries that this leaf covers.
+    pub covered: u64,
+    /// Reason for which the newest round fails the check.
+    pub fault: Option<String>,
+    /// Index of the last round that appeared long after its date.
+    pub misdated: Option<u64>,
+    /// Facts of the covered entries, so that a check reads only new ones.
+    pub(crate) summary: Summary,
+    /// Oldest sight of entries that no round covers.
+    pub(crate) uncovered: Option<Sight>,
+    /// Oldest sight of a delivery that is in no round.
+    pub(crate) unproven: Option<Sight>,
+    /// First of the newest rounds that say that the tenant was removed.
+    pub(crate) removed: Option<u64>,
+    pub(crate) last: Option<Sight>,
+}
+
+/// Sizes of both logs, as the server itself showed them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Sight {
+    pub(crate) time_ms: u64,
+    pub(crate) entries: u64,
+    pub(crate) rounds: u64,
+}
+
+impl Standing {
+    #[must_use]
+    pub fn origin(&self) -> Option<&str> {
+        self.log.as_ref()?.split('+').next()
+    }
+
+    /// Returns the origin of a log of rounds of which the home has two histories.
+    pub fn forked(&self, home: &Path) -> Result<Option<&str>, DeliveryError> {
+        for origin in self
+            .origin()
+            .into_iter()
+            .chain(self.former.iter().map(String::as_str))
+        {
+            if Replica::in_home(home, origin)?.fork()?.is_some() {
+                return Ok(Some(origin));
+            }
+        }
+        Ok(None)
+    }
+
+    pub fn problem(&self, home: &Path, tenant: &str) -> Result<Option<Problem>, DeliveryError> {
+        if let Some(origin) = self.forked(home)? {
+            return Ok(Some(Problem {
+                what: "the operator's log of rounds is forked: it signed two different histories"
+                    .to_owned(),
+                hint: format!(
+                    "deliveries still arrive. `souverain log fork` prints the proof for the operator and its auditors; once the operator has begun a new log, `souverain log forget {origin}` ends this alarm"
+                ),
+            }));
+        }
+        Ok(self.fault.as_ref().map(|fault| Problem {
+            what: format!("the operator's auditors do not see the true log of {tenant}: {fault}"),
+            hint: "deliveries still arrive. Tell the operator and its auditors; a correct round ends this alarm".to_owned(),
+        }))
+    }
+}
