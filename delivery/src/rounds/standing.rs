@@ -6,6 +6,7 @@
 use std::path::Path;
 
 use protocol::log::tree;
+use serde_bytes::ByteBuf;
 use store::log::LogReader;
 use tlog::now_ms;
 
@@ -34,6 +35,15 @@ pub struct Notice {
     /// Code of the warning.
     pub code: &'static str,
     pub text: String,
+}
+
+/// Answers of a server or a mirror.
+struct Shown {
+    /// Size of the log of rounds, and index of its newest round, before the proof was made.
+    rounds: u64,
+    newest: u64,
+    proof: Option<ByteBuf>,
+    is_behind: bool,
 }
 
 struct Check<'a> {
@@ -105,10 +115,20 @@ impl Check<'_> {
         let time_ms = now_ms();
         let label = reading::label(self.replica.origin(), log)?;
         self.standing.label = Some(label.to_string());
-        let (rounds, newest, proof, is_behind) = match self.ask() {
+        let Shown {
+            rounds,
+            newest,
+            proof,
+            is_behind,
+        } = match self.ask() {
             // An earlier release, or a server that has another log of rounds by now.
             Err(DeliveryError::Refused(Refusal::Malformed | Refusal::Gone | Refusal::Failed)) => {
-                (0, self.newest()?, None, true)
+                Shown {
+                    rounds: 0,
+                    newest: self.newest()?,
+                    proof: None,
+                    is_behind: true,
+                }
             }
             asked => asked?,
         };
@@ -149,7 +169,7 @@ impl Check<'_> {
             .into_iter()
             .flatten()
             .find(|one| one.entries > self.standing.covered);
-        self.check_delay(newest, sight);
+        self.check_delay(newest, sight, is_behind);
         Ok(())
     }
 
@@ -168,36 +188,37 @@ impl Check<'_> {
             subscribers,
             ..
         } = self.history;
-        let new = deliveries
+        let signers = deliveries
             .iter()
-            .filter(|one| one.seq >= self.subscription.handled);
-        let mut signers = new
             .flat_map(|one| &one.receipts)
             .map(|receipt| &receipt.node);
-        if let Some(node) = signers.find(|node| subscribers.iter().all(|one| one.node != **node)) {
+        let strangers =
+            Vec::from_iter(signers.filter(|node| subscribers.iter().all(|one| one.node != **node)));
+        if let Some(node) = strangers.get(self.standing.strangers) {
+            self.standing.strangers = strangers.len();
             self.notices.push(Notice { code: "other-subscriber", text: format!("the operator's log has a receipt of {node}, which never subscribed; tell its auditors") });
         }
     }
 
-    /// Returns the size of the log and its newest round before the proof was made, the proof, and whether its sender says that it is behind.
-    fn ask(&self) -> Result<(u64, u64, Option<Vec<u8>>, bool), DeliveryError> {
+    fn ask(&self) -> Result<Shown, DeliveryError> {
         exchange(&self.replica, self.client)?;
-        let size = self.replica.size()?;
+        let rounds = self.replica.size()?;
         let newest = self.newest()?;
-        match self.client.ask(Ask::Leaf {
+        let Answer::Leaf { proof, behind } = self.client.ask(Ask::Leaf {
             rounds: self.replica.origin().to_owned(),
-        })? {
-            Answer::Leaf {
-                proof: Some(proof), ..
-            } if LeafProof::is_later(&proof) => Ok((size, newest, None, true)),
-            Answer::Leaf { proof, behind } => Ok((
-                size,
-                newest,
-                proof.map(serde_bytes::ByteBuf::into_vec),
-                behind,
-            )),
-            _ => Err(unexpected()),
-        }
+        })?
+        else {
+            return Err(unexpected());
+        };
+        let is_later = proof
+            .as_ref()
+            .is_some_and(|proof| LeafProof::is_later(proof));
+        Ok(Shown {
+            rounds,
+            newest,
+            proof: proof.filter(|_| !is_later),
+            is_behind: behind || is_later,
+        })
     }
 
     fn newest(&self) -> Result<u64, DeliveryError> {
@@ -339,7 +360,7 @@ impl Check<'_> {
     }
 
     /// Limits the time for which an excuse of the server holds.
-    fn check_delay(&mut self, newest: u64, now: Sight) {
+    fn check_delay(&mut self, newest: u64, now: Sight, is_behind: bool) {
         let standing = &mut self.standing;
         let waiting = self
             .history
@@ -348,7 +369,11 @@ impl Check<'_> {
             .rev()
             .take_while(|one| one.seq >= standing.covered)
             .count();
-        let lacks_proof = standing.round.is_some_and(|round| round < newest);
+        let lacks_proof = standing
+            .round
+            .map_or(is_behind && newest > 0 && waiting > 0, |round| {
+                round < newest
+            });
         let earlier = standing
             .unproven
             .filter(|one| one.entries > standing.covered && one.time_ms <= now.time_ms);

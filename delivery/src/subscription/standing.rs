@@ -33,6 +33,8 @@ pub struct Standing {
     pub(crate) unproven: Option<Sight>,
     /// First of the newest rounds that say that the tenant was removed.
     pub(crate) removed: Option<u64>,
+    /// Number of reported receipts whose signers never subscribed.
+    pub(crate) strangers: usize,
     pub(crate) last: Option<Sight>,
 }
 

@@ -7,7 +7,7 @@ use delivery::{
         announcement,
         entries::Receipt,
         mirror::{Call, Head, Item},
-        round::{Call, WitnessList},
+        round::{self, WitnessList},
         wire::{Answer, Request},
     },
     history::Promised,
@@ -32,8 +32,8 @@ pub(crate) fn run(bytes: &[u8]) {
     if let Some(answer) = Answer::parse(bytes) {
         assert_eq!(Answer::parse(&answer.encode()), Some(answer));
     }
-    if let Some(call) = Call::parse(bytes) {
-        assert!(Call::parse(&call.encode()).is_none_or(|again| again == call));
+    if let Some(call) = round::Call::parse(bytes) {
+        assert!(round::Call::parse(&call.encode()).is_none_or(|again| again == call));
     }
     if let Some(list) = WitnessList::parse(bytes) {
         assert_eq!(WitnessList::parse(list.to_string().as_bytes()), Some(list));

@@ -175,7 +175,8 @@ impl Links {
         if peers != self.peers {
             self.threads = Threads::default();
             let dialer = Arc::new(Dialer::new(self.threads.stop.clone())?);
-            for peer in peers.iter().cloned() {
+            for peer in &peers {
+                let peer = peer.clone();
                 let holder = self.holder.clone();
                 let dialer = dialer.clone();
                 self.threads
