@@ -99,6 +99,7 @@ const PAGES: &[&str] = &[
     "log archive",
     "log bundle",
     "log deliveries",
+    "log follow",
     "log fork",
     "log forget",
     "log checkpoint",
