@@ -77,7 +77,7 @@ pub(crate) fn fork_problem(origin: &str) -> (&'static str, String) {
     (
         "the operator's log of rounds is forked: it signed two different histories",
         format!(
-            "`souverain log fork` prints the proof; once the operator has begun a new log, `souverain log forget {origin}` ends this alarm"
+            "`souverain log fork` prints the proof; once the operator has begun a new log, `souverain log forget {origin}` ends this alarm, and `souverain log follow KEY --peer ADDRESS` follows the new one"
         ),
     )
 }

@@ -5,11 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use delivery::{
-    Account, homes,
-    roster::Roster,
-    rounds::{self, RoundLog},
-};
+use delivery::{Account, homes, roster::Roster, rounds};
 use operations::ErrorCode;
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
@@ -228,9 +224,7 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
         .write(|tables| forget_tenant(tables, &tenant.name))?;
     drop(home);
     delivery::rollback::record_removal(&roster, &target, service.session());
-    // No run may follow, and auditors would wait for a delivery.
-    let seal = |log| rounds::seal(&log, &roster, service.session());
-    let sealed = RoundLog::open(roster.home()).and_then(|log| log.map(seal).transpose());
+    let sealed = rounds::seal_if_any(&roster, service.session());
     service.report(
         "add the removal to the log of rounds",
         sealed.map_err(Into::into),

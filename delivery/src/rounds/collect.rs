@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use protocol::block::sha256;
 use tlog::{excerpt, now_ms};
 
 use super::{guard, own::Names, reading};
@@ -46,7 +47,11 @@ impl Collector<'_> {
                     }
                 }
                 // Any label could be its own.
-                (None, None) => outcome_of_others = LeafOutcome::Stopped,
+                (None, None) => {
+                    outcome_of_others = LeafOutcome::Stopped;
+                    let stand_in = self.stand_in(tenant);
+                    changes.insert(stand_in.label, stand_in);
+                }
             }
         }
         for (label, leaf) in &self.leaves.by_label {
@@ -63,9 +68,7 @@ impl Collector<'_> {
     }
 
     fn read(&mut self, tenant: &Tenant) -> Result<Option<Change>, DeliveryError> {
-        if tenant.defect.is_some() || tenant.is_behind || guard::is_restored(tenant) {
-            return Ok(None);
-        }
+        let is_doubtful = tenant.defect.is_some() || tenant.is_behind || guard::is_restored(tenant);
         let Some(log) = tlog::open_own(&tenant.path)? else {
             return Ok(None);
         };
@@ -74,6 +77,10 @@ impl Collector<'_> {
             Some(label) => label,
             None => reading::label(self.origin, &log)?,
         };
+        // An old leaf is better than none, which would hide the tenant from auditors.
+        if is_doubtful && (tenant.was_removed || self.leaf(&label).is_some()) {
+            return Ok(None);
+        }
         self.names.logs.insert(
             origin(&head.note).to_owned(),
             (label.to_string(), tenant.name.clone()),
@@ -86,10 +93,28 @@ impl Collector<'_> {
             label,
             size: head.size,
             root: head.root,
-            outcome: outcome(tenant),
+            outcome: if is_doubtful {
+                LeafOutcome::Stopped
+            } else {
+                outcome(tenant)
+            },
             facts: reading::facts(&log, from..head.size)?,
             restarts,
         }))
+    }
+
+    /// Returns an empty leaf for a tenant whose label is lost with its home. It is removed when that is back.
+    fn stand_in(&mut self, tenant: &Tenant) -> Change {
+        let log = tenant
+            .checkpoint
+            .as_ref()
+            .map_or("", |one| origin(&one.note));
+        let key = format!("{} {log} {}", self.origin, tenant.path.display());
+        let label = Label(sha256(key.as_bytes()));
+        self.names
+            .logs
+            .insert(key, (label.to_string(), tenant.name.clone()));
+        with_outcome(label, &Leaf::default(), LeafOutcome::Stopped)
     }
 
     fn leaf(&self, label: &Label) -> Option<&Leaf> {

@@ -24,6 +24,6 @@ pub use self::{
     key_change::change_key,
     own::RoundLog,
     prover::Prover,
-    seal::{Sealed, seal},
+    seal::{Sealed, seal, seal_if_any},
 };
 pub use crate::replica::Replica;

@@ -73,3 +73,8 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
     }
     Ok(Sealed::Round(round))
 }
+
+/// Adds a round after the end of a promise, if the server has rounds. No run may follow, and auditors would wait for one.
+pub fn seal_if_any(roster: &Roster, session: [u8; 16]) -> Result<(), DeliveryError> {
+    RoundLog::open(roster.home())?.map_or(Ok(()), |log| seal(&log, roster, session).map(drop))
+}

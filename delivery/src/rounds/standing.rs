@@ -31,10 +31,11 @@ const SKEW_MAX_MS: u64 = 3_600_000;
 
 /// News for the tenant that accuses nobody.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Notice {
-    /// Code of the warning.
-    pub code: &'static str,
-    pub text: String,
+pub enum Notice {
+    Replaced(String),
+    Stranger(String),
+    Misdated(String),
+    Unproven(String),
 }
 
 /// Answers of a server or a mirror.
@@ -77,10 +78,7 @@ pub fn check(
             former,
             ..Standing::default()
         };
-        notices.push(Notice {
-            code: "rounds-replaced",
-            text: format!("the operator has moved {} to another log of rounds; ask why, and whether its auditors and witnesses have the key {key}", subscription.tenant),
-        });
+        notices.push(Notice::Replaced(format!("the operator has moved {} to another log of rounds; ask why, and whether its auditors and witnesses have the key {key}", subscription.tenant)));
     }
     standing.log = Some(key.to_string());
     let mut check = Check {
@@ -196,7 +194,7 @@ impl Check<'_> {
             Vec::from_iter(signers.filter(|node| subscribers.iter().all(|one| one.node != **node)));
         if let Some(node) = strangers.get(self.standing.strangers) {
             self.standing.strangers = strangers.len();
-            self.notices.push(Notice { code: "other-subscriber", text: format!("the operator's log has a receipt of {node}, which never subscribed; tell its auditors") });
+            self.notices.push(Notice::Stranger(format!("the operator's log has a receipt of {node}, which never subscribed; tell its auditors")));
         }
     }
 
@@ -351,10 +349,7 @@ impl Check<'_> {
             .rfind(|round| last.time_ms.saturating_sub(round.time_ms) > SKEW_MAX_MS)
         {
             self.standing.misdated = Some(round.seq);
-            self.notices.push(Notice {
-                code: "round-misdated",
-                text: format!("round {} is dated {}, but the server did not have it at {}: it is backdated, unless a clock is wrong or its run was killed", round.seq, time(round.time_ms), time(last.time_ms)),
-            });
+            self.notices.push(Notice::Misdated(format!("round {} is dated {}, but the server did not have it at {}: it is backdated, unless a clock is wrong or its run was killed", round.seq, time(round.time_ms), time(last.time_ms))));
         }
         Ok(())
     }
@@ -396,10 +391,7 @@ impl Check<'_> {
                 time(since_ms)
             ));
         } else if lacks_proof {
-            self.notices.push(Notice {
-                code: "round-unproven",
-                text: format!("the server cannot show that the log of {} is in round {newest}; it may have been restored", self.subscription.tenant),
-            });
+            self.notices.push(Notice::Unproven(format!("the server cannot show that the log of {} is in round {newest}; it may have been restored", self.subscription.tenant)));
         }
     }
 }

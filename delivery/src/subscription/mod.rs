@@ -378,7 +378,10 @@ impl Subscription {
     fn fork_problem(&self) -> Problem {
         Problem {
             what: format!("the operator's log for {} is forked", self.tenant),
-            hint: "`souverain log fork` prints the proof; deliveries need a new log, and a ticket for it".to_owned(),
+            hint: format!(
+                "`souverain log fork` prints the proof; deliveries need a new log, and a ticket for it; then `souverain subscribe --cancel --name {}` ends this alarm",
+                self.fingerprint
+            ),
         }
     }
 

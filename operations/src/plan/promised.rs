@@ -7,11 +7,7 @@ use std::{
     path::{self, Path},
 };
 
-use delivery::{
-    Account, homes,
-    roster::Roster,
-    rounds::{self, RoundLog},
-};
+use delivery::{Account, homes, roster::Roster, rounds};
 use snapshot::home::Home;
 
 use super::state;
@@ -40,11 +36,7 @@ pub(super) fn end_promises(home: &Path, plan: &str, session: [u8; 16]) -> Result
     }
     outcome?;
     forget()?;
-    // No run may follow, and auditors would wait for one.
-    if let Some(log) = RoundLog::open(home)? {
-        rounds::seal(&log, &Roster::open(home)?, session)?;
-    }
-
+    rounds::seal_if_any(&Roster::open(home)?, session)?;
     Ok(fs::remove_file(file)?)
 }
 

@@ -2,7 +2,11 @@
 
 use std::path::Path;
 
-use delivery::{DeliveryError, History, mirror, rounds::standing, subscription::Subscription};
+use delivery::{
+    DeliveryError, History, mirror,
+    rounds::standing::{self, Notice},
+    subscription::Subscription,
+};
 use store::log::LogReader;
 
 use super::receive::Receiver;
@@ -12,7 +16,20 @@ impl Receiver<'_, '_> {
     pub(super) fn check_round(&mut self, log: &LogReader, history: &History) -> Result<(), Error> {
         let home = self.home.path();
         for notice in standing::check(home, self.subscription, self.client, log, history)? {
-            self.session.caution(notice.code, Printable(&notice.text))?;
+            match notice {
+                Notice::Replaced(text) => {
+                    self.session.caution("rounds-replaced", Printable(&text))?
+                }
+                Notice::Stranger(text) => {
+                    self.session.caution("other-subscriber", Printable(&text))?
+                }
+                Notice::Misdated(text) => {
+                    self.session.caution("round-misdated", Printable(&text))?
+                }
+                Notice::Unproven(text) => {
+                    self.session.caution("round-unproven", Printable(&text))?
+                }
+            }
         }
         mirror::keep_proof(home, self.subscription, self.client)?;
         // The fault of a round is not that of a mirror, so it is reported after the last one.

@@ -3,6 +3,7 @@
 use delivery::{
     account::{Departure, RowChange, State},
     roster::Roster,
+    rounds,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -147,12 +148,21 @@ pub(crate) fn finish(
     without_receipt: bool,
 ) -> Result<Departure> {
     let is_gone = is_gone(tenant)?;
-    with_account(service, token, tenant, |account| {
+    let departure = with_account(service, token, tenant, |account| {
         if is_gone {
             account.leave_with_newest()?;
         }
         account.finish_leaving(without_receipt)
-    })
+    })?;
+    if matches!(departure, Departure::Left(_)) && tenant.account.left().is_none() {
+        let roster = service.roster()?;
+        let sealed = rounds::seal_if_any(&roster, service.session());
+        service.report(
+            "add the departure to the log of rounds",
+            sealed.map_err(Into::into),
+        );
+    }
+    Ok(departure)
 }
 
 /// Returns true if the database no longer has the row of a tenant, under any id.

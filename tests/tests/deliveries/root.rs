@@ -126,3 +126,33 @@ fn night_adds_no_file_to_the_log_of_a_hosted_home() {
     service.deliver();
     assert_eq!(shell(&service, "find tenants/acme/log | sort"), before);
 }
+
+#[test]
+fn new_log_has_tenants_that_are_stopped_or_gone_and_a_departure_at_once() {
+    let (mut service, _acme) = after_first_night();
+    service
+        .operator
+        .sqlite("app.db", "INSERT INTO tenants VALUES (3)");
+    service.operator.write("uploads/3/plan.txt", "of cedar");
+    for invitation in ["birch --id 2", "cedar --id 3"] {
+        service.subscribe(&Sandbox::empty(), invitation);
+    }
+    service.server = None;
+    shell(
+        &service,
+        "rm -r home/delivery/rounds tenants/cedar; mv tenants/acme old; cp -a old tenants/acme",
+    );
+    assert_eq!(run(&service.operator, "run nightly").code, Some(1));
+    run(&service.operator, "tenant leave birch --without-receipt").succeeded();
+    let log = RoundLog::open(&service.operator.home())
+        .expect("opens")
+        .expect("exists");
+    let leaves = log.leaves().expect("reads").by_label;
+    let mut stated = Vec::from_iter(
+        leaves
+            .iter()
+            .map(|(label, leaf)| format!("{} {:?}", log.names()[label], leaf.outcome)),
+    );
+    stated.sort();
+    assert_eq!(stated, ["acme Stopped", "birch Left", "cedar Stopped"]);
+}

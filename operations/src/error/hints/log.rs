@@ -20,7 +20,7 @@ use crate::{
 
 const DAMAGED_EVIDENCE: &str = "the file is damaged or was changed: ask for another copy";
 const DAMAGED_COPY: &str = "this copy is damaged or was changed: check another copy, and keep this one until you know the cause";
-const OTHER_LOG: &str = "check that the key belongs to this log: `souverain log vkey` prints it on the node that writes the log";
+const OTHER_LOG: &str = "check that the key belongs to this log: `souverain log vkey` prints it on the node that writes the log, and with `--all-tenants` that of all tenants";
 const OTHER_KEY: &str = "if the log changed its key, use the key that the log had when the file was made, or ask for a new file";
 const LOG_DAMAGED: &str = "make a copy of the home, then run `souverain log verify` to find the damaged entry; restore the folder `log` from \
                            a backup only if no other node has later entries of this log";

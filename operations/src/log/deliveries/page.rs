@@ -36,7 +36,9 @@ pub fn describe_time(period: &Period) -> &'static str {
             Some(Doubt::DatedAhead) => {
                 "only the operator's word, and after a round or cosignature that had it"
             }
-            Some(Doubt::ShownLate) => "only the operator's word, and first shown long after",
+            Some(Doubt::ShownLate) => {
+                "only the operator's word: no round or witness shows it in time"
+            }
             Some(Doubt::NotWitnessed) => "only the operator's word, not yet witnessed",
             Some(Doubt::Withdrawn) => "only the operator's word, and no longer in the tenant's log",
         },

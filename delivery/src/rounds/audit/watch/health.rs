@@ -88,6 +88,16 @@ pub fn health(home: &Path) -> Result<Vec<Health>, DeliveryError> {
             ));
             health.hint = "`souverain log fork` prints the proof, and `souverain status` how to end this alarm".into();
         }
+        if replica.size()? == 0 {
+            health.problem = Some(format!(
+                "nothing is checked, because no peer has sent the log of rounds {}",
+                health.origin
+            ));
+            health.hint = format!(
+                "`souverain sync` asks again; the key must be that of `souverain log vkey --all-tenants`, and `souverain log forget {}` ends the watch",
+                health.origin
+            );
+        }
         all.push(health);
     }
     Ok(all)
