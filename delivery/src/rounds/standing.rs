@@ -45,6 +45,8 @@ struct Shown {
     newest: u64,
     proof: Option<ByteBuf>,
     is_behind: bool,
+    /// True if the server itself says that it is behind.
+    is_restored: bool,
 }
 
 struct Check<'a> {
@@ -118,6 +120,7 @@ impl Check<'_> {
             newest,
             proof,
             is_behind,
+            is_restored,
         } = match self.ask() {
             // An earlier release, or a server that has another log of rounds by now.
             Err(DeliveryError::Refused(Refusal::Malformed | Refusal::Gone | Refusal::Failed)) => {
@@ -126,6 +129,7 @@ impl Check<'_> {
                     newest: self.newest()?,
                     proof: None,
                     is_behind: true,
+                    is_restored: false,
                 }
             }
             asked => asked?,
@@ -167,7 +171,7 @@ impl Check<'_> {
             .into_iter()
             .flatten()
             .find(|one| one.entries > self.standing.covered);
-        self.check_delay(newest, sight, is_behind);
+        self.check_delay(newest, sight, is_behind, is_restored);
         Ok(())
     }
 
@@ -216,6 +220,7 @@ impl Check<'_> {
             newest,
             proof: proof.filter(|_| !is_later),
             is_behind: behind || is_later,
+            is_restored: behind,
         })
     }
 
@@ -355,7 +360,7 @@ impl Check<'_> {
     }
 
     /// Limits the time for which an excuse of the server holds.
-    fn check_delay(&mut self, newest: u64, now: Sight, is_behind: bool) {
+    fn check_delay(&mut self, newest: u64, now: Sight, is_behind: bool, is_restored: bool) {
         let standing = &mut self.standing;
         let waiting = self
             .history
@@ -381,11 +386,20 @@ impl Check<'_> {
                 .unwrap_or(0)
                 .saturating_mul(1000),
         );
+        // Without further deliveries, the broken promise raises the alarm.
+        let is_overdue = waiting > 1 && now.time_ms - since_ms > patience_ms;
+        // Until then, a further round can be one that another node has returned.
+        standing.restored = standing
+            .restored
+            .filter(|_| is_overdue)
+            .or(is_restored.then_some(newest));
+        standing.is_held = is_restored && standing.restored == Some(newest);
         if standing.fault.is_some() {
             return;
         }
-        // Without further deliveries, the broken promise raises the alarm.
-        if waiting > 1 && now.time_ms - since_ms > patience_ms {
+        if let Some(text) = standing.delay(&self.subscription.tenant) {
+            self.notices.push(Notice::Unproven(text));
+        } else if is_overdue {
             standing.fault = Some(format!(
                 "its deliveries since {} are in no round",
                 time(since_ms)

@@ -5,7 +5,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::Problem;
-use crate::{DeliveryError, format::round::Summary, replica::Replica};
+use crate::{DeliveryError, format::round::Summary, periods::time, replica::Replica};
 
 /// Result of the checks so far. Times are by the clock of the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +31,10 @@ pub struct Standing {
     pub(crate) uncovered: Option<Sight>,
     /// Oldest sight of a delivery that is in no round.
     pub(crate) unproven: Option<Sight>,
+    /// Newest round of a server that has declared a restore.
+    pub(crate) restored: Option<u64>,
+    /// True while the server declares that restore, and has no later round.
+    pub(crate) is_held: bool,
     /// First of the newest rounds that say that the tenant was removed.
     pub(crate) removed: Option<u64>,
     /// Number of reported receipts whose signers never subscribed.
@@ -64,6 +68,13 @@ impl Standing {
             }
         }
         Ok(None)
+    }
+
+    /// Describes the deliveries that wait for a round because of a restore.
+    #[must_use]
+    pub fn delay(&self, tenant: &str) -> Option<String> {
+        let since = self.unproven.filter(|sight| sight.entries > self.covered)?;
+        (self.is_held && self.fault.is_none()).then(|| format!("the server says that it was restored, and shows no round with the deliveries for {tenant} since {}", time(since.time_ms)))
     }
 
     pub fn problem(&self, home: &Path, tenant: &str) -> Result<Option<Problem>, DeliveryError> {

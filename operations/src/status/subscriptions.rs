@@ -87,6 +87,9 @@ pub(super) fn report(
                 subscription.tenant
             )));
         }
+        if let Some(text) = subscription.standing.delay(&subscription.tenant) {
+            session.caution("round-unproven", Printable(&text))?;
+        }
         report_omissions(session, &subscription.tenant, &health.omissions)?;
         let mut losses = Vec::from_iter(health.losses.iter().map(ToString::to_string));
         if losses.is_empty() && subscription.is_smaller() {

@@ -217,6 +217,12 @@ fn once(
         return Ok(());
     }
     let before = subscription.clone();
+    let mut is_complete = false;
+    let on_event = &mut |event: Event<'_>| {
+        on_event(event)?;
+        is_complete |= matches!(event, Event::Complete { .. });
+        Ok(())
+    };
     let mut done = Ok(());
     if subscription.has_server() {
         let mut receiver = Receiver {
@@ -250,7 +256,12 @@ fn once(
         true => Ok(()),
         false => subscription.save(home.path()),
     };
-    let what = format!("cannot get the deliveries for {}", subscription.tenant);
+    let tenant = &subscription.tenant;
+    let what = if is_complete && done.is_err() {
+        format!("the deliveries for {tenant} have arrived, but a check failed")
+    } else {
+        format!("cannot get the deliveries for {tenant}")
+    };
     done.and(saved.map_err(Error::from))
         .map_err(|error| error.within(what))
 }

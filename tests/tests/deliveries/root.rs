@@ -7,7 +7,7 @@ use souverain_tests::{
     child,
     program::{CommandOutput, Sandbox},
 };
-use tlog::now_ms;
+use tlog::{hosted, now_ms};
 
 use super::{
     liar::{Lie, sign_round},
@@ -155,4 +155,27 @@ fn new_log_has_tenants_that_are_stopped_or_gone_and_a_departure_at_once() {
     );
     stated.sort();
     assert_eq!(stated, ["acme Stopped", "birch Left", "cedar Stopped"]);
+}
+
+#[test]
+fn restore_excuses_deliveries_without_a_round_until_the_server_signs_one() {
+    let (service, acme) = after_first_night();
+    let operator = &service.operator;
+    service.subscribe(&Sandbox::empty(), "birch --id 2");
+    let rounds = RoundLog::path_in(&operator.home());
+    for home in [&rounds, &operator.path("tenants/birch")] {
+        hosted::pause(home).expect("pauses");
+    }
+    let warning = "says that it was restored";
+    for time in ["+0h", "+72h"] {
+        run(operator, "run nightly").exited(1, "the log of rounds waits");
+        acme.run_at(time, &["sync"]).exited(0, warning);
+        run(&acme, "status").exited(0, warning);
+    }
+    fs::remove_file(hosted::pause_file(&rounds)).expect("removes");
+    sign_round(&operator.home(), "acme", now_ms(), Lie::Stale);
+    hosted::pause(&rounds).expect("pauses");
+    acme.run_at("+73h", &["sync"])
+        .exited(3, "are in no round")
+        .assert_stderr_has("have arrived, but");
 }
