@@ -98,6 +98,8 @@ pub enum MirrorError {
     WrongKey,
     #[error("it lacks {0}")]
     Lacks(&'static str),
+    #[error("its file {0} is damaged")]
+    Damaged(String),
     #[error("the mirror sent {0}")]
     Invalid(&'static str),
 }

@@ -7,6 +7,7 @@
 //!
 //! Nobody trusts a mirror. Its answers go through the same code as those of the server.
 
+mod checksums;
 mod find;
 mod node;
 mod proof;

@@ -25,6 +25,7 @@ use crate::{
         sign,
         wire::{ANSWER_FILL, Answer, Refusal},
     },
+    history::Delivery,
     rounds::Replica,
     subscription::{self, Subscription},
 };
@@ -109,20 +110,22 @@ impl NodeMirror {
             } => {
                 let stock = open(origin)?;
                 let store = self.store()?;
-                let head =
-                    stock.head(|root| matches!(catalog::snapshot(&store, root), Ok(Some(_))))?;
+                let offered =
+                    self.offered(&store, origin, &call.pass, &stock.history.deliveries)?;
+                let head = stock.head(|root| offered.contains(root))?;
                 Ok(Answer::part_of(&head.encode(), *offset))
             }
             Want::Blocks { origin, root, cids } => {
-                if open(origin)?
-                    .history
-                    .deliveries
-                    .iter()
-                    .all(|one| one.root != *root)
+                let mut deliveries = open(origin)?.history.deliveries;
+                deliveries.retain(|one| one.root == *root);
+                let store = self.store()?;
+                if self
+                    .offered(&store, origin, &call.pass, &deliveries)?
+                    .is_empty()
                 {
                     return Err(Refusal::Gone.into());
                 }
-                self.blocks(root, cids)
+                self.blocks(&store, root, cids)
             }
         }
     }
@@ -152,6 +155,34 @@ impl NodeMirror {
         })
     }
 
+    /// Returns the roots that a caller may fetch. The operator can log any subscriber and any CID, so without a key of the home
+    /// these are only the deliveries that came from the operator.
+    fn offered(
+        &self,
+        store: &Store,
+        origin: &str,
+        pass: &Pass,
+        deliveries: &[Delivery],
+    ) -> Result<HashSet<Cid>, DeliveryError> {
+        let has_key = pass.solves(&self.home.peer_id(), &self.secret()?);
+        // A sync marks a snapshot as foreign before it commits, so this state must not be older than the store.
+        let all = subscription::list(self.home.path())?;
+        let subscription = all
+            .iter()
+            .find(|one| one.origin() == origin)
+            .ok_or(Refusal::Unknown)?;
+        let mut roots = HashSet::new();
+        for delivery in deliveries {
+            let is_offered = if has_key {
+                catalog::snapshot(store, &delivery.root)?.is_some()
+            } else {
+                subscription.has_brought(store, delivery)?
+            };
+            roots.extend(is_offered.then_some(delivery.root));
+        }
+        Ok(roots)
+    }
+
     /// Derives the secret of the challenge from the node's key. It changes with the recipients, so a former key opens nothing.
     fn secret(&self) -> Result<[u8; 32], DeliveryError> {
         let recipients = self.home.default_recipients()?.fingerprint();
@@ -162,9 +193,7 @@ impl NodeMirror {
     }
 
     /// Serves only blocks of the delivery, because the store can also have other snapshots.
-    fn blocks(&self, root: &Cid, cids: &[Cid]) -> Result<Answer, DeliveryError> {
-        let store = self.store()?;
-        catalog::snapshot(&store, root)?.ok_or(Refusal::Gone)?;
+    fn blocks(&self, store: &Store, root: &Cid, cids: &[Cid]) -> Result<Answer, DeliveryError> {
         let mut served = self.served.lock().unwrap_or_else(PoisonError::into_inner);
         let has_all = |blocks: &HashSet<_>| {
             cids.iter()
@@ -173,7 +202,7 @@ impl NodeMirror {
         if served.0 != *root || !has_all(&served.1) {
             *served = (
                 *root,
-                blocks_under(&store, vec![*root], SHARED_BLOCKS_MAX)?
+                blocks_under(store, vec![*root], SHARED_BLOCKS_MAX)?
                     .into_iter()
                     .collect(),
             );

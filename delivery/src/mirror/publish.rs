@@ -13,12 +13,13 @@ use protocol::{
 use snapshot::keys::RecipientSet;
 use tlog::LogError;
 
-use super::stock::Stock;
+use super::{checksums::Checksums, stock::Stock};
 use crate::{
     DeliveryError, History, bucket, files,
-    format::mirror::{ENCRYPTED_FOLDER, ENCRYPTED_HEAD, Head, Item, PLAIN_HEAD},
+    format::mirror::{ENCRYPTED_FOLDER, ENCRYPTED_HEAD, FILE_SIZE_MAX, Head, PLAIN_HEAD},
     roster::guard,
     rounds::{Prover, RoundLog},
+    tail,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -61,7 +62,10 @@ impl Publisher {
         guard::check(home)?;
         let _lock = files::lock(&files::path(home, "mirror.lock"))?;
         let is_own = holder.name.as_str() == Settings::TENANT_BUCKET;
-        let Some(writer) =
+        if !is_own && caller.home.lacks_recipients() {
+            return Ok(());
+        }
+        let Some(mut writer) =
             Writer::open(caller, holder, if is_own { "" } else { ENCRYPTED_FOLDER })?
         else {
             return Ok(());
@@ -83,7 +87,14 @@ impl Publisher {
         let records = Records::read(home, &holder.name)?;
         let head = stock.head(|root| records.get(root).is_some_and(|copy| copy.since.is_some()))?;
         if !is_own {
-            return write_encrypted(writer, &stock, head, &caller.home.default_recipients()?);
+            writer.put(tail::FILE, tail::seal(caller.home, self.rounds.as_ref())?)?;
+            return write_encrypted(
+                writer,
+                &stock,
+                head,
+                &caller.home.default_recipients()?,
+                Checksums::read(home, &holder.name),
+            );
         }
         // A restored server asks the bundle how far the bucket has seen the log.
         let start =
@@ -99,7 +110,10 @@ fn write_plain(mut writer: Writer, stock: &Stock<'_>, head: &Head) -> Result<(),
     let log = &stock.log;
     for path in tiles(head.size()) {
         let name = format!("log/{path}");
-        if !writer.has(&name) {
+        let is_item = matches!(path.kind(), TileKind::Entries)
+            && path.is_full()
+            && path.is_in(head.log.first);
+        if !is_item && !writer.has(&name) {
             let bytes = match path.kind() {
                 TileKind::Entries => log.bundle(path)?,
                 TileKind::Hashes(_) => log.tile(path)?.bytes().to_vec(),
@@ -107,11 +121,12 @@ fn write_plain(mut writer: Writer, stock: &Stock<'_>, head: &Head) -> Result<(),
             writer.put(&name, bytes)?;
         }
     }
+    let essentials = stock.essentials(head);
     for item in stock.items(head) {
         let name = head.plain_name(item);
-        if !matches!(item, Item::Log(_))
-            && !writer.has(&name)
+        if (essentials.contains(&item) || !writer.has(&name))
             && let Some(bytes) = stock.read(item)?
+            && writer.read(&name, bytes.len() as u64 + 1).as_ref() != Some(&bytes)
         {
             writer.put(&name, bytes)?;
         }
@@ -132,23 +147,32 @@ fn write_encrypted(
     stock: &Stock<'_>,
     mut head: Head,
     recipients: &RecipientSet,
+    mut checksums: Checksums,
 ) -> Result<(), DeliveryError> {
     // New keys and a restore give all files new names, so they are written again.
     let resumed = stock.log.entry(stock.history.resumed.unwrap_or(0))?;
     head.salt = sha256(&[&recipients.fingerprint()[..], &resumed].concat())
         .to_vec()
         .into();
-    let mut names = BTreeSet::from([ENCRYPTED_HEAD.to_owned()]);
+    let mut names = BTreeSet::from([ENCRYPTED_HEAD.to_owned(), tail::FILE.to_owned()]);
+    let essentials = stock.essentials(&head);
     for item in stock.items(&head) {
         let name = head.blinded_name(item);
-        if !writer.has(&name) {
-            let Some(bytes) = stock.read(item)? else {
-                continue;
-            };
-            writer.put(&name, recipients.encrypt(&bytes)?)?;
+        let is_intact = if essentials.contains(&item) {
+            writer
+                .read(&name, FILE_SIZE_MAX)
+                .is_some_and(|bytes| checksums.confirm(&name, &bytes))
+        } else {
+            writer.has(&name)
+        };
+        if !is_intact && let Some(bytes) = stock.read(item)? {
+            let encrypted = recipients.encrypt(&bytes)?;
+            checksums.add(&name, &encrypted);
+            writer.put(&name, encrypted)?;
         }
         names.insert(name);
     }
+    checksums.save();
     writer.put(ENCRYPTED_HEAD, recipients.encrypt(&head.encode())?)?;
     Ok(writer.finish(|name| !names.contains(name))?)
 }

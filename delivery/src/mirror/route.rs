@@ -7,6 +7,7 @@ use std::{
 
 use cid::Cid;
 use snapshot::home::Home;
+use tlog::statement::stored;
 
 use super::{
     proof::signed_round,
@@ -91,7 +92,8 @@ impl Route {
             Ask::Blocks { root, cids } => Answer::Blocks(view.blocks(&root, &cids)?),
             Ask::File { digest, offset: 0 } => {
                 let file = match view.read(Item::File(digest))? {
-                    Some(file) => file,
+                    Some(file) if stored::digest(&file) == digest => file,
+                    Some(_) => return Err(view.damaged(Item::File(digest)).into()),
                     None => self.beside_bundle(&digest)?.ok_or(Refusal::Gone)?,
                 };
                 Answer::File {

@@ -1,6 +1,6 @@
 //! The data that a home can give to a mirror, or serve as one.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
 use cid::Cid;
 use store::log::{BUNDLE_WIDTH, LogReader};
@@ -80,6 +80,20 @@ impl Stock<'_> {
             .chain(rounds)
             .chain(files)
             .collect()
+    }
+
+    /// Returns the items that a new node needs for the newest delivery of each plan.
+    pub(super) fn essentials(&self, head: &Head) -> Vec<Item> {
+        let held = self
+            .history
+            .deliveries
+            .iter()
+            .filter(|one| head.roots.contains(&one.root));
+        let newest: BTreeMap<_, _> = held.map(|one| (&one.plan, one.root)).collect();
+        self.items(&Head {
+            roots: newest.into_values().collect(),
+            ..head.clone()
+        })
     }
 
     /// Returns `None` if the home lacks the item, or has it for another log.

@@ -8,6 +8,7 @@ use holders::{
     copies::Folder,
     in_place::{PlaceBlocks, Reader, Source},
 };
+use network::web::printable;
 use protocol::log::tile::parse_bundle;
 use serde_bytes::ByteBuf;
 use snapshot::{blocks::Blocks, keys::Identities, open};
@@ -17,7 +18,7 @@ use super::remote::{Remote, RemoteBlocks};
 use crate::{
     DeliveryError, MirrorError,
     format::{
-        mirror::{FILE_SIZE_MAX, HEAD_SIZE_MAX, Head, Item, full_tile},
+        mirror::{ENCRYPTED_FOLDER, FILE_SIZE_MAX, HEAD_SIZE_MAX, Head, Item, full_tile},
         round::Part,
         wire::Refusal,
     },
@@ -121,8 +122,8 @@ impl View {
             let bytes = self
                 .read(tile(number))?
                 .ok_or(MirrorError::Lacks("a tile of the log"))?;
-            let all = parse_bundle(full_tile(number), &bytes)
-                .map_err(|_| MirrorError::Invalid("a damaged tile of the log"))?;
+            let all =
+                parse_bundle(full_tile(number), &bytes).map_err(|_| self.damaged(tile(number)))?;
             entries.extend(
                 all.into_iter()
                     .skip((next % BUNDLE_WIDTH) as usize)
@@ -145,12 +146,24 @@ impl View {
                 let plain = files
                     .read(&self.head.blinded_name(item), size_max)?
                     .map(|bytes| identities.decrypt(&bytes));
-                let plain = plain
-                    .transpose()
-                    .map_err(|_| DeliveryError::Invalid("a damaged file"))?;
+                let plain = plain.transpose().map_err(|_| self.damaged(item))?;
                 Ok(plain.map(|bytes| bytes.to_vec()))
             }
         }
+    }
+
+    /// Returns the error that names the file of an item.
+    pub(super) fn damaged(&self, item: Item) -> MirrorError {
+        let folder = self.folder.as_deref().unwrap_or_default();
+        let blinded = self.head.blinded_name(item);
+        let path = match &self.access {
+            Access::Encrypted(Files::Ipfs(_), ..) => blinded,
+            Access::Encrypted(..) => format!("{folder}/{ENCRYPTED_FOLDER}/{blinded}"),
+            Access::Plain(..) | Access::Node(_) => {
+                format!("{folder}/{}", self.head.plain_name(item))
+            }
+        };
+        MirrorError::Damaged(printable(path.trim_start_matches('/')))
     }
 
     fn at_node<'a>(&'a self, remote: &'a Remote, root: &Cid) -> RemoteBlocks<'a> {

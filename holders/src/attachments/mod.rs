@@ -1,6 +1,6 @@
 //! Named files that a home keeps beside its copies: in a folder of a directory or bucket, or in a pinned directory of Kubo.
 //!
-//! The home has no record of them. It asks the holder, so it replaces lost files, also after a restore.
+//! The home asks the holder for their names, so it replaces lost files, also after a restore.
 
 mod directory;
 
@@ -100,6 +100,16 @@ impl Writer {
                 .old
                 .as_ref()
                 .is_some_and(|old| matches!(old.read(name, u64::MAX), Ok(Some(_)))),
+        }
+    }
+
+    /// Reads back a file of at most `size_max` bytes from an earlier time. Returns `None` if that fails.
+    #[must_use]
+    pub fn read(&self, name: &str, size_max: u64) -> Option<Vec<u8>> {
+        match &self.0 {
+            Target::Folder(_, Some(names)) if !names.contains(name) => None,
+            Target::Folder(folder, _) => folder.read(name, size_max).ok()?,
+            Target::Kubo(next) => next.old.as_ref()?.read(name, size_max).ok()?,
         }
     }
 

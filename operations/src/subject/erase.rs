@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::{
     PersonOptions, Search, Who, download,
     forward::{Tenants, name_of},
-    log_requests, rows, warn_of_all, warn_of_gaps,
+    log_requests, mirrors, rows, warn_of_all, warn_of_gaps,
 };
 use crate::{Error, Session, input::KeyOptions, text::Printable};
 
@@ -155,7 +155,8 @@ impl<'a> Planned<'a> {
 
     fn erase(self, is_exact: bool, on_event: OnEvent<'_>) -> Result<Report, Error> {
         let Search { session, home, .. } = self.search;
-        session.logged(|| {
+        let mut mirrored = Vec::new();
+        let erased = session.logged(|| {
             session
                 .log_entry
                 .begin(home, entry::Action::SUBJECT_ERASE)?;
@@ -167,6 +168,7 @@ impl<'a> Planned<'a> {
             let mut done = done.map_err(|error| self.search.censor(error.into()))?;
             let deleted = download::delete_marked(home, &marks, self.search.tenants.limit());
             let told = tenants.publish(session, std::mem::take(&mut done.forwarded));
+            mirrored.append(&mut tenants.told);
             drop(step);
             log_requests(session, &done.requests);
             let report = Report::new(&done, told);
@@ -175,7 +177,9 @@ impl<'a> Planned<'a> {
                 .and(report.send(session, &done, on_event));
             session.log_entry.record_printed(reported)?;
             Ok(report)
-        })
+        });
+        let sent = mirrors::update(session, home, mirrored);
+        erased.and_then(|report| sent.map(|()| report))
     }
 }
 

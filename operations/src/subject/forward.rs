@@ -21,6 +21,8 @@ use crate::{Error, Session, export::binding, text::Printable};
 #[derive(Default)]
 pub(super) struct Tenants {
     pub(super) addressees: Vec<Addressee>,
+    /// Homes whose logs have got the erasure.
+    pub(super) told: Vec<PathBuf>,
     bindings: BTreeMap<PathBuf, Binding>,
     /// Tenants that may lack the erasure, each with the reason.
     failures: Vec<(String, Error)>,
@@ -169,7 +171,10 @@ impl Tenants {
         for (path, recorded) in forwarded {
             let name = name_of(&path);
             match (recorded.map_err(Error::from)).and_then(|()| publish(session, &path)) {
-                Ok(()) => names.push(name),
+                Ok(()) => {
+                    names.push(name);
+                    self.told.push(path);
+                }
                 Err(error) => self.failures.push((format!("the tenant {name}"), error)),
             }
         }

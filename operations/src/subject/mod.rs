@@ -9,6 +9,7 @@ pub mod erasures;
 pub mod export;
 mod forward;
 pub mod map;
+mod mirrors;
 pub mod relayed;
 pub mod requests;
 

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use delivery::{
-    Contents, DeliveryError, History,
+    Contents, DeliveryError, History, MirrorError,
     client::Client,
     fetch, follow,
     format::{
@@ -134,6 +134,10 @@ impl Receiver<'_, '_> {
                         Ok((fetched, contents?))
                     });
             drop(step);
+            if matches!(&fetched, Ok((fetched, _)) if fetched.blocks == 0) {
+                self.subscription
+                    .note_present(self.home.path(), &store, delivery)?;
+            }
             let is_missed = fetched.is_err() && !self.client.is_at_server();
             match fetched {
                 Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
@@ -151,11 +155,16 @@ impl Receiver<'_, '_> {
                     }))?;
                 }
                 Ok(_) => {}
-                Err(DeliveryError::Refused(_) | DeliveryError::Invalid(_))
-                    if missed.contains(&delivery.seq) => {}
+                Err(
+                    DeliveryError::Refused(_)
+                    | DeliveryError::Invalid(_)
+                    | DeliveryError::Mirror(MirrorError::Damaged(_)),
+                ) if missed.contains(&delivery.seq) => {}
                 Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => gone += 1,
                 Err(
-                    error @ (DeliveryError::Refused(Refusal::Damaged) | DeliveryError::Invalid(_)),
+                    error @ (DeliveryError::Refused(Refusal::Damaged)
+                    | DeliveryError::Invalid(_)
+                    | DeliveryError::Mirror(MirrorError::Damaged(_))),
                 ) if !is_newest => {
                     let error = self.client.attribute(error);
                     let text = format!("the delivery {} is skipped: {error}", delivery.root);
@@ -198,7 +207,7 @@ impl Receiver<'_, '_> {
         } = self
             .subscription
             .shrinkage(home.path(), history, delivery)?;
-        let series = self.series(delivery);
+        let series = self.subscription.series(delivery);
         let lacks_data = !is_readable || !losses.is_empty() || has_new_gaps;
         let mut smaller = catalog::delivered::join_series(
             &store,
@@ -368,7 +377,10 @@ impl Receiver<'_, '_> {
     fn forget(&mut self, history: &History) -> Result<(), Error> {
         let mut options: forget::Options = settings::read(&self.subscription.keep)?;
         (options.tag, options.prune) = (Some(self.tag()), true);
-        let series = history.deliveries.iter().map(|one| self.series(one));
+        let series = history
+            .deliveries
+            .iter()
+            .map(|one| self.subscription.series(one));
         options.series = Some(Vec::from_iter(BTreeSet::from_iter(series)));
         for spared in &self.subscription.spared {
             let what = format!("the former data of {}", Printable(&spared.table.name));
@@ -378,10 +390,6 @@ impl Receiver<'_, '_> {
         }
         let on_event = &mut |event: forget::Event<'_>| (self.on_event)(Event::Forget(event));
         forget::run(self.session, &options, on_event)
-    }
-
-    fn series(&self, delivery: &Delivery) -> String {
-        format!("{}\0{}", self.subscription.origin(), delivery.plan)
     }
 
     /// Returns the tag that the deliveries get in this home. Those of another subscription can have it too.

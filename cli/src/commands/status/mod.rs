@@ -203,13 +203,18 @@ fn print_subscription(context: &Context, subscription: &Subscribed) -> Result<()
         None if subscription.left => "has left".to_owned(),
         None => "no promise".to_owned(),
     };
+    let contact = if subscription.mirrors.is_empty() {
+        "synced"
+    } else {
+        "reached the server"
+    };
     let mut parts = vec![
         format!(
             "deliveries for {} ({})",
             subscription.tenant, subscription.fingerprint
         ),
         since("received", subscription.received),
-        since("synced", subscription.checked),
+        since(contact, subscription.checked),
         state,
     ];
     let error = subscription.error.iter().filter(|_| !subscription.pending);

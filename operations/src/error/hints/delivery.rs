@@ -42,6 +42,9 @@ impl Explain for DeliveryError {
             Self::Mirror(MirrorError::Invalid(_)) => unverified(
                 "nothing of it was accepted; `souverain subscribe --from MIRROR` adds another mirror",
             ),
+            Self::Mirror(MirrorError::Damaged(_)) => unverified(
+                "wait for the operator's next round, or add another mirror; `souverain recover --from HOLDER` reads the deliveries without this file, but also without their erasures",
+            ),
             Self::Mirror(MirrorError::WrongKey) => failed(
                 "pass a current key of the tenant to `souverain subscribe --from MIRROR --identity FILE`; without the log, `souverain recover` reads a holder",
             ),
@@ -97,7 +100,7 @@ impl Explain for DeliveryError {
                 MirrorError::Unreachable(_) => ErrorCode::Unreachable,
                 MirrorError::NoLog | MirrorError::Lacks(_) => ErrorCode::NotFound,
                 MirrorError::WrongKey => ErrorCode::WrongKey,
-                MirrorError::Invalid(_) => ErrorCode::Damaged,
+                MirrorError::Invalid(_) | MirrorError::Damaged(_) => ErrorCode::Damaged,
             }),
             Self::Forked => Some(ErrorCode::LogForked),
             Self::RolledBack { .. } => Some(ErrorCode::LogBehind),

@@ -1,5 +1,7 @@
 //! Subscriptions at mirrors: other nodes, directories, buckets, Kubo and gateways.
 
+mod upkeep;
+
 use std::{
     fs,
     path::{Path, PathBuf},
