@@ -33,6 +33,7 @@ pub mod server;
 mod sql_rows;
 pub mod state;
 pub mod subscription;
+mod tail;
 pub mod terms;
 
 pub use self::{

@@ -36,6 +36,7 @@ pub(crate) struct Pause {
     pub(crate) has_read_bucket: bool,
     /// Holder whose later copy began the pause.
     pub(crate) holder: Option<String>,
+    pub(crate) rival: Option<Rival>,
     /// Subscribers of the restored account that have been removed again.
     pub(crate) revoked: BTreeSet<Fingerprint>,
     pub(crate) is_confirmed: bool,
@@ -50,6 +51,15 @@ pub(crate) enum Reason {
     Copy,
     Claim,
     Holder,
+    Rival(Rival),
+}
+
+/// Finding at a holder that no returned entry mends, so that a confirmation needs force.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Rival {
+    Successor,
+    LaterState,
 }
 
 /// Evidence that the operator has overruled, and that must not pause the home again.
@@ -101,6 +111,8 @@ impl Pause {
     pub(crate) fn reason(&self, home: &Path) -> Result<Reason, DeliveryError> {
         Ok(if self.is_forked {
             Reason::Forked
+        } else if let Some(rival) = self.rival {
+            Reason::Rival(rival)
         } else if self.proven == 0 && hosted::is_copied(home)? {
             Reason::Copy
         } else if self.proven == 0 && self.claimant.is_some() {
@@ -116,11 +128,32 @@ impl Pause {
 impl Reason {
     pub(crate) fn text(self) -> &'static str {
         match self {
+            Self::Rival(rival) => rival.text(),
             Self::Older => "the home went back in time",
             Self::Forked => "the tenant has another history of the log than its home",
             Self::Copy => "the home is a copy, and may be out of date",
             Self::Holder => "a holder has a later delivery than the home",
             Self::Claim => "a subscriber claims a longer log, without a proof",
+        }
+    }
+}
+
+impl Rival {
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            Self::Successor => "a successor has replaced this server",
+            Self::LaterState => "a holder has a later state than the recovered one",
+        }
+    }
+
+    pub(crate) fn hint(self) -> &'static str {
+        match self {
+            Self::Successor => {
+                "stop this server, and use its successor: two servers fork the logs. If the successor is lost too, recover it into empty directories. Only if that is impossible, run `souverain tenant confirm-restore --force`"
+            }
+            Self::LaterState => {
+                "recover from another holder, into empty directories: this state can lack revocations and erasures. If no later state is intact, run `souverain tenant confirm-restore --force`, and repeat those changes before the next run"
+            }
         }
     }
 }

@@ -212,7 +212,14 @@ impl Server {
             let permit = self.fetching.clone().acquire_owned().await;
             spawn_blocking(move || {
                 let _permit = permit;
-                refill::fetch_in(&home, session, &root)
+                match refill::fetch_in(&home, session, &root) {
+// With this answer, nodes of all releases warn, and go on to the later delivery.
+Err(error) if refill::is_superseded(&home, &root).unwrap_or(false) => {
+tracing::warn!(%error, %root, "a subscriber skips a delivery whose holders fail");
+Err(Refusal::Damaged.into())
+}
+fetched => fetched,
+}
             })
             .await
         };

@@ -67,6 +67,7 @@ pub mod input;
 pub mod list;
 mod location;
 pub mod log;
+mod lost_erasures;
 pub mod ls;
 pub mod migrate;
 mod mirrors;

@@ -5,9 +5,11 @@
 
 mod buckets;
 mod copies;
+mod erasures;
 mod first_use;
 mod leftovers;
 mod lost;
+mod mirrors;
 mod overtaken;
 mod poll;
 mod removal;
@@ -16,14 +18,15 @@ mod review;
 mod shared;
 pub(crate) mod subscribers;
 
-pub(crate) use self::overtaken::{is_unconfirmed, pause_for_holder};
+pub(crate) use self::overtaken::{is_unconfirmed, mark_outdated, pause_for_holder};
 pub use self::{
     buckets::ask_buckets,
     copies::ask_holders,
+    erasures::lacks_erasures,
     first_use::ask_once,
     lost::LostDeliveries,
     removal::{find_removals, record_removal},
-    restore::{Decision, confirm, take_bundle},
+    restore::{Decision, ask_mirrors, confirm, take_bundle},
     review::{Awaited, Review},
     shared::environment,
 };

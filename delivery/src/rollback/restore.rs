@@ -9,7 +9,7 @@ use tlog::{
     hosted,
 };
 
-use super::{LostDeliveries, Review, is_stopped, leftovers};
+use super::{Awaited, LostDeliveries, Review, erasures, is_stopped, leftovers, mirrors};
 use crate::{
     Account, DeliveryError, Fingerprint,
     account::Binding,
@@ -43,6 +43,11 @@ pub fn confirm(
             "the tenant has no restore to confirm",
             "`souverain tenant confirm-restore --dry-run` lists the tenants that have",
         ));
+    }
+    if decision.force {
+        restore.take_from_mirrors()?;
+    } else if let Some(rival) = restore.pause.rival {
+        return Err(DeliveryError::not_allowed(rival.text(), rival.hint()));
     }
     let recap = restore.recap()?;
     let subscribers = restore.account().state()?.subscribers;
@@ -89,6 +94,22 @@ pub fn take_bundle(home: &Path, session: [u8; 16], bundle: &Excerpt) -> Result<(
     // The operator is about to see the list again.
     restore.pause.is_confirmed = false;
     restore.settle().map(drop)
+}
+
+/// Takes the entries that these homes and the log of rounds lack from their mirrors in directories and buckets.
+pub fn ask_mirrors(homes: &[&Path], session: [u8; 16]) {
+    // A refused confirmation changes nothing.
+    let mut homes = homes.to_vec();
+    homes.retain(|home| Pause::read(home).is_ok_and(|pause| pause.rival.is_none()));
+    mirrors::each_longer_copy(&homes, session, |home, copy| {
+        let mut restore = Restore::lock(home, session)?;
+        restore.take(&copy)?;
+        if is_stopped(home)? {
+            restore.replay()?;
+            restore.save()?;
+        }
+        Ok(())
+    });
 }
 
 /// Exclusive access to the pause of a home, which need not have begun.
@@ -160,13 +181,36 @@ impl Restore {
 
     /// Applies and saves all that is known. Ends the pause if it is confirmed, and nothing is awaited.
     pub(super) fn settle(&mut self) -> Result<Review, DeliveryError> {
-        let recap = self.replay()?;
-        self.save()?;
-        let review = Review::new(&self.home, &self.pause, &recap)?;
+        let mut review = self.review()?;
+        // The mirrors come last: they have only the end of the log, which must join the entries from the nodes.
+        if self.pause.is_confirmed
+            && review
+                .awaited
+                .iter()
+                .all(|one| matches!(one, Awaited::Proven { .. }))
+            && self.take_from_mirrors()?
+        {
+            review = self.review()?;
+        }
         if self.pause.is_confirmed && review.awaited.is_empty() {
             self.resume()?;
         }
         Ok(review)
+    }
+
+    fn review(&mut self) -> Result<Review, DeliveryError> {
+        let recap = self.replay()?;
+        self.save()?;
+        Review::new(&self.home, &self.pause, &recap)
+    }
+
+    /// Returns true if a mirror had a longer log.
+    fn take_from_mirrors(&mut self) -> Result<bool, DeliveryError> {
+        let copies = mirrors::longer_copies(self.home.path(), self.session);
+        for copy in &copies {
+            self.take(copy)?;
+        }
+        Ok(!copies.is_empty())
     }
 
     fn overrule(&self) -> Result<(), DeliveryError> {
@@ -199,6 +243,7 @@ impl Restore {
             self.account().close_tickets()?;
         }
         leftovers::set_aside(home)?;
+        erasures::mark(home, &recap.history)?;
         // A damaged list must not keep the tenant stopped.
         let mut lost = LostDeliveries::read(home).unwrap_or_default();
         let delivered = recap.history.deliveries.iter().map(|one| one.seq);

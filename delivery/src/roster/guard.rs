@@ -44,7 +44,7 @@ pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryErro
     let pause = Pause::read(home)?;
     let reason = pause.reason(home)?;
     let kind = match reason {
-        Reason::Older | Reason::Forked | Reason::Holder => StopKind::Rollback,
+        Reason::Older | Reason::Forked | Reason::Holder | Reason::Rival(_) => StopKind::Rollback,
         Reason::Copy => StopKind::Copy,
         Reason::Claim => StopKind::Claim,
     };
@@ -54,6 +54,8 @@ pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryErro
         format!(
             "run `souverain tenant remove {name}`, and invite the tenant again. {force} continues with the history of this home, but revokes its subscribers, and no node with the other history can subscribe again"
         )
+    } else if let Some(rival) = pause.rival {
+        rival.hint().to_owned()
     } else if pause.is_confirmed || kind == StopKind::Claim {
         format!(
             "let the tenant's nodes sync, or pass a bundle of their log with --bundle; if no node has more entries, {force} continues without them, which otherwise forks the log"

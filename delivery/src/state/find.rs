@@ -40,6 +40,8 @@ pub struct Found {
     pub has_later_parts: bool,
     /// Highest serial of any authentic part.
     pub(super) serial: u64,
+    /// Serial of the last update of this state.
+    pub(super) update: u64,
     spool: File,
     /// Offsets and lengths of the parts in the spool, in their order.
     pub(super) parts: Vec<(u64, usize)>,
@@ -142,6 +144,7 @@ fn read_chain(
             time: periods::time(last.time_ms),
             has_later_parts: serials.named > last.name.serial,
             serial: serials.authentic.unwrap_or_default(),
+            update: last.name.serial,
             spool,
             parts,
         }

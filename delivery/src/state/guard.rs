@@ -15,13 +15,15 @@ use holders::copies::{
 use snapshot::{home::Home, progress::Progress};
 
 use super::{
-    format::{Part, PartName},
+    format::{Content, Part, PartName},
     keys,
     ledger::{self, Position},
     survey::{self, Survey},
 };
 use crate::{
-    DeliveryError, files, homes, rollback,
+    DeliveryError, files, homes,
+    pause::Rival,
+    rollback,
     rounds::{RoundLog, guard::SPARES},
 };
 
@@ -60,48 +62,98 @@ fn ask(caller: Caller<'_>, settings: &Settings) -> Result<(), DeliveryError> {
     // The listing comes first: a concurrent update reserves its serial before it writes.
     let listed = holder.list()?.unwrap_or_default();
     let server = caller.home.path();
-    if let Some(serial) = later_serial(caller, &*holder, &listed, &Position::read(server))? {
+    let position = Position::read(server);
+    if position.recovered.is_some()
+        || newest_after(caller, &*holder, &listed, position.serial, |_| true)?.is_some()
+    {
         let _lock = ledger::lock(server)?;
-        give_way(caller, settings, serial, &mut Position::read(server))?;
+        compare(
+            caller,
+            settings,
+            &*holder,
+            &listed,
+            &mut Position::read(server),
+        )?;
     }
     Ok(())
 }
 
-/// Returns the highest serial after `position` that a copy of this server has signed.
-pub(super) fn later_serial(
+/// Pauses the logs if a holder is ahead of the server. The caller has the lock of the ledger.
+pub(super) fn compare(
+    caller: Caller<'_>,
+    settings: &Settings,
+    holder: &dyn StateHolder,
+    listed: &Sizes,
+    position: &mut Position,
+) -> Result<(), DeliveryError> {
+    if let Some(later) = newest_after(caller, holder, listed, position.serial, |_| true)? {
+        // A claim is the first part of its chain.
+        let mut firsts = listed.clone();
+        firsts.retain(|name, _| PartName::parse(name).is_some_and(|name| name.index == 0));
+        let claim = newest_after(caller, holder, &firsts, position.serial, |part| {
+            part.body.is_empty()
+        })?;
+        give_way(
+            caller,
+            settings,
+            later.name.serial,
+            claim.is_some(),
+            position,
+        )?;
+    }
+    if let Some(recovered) = position.recovered
+        && newest_after(caller, holder, listed, recovered, |part| part.ends_update)?.is_some()
+    {
+        for home in position
+            .paused
+            .iter()
+            .filter(|home| tlog::hosted::is_hosted(home))
+        {
+            rollback::mark_outdated(home, caller.session)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the newest wanted part after a serial that a copy of this server has signed.
+pub(super) fn newest_after(
     caller: Caller<'_>,
     holder: &dyn StateHolder,
     listed: &Sizes,
-    position: &Position,
-) -> Result<Option<u64>, DeliveryError> {
+    serial: u64,
+    is_wanted: fn(&Content) -> bool,
+) -> Result<Option<Content>, DeliveryError> {
     let names = listed
         .iter()
         .filter_map(|(name, size)| Some((PartName::parse(name)?, *size)));
-    let mut later: Vec<_> = names
-        .filter(|(name, _)| name.serial > position.serial)
-        .collect();
-    later.sort_by_key(|(name, _)| Reverse(name.serial));
+    let mut later: Vec<_> = names.filter(|(name, _)| name.serial > serial).collect();
+    later.sort_by_key(|(name, _)| Reverse((name.serial, name.index)));
     for (name, size) in later.into_iter().take(READS_MAX) {
         let part = holder
             .get(&name.to_string(), size)?
             .and_then(|bytes| Part::parse(&bytes));
-        if part.is_some_and(|part| part.content.name == name && keys::is_of(caller.home, &part)) {
-            return Ok(Some(name.serial));
+        if let Some(part) = part
+            && part.content.name == name
+            && is_wanted(&part.content)
+            && keys::is_of(caller.home, &part)
+        {
+            return Ok(Some(part.content));
         }
     }
     Ok(None)
 }
 
-/// Pauses the logs once for a later serial. The caller has the lock of the ledger.
-pub(super) fn give_way(
+/// Pauses the logs once for a later serial. `is_claimed` says that a server has been recovered since.
+fn give_way(
     caller: Caller<'_>,
     settings: &Settings,
     serial: u64,
+    is_claimed: bool,
     position: &mut Position,
 ) -> Result<(), DeliveryError> {
-    if serial <= position.serial {
-        return Ok(());
-    }
+    let is_recovering = position.recovered.is_some() && position.is_successor;
+    // A claim leaves the holder with the old chain, but the leap of the serials stays.
+    let has_leapt = position.serial > 0 && serial - position.serial >= ledger::TERM / 2;
     let server = caller.home.path();
     if let Some(log) = RoundLog::open(server)? {
         tlog::hosted::pause(log.path())?;
@@ -113,7 +165,13 @@ pub(super) fn give_way(
             continue;
         }
         position.paused.push(home.clone());
-        if let Err(error) = rollback::pause_for_holder(home, settings.name.as_str(), caller.session)
+        // A backup also sees the leap of an earlier restore.
+        let is_backup =
+            tlog::hosted::is_copied(home).unwrap_or(true) || tlog::hosted::is_overwritten(home);
+        let is_replaced = !is_recovering && (is_claimed || (has_leapt && !is_backup));
+        let rival = is_replaced.then_some(Rival::Successor);
+        if let Err(error) =
+            rollback::pause_for_holder(home, settings.name.as_str(), rival, caller.session)
         {
             tracing::warn!(%error, home = %home.display(), "cannot pause an outdated home");
         }

@@ -27,6 +27,8 @@ pub(super) struct Position {
     pub(super) is_successor: bool,
     /// Homes that were paused for it. The server sends nothing until the operator has confirmed one of them.
     pub(super) paused: Vec<PathBuf>,
+    /// Serial of the update from which the server was recovered, until it sends one of its own.
+    pub(super) recovered: Option<u64>,
     pub(super) copies: BTreeMap<String, LastCopy>,
 }
 
@@ -97,6 +99,15 @@ pub fn send_anew(server: &Path, holder: &Name, problem: String) -> Result<(), De
 
 pub(super) fn lock(server: &Path) -> Result<File, DeliveryError> {
     files::lock(&path(server, "lock"))
+}
+
+impl LastCopy {
+    pub(super) fn at(time_ms: u64) -> Self {
+        Self {
+            time_ms: Some(time_ms),
+            problem: None,
+        }
+    }
 }
 
 impl Position {

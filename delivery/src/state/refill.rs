@@ -24,7 +24,7 @@ use snapshot::{
 use store::{Store, Table};
 
 use super::format::{Digest, decode, encode, hash};
-use crate::{DeliveryError, files, rollback};
+use crate::{DeliveryError, History, files, pause::own_log, rollback};
 
 pub(super) const FILE: &str = "remote";
 /// The other tables describe blocks, with keyed hashes of their plaintext.
@@ -129,6 +129,20 @@ pub fn fetch_from(
         }
         failure.map_or(Ok(false), Err)
     })
+}
+
+/// Returns true if the newest delivery of the same plan as `root` is a later one, and is not remote.
+pub(crate) fn is_superseded(home: &Path, root: &Cid) -> Result<bool, DeliveryError> {
+    let deliveries = History::read(&own_log(home)?)?.deliveries;
+    let plan = deliveries
+        .iter()
+        .find(|one| one.root == *root)
+        .map(|one| &one.plan);
+    let Some(newest) = deliveries.iter().rfind(|one| Some(&one.plan) == plan) else {
+        return Ok(false);
+    };
+    let key = newest.root.to_bytes();
+    Ok(newest.root != *root && read(home)?.iter().all(|row| *row.key != key))
 }
 
 /// Stops looking for a remote snapshot. Deletes nothing at a holder.

@@ -23,7 +23,7 @@ use super::{
     format::{Content, Layout, Part, PartName, Record, encode, hash},
     guard,
     keys::{self, Signer},
-    ledger::{self, Chain, Ledger, Position, SentHome},
+    ledger::{self, Chain, LastCopy, Ledger, Position, SentHome},
     scan::{Items, Scan},
     survey::{self, Survey, home_stamp},
     writer::{PART_FILL, Pending, Writer},
@@ -88,6 +88,7 @@ pub fn save(caller: Caller<'_>, extent: Extent) -> Result<Vec<(Name, String)>, D
         return Ok(Vec::new());
     }
     position.paused.clear();
+    position.recovered = None;
     let update = Update {
         caller,
         survey,
@@ -133,17 +134,24 @@ pub fn claim(caller: Caller<'_>) -> Result<Vec<(Name, String)>, DeliveryError> {
         .into_iter()
         .filter(|one| !matches!(one.address, Address::Peer(_)))
     {
-        let before = position.serial;
-        reached.push((
-            settings.name.clone(),
-            connect(caller, &settings, Extent::Changes, &mut position),
-        ));
-        if position.serial > before {
-            problems.push((
-                settings.name,
-                "it has a later state; recover from there instead, into empty directories"
-                    .to_owned(),
-            ));
+        let connected = connect(caller, &settings, Extent::Changes, &mut position);
+        reached.push((settings.name, connected));
+    }
+    for (name, connected) in &reached {
+        if let Ok(Connected {
+            holder,
+            listed: Some(listed),
+        }) = connected
+            && let Ok(Some(last)) =
+                guard::newest_after(caller, &**holder, listed, 0, |part| part.ends_update)
+        {
+            position
+                .copies
+                .insert(name.to_string(), LastCopy::at(last.time_ms));
+            if Some(last.name.serial) > position.recovered {
+                let problem = "it has a later state; unless that is damaged, recover from there instead, into empty directories";
+                problems.push((name.clone(), problem.to_owned()));
+            }
         }
     }
     let serial = position.reserve(server)?;
@@ -176,10 +184,8 @@ fn connect<'a>(
     let timeout = Duration::from_secs(if extent == Extent::All { 30 } else { 5 });
     let mut holder = state::connect(caller, settings, timeout)?;
     let listed = holder.list()?;
-    if let Some(listed) = &listed
-        && let Some(serial) = guard::later_serial(caller, &*holder, listed, position)?
-    {
-        guard::give_way(caller, settings, serial, position)?;
+    if let Some(listed) = &listed {
+        guard::compare(caller, settings, &*holder, listed, position)?;
     }
     Ok(Connected { holder, listed })
 }

@@ -22,7 +22,7 @@ use super::{
     contents::{self, REUSE_SECRET, SERVICE_DATABASE},
     find::Found,
     format::{Body, CATALOG, OUTSIDE, ROSTER, Record, SERVICE, decode},
-    ledger::Position,
+    ledger::{LastCopy, Position},
     refill,
     relocate::Relocation,
 };
@@ -117,7 +117,11 @@ impl Found {
             serial: self.serial,
             is_successor: true,
             paused: homes.values().cloned().collect(),
-            ..Position::default()
+            recovered: Some(self.update),
+            copies: BTreeMap::from([(
+                layout.holder.clone(),
+                LastCopy::at(self.time.as_millisecond().unsigned_abs()),
+            )]),
         }
         .write(to.home)?;
         Ok(Unpacked {

@@ -10,7 +10,7 @@ use delivery::{
 use serde::Serialize;
 
 use super::{Event, OnEvent};
-use crate::{Error, hosted::Hosted};
+use crate::{Error, hosted::Hosted, lost_erasures};
 
 /// Copy of the state of a server at one holder.
 #[derive(Debug, Default, Serialize)]
@@ -25,7 +25,7 @@ pub struct StateCopy {
     pub needs_vkey: bool,
 }
 
-/// Returns the problem of a log of rounds that no tenant shows. A missing copy of the state fails nothing.
+/// Returns the problem of lost erasures, or of a log of rounds, that no tenant shows. A missing copy of the state fails nothing.
 pub(super) fn report(
     server: &Path,
     hosted: &Hosted,
@@ -47,15 +47,17 @@ pub(super) fn report(
             needs_vkey: last.time_ms.is_some() && state::needs_vkey(server),
         }))?;
     }
+    let lost = lost_erasures::describe(hosted.tenants())
+        .map(|text| Error::failed(text).with_hint(lost_erasures::HINT));
     let hold = RoundLog::open(server)
         .and_then(|log| log.map_or(Ok(None), |log| log.hold(hosted.tenants())));
     let hold = match hold {
         Ok(Some(hold)) => hold,
-        other => return Ok(other.err().map(Error::from)),
+        other => return Ok(other.err().map(Error::from).or(lost)),
     };
     on_event(Event::RoundsHeld(&hold.to_string()))?;
     Ok((hold == Hold::Behind).then(|| {
         Error::failed("the log of rounds lacks entries that it has signed")
             .with_hint("let a node of a tenant sync; if none has them, `souverain tenant confirm-restore --force` begins a new log")
-    }))
+    }).or(lost))
 }

@@ -75,6 +75,16 @@ pub fn ask_buckets(service: &Service, tenants: &[Arc<Tenant>]) {
     rollback::ask_buckets(&homes, service.session());
 }
 
+/// Takes missing entries from the mirrors of these tenants, or of all while the log of rounds lacks entries.
+pub fn ask_mirrors(service: &Service, mut tenants: Vec<Arc<Tenant>>) -> Result<()> {
+    if lacks_rounds(service).unwrap_or(false) {
+        tenants = service.tenants.all()?;
+    }
+    let homes: Vec<_> = tenants.iter().map(|tenant| tenant.home.as_path()).collect();
+    rollback::ask_mirrors(&homes, service.session());
+    Ok(())
+}
+
 /// Takes missing entries from a bundle. Returns the name of its tenant, and the number of these entries.
 pub fn take_bundle(service: &Service, path: &Path, dry_run: bool) -> Result<(String, u64)> {
     let file = File::open(path).map_err(at(path))?;

@@ -102,6 +102,7 @@ fn subscribers_go_on_and_the_old_server_stops() {
     run(&service.operator, &format!("{RECOVER} ./vault")).failed(1, "not empty");
     let status = run(&service.operator, "status").exited(1, "confirm-restore");
     assert!(status.stdout.contains("the log of rounds waits"));
+    assert!(status.stdout.contains("copied to vault"));
     service.go_on(&[&acme, &birch]);
     assert_eq!(notes(&acme, "latest"), "anvil axe auger");
     assert_eq!(node(&service), old_node);
@@ -116,7 +117,9 @@ fn subscribers_go_on_and_the_old_server_stops() {
             .map(|home| service.operator.read(&format!("{home}/log/own/checkpoint")))
     };
     let before = (signed(), service.parts());
-    run(&service.operator, "run nightly").exited(1, "confirm-restore");
+    for line in ["run nightly", "status", "tenant confirm-restore --yes"] {
+        run(&service.operator, line).exited(1, "use its successor");
+    }
     service.ok("tenant add cedar --id 3");
     assert_eq!((signed(), service.parts()), before);
 }
@@ -142,6 +145,86 @@ fn outdated_state_gets_its_rounds_and_revocations_back() {
     run(&service.operator, "run nightly").exited(1, "confirm-restore");
     service.go_on(&[&acme]);
     assert!(!service.ok("tenant list").stdout.contains(&revoked));
+}
+
+#[test]
+fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
+    let mut service = Service::copying_to("./vault");
+    service.server = None;
+    service.operator.sqlite("app.db", "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id REFERENCES tenants, email TEXT); INSERT INTO users VALUES (1, 1, 'a@example.org'), (2, 1, 'b@example.org'), (3, 1, 'c@example.org')");
+    service.ok("tenant add acme --id 1 --to home/recipients.txt");
+    service.ok("subject map sqlite:app.db");
+    service.deliver();
+    let old = service.parts();
+    service.ok("subject erase a@example.org --yes --tenant tenants.id=1");
+    service.deliver();
+    service.ok("--home reader subscribe --from ./vault -i key.txt");
+    service.ok("--home reader sync");
+    for part in service
+        .parts()
+        .keys()
+        .filter(|part| !old.contains_key(*part))
+    {
+        fs::remove_file(part).expect("deletes");
+    }
+    service.lose_disk("old");
+    service.ok(&format!("{RECOVER} ./vault"));
+    service.ok("tenant confirm-restore --yes");
+    run(&service.operator, "status").exited(1, "lacks erasures of acme");
+    run(&service.operator, "run nightly").assert_stderr_has("lacks erasures of acme");
+    for line in [
+        "--home reader subject erasures list.txt",
+        "--home tenants/acme subject erasures --add list.txt",
+        "run nightly",
+        "status",
+        "--home reader sync",
+    ] {
+        service.ok(line);
+    }
+    assert_eq!(service.ok("--home reader log fork").stdout, "");
+}
+
+#[test]
+fn holder_that_missed_a_change_is_confirmed_only_by_force() {
+    let mut service = Service::copying_to("./vault");
+    service.server = None;
+    service.ok("copy add second ./second");
+    service.ok("plan set nightly copy.to=vault copy.to=second");
+    service.ok("tenant add acme --id 1 --to home/recipients.txt");
+    service.rename("second", "away");
+    service.ok("tenant suspend acme");
+    service.rename("away", "second");
+    // The claim of the first attempt must not hide the later state.
+    for attempt in ["old", "first"] {
+        service.lose_disk(attempt);
+        service
+            .ok(&format!("{RECOVER} ./second"))
+            .assert_stderr_has("vault: it has a later state");
+        run(&service.operator, "tenant confirm-restore --yes")
+            .exited(1, "recover from another holder");
+    }
+    service.lose_disk("last");
+    service.ok(&format!("{RECOVER} ./vault"));
+    service.ok("tenant confirm-restore --yes");
+}
+
+#[test]
+fn delivery_at_a_failing_holder_blocks_no_later_one() {
+    let mut service = Service::copying_to("./vault");
+    let acme = service.acme();
+    service.deliver();
+    service.lose_disk("old");
+    service.ok(&format!("{RECOVER} ./vault"));
+    service.rename("vault", "away");
+    service.ok("tenant confirm-restore --force --yes");
+    service.add_note("auger");
+    run(&service.operator, "run nightly").exited(1, "after the delivery");
+    service.restart();
+    service.redirect(&acme);
+    run(&acme, "sync")
+        .succeeded()
+        .assert_stderr_has("is skipped");
+    assert_eq!(notes(&acme, "latest"), "anvil axe auger");
 }
 
 #[test]

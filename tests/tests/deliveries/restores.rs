@@ -416,8 +416,11 @@ fn backup_over_the_homes_stops_them_and_the_confirmation_clears_its_leftovers() 
     let operator = &service.operator;
     copy(&operator.path("backup/tenants"), &operator.path(""));
     run(operator, "status").failed(1, "confirm-restore");
-    service.confirm("--yes").succeeded();
     let home = Home::open(&operator.path(ACME)).expect("a home");
+    // Earlier releases wrote no mirror that could return entries.
+    fs::remove_dir_all(operator.path(&format!("vault/{}/mirror", home.peer_id())))
+        .expect("deletes");
+    service.confirm("--yes").succeeded();
     let records = operator.path(&format!("vault/{}/snapshots", home.peer_id()));
     // Nobody has returned the entry of the second delivery, so no rule may delete its copy.
     for _ in 0..3 {

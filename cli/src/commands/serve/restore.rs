@@ -120,7 +120,9 @@ impl ConfirmRestoreArgs {
             context.note(format!("new log entries for {name} in {file}: {count}"));
         }
         if !self.dry_run {
-            restore::ask_buckets(service, &self.tenants(service)?);
+            let tenants = self.tenants(service)?;
+            restore::ask_buckets(service, &tenants);
+            restore::ask_mirrors(service, tenants)?;
         }
         Ok(())
     }

@@ -38,11 +38,12 @@ impl Mirrored {
     }
 }
 
-/// Warns once for each holder that fails.
+/// Warns once for each holder that fails. Those with an `outdated` state of the server get nothing.
 pub(super) fn update(
     session: &Session,
     server: &Path,
     plan: &str,
+    outdated: &[String],
     mut tenants: Vec<Mirrored>,
 ) -> Result<(), Error> {
     tenants.retain(|tenant| Settings::names(&tenant.home).is_ok_and(|names| !names.is_empty()));
@@ -61,6 +62,13 @@ pub(super) fn update(
                 tenant
                     .failures
                     .push((holder.name, Error::failed("it does not answer")));
+                continue;
+            }
+            if is_shared && outdated.iter().any(|name| name == holder.name.as_str()) {
+                tenant.failures.push((
+                    holder.name,
+                    Error::failed("it lacks the present state of the server"),
+                ));
                 continue;
             }
             let began = Instant::now();

@@ -184,11 +184,19 @@ impl<'a> Round<'a> {
             return Ok(());
         };
         let sealed = log.and_then(|log| root::seal(self.session, &log));
+        let outdated = root::save(self.session, self.home);
         let tenants = mem::take(&mut self.mirrored);
-        let mirrored = mirrors::update(self.session, self.home.path(), &self.plan.name, tenants);
+        let mirrored = mirrors::update(
+            self.session,
+            self.home.path(),
+            &self.plan.name,
+            &outdated,
+            tenants,
+        );
         sealed
             .map_err(|error| error.within("cannot add the round to the log of rounds"))
             .and(mirrored)
+            .and(root::warn_of_lost_erasures(self.session, self.home.path()))
     }
 
     /// Records an error for all tenants that still wait for their delivery, unless the user has asked to stop. Returns it.

@@ -5,9 +5,11 @@ use std::path::Path;
 use delivery::{
     roster::Roster,
     rounds::{self, RoundLog, Sealed, gossip::Dialer, witness::ROUND_TIMEOUT},
+    state::{self, Extent},
 };
+use snapshot::{clock::now_ms, home::Home};
 
-use crate::{Error, Session, text::Printable};
+use crate::{Error, Session, lost_erasures, text::Printable};
 
 /// Returns the log that the tenants of a round join. Replaces one that is forked.
 pub(super) fn open(session: &Session, server: &Path) -> Result<RoundLog, Error> {
@@ -31,6 +33,29 @@ pub(super) fn seal(session: &Session, log: &RoundLog) -> Result<(), Error> {
         Sealed::Round(_) => cosign(session, log),
         Sealed::Held(hold) => session.caution("round-held", hold),
     }
+}
+
+/// Gives the holders the state with this round, before their mirrors show it. The end of the command tries again, and reports a failure.
+/// Returns the holders that are left with an earlier state.
+pub(super) fn save(session: &Session, server: &Home) -> Vec<String> {
+    let began_ms = now_ms();
+    if session.stop_if_interrupted().is_ok()
+        && let Err(error) = state::save(session.caller(server), Extent::Changes)
+    {
+        tracing::info!(%error, "cannot copy the state before the mirrors");
+    }
+    let mut copies = state::last_copies(server.path());
+    copies.retain(|_, copy| {
+        copy.problem.is_some() && copy.time_ms.is_some_and(|time_ms| time_ms < began_ms)
+    });
+    copies.into_keys().collect()
+}
+
+pub(super) fn warn_of_lost_erasures(session: &Session, server: &Path) -> Result<(), Error> {
+    let lost = lost_erasures::describe(&Roster::open(server)?.tenants()?);
+    lost.map_or(Ok(()), |text| {
+        session.warn("erasures-lost", format!("{text}; {}", lost_erasures::HINT))
+    })
 }
 
 /// Asks the witnesses, and warns if those that failed leave no quorum. One without an address comes by itself.

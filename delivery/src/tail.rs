@@ -1,0 +1,78 @@
+//! The last entries of both logs, beside each encrypted mirror. A restored server cannot decrypt the mirror, but must not contradict it.
+
+use protocol::{
+    keys::ClassIdentity,
+    seal::{LEVEL_DEFAULT, Opener, Sealer},
+};
+use serde::{Deserialize, Serialize};
+use snapshot::home::Home;
+use store::log::LogReader;
+use zeroize::Zeroizing;
+
+use crate::{DeliveryError, format::round::Part, pause::own_log, rounds::RoundLog};
+
+/// Name in the folder of the mirror.
+pub(crate) const FILE: &str = "tail";
+pub(crate) const SIZE_MAX: u64 = 8 << 20;
+/// Numbers of entries, for about a month of nightly runs. Nodes return the earlier ones.
+const ENTRIES_MAX: u64 = 128;
+const ROUNDS_MAX: u64 = 32;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Tail {
+    pub(crate) log: Part,
+    pub(crate) rounds: Option<Part>,
+}
+
+/// Returns the present tail of a hosted home, encrypted to that home.
+pub(crate) fn seal(home: &Home, rounds: Option<&RoundLog>) -> Result<Vec<u8>, DeliveryError> {
+    let tail = Tail {
+        log: last_entries(&own_log(home.path())?, ENTRIES_MAX)?,
+        // Trouble with rounds keeps no data from the mirror.
+        rounds: rounds.and_then(|log| last_entries(&log.reader().ok()?, ROUNDS_MAX).ok()),
+    };
+    let encrypt = || {
+        let mut sealer = Sealer::new(Box::new(key(home)?.to_public()), LEVEL_DEFAULT, true).ok()?;
+        Some(
+            sealer
+                .seal(&serde_ipld_dagcbor::to_vec(&tail).ok()?)
+                .ok()?
+                .into_bytes(),
+        )
+    };
+    encrypt().ok_or_else(|| {
+        DeliveryError::not_allowed(
+            "cannot encrypt the end of the log",
+            "check the free memory, and try again",
+        )
+    })
+}
+
+/// Returns `None` unless this home, or a copy of it, has written the bytes.
+pub(crate) fn open(home: &Home, bytes: &[u8]) -> Option<Tail> {
+    let keys = [key(home)?];
+    let plain = Opener::new(&keys).ok()?.open_bounded(bytes).ok()?;
+    serde_ipld_dagcbor::from_slice(&plain).ok()
+}
+
+/// Derives a key whose public half is secret too, so that nobody else can encrypt to it.
+fn key(home: &Home) -> Option<ClassIdentity> {
+    let secret = Zeroizing::new(home.node_key().derive_secret(b"souverain log tail 1")?);
+    Some(ClassIdentity::derive(&secret))
+}
+
+fn last_entries(log: &LogReader, count: u64) -> Result<Part, DeliveryError> {
+    let size = log.head().size;
+    let first = size.saturating_sub(count);
+    Ok(Part {
+        origin: tlog::key_history(log)?.origin().to_string(),
+        checkpoint: log.head().note.clone().into(),
+        first,
+        entries: log
+            .entries(first..size)?
+            .into_iter()
+            .map(Into::into)
+            .collect(),
+        ..Part::default()
+    })
+}

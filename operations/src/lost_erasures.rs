@@ -1,0 +1,21 @@
+//! Reports the tenants whose erasures a restored server lacks.
+
+use delivery::{rollback, roster::Tenant};
+
+pub(crate) const HINT: &str = "repeat each erasure since the backup with `souverain subject erase` and `--tenant`. Or let the tenant run `souverain subject erasures FILE`, add that file in its hosted home with `souverain subject erasures --add FILE`, and run the plan";
+const NAMES_MAX: usize = 10;
+
+/// Returns `None` if no tenant is affected. A home that cannot be read has its own error.
+pub(crate) fn describe<'a>(tenants: impl IntoIterator<Item = &'a Tenant>) -> Option<String> {
+    let lacking = tenants
+        .into_iter()
+        .filter(|one| !one.has_left && rollback::lacks_erasures(&one.path).unwrap_or(false));
+    let mut names: Vec<&str> = lacking
+        .map(|one| one.name.as_str())
+        .take(NAMES_MAX + 1)
+        .collect();
+    if let Some(last) = names.get_mut(NAMES_MAX) {
+        *last = "and others";
+    }
+    (!names.is_empty()).then(|| format!("the restored server lacks erasures of {}, so new nodes get no delivery from a mirror, or restore erased persons", names.join(", ")))
+}
