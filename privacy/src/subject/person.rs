@@ -140,7 +140,17 @@ const REMAINED: Digest = 0;
 /// Member of [`KnownRow::evidence`] that says that all deliveries show some of the values, although they withhold the identifiers.
 const SHOWN: Digest = 1;
 
+/// Member of [`KnownRow::values`] that stands for withheld ones.
+const WITHHELD: Digest = 2;
+
 impl KnownRow {
+    /// Keeps a row whose values are all withheld from counting as one without any, for which the key is enough.
+    pub(super) fn distrust_key(&mut self) {
+        if self.values.is_empty() {
+            self.values.insert(WITHHELD);
+        }
+    }
+
     /// Describes a row by the hash of its key, and by the values that no delivery withholds.
     pub(super) fn by_key(key: BTreeSet<Digest>, shown: BTreeSet<Digest>) -> Self {
         Self {

@@ -98,6 +98,11 @@ pub(super) fn remove(
                 known.values.remove(&value);
                 known.evidence.remove(&value);
             }
+            if is_changed
+                && matches!(table.primary[..], [key] if may_be_reused(&search.schema, table, key))
+            {
+                known.distrust_key();
+            }
             let (withheld, shown): (Vec<usize>, Vec<usize>) = rule
                 .identifiers
                 .iter()

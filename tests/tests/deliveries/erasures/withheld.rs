@@ -139,5 +139,8 @@ fn key_alone_decides_only_if_it_is_never_reused() {
                 .count(),
             entries
         );
+        let users = dump(service.node(0), "users", &[]);
+        assert_eq!(users.stdout.contains("erased"), entries == 2, "{users:?}");
+        assert_eq!(users.stderr.contains("Warning"), entries == 1, "{users:?}");
     }
 }
