@@ -45,7 +45,7 @@ pub enum Section {
         last: bool,
     },
     Names(Vec<(Label, String)>),
-    /// Signature of the log under the [`Transcript`]. It ends the bundle.
+    /// Signature of the log under the transcript. It ends the bundle.
     Signature(ByteBuf),
 }
 

@@ -1,6 +1,6 @@
 //! Takes back the entries that the mirrors of a restored home show to their readers.
 
-use std::{path::Path, sync::mpsc};
+use std::{path::Path, sync::Mutex};
 
 use holders::copies::{Caller, Settings};
 use protocol::log::checkpoint::UnverifiedCheckpoint;
@@ -23,12 +23,12 @@ use crate::{
 
 /// Returns the copies that are longer than the log of a home, shortest first. The log of rounds takes its entries at once.
 pub(super) fn longer_copies(home: &Path, session: [u8; 16]) -> Vec<Excerpt> {
-    let (sender, receiver) = mpsc::channel();
+    let copies = Mutex::new(Vec::new());
     each_longer_copy(&[home], session, |_, copy| {
-        sender.send(copy).expect("the receiver outlives the search");
+        copies.lock().expect("no panic while it is held").push(copy);
         Ok(())
     });
-    let mut copies: Vec<Excerpt> = receiver.try_iter().collect();
+    let mut copies = copies.into_inner().expect("no panic while it is held");
     copies.sort_by_key(Excerpt::size);
     copies
 }

@@ -11,8 +11,16 @@ use snapshot::{home::Home, keys::Identities};
 use super::{Event, OnEvent, receive::Receiver};
 use crate::{Error, ErrorCode, Session, mirrors, text::Printable};
 
-/// Codes and texts of the warnings of one attempt. An agent does not repeat them in the next.
-pub(super) type Cautions = BTreeSet<(&'static str, String)>;
+/// Kinds and texts of the warnings of one attempt. An agent does not repeat them in the next.
+pub(super) type Cautions = BTreeSet<(Caution, String)>;
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Caution {
+    Behind,
+    Skipped,
+    Used,
+    Unproven,
+}
 
 pub(super) struct Fallback<'a, 'e> {
     pub(super) session: &'a Session,
@@ -63,13 +71,13 @@ impl Fallback<'_, '_> {
             mut cautions,
         } = tally;
         cautions.extend(sizes.iter().filter_map(|(mirror, size)| {
-            Some(("mirror-behind", mirrors::lag(mirror, *size, &history)?))
+            Some((Caution::Behind, mirrors::lag(mirror, *size, &history)?))
         }));
         let tenant = &self.subscription.tenant;
         let error = match server {
             Some(error) if !used.is_empty() && is_unavailable(&error) => {
                 cautions.insert((
-                    "mirror-used",
+                    Caution::Used,
                     format!(
                         "{error}; asked the mirror {} for {tenant} instead",
                         Printable(&used.join(" and "))
@@ -83,11 +91,16 @@ impl Fallback<'_, '_> {
         cautions.extend(
             failures
                 .iter()
-                .map(|error| ("mirror-skipped", error.to_string())),
+                .map(|error| (Caution::Skipped, error.to_string())),
         );
         let earlier = mem::replace(reported, cautions);
-        for (code, text) in reported.difference(&earlier) {
-            self.session.caution(code, text)?;
+        for (kind, text) in reported.difference(&earlier) {
+            match kind {
+                Caution::Behind => self.session.caution("mirror-behind", text)?,
+                Caution::Skipped => self.session.caution("mirror-skipped", text)?,
+                Caution::Used => self.session.caution("mirror-used", text)?,
+                Caution::Unproven => self.session.caution("round-unproven", text)?,
+            }
         }
         error.map_or(Ok(()), Err)?;
         (self.on_event)(Event::Complete { tenant, deliveries })?;
@@ -138,7 +151,7 @@ impl Fallback<'_, '_> {
                 .values()
                 .any(|newest| newest.seq >= standing.covered)
         {
-            tally.cautions.insert(("round-unproven", format!("the mirror {} does not show that the newest delivery for {tenant} is in a round", Printable(&name))));
+            tally.cautions.insert((Caution::Unproven, format!("the mirror {} does not show that the newest delivery for {tenant} is in a round", Printable(&name))));
         } else {
             tally.cautions.clear();
         }
