@@ -171,8 +171,32 @@ impl Subset {
         }
     }
 
+    /// Returns the tables of tenants in which a row can belong to one of a person or of the operator, in any number of steps.
+    fn below_others(&self) -> BTreeSet<usize> {
+        let mut found = BTreeSet::new();
+        while self.scope.rules.is_some() {
+            let known = found.len();
+            for reference in self
+                .map
+                .references
+                .iter()
+                .filter(|one| one.is_owned && self.has_owners(one.child.table))
+            {
+                let parent = reference.parents[0].table;
+                if !self.has_owners(parent) || found.contains(&parent) {
+                    found.insert(reference.child.table);
+                }
+            }
+            if found.len() == known {
+                break;
+            }
+        }
+        found
+    }
+
     /// Returns all that the tenant lacks of the database. It names no table of another tenant.
     pub(crate) fn omissions(&self, schema: &Schema) -> Vec<Omission> {
+        let below_others = self.below_others();
         let mut found = BTreeMap::<(OmissionKind, &str), (BTreeSet<String>, u64)>::new();
         let mut add = |kind, name, items: &mut dyn Iterator<Item = &str>, count| {
             let entry = found.entry((kind, name)).or_default();
@@ -207,6 +231,7 @@ impl Subset {
                 add(OmissionKind::Tables, "", &mut [name].into_iter(), 0);
             } else if missing.is_some_and(|kind| kind != Missing::BuiltIn)
                 || self.scope.unexplained.contains(&at)
+                || below_others.contains(&at)
             {
                 add(OmissionKind::OwnerlessRows, "", &mut [name].into_iter(), 0);
             }
