@@ -34,7 +34,7 @@ pub struct Head {
     pub tenant: String,
     /// Checkpoint of the tenant's log, with the entries of its last tile.
     pub log: Part,
-    /// The same of the log of rounds.
+    /// Part of the log of rounds.
     pub rounds: Option<Part>,
     /// Newest [`LeafProof`](super::round::LeafProof).
     pub leaf: Option<ByteBuf>,

@@ -1,4 +1,4 @@
-//! One tenant's data at a mirror, as of one head. Nothing of it is verified.
+//! Reads a tenant's data at a mirror, as of one head. Nothing of it is verified.
 
 use std::rc::Rc;
 

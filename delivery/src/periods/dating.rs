@@ -20,9 +20,9 @@ pub struct Dating {
 pub enum Doubt {
     /// The delivery or its round is dated before a round or a cosignature that lacked it.
     DatedEarly,
-    /// It is dated after a round or a cosignature that had it.
+    /// The delivery is dated after a round or a cosignature that had it.
     DatedAhead,
-    /// It reached a round, or the witnesses, only when its period was over.
+    /// The delivery reached a round, or the witnesses, only when its period was over.
     ShownLate,
     NotWitnessed,
     /// The log of the tenant no longer has it.

@@ -20,7 +20,7 @@ use super::service::run;
 /// A UUID of version 7.
 const SESSION: [u8; 16] = [0, 0, 0, 0, 0, 0, 0x70, 0, 0x80, 0, 0, 0, 0, 0, 0, 0];
 
-/// One history of a log of rounds, with its keys.
+/// History of a log of rounds, with its keys.
 pub(super) struct Branch {
     sandbox: Sandbox,
     pub(super) log: RoundLog,

@@ -47,9 +47,9 @@ pub struct Span {
 pub enum RoundState {
     /// The newest round does not build on it.
     Lost,
-    /// Its date is before that of an earlier round, or of a cosignature that lacked it.
+    /// The round has a date before that of an earlier round, or of a cosignature that lacked it.
     DatedEarly,
-    /// Its date is after the time at which witnesses saw it.
+    /// The round is dated after the time at which witnesses saw it.
     DatedAhead,
     WitnessedLate,
     NotWitnessed,
@@ -72,7 +72,7 @@ pub(super) struct Arrival {
 pub(super) struct Calendar {
     pub(super) summary: RoundsSummary,
     pub(super) complete_ms: u64,
-    /// One for each round of the lineage.
+    /// Date of each round of the lineage.
     dates: Vec<RoundDate>,
 }
 

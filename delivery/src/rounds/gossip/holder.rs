@@ -1,4 +1,4 @@
-//! One log of rounds in a home, and the peers with which the home compares it.
+//! Holds a log of rounds in a home, and the peers with which the home compares it.
 
 use std::{
     path::{Path, PathBuf},
