@@ -136,9 +136,10 @@ class Results:
         if excuse:
             self.skipped.append((name, excuse))
         else:
-            say(f"\n== failed: {name}\n{output}")
             self.failed.append(name)
             self.excerpts[name] = excerpt(output)
+            # Printing can fail on a full disk, so it comes last.
+            say(f"\n== failed: {name}\n{output}")
 
     def report(self, seconds: float, is_ci: bool) -> bool:
         """Prints the summary. Returns true if the run passes."""

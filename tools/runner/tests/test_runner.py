@@ -1,10 +1,12 @@
 """Runs the runner in a tiny workspace, whose tests record that they ran."""
 
 import os
+import runpy
 import shutil
 import subprocess
 import tempfile
 import unittest
+from contextlib import suppress
 from pathlib import Path
 from unittest.mock import patch
 
@@ -84,6 +86,12 @@ class Runner(unittest.TestCase):
         with patch.dict(os.environ, SOUVERAIN_TEST_SILENCE_MAX="10", RUST_TEST_THREADS="2"):
             output = self.expect("", 1, ["quick in main", "sized in main"])
         assert "These did not end: quick\n" in output, output
+
+    def test_failure_counts_if_it_cannot_be_printed(self):
+        results = runpy.run_path(str(ROOT / "tools/runner/results.py"))["Results"]()
+        with patch("builtins.print", side_effect=OSError), suppress(OSError):
+            results.fail("quick", "panicked")
+        assert results.failed == ["quick"]
 
     def test_nothing_passes_because_it_did_not_run(self):
         self.expect("misspelt", 1, [])
