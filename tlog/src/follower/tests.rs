@@ -347,12 +347,6 @@ impl<'a> Node<'a> {
     }
 }
 
-/// Returns the number of writes that each run has. One has more if a new second begins while it makes a cosignature.
-fn writes(fixture: &Fixture) -> u64 {
-    let counts = (0..4).map(|_| count_writes(fixture));
-    counts.min().expect("four runs")
-}
-
 fn count_writes(fixture: &Fixture) -> u64 {
     let home = fixture.home();
     let faults = Arc::new(Faults::none());
@@ -369,16 +363,18 @@ fn count_writes(fixture: &Fixture) -> u64 {
 
 fn survives(kind: FaultKind) {
     let fixture = Fixture::new();
-    let writes = writes(&fixture);
-    assert!(writes > 60, "{writes}");
-    for nth in 0..writes {
+    for nth in 0.. {
         let context = format!("{kind:?} {nth}");
         let home = fixture.home();
         let faults = Arc::new(Faults::new(nth, kind));
         let disk = Disk::faulty(faults.clone());
         let mut node = Node::start(&fixture, &home, disk, Statements::default()).expect(&context);
         node.replay();
-        assert!(faults.is_dead(), "{context}");
+        // The number of writes varies: there is one more if a new second begins during a cosignature.
+        if !faults.is_dead() {
+            assert!((61..=nth).contains(&faults.writes()), "{context}");
+            return node.is_done(&context);
+        }
         let statements = node.stop();
         let mut node = Node::start(&fixture, &home, Disk::default(), statements).expect(&context);
         node.keeps_its_word(&context);
@@ -437,7 +433,7 @@ fn fork_proof_survives_deletion_of_the_replica() {
 #[test]
 fn recovers_from_a_full_disk() {
     let fixture = Fixture::new();
-    for nth in 0..writes(&fixture) {
+    for nth in 0..count_writes(&fixture) {
         let context = format!("no space {nth}");
         let home = fixture.home();
         let disk = Disk::faulty(Arc::new(Faults::new(nth, FaultKind::NoSpace)));
