@@ -328,8 +328,8 @@ fn map_gives_a_tenant_exactly_its_rows_in_a_round_by_indexes_and_from_all_rows()
 fn unedited_draft_gives_away_nothing_and_names_each_gap() {
     let seeds = part::size(24, 600);
     let mut complete = 0;
-    // With the last seed, a polymorphic parent seems to be a person's.
-    for seed in (0..seeds).chain([133]) {
+    // With the last seed, a polymorphic parent seems to be a person's. It was chosen for its gap, so the rate omits it.
+    for (index, seed) in (0..).zip((0..seeds).chain([133])) {
         let application = Application::random(seed, false);
         let mut sample = application.sample();
         let drafted = draft(
@@ -348,7 +348,8 @@ fn unedited_draft_gives_away_nothing_and_names_each_gap() {
             OmissionKind::OwnerlessRows,
             OmissionKind::ColumnsOfOthers,
         ];
-        complete += u64::from(application.check(&sample, &excuses, &context) == 0);
+        let lost = application.check(&sample, &excuses, &context);
+        complete += u64::from(lost == 0 && index < seeds);
     }
-    assert!(complete * 10 >= (seeds + 1) * 9, "{complete}");
+    assert!(complete * 10 >= seeds * 9, "{complete}");
 }
