@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use delivery::rounds::{Replica, RoundLog};
 use operations::ErrorCode;
 use protocol::{log::cosignature, note::UnverifiedNote};
 use snapshot::home::Home;
@@ -42,10 +43,14 @@ pub(crate) fn check(home: &Path) -> Result<()> {
         },
         None => tlog::check_not_lost(&Home::open(home)?)?,
     }
-    match tlog::stored_forks(home)?
-        .iter()
-        .find(|fork| fork.accuses_log)
-    {
+    let forks = tlog::stored_forks(home)?;
+    // In a log of rounds, a proof also stands after a change of the key.
+    let accusing = forks.iter().find(|fork| {
+        fork.accuses_log
+            || Replica::in_home(home, fork.origin.as_str())
+                .is_ok_and(|copy| copy.exists() && matches!(copy.fork(), Ok(Some(_))))
+    });
+    match accusing {
         Some(fork) => Err(Refusal::Conflict.with_code(
             ErrorCode::LogForked,
             format!(
@@ -56,4 +61,17 @@ pub(crate) fn check(home: &Path) -> Result<()> {
         )),
         None => Ok(()),
     }
+}
+
+/// Fails if the server's log of rounds is forked, or cannot be read.
+pub(crate) fn check_rounds(server: &Path) -> Result<()> {
+    if let Some(log) = RoundLog::open(server)?
+        && log.replica().fork()?.is_some()
+    {
+        return Err(Refusal::Conflict.with_code(ErrorCode::LogForked,
+"the log of rounds is forked: it signed two different histories",
+"stop any second copy of this server; the next run of a plan begins a new log, and `souverain log fork` prints the proof",
+));
+    }
+    Ok(())
 }

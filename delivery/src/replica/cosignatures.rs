@@ -215,6 +215,32 @@ impl Replica {
         Ok(())
     }
 
+    /// Returns a checkpoint with one valid cosignature. A witness of this copy still counts after the operator has taken it off the list.
+    pub(super) fn with_cosignature(
+        &self,
+        keys: &KeyHistory,
+        note: &[u8],
+    ) -> Result<Option<SignedCheckpoint>, DeliveryError> {
+        let mut witnesses = self.witness_keys()?;
+        witnesses.extend(
+            self.newest()
+                .notes
+                .keys()
+                .flat_map(|key| key.parse::<CosignerKey>()),
+        );
+        let (Some(shown), Some(mut signed)) =
+            (self.checkpoint(note), self.signed_by_any(keys, note))
+        else {
+            return Ok(None);
+        };
+        let whole = keys.keys().find_map(|key| shown.clone().verify(key).ok());
+        let is_cosigned = witnesses.iter().any(|witness| {
+            let line = whole.as_ref().and_then(|whole| first_line(whole, witness));
+            line.is_some_and(|line| cosignature::add(&mut signed, witness, line).is_ok())
+        });
+        Ok(is_cosigned.then_some(signed))
+    }
+
     fn witness_keys(&self) -> Result<Vec<CosignerKey>, DeliveryError> {
         Ok(self
             .policy()?
@@ -248,7 +274,10 @@ fn line_of(
     checkpoint: &UnverifiedCheckpoint,
     witness: &CosignerKey,
 ) -> Option<SignatureLine> {
-    let (_, signed) = keys.verify(checkpoint).ok()?;
+    first_line(&keys.verify(checkpoint).ok()?.1, witness)
+}
+
+fn first_line(signed: &SignedCheckpoint, witness: &CosignerKey) -> Option<SignatureLine> {
     signed
         .only(witness)
         .ok()?

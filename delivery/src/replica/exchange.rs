@@ -42,7 +42,8 @@ impl Replica {
             }
             self.find_branch(&answer, take, &mut ask)?;
             let proof = self.best_proof()?.map(|(_, fork)| fork.to_string());
-            let is_new_proof = proof != request.fork && proof != answer.fork;
+            let is_newly_upheld = request.upheld.is_empty() && !self.upheld()?.is_empty();
+            let is_new_proof = is_newly_upheld || (proof != request.fork && proof != answer.fork);
             let wants_more = answer.wanted < request.wanted && Some(answer.wanted) > given;
             if !is_new_proof && !wants_more {
                 break;

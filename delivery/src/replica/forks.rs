@@ -30,7 +30,7 @@ const AHEAD: &str = "ahead";
 /// Value of a proof. A copy keeps only one of each kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Weight {
-    /// A recovery has declared a signer stolen, so the proof accuses nobody.
+    /// A recovery has declared a signer stolen, and nobody vouches for the other branch, so the proof accuses nobody.
     StolenKey,
     /// The holders of one branch may not know the later key.
     TwoKeys,
@@ -108,7 +108,7 @@ impl Replica {
     }
 
     /// Also accepts a key that this branch had replaced at that size.
-    fn signed_by_any(&self, keys: &KeyHistory, note: &[u8]) -> Option<SignedCheckpoint> {
+    pub(super) fn signed_by_any(&self, keys: &KeyHistory, note: &[u8]) -> Option<SignedCheckpoint> {
         let checkpoint = self.checkpoint(note)?;
         bare(keys, &checkpoint).or_else(|| {
             let key = keys
@@ -191,7 +191,7 @@ impl Replica {
             });
         let has_signed =
             |key: &VerifierKey| signers.iter().any(|signer| signer.public() == key.public());
-        let weight = if keys.keys().take(stolen).any(has_signed) {
+        let weight = if keys.keys().take(stolen).any(has_signed) && !self.is_upheld() {
             Weight::StolenKey
         } else if signers[0] == signers[1] {
             Weight::OneKey

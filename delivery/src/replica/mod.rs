@@ -6,6 +6,7 @@ mod cosignatures;
 mod entries;
 mod exchange;
 mod forks;
+mod upheld;
 
 use std::{
     fs::{self, File},
@@ -41,7 +42,7 @@ pub struct Replica {
 
 /// Value that changes whenever a copy has news for others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Stamp([Option<(u64, i64, i64)>; 4]);
+pub(crate) struct Stamp([Option<(u64, i64, i64)>; 5]);
 
 impl Replica {
     /// Returns the copy among the followed logs of a home. It exists once it has taken entries.
@@ -126,6 +127,7 @@ impl Replica {
             let keys = tlog::key_history(&log)?;
             self.take_forks(&log, &keys, part)?;
             self.take_witnesses(&keys, part)?;
+            self.uphold(&log, &keys, part)?;
             self.take_cosignatures(&log, &keys, part)?;
         }
         Ok(wanted)
@@ -136,6 +138,7 @@ impl Replica {
             [
                 "checkpoint",
                 "forks",
+                upheld::FILE,
                 cosignatures::LIST,
                 cosignatures::NEWEST,
             ]
@@ -164,6 +167,7 @@ impl Replica {
         part.wanted = size;
         part.first = from.min(size).saturating_sub(1);
         part.fork = self.best_proof()?.map(|(_, fork)| fork.to_string());
+        part.upheld = self.upheld()?;
         part.witnesses = self.witness_list()?.map(|list| list.to_string());
         part.cosigned = self.newest_notes()?;
         let mut len = 0;

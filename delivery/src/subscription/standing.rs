@@ -34,7 +34,7 @@ pub struct Standing {
     /// Newest round of a server that has declared a restore.
     pub(crate) restored: Option<u64>,
     /// True while the server declares that restore, and has no later round.
-    pub(crate) is_held: bool,
+    pub is_held: bool,
     /// First of the newest rounds that say that the tenant was removed.
     pub(crate) removed: Option<u64>,
     /// Number of reported receipts whose signers never subscribed.
@@ -77,15 +77,19 @@ impl Standing {
         (self.is_held && self.fault.is_none()).then(|| format!("the server says that it was restored, and shows no round with the deliveries for {tenant} since {}", time(since.time_ms)))
     }
 
-    pub fn problem(&self, home: &Path, tenant: &str) -> Result<Option<Problem>, DeliveryError> {
-        if let Some(origin) = self.forked(home)? {
-            return Ok(Some(Problem {
-                what: "the operator's log of rounds is forked: it signed two different histories"
+    pub fn fork_problem(&self, home: &Path) -> Result<Option<Problem>, DeliveryError> {
+        Ok(self.forked(home)?.map(|origin| Problem {
+what: "the operator's log of rounds is forked: it signed two different histories"
                     .to_owned(),
                 hint: format!(
                     "deliveries still arrive. `souverain log fork` prints the proof for the operator and its auditors; once the operator has begun a new log, `souverain log forget {origin}` ends this alarm"
                 ),
-            }));
+            }))
+    }
+
+    pub fn problem(&self, home: &Path, tenant: &str) -> Result<Option<Problem>, DeliveryError> {
+        if let Some(problem) = self.fork_problem(home)? {
+            return Ok(Some(problem));
         }
         Ok(self.fault.as_ref().map(|fault| Problem {
             what: format!("the operator's auditors do not see the true log of {tenant}: {fault}"),

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use delivery::rounds::{Replica, RoundLog};
+use delivery::rounds::{Replica, RoundLog, gossip};
 use protocol::log::fork::{Evidence, FORK_SIZE_MAX, Signer, UnverifiedFork};
 use serde::Serialize;
 
@@ -76,10 +76,12 @@ pub fn list(session: &Session) -> Result<Vec<StoredFork>, Error> {
     let mut all = Vec::new();
     for stored in tlog::stored_forks(home.path())? {
         let rounds = Replica::in_home(home.path(), stored.origin.as_str())?;
+        let is_forgotten = !rounds.exists() && gossip::is_forked(home.path(), rounds.origin())?;
         all.push(StoredFork {
             origin: stored.origin.to_string(),
             kind: kind(stored.fork.evidence_unverified()),
             accuses_log: stored.accuses_log
+                || is_forgotten
                 || (rounds.exists() && rounds.is_accused_by(stored.fork)?),
             file: stored.path,
         });

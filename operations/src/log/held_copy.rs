@@ -2,7 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use delivery::{roster::Roster, rounds::RoundLog};
+use delivery::{
+    roster::Roster,
+    rounds::{RoundLog, gossip},
+};
 use protocol::log::{
     bundle::{Bundle, BundleError, VerifiedBundle},
     checkpoint::SignedCheckpoint,
@@ -73,6 +76,10 @@ pub(super) fn compare(session: &Session, shown: &Shown<'_>) -> Result<Held, Erro
             )),
             Comparison::Current => {}
         }
+    }
+    if holds_proof(&home, shown).or_else(|error| unreadable(error).map(|()| false))? {
+        return Err(forked(origin)
+            .with_hint("trust none of its entries; `souverain log fork` prints the proof"));
     }
     if let Some(later) = held.later_size.filter(|_| shown.tree.is_some()) {
         let size = shown.checkpoint.checkpoint().size();
@@ -168,6 +175,23 @@ fn compare_in(
         None => shown.compare(&log)?,
     };
     Ok(Some((log, comparison)))
+}
+
+/// Returns true for a proof that outlasts a change of the key, or `log forget`.
+fn holds_proof(home: &Path, shown: &Shown<'_>) -> Result<bool, Error> {
+    let origin = shown.signer.name();
+    let Ok(genesis) = parse_origin(origin) else {
+        return Ok(false);
+    };
+    if gossip::is_forked(home, origin)? {
+        return Ok(true);
+    }
+    let directory = paths::followed_dir(home, &genesis);
+    let signers = [Signer::Log(shown.signer.clone())];
+    let has_signed_both = tlog::read_forks(&directory)?
+        .into_iter()
+        .any(|(_, fork)| fork.verify(&signers).is_ok());
+    Ok(has_signed_both && LogReader::open(&directory)?.is_none())
 }
 
 fn hosted_logs(home: &Path, origin: &str) -> Result<Vec<PathBuf>, Error> {

@@ -138,10 +138,10 @@ pub(crate) fn failing_subscriptions(home: &Path) -> Vec<Finding> {
         let (problem, loss) = match one.health(home) {
             Ok(health) => {
                 let loss = lost_data(one, &health);
-                (
-                    health.problem.map(|it| Failure::new(it.what, it.hint)),
-                    loss,
-                )
+                // A fork of the log of rounds stops no delivery, and has its own incident.
+                let fork = one.standing.fork_problem(home).ok().flatten();
+                let problem = health.problem.filter(|it| Some(it) != fork.as_ref());
+                (problem.map(|it| Failure::new(it.what, it.hint)), loss)
             }
             Err(error) => (Some(ServeError::from(error).failure()), None),
         };

@@ -18,7 +18,12 @@ pub(crate) fn findings(home: &Path) -> Vec<Finding> {
         })
     };
     match watch::health(home) {
-        Ok(all) => all.into_iter().filter_map(check).collect(),
+        // A fork has its own incident.
+        Ok(all) => all
+            .into_iter()
+            .filter(|one| !one.is_forked)
+            .filter_map(check)
+            .collect(),
         Err(error) => vec![finding(ServeError::from(error).failure())],
     }
 }

@@ -29,6 +29,11 @@ pub(super) fn check(service: &Service) -> Result<()> {
     let mut findings = Vec::from_iter(log.map(|error| {
         Finding::new(Kind::LogConflict, None, error.failure()).caused_by(Some(Cause::Restore))
     }));
+    if findings.is_empty()
+        && let Err(error) = logs::check_rounds(&service.tenants.own_home)
+    {
+        findings.push(Finding::new(Kind::LogConflict, None, error.failure()));
+    }
     service.database.write(|tables| {
         tasks::correct_clock(tables, now)?;
         tokens::delete_expired(tables, now)?;

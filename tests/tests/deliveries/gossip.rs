@@ -132,6 +132,11 @@ fn nodes_witness_rounds_and_all_get_the_proof_of_a_fork() {
     let private = acme.ok(&["log", "vkey", "--origin", "acme"]);
     run(&acme, &format!("log follow {private}")).failed(1, "not a log of rounds");
 
+    run(&service.operator, "log bundle all.car --all-tenants").succeeded();
+    let audit = format!(
+        "log deliveries {}",
+        service.operator.path("all.car").display()
+    );
     other.grow(1);
     other.shown_to(&deceived);
     run(&deceived, "sync").failed(3, "is forked");
@@ -149,6 +154,8 @@ fn nodes_witness_rounds_and_all_get_the_proof_of_a_fork() {
     run(&acme, "sync").failed(3, "is forked");
     for node in [&acme, &witness, &auditor] {
         node.ok(&["log", "forget", other.log.origin()]);
+        assert!(node.ok(&["log", "fork"]).contains("against the log"));
+        run(node, &audit).failed(3, "is forked");
     }
     for node in all {
         run(node, "status").succeeded();
@@ -202,4 +209,32 @@ fn silent_witness_fails_no_plan_and_a_tenant_cosigns_when_it_syncs() {
     assert_eq!(sync(&acme).len(), 1);
     assert_eq!(state(&service.operator)["witnessed"], true);
     run(&acme, "log follow souverain/x+1").failed(2, "mistyped");
+}
+
+#[test]
+fn server_alerts_on_a_fork_of_its_own_rounds() {
+    let (mut service, acme, _) = start();
+    let other = Branch::of(&service.operator);
+    other.grow(1);
+    service.deliver();
+    service.server = None;
+    let own = RoundLog::open(&service.operator.home())
+        .expect("opens")
+        .expect("exists");
+    other
+        .shown_to(&acme)
+        .exchange(|part| own.answer(&part))
+        .expect("exchanges");
+    let file = service.operator.path("alerts");
+    let channel = format!(
+        "alerts.file = {{ type = 'command', run = ['tee', '-a', '{}'] }}",
+        file.display()
+    );
+    service.operator.write("home/serve.toml", channel);
+    service.restart();
+    wait_until("the alert", || {
+        fs::read_to_string(&file)
+            .ok()
+            .filter(|text| text.contains("log of rounds is forked"))
+    });
 }

@@ -171,6 +171,51 @@ fn thief_of_a_recovered_key_accuses_nobody() {
 }
 
 #[test]
+fn recovery_ends_no_accusation_if_the_other_branch_is_witnessed_or_recovered_too() {
+    for (is_witnessed, count) in [(true, 1), (true, 9), (false, 4)] {
+        let ours = Branch::new();
+        let witnesses = [WitnessKey::new("witness", &[1; 32].into()).expect("a name")];
+        assert!(ours.choose(&witnesses));
+        let theirs = Branch::of(&ours.sandbox);
+        let nodes = [(); 3].map(|()| Sandbox::empty());
+        for node in &nodes {
+            ours.shown_to(node);
+        }
+        ours.grow(2);
+        ours.key("recover --from 3");
+        theirs.grow(count);
+        if is_witnessed {
+            theirs
+                .log
+                .take_back(&theirs.cosigned(&witnesses[0], 1))
+                .expect("takes");
+        } else {
+            theirs.key("recover --from 5");
+        }
+        let [caller, third] = [0, 1].map(|index| ours.shown_to(&nodes[index]));
+        for other in [theirs.shown_to(&nodes[2]), third] {
+            caller
+                .exchange(|part| other.answer(&part))
+                .expect("exchanges");
+            assert!(is_forked(&caller) && is_forked(&other), "{count}");
+        }
+    }
+}
+
+#[test]
+fn proof_from_before_a_recovery_stands() {
+    let ours = Branch::new();
+    let theirs = Branch::of(&ours.sandbox);
+    ours.grow(2);
+    theirs.grow(1);
+    let node = Sandbox::empty();
+    ours.shown_to(&node);
+    theirs.shown_to(&node);
+    ours.key("recover --from 3");
+    assert!(is_forked(&ours.shown_to(&node)));
+}
+
+#[test]
 fn unsigned_parts_change_nothing_at_a_server_whose_run_was_killed() {
     let server = Branch::new();
     server.grow(2);

@@ -19,6 +19,9 @@ pub struct Part {
     pub wanted: u64,
     /// Proof that the log has two histories.
     pub fork: Option<String>,
+    /// Cosigned checkpoint, or two recoveries, because of which the fork stands although its key was declared stolen.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub upheld: Vec<ByteBuf>,
     /// The operator's [list of witnesses](super::WitnessList).
     pub witnesses: Option<String>,
     /// The largest checkpoint that each witness has cosigned.
@@ -53,6 +56,7 @@ impl Part {
             &self.fork,
             &self.witnesses,
             &self.cosigned,
+            &self.upheld,
         )))
         .to_vec()
         .into()

@@ -1,6 +1,9 @@
 //! The logs of rounds that a home follows: those of its subscriptions, and those in `HOME/delivery/followed.json`.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -115,8 +118,20 @@ pub fn choose(home: &Path, choice: Choice<'_>) -> Result<Vec<Address>, DeliveryE
     })
 }
 
+/// Returns true if a home has the proof that a log of rounds is forked, also after it has forgotten its copy.
+pub fn is_forked(home: &Path, origin: &str) -> Result<bool, DeliveryError> {
+    let Ok(replica) = Replica::in_home(home, origin) else {
+        return Ok(false);
+    };
+    Ok(fork_mark(home, origin).exists() || (replica.exists() && replica.fork()?.is_some()))
+}
+
 /// Takes back each choice that leads to a log of rounds.
 pub fn unfollow(home: &Path, origin: &str) -> Result<(), DeliveryError> {
+    // Without the keys in the copy, nothing would show whom the proof accuses. A damaged copy must still be forgotten.
+    if is_forked(home, origin).unwrap_or(false) {
+        files::write(&fork_mark(home, origin), b"")?;
+    }
     if !files::path(home, FILE).exists() {
         return Ok(());
     }
@@ -153,4 +168,8 @@ fn extend(all: &mut Vec<Address>, more: &[Address]) {
             all.push(address.clone());
         }
     }
+}
+
+fn fork_mark(home: &Path, origin: &str) -> PathBuf {
+    files::path(home, "forked").join(origin.rsplit('/').next().unwrap_or_default())
 }

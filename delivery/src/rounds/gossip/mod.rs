@@ -11,7 +11,7 @@ mod links;
 mod responder;
 
 pub use self::{
-    following::{Choice, Followed, choose, followed, unfollow},
+    following::{Choice, Followed, choose, followed, is_forked, unfollow},
     holder::{Missed, meet},
     links::Gossip,
     responder::{Responder, Role},
