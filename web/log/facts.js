@@ -14,8 +14,8 @@ const ID_SIZE = 8;
  * @param {Entry[]} entries
  */
 export function summarize(entries) {
-  /** @type {Map<string, number | undefined>} */
-  const promises = new Map();
+  /** @type {Entry[]} */
+  let stated = [];
   /** @type {Uint8Array} */
   let chain = new Uint8Array(32);
   let delivered = 0;
@@ -24,8 +24,11 @@ export function summarize(entries) {
     if (!fact) continue;
     chain = sha256(join('souverain/round-fact/v1\n', chain, fact));
     if (fact[0] === KINDS.delivery) delivered = entry.time;
-    if (fact[0] === KINDS.promise) for (const { plan, terms } of readPromise(entry)) promises.set(plan, terms?.maxAgeS);
+    if (fact[0] === KINDS.promise) stated.push(entry);
+    const { revokesFrom } = entry;
+    if (revokesFrom !== undefined) stated = stated.filter(({ seq }) => seq < revokesFrom);
   }
+  const promises = new Map(stated.flatMap(readPromise).map(({ plan, terms }) => [plan, terms?.maxAgeS]));
   const [maxAgeS = 0] = [...promises.values()].filter((age) => age !== undefined).sort((left, right) => left - right);
   return { chain, maxAgeS, delivered };
 }

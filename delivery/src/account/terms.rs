@@ -8,6 +8,20 @@ use super::Account;
 use crate::{Address, DeliveryError, Promise, format::announcement};
 
 impl Account<'_> {
+    /// States the promises again, which a recovery of the key may have revoked. The next run names the log of rounds again.
+    pub fn restate_terms(&self) -> Result<(), DeliveryError> {
+        if self.state()?.promises.is_empty() {
+            return Ok(());
+        }
+        self.change(|state| {
+            state.rounds = None;
+            let events = state.promises.iter().map(|(plan, (promise, _))| {
+                self.event(Action::PROMISE, Promise::subjects(Some(*promise), plan))
+            });
+            self.record(events.collect())
+        })
+    }
+
     /// States the promises of the plans that have none yet.
     pub(crate) fn promise_missing(
         &self,

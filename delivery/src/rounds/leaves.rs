@@ -1,23 +1,40 @@
-//! Stores the changes of each round, and a cache of the leaves of the newest.
+//! Stores the changes of each round, a spare copy of them in each directory of tenants, and a cache of the leaves of the newest.
 
-use std::path::PathBuf;
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use serde_bytes::ByteArray;
 use tlog::statement::stored::digest;
 
-use super::{RoundLog, reading};
+use super::{Replica, RoundLog, guard::SPARES, reading};
 use crate::{
     DeliveryError, files,
     format::round::{Changes, Label, Leaf, Leaves, Map, Round},
+    homes,
 };
 
 const FILES_PER_DIRECTORY: u64 = 1000;
+/// Number that changes with the way in which facts give a leaf.
+const CACHE_VERSION: u8 = 2;
 
 impl RoundLog {
-    /// Returns the file with the changes of a round, or `None` if it is lost or damaged.
+    /// Returns the file with the changes of a round. Takes a missing or damaged one back from a spare copy.
     pub fn changes(&self, round: &Round) -> Result<Option<Vec<u8>>, DeliveryError> {
-        Ok(files::read(&self.changes_file(round.seq))?
-            .filter(|bytes| digest(bytes) == round.changes))
+        if let Some(bytes) = read_changes(self.path(), round)? {
+            return Ok(Some(bytes));
+        }
+        let spares = self.spare_directories(&homes::named_directories(self.server()));
+        let found = spares
+            .iter()
+            .find_map(|spare| read_changes(spare, round).ok()?);
+        if let Some(bytes) = &found
+            && let Err(error) = files::write(&self.changes_file(round.seq), bytes)
+        {
+            tracing::info!(%error, "cannot take back the leaves of a round");
+        }
+        Ok(found)
     }
 
     /// Returns the leaves of the newest round whose changes are not lost.
@@ -33,14 +50,19 @@ impl RoundLog {
             leaves = Leaves::default();
             rounds = reading::rounds(&log, 0)?;
         }
-        for round in rounds {
-            if round.base == leaves.seq
-                && let Some(bytes) = self.changes(&round)?
-            {
-                let applied =
-                    Changes::parse(&bytes).and_then(|changes| leaves.apply(round.seq, &changes));
-                applied.map_err(|_| DeliveryError::Damaged(self.changes_file(round.seq)))?;
+        // The file of a skipped round can be back, so the first successor of a round need not lead to the newest.
+        let mut reached = BTreeSet::from([leaves.seq]);
+        for round in &rounds {
+            if reached.contains(&round.base) && self.changes(round)?.is_some() {
+                reached.insert(round.seq);
             }
+        }
+        rounds.retain(|round| round.seq > leaves.seq && reached.contains(&round.seq));
+        for round in reading::lineage(&rounds) {
+            let bytes = self.changes(round)?.unwrap_or_default();
+            let applied =
+                Changes::parse(&bytes).and_then(|changes| leaves.apply(round.seq, &changes));
+            applied.map_err(|_| DeliveryError::Damaged(self.changes_file(round.seq)))?;
         }
         Ok(leaves)
     }
@@ -52,12 +74,36 @@ impl RoundLog {
 
     #[must_use]
     pub fn changes_file(&self, seq: u64) -> PathBuf {
-        self.path()
-            .join(format!("changes/{}/{seq}", seq / FILES_PER_DIRECTORY))
+        changes_file(self.path(), seq)
+    }
+
+    /// Copies the changes of a new round to each directory of tenants, with those since the last that it has.
+    pub(super) fn keep_spare_changes(&self, directories: &[PathBuf], newest: u64) {
+        for spare in self.spare_directories(directories) {
+            let last = (1..newest).rfind(|seq| changes_file(&spare, *seq).exists());
+            let copy = |seq| {
+                files::read(&self.changes_file(seq))?.map_or(Ok(()), |bytes| {
+                    files::write(&changes_file(&spare, seq), &bytes)
+                })
+            };
+            if let Err(error) = (last.unwrap_or(0) + 1..=newest).try_for_each(copy) {
+                tracing::info!(%error, "cannot write a spare copy of the leaves");
+            }
+        }
+    }
+
+    fn spare_directories(&self, directories: &[PathBuf]) -> Vec<PathBuf> {
+        // A mount point without its disk must stay empty.
+        let mounted = directories.iter().filter(|one| !homes::is_bare(one));
+        mounted
+            .flat_map(|one| Replica::in_home(&one.join(SPARES), self.origin()))
+            .map(|spare| spare.directory().to_owned())
+            .collect()
     }
 
     pub(super) fn cache(&self, leaves: &Leaves) -> Result<(), DeliveryError> {
         let cached = (
+            CACHE_VERSION,
             leaves.seq,
             ByteArray::new(leaves.seed),
             Vec::from_iter(&leaves.by_label),
@@ -74,9 +120,9 @@ impl RoundLog {
         let (_, bytes) = file
             .split_first_chunk()
             .filter(|(hash, bytes)| **hash == protocol::block::sha256(bytes))?;
-        let (seq, seed, leaves): (u64, ByteArray<32>, Vec<(Label, Leaf)>) =
+        let (version, seq, seed, leaves): (u8, u64, ByteArray<32>, Vec<(Label, Leaf)>) =
             serde_ipld_dagcbor::from_slice(bytes).ok()?;
-        Some(Leaves {
+        (version == CACHE_VERSION).then(|| Leaves {
             seq,
             seed: seed.into_array(),
             by_label: leaves.into_iter().collect(),
@@ -86,4 +132,17 @@ impl RoundLog {
     fn cache_file(&self) -> PathBuf {
         self.path().join("leaves")
     }
+}
+
+/// Returns the changes of a round that a directory has, unless they are missing or damaged.
+pub(super) fn read_changes(
+    directory: &Path,
+    round: &Round,
+) -> Result<Option<Vec<u8>>, DeliveryError> {
+    Ok(files::read(&changes_file(directory, round.seq))?
+        .filter(|bytes| digest(bytes) == round.changes))
+}
+
+pub(super) fn changes_file(directory: &Path, seq: u64) -> PathBuf {
+    directory.join(format!("changes/{}/{seq}", seq / FILES_PER_DIRECTORY))
 }

@@ -1,9 +1,9 @@
 //! Reads rounds and facts from logs that a home has verified.
 
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range};
 
 use protocol::log::{
-    entry::UnverifiedEntry,
+    entry::{Action, UnverifiedEntry},
     keys::{Validity, origin_of},
 };
 use store::log::{BUNDLE_WIDTH, LogReader};
@@ -11,7 +11,7 @@ use tlog::LogError;
 
 use crate::{
     DeliveryError,
-    format::round::{Fact, Label, Round},
+    format::round::{Fact, Label, Round, joined_log},
 };
 
 /// Returns the label of a tenant's log in the log of rounds with an origin.
@@ -36,6 +36,49 @@ pub fn rounds(log: &LogReader, from: u64) -> Result<Vec<Round>, DeliveryError> {
     pick(log, from..log.head().size, |entry| {
         Round::of(entry.fields_unverified())
             .filter(|round| keys.validity(round.seq) == Validity::Valid)
+    })
+}
+
+pub(super) fn revoked_rounds(log: &LogReader) -> Result<Vec<Round>, DeliveryError> {
+    let keys = tlog::key_history(log)?;
+    let size = log.head().size;
+    if keys.revoked_of(size) == 0 {
+        return Ok(Vec::new());
+    }
+    pick(log, 0..size, |entry| {
+        Round::of(entry.fields_unverified())
+            .filter(|round| keys.validity(round.seq) != Validity::Valid)
+    })
+}
+
+/// Returns the last round and those on which it builds, oldest first. If a base is no round, the first one fails its check.
+pub(super) fn lineage(rounds: &[Round]) -> Vec<&Round> {
+    let mut found: Vec<&Round> = Vec::new();
+    for round in rounds.iter().rev() {
+        if found.last().is_none_or(|next| next.base == round.seq) {
+            found.push(round);
+        }
+    }
+    found.reverse();
+    found
+}
+
+/// Returns the indices of the rounds outside of the [`lineage`].
+pub(super) fn skipped(rounds: &[Round]) -> BTreeSet<u64> {
+    let mut kept = lineage(rounds).into_iter().peekable();
+    rounds
+        .iter()
+        .map(|round| round.seq)
+        .filter(|seq| kept.next_if(|one| one.seq == *seq).is_none())
+        .collect()
+}
+
+/// Returns the origins of the logs of rounds that a tenant's log names.
+pub(super) fn joined(log: &LogReader) -> Result<Vec<String>, DeliveryError> {
+    pick(log, 0..log.head().size, |entry| {
+        let fields =
+            Some(entry.fields_unverified()).filter(|one| one.action == Action::ROUND_JOIN)?;
+        Some(joined_log(&fields.subject)?.name().to_owned())
     })
 }
 

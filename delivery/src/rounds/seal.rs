@@ -1,19 +1,23 @@
 //! Ends a round: stores its changes, and only then signs its entry.
 
-use protocol::log::entry::Action;
+use std::collections::BTreeSet;
+
+use cid::Cid;
+use protocol::log::{entry::Action, keys::ORIGIN_PREFIX};
 use tlog::{Event, OwnLog, now_ms, statement::stored::digest};
 
 use super::{
     RoundLog,
     collect::Collector,
     guard::{self, Hold},
+    intent, reading,
 };
 use crate::{
     DeliveryError,
     error::random,
     files,
-    format::round::{Changes, Map, Round},
-    roster::Roster,
+    format::round::{Changes, FORMER_MAX, Round},
+    roster::{Roster, Tenant},
 };
 
 #[derive(Clone, Copy, Debug)]
@@ -44,22 +48,19 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
         leaves: &leaves,
         names: &mut names,
     };
-    let changes = Changes::new(random()?, collector.changes(&tenants));
+    let mut changes = Changes::new(random()?, collector.changes(&tenants));
     let base = leaves.seq;
+    if base == 0 {
+        changes.former = former_logs(log, &tenants);
+    }
     leaves.apply(seq, &changes)?;
     let bytes = changes.encode();
     files::write(&log.changes_file(seq), &bytes)?;
     if names != old_names {
         files::write_state(&log.names_file(), &names)?;
     }
-    let round = Round {
-        seq,
-        time_ms,
-        changes: digest(&bytes),
-        root: Map::new(&leaves).root(),
-        base,
-        max_age_s: leaves.max_age_s(),
-    };
+    let round = leaves.round(base, time_ms, digest(&bytes));
+    intent::announce(log, seq + 1);
     writer.record(
         time_ms,
         &[Event {
@@ -67,6 +68,7 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
             ..Event::success(Action::ROUND)
         }],
     )?;
+    log.keep_spare_changes(&directories, seq);
     guard::update_spares(log, &directories);
     if let Err(error) = log.cache(&leaves) {
         tracing::info!(%error, "cannot cache the leaves of a round");
@@ -77,4 +79,17 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
 /// Adds a round after the end of a promise, if the server has rounds. No run may follow, and auditors would wait for one.
 pub fn seal_if_any(roster: &Roster, session: [u8; 16]) -> Result<(), DeliveryError> {
     RoundLog::open(roster.home())?.map_or(Ok(()), |log| seal(&log, roster, session).map(drop))
+}
+
+/// Returns the logs that this one has replaced. Only the tenants' logs still name one that is lost.
+fn former_logs(log: &RoundLog, tenants: &[Tenant]) -> Vec<Cid> {
+    let joined = |tenant: &Tenant| reading::joined(&tlog::open_own(&tenant.path).ok()??).ok();
+    let mut origins = BTreeSet::from_iter(tenants.iter().filter_map(joined).flatten());
+    origins.extend(log.former().iter().map(|one| one.origin().to_owned()));
+    origins.remove(log.origin());
+    origins
+        .iter()
+        .filter_map(|origin| origin.strip_prefix(ORIGIN_PREFIX)?.parse().ok())
+        .take(FORMER_MAX)
+        .collect()
 }

@@ -85,10 +85,13 @@ pub fn recover(session: &Session, options: &RecoverOptions) -> Result<(NewKey, P
         Ok(log.recover_key(now_ms(), options.from, file)?)
     };
     if options.all_tenants {
-        replace_for_rounds(session, record)
-    } else {
-        replace(session, record)
+        return replace_for_rounds(session, record);
     }
+    let (key, file) = replace(session, record)?;
+    if options.from < key.seq {
+        session.account(&session.open_home()?).restate_terms()?;
+    }
+    Ok((key, file))
 }
 
 fn replace_for_rounds(

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use delivery::{
-    format::round::{Change, Changes, Fact, FactKind, LeafOutcome, Map, Round},
+    format::round::{Change, Changes, Fact, FactKind, LeafOutcome, Map, Round, commit_labels},
     rounds::RoundLog,
 };
 use protocol::log::entry::Action;
@@ -64,21 +64,17 @@ pub(crate) fn sign_round(server: &Path, tenant: &str, time_ms: u64, lie: Lie) ->
     };
     let mut changes = Changes::new([1; 32], Vec::from_iter(change));
     leaves.apply(seq, &changes).expect("applies");
-    leaves
-        .by_label
-        .retain(|own, _| *own != label || lie != Lie::Dropped);
     changes
         .leaves
         .extend((lie == Lie::TwoLeaves).then_some(same));
     fs::write(log.changes_file(seq), changes.encode()).expect("writes");
-    let round = Round {
-        seq,
-        time_ms,
-        changes: digest(&changes.encode()),
-        root: Map::new(&leaves).root(),
-        base,
-        max_age_s: leaves.max_age_s(),
-    };
+    let hosted = Vec::from_iter(leaves.by_label.keys().copied());
+    let mut round = leaves.round(base, time_ms, digest(&changes.encode()));
+    if lie == Lie::Dropped {
+        leaves.by_label.remove(&label);
+        round.root = Map::new(&leaves).root();
+        round.labels = Some(commit_labels(&round.root, &hosted));
+    }
     let event = Event {
         subject: round.subjects(),
         ..Event::success(Action::ROUND)

@@ -2,13 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use cid::Cid;
 use protocol::log::tree::Hash;
 use serde::{Deserialize, Serialize};
 
-use super::{Fact, InvalidRound, Label, Leaf, LeafOutcome, Map, Round, encode};
+use super::{Fact, InvalidRound, Label, Leaf, LeafOutcome, Map, Round, commit_labels, encode};
 
 /// Maximum size in bytes. The first round of a server has all earlier facts of its tenants.
 pub const CHANGES_SIZE_MAX: usize = 1 << 30;
+
+/// Maximum number of earlier logs that a round names.
+pub const FORMER_MAX: usize = 16;
 
 const VERSION: u64 = 1;
 
@@ -21,6 +25,9 @@ pub struct Changes {
     pub seed: Hash,
     /// Changes in the order of their labels.
     pub leaves: Vec<Change>,
+    /// First entries of the earlier logs of rounds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former: Vec<Cid>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +62,7 @@ impl Changes {
             v: VERSION,
             seed,
             leaves,
+            former: Vec::new(),
         }
     }
 
@@ -68,9 +76,11 @@ impl Changes {
             return Err(InvalidRound("more than 1 GiB of changes"));
         }
         let changes = serde_ipld_dagcbor::from_slice::<Self>(bytes).ok();
-        changes.filter(|one| one.v == VERSION).ok_or(InvalidRound(
-            "malformed changes, or those of a later version",
-        ))
+        changes
+            .filter(|one| one.v == VERSION && one.former.len() <= FORMER_MAX)
+            .ok_or(InvalidRound(
+                "malformed changes, or those of a later version",
+            ))
     }
 }
 
@@ -90,6 +100,14 @@ impl Leaves {
         if self.max_age_s() != round.max_age_s {
             return Err(InvalidRound("another promise than its leaves"));
         }
+        if round
+            .labels
+            .is_some_and(|stated| stated != commit_labels(&round.root, self.hosted()))
+        {
+            return Err(InvalidRound(
+                "a commitment to other tenants than its leaves",
+            ));
+        }
         Ok(())
     }
 
@@ -108,6 +126,27 @@ impl Leaves {
         self.seq = seq;
         self.seed = changes.seed;
         Ok(())
+    }
+
+    /// Returns the round that has these leaves.
+    #[must_use]
+    pub fn round(&self, base: u64, time_ms: u64, changes: Cid) -> Round {
+        let root = Map::new(self).root();
+        Round {
+            seq: self.seq,
+            time_ms,
+            changes,
+            root,
+            base,
+            max_age_s: self.max_age_s(),
+            labels: Some(commit_labels(&root, self.hosted())),
+        }
+    }
+
+    fn hosted(&self) -> impl Iterator<Item = &Label> {
+        self.by_label
+            .iter()
+            .filter_map(|(label, leaf)| (leaf.outcome != LeafOutcome::Removed).then_some(label))
     }
 
     /// Returns the age in the strictest promise to any tenant, or 0.

@@ -2,6 +2,7 @@
 
 use cid::Cid;
 use protocol::{
+    block::sha256,
     log::{
         entry::{Action, EntryFields, Outcome},
         tree::Hash,
@@ -9,6 +10,7 @@ use protocol::{
     note::VerifierKey,
 };
 
+use super::Label;
 use crate::format::entries::{inline, inlined};
 
 /// Public facts of a round. They say nothing about any tenant.
@@ -22,10 +24,12 @@ pub struct Round {
     pub changes: Cid,
     /// Root of its [`Map`](super::Map).
     pub root: Hash,
-    /// Index of the round to which the changes apply, or 0. The leaves of the rounds between them are lost.
+    /// Index of the round to which the changes apply, or 0. The rounds between them are skipped.
     pub base: u64,
     /// Seconds within which the next round is due, or 0 if nothing is promised.
     pub max_age_s: u64,
+    /// [Commitment](commit_labels) to its tenants, which an auditor can open without the changes.
+    pub labels: Option<Hash>,
 }
 
 impl Round {
@@ -51,6 +55,7 @@ impl Round {
             root: *root,
             base,
             max_age_s,
+            labels: numbers[16..].first_chunk().copied(),
         })
     }
 
@@ -60,10 +65,21 @@ impl Round {
             &self.root[..],
             &self.base.to_be_bytes(),
             &self.max_age_s.to_be_bytes(),
+            self.labels.as_slice().as_flattened(),
         ]
         .concat();
         [vec![self.changes], inline(&bytes)].concat()
     }
+}
+
+/// Hashes labels in ascending order. With the root, the result does not show whether they have changed since another round.
+#[must_use]
+pub fn commit_labels<'a>(root: &Hash, labels: impl IntoIterator<Item = &'a Label>) -> Hash {
+    let mut bytes = [b"souverain/round-labels/v1\n", &root[..]].concat();
+    for label in labels {
+        bytes.extend_from_slice(&label.0);
+    }
+    sha256(&bytes)
 }
 
 #[must_use]

@@ -1,6 +1,6 @@
 //! The part of a tenant's log from which an auditor judges its periods. It names no snapshot, node or key.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, mem};
 
 use cid::Cid;
 use protocol::{
@@ -59,6 +59,9 @@ pub struct Summary {
     pub promises: BTreeMap<String, Promise>,
     /// Time of the last delivery, or 0.
     pub delivered_ms: u64,
+    /// Facts about promises that are not revoked, from which a revocation computes `promises` again.
+    #[serde(default)]
+    stated: Vec<Fact>,
 }
 
 impl Fact {
@@ -171,22 +174,29 @@ impl Summary {
             ]
             .concat(),
         );
-        match &fact.kind {
-            FactKind::Promise {
-                plan,
-                promise: Some(promise),
-            } => {
-                self.promises.insert(plan.clone(), *promise);
-            }
-            FactKind::Promise {
-                plan,
-                promise: None,
-            } => {
-                self.promises.remove(plan);
+        match fact.kind {
+            FactKind::Promise { .. } => self.promise(fact.clone()),
+            FactKind::Revoked { from } => {
+                self.promises.clear();
+                for kept in mem::take(&mut self.stated)
+                    .into_iter()
+                    .filter(|one| one.seq < from)
+                {
+                    self.promise(kept);
+                }
             }
             FactKind::Delivery { .. } => self.delivered_ms = fact.time_ms,
-            _ => {}
+            FactKind::Receipt { .. } | FactKind::Left => {}
         }
+    }
+
+    fn promise(&mut self, fact: Fact) {
+        if let FactKind::Promise { plan, promise } = &fact.kind {
+            self.promises.remove(plan);
+            self.promises
+                .extend(promise.map(|promise| (plan.clone(), promise)));
+        }
+        self.stated.push(fact);
     }
 
     /// Returns the age in the strictest promise that holds.

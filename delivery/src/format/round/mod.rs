@@ -17,8 +17,8 @@ mod tests;
 mod witness_list;
 
 pub use self::{
-    changes::{CHANGES_SIZE_MAX, Change, Changes, Leaves},
-    entry::{Round, joined_log, joining_subjects},
+    changes::{CHANGES_SIZE_MAX, Change, Changes, FORMER_MAX, Leaves},
+    entry::{Round, commit_labels, joined_log, joining_subjects},
     facts::{Fact, FactKind, Summary},
     leaf::{Label, Leaf, LeafOutcome},
     map::{LeafPath, Map},

@@ -85,6 +85,7 @@ fn label_goes_only_after_its_removal() {
         root: Map::new(&first_round(2)).root(),
         base,
         max_age_s: 0,
+        labels: None,
     };
     let nothing = Changes::new([1; 32], Vec::new());
     assert!(leaves.clone().verify_next(&round(1), &nothing).is_err());
@@ -143,4 +144,24 @@ fn changes_keep_each_kind_of_fact() {
     }));
     let changes = Changes::new([3; 32], vec![one]);
     assert_eq!(Changes::parse(&changes.encode()), Ok(changes));
+}
+
+#[test]
+fn revocation_brings_back_the_earlier_promise() {
+    let promise = |max_age_s| FactKind::Promise {
+        plan: "nightly".to_owned(),
+        promise: Some(Promise {
+            max_age_s,
+            interval_s: 1,
+        }),
+    };
+    let mut summary = Summary::default();
+    for (seq, kind) in (1..).zip([promise(90), promise(1), FactKind::Revoked { from: 2 }]) {
+        summary.add(&Fact {
+            seq,
+            time_ms: 0,
+            kind,
+        });
+    }
+    assert_eq!(summary.max_age_s(), Some(90));
 }

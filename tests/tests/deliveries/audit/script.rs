@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, fs, mem};
 
 use delivery::{
     Promise,
-    format::round::{Change, Changes, Fact, FactKind, Label, LeafOutcome, Leaves, Map, Round},
+    format::round::{Change, Changes, Fact, FactKind, Label, LeafOutcome, Leaves},
     rounds::RoundLog,
 };
 use protocol::log::entry::Action;
@@ -31,6 +31,12 @@ pub(super) struct Script {
 impl Script {
     /// Begins with a nightly promise to tenant 1, and a witnessed delivery, at hour 0.
     pub(super) fn new() -> Self {
+        let mut script = Self::without_rounds();
+        script.night(0);
+        script
+    }
+
+    pub(super) fn without_rounds() -> Self {
         let sandbox = Sandbox::empty();
         let home = Home::init_without_keys(&sandbox.home()).expect("creates");
         let log = RoundLog::open_or_create(home.path(), SESSION).expect("creates");
@@ -41,7 +47,7 @@ impl Script {
             logs: BTreeMap::new(),
             changes: BTreeMap::new(),
         };
-        script.promise(1, 0, true).night(0);
+        script.promise(1, 0, true);
         script
     }
 
@@ -178,14 +184,7 @@ impl Script {
         let bytes = changes.encode();
         fs::create_dir_all(file.parent().expect("has one")).expect("creates");
         fs::write(file, &bytes).expect("writes");
-        let round = Round {
-            seq,
-            time_ms: 0,
-            changes: digest(&bytes),
-            root: Map::new(&self.leaves).root(),
-            base,
-            max_age_s: self.leaves.max_age_s(),
-        };
+        let round = self.leaves.round(base, 0, digest(&bytes));
         Event {
             subject: round.subjects(),
             ..Event::success(Action::ROUND)

@@ -72,14 +72,8 @@ impl Example {
         self.leaves
             .apply(self.rounds.size(), changes)
             .expect("applies");
-        Round {
-            seq: self.leaves.seq,
-            time_ms: 0,
-            changes: raw_cid(&sha256(&changes.encode())),
-            root: Map::new(&self.leaves).root(),
-            base,
-            max_age_s: self.leaves.max_age_s(),
-        }
+        self.leaves
+            .round(base, 0, raw_cid(&sha256(&changes.encode())))
     }
 
     /// Returns the proof of a leaf in the last entry of the log of rounds.
@@ -145,6 +139,7 @@ fn tenant_log(rounds: &Signer) -> Signer {
 
     log.add(Action::PROMISE, inline(format!("0 5 {LONG_PLAN}")));
     log.add(Action::DELIVER, delivery(LONG_PLAN.as_bytes()));
+    log.add(Action::PROMISE, inline("1 1 nightly"));
     log.recover();
     log.add(Action::DELIVER, delivery(b""));
     log.add(Action::LEAVE, vec![raw_cid(&[3; 32])]);

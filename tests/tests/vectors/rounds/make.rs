@@ -78,7 +78,7 @@ impl Vectors {
             (0..8).map(|number| other(number, 5)).chain([own]).collect(),
         );
         self.example.rounds.rotate();
-        let own = self.example.change(10..15, LeafOutcome::Left);
+        let own = self.example.change(10..16, LeafOutcome::Left);
         let removed = Change {
             outcome: LeafOutcome::Removed,
             ..other(0, 5)
@@ -115,7 +115,7 @@ impl Vectors {
         self.with_entry("other-action form", |entry| entry.action = Action::EXPORT);
         self.with_entry("failed-entry form", |entry| entry.outcome = Outcome::Failed);
         self.with_entry("short-value form", |entry| {
-            entry.subject[1] = inline([0; 47])[0]
+            entry.subject = vec![entry.subject[0], inline([0; 47])[0]];
         });
         self.with_entry("own-base form", |entry| {
             entry.subject = Round {
@@ -196,6 +196,14 @@ impl Vectors {
                 changes,
             );
         };
+        add(
+            "other-labels root",
+            Round {
+                labels: Some([1; 32]),
+                ..round
+            },
+            &nothing,
+        );
         let mut fewer = honest.clone();
         fewer.leaves.by_label.remove(&honest.label);
         add("dropped-tenant root", fewer.apply(&nothing), &nothing);
@@ -224,7 +232,7 @@ impl Vectors {
             ),
             (
                 "fact-in-the-past change",
-                vec![honest.change(13..15, LeafOutcome::Left)],
+                vec![honest.change(14..16, LeafOutcome::Left)],
             ),
         ] {
             let changes = honest.changes(leaves);
