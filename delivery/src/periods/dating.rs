@@ -11,6 +11,8 @@ pub struct Dating {
     pub not_before_ms: u64,
     /// Time at which it was first in a round, and that round witnessed. `None` if the reader has the log itself.
     pub shown_ms: Option<u64>,
+    /// Date of the first round, if that has the entry. No round or witness could have shown an earlier period.
+    pub first_round_ms: u64,
     pub doubt: Option<Doubt>,
 }
 
@@ -32,6 +34,9 @@ pub enum Doubt {
 impl Dating {
     /// Returns the doubt about a delivery whose period was over at a time.
     pub(crate) fn doubt_after(&self, end_ms: u64) -> Option<Doubt> {
+        if end_ms < self.first_round_ms {
+            return self.doubt.filter(|doubt| *doubt != Doubt::NotWitnessed);
+        }
         self.doubt
             .or((self.shown_ms > Some(end_ms)).then_some(Doubt::ShownLate))
     }

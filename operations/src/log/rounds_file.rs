@@ -2,7 +2,10 @@
 
 use std::{fs::File, path::Path};
 
-use delivery::rounds::audit::{self, Audit, BundleReader, RoundState, RoundsSummary, Span};
+use delivery::rounds::{
+    Replica,
+    audit::{self, Audit, BundleReader, RoundState, RoundsSummary, Span},
+};
 use protocol::log::bundle::TrustedKeys;
 use tlog::comparison::Shown;
 
@@ -50,6 +53,13 @@ impl RoundsFile {
             return Err(held_copy::forked(log.vkey.name())
                 .with_hint("trust none of its entries; the fork proof is in the bundle"));
         }
+        log.held = session
+            .home()
+            .ok()
+            .and_then(|home| Replica::in_home(&home, log.vkey.name()).ok());
+        if let Some(copy) = &log.held {
+            warn_of_dispute(session, copy)?;
+        }
         let audit = log.audit(trust.policy, session.interrupted())?;
         warn_of_rounds(session, audit.summary())?;
         Ok(Self { log, audit, held })
@@ -60,10 +70,28 @@ pub(super) fn open(path: &Path) -> Result<File, Error> {
     File::open(path).map_err(|cause| Error::cannot_read(path, &cause))
 }
 
+/// Fails if the audit may lack a tenant. That proves no lie: a restore can lose a new tenant.
+pub(super) fn require_all_tenants(audit: &Audit) -> Result<(), Error> {
+    let Some(first) = audit.unaccounted.first() else {
+        return Ok(());
+    };
+    Err(Error::failed(format!("the audit is incomplete: {first}")).with_hint("ask the operator whether a restore has lost a tenant; the periods of the other tenants are verified"))
+}
+
+pub(super) fn warn_of_dispute(session: &Session, replica: &Replica) -> Result<(), Error> {
+    if !replica.is_disputed().unwrap_or(false) {
+        return Ok(());
+    }
+    session.caution("rounds-disputed", "the log of rounds has a second history, with a key that the operator has declared stolen; see `souverain log fork`")
+}
+
 /// Warns of the rounds that can hide something.
 pub(super) fn warn_of_rounds(session: &Session, summary: &RoundsSummary) -> Result<(), Error> {
     if let Some(rounds) = name_rounds(summary, &[RoundState::Lost]) {
-        session.caution("rounds-lost", format!("the leaves of {rounds} are lost; compare the tenants with those of an earlier bundle"))?;
+        session.caution(
+            "rounds-lost",
+            format!("the leaves of {rounds} are lost, so only later rounds show their deliveries"),
+        )?;
     }
     if let Some(rounds) = name_rounds(summary, &[RoundState::DatedEarly, RoundState::DatedAhead]) {
         session.caution(

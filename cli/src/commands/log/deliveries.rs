@@ -119,7 +119,8 @@ fn print_rounds(context: &Context, all: &AllTenants) -> Result<(), Error> {
     if !prints_all {
         context.note("`--json` and `--html FILE` have all periods; with a bundle, `--origin LABEL` prints those of one tenant");
     }
-    ui.print_result("deliveries_total", &total, &total)
+    ui.print_result("deliveries_total", &total, &total)?;
+    all.require_complete()
 }
 
 fn print_tenant(context: &Context, report: &Report) -> Result<(), Error> {

@@ -9,7 +9,7 @@ use protocol::log::entry::UnverifiedEntry;
 use serde::{Deserialize, Serialize};
 use snapshot::keys::RecipientSet;
 
-use super::writer::own_changes;
+use super::writer::report_loss;
 use crate::{
     DeliveryError, files,
     format::{
@@ -17,7 +17,7 @@ use crate::{
         round::Round,
         wire::{Answer, Refusal},
     },
-    rounds::RoundLog,
+    rounds::{RoundLog, reading},
 };
 
 #[derive(Default, Serialize, Deserialize)]
@@ -61,9 +61,11 @@ pub(crate) fn answer(server: Option<&Path>, request: &[u8]) -> Result<Answer, De
         let round = entry
             .and_then(|entry| Round::of(entry.fields_unverified()))
             .ok_or(Refusal::Malformed)?;
-        match own_changes(&log, &round) {
-            Ok(changes) => reply.part = Some(encrypted_part(&changes, &query)?.into()),
-            Err(error) => tracing::warn!(%error, "cannot answer an auditor"),
+        if let Some(changes) = log.changes(&round)? {
+            reply.part = Some(encrypted_part(&changes, &query)?.into());
+        } else if reading::lineage(&reading::rounds(&reader, round.seq)?).contains(&&round) {
+            let error = report_loss(&log, &round);
+            tracing::warn!(%error, "cannot answer an auditor");
         }
     }
     Ok(Answer::Changes(reply))

@@ -3,7 +3,10 @@
 //! Any contradiction is enough to withhold a confirmation. Only a date without one can make a period missing, so a wrong
 //! clock accuses nobody.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
+use protocol::log::policy::Policy;
 use serde::Serialize;
 use tlog::WitnessedTimes;
 
@@ -45,7 +48,7 @@ pub struct Span {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RoundState {
-    /// The newest round does not build on it.
+    /// The newest round does not build on it, and its own leaves are unknown.
     Lost,
     /// The round has a date before that of an earlier round, or of a cosignature that lacked it.
     DatedEarly,
@@ -60,10 +63,12 @@ pub(super) struct Witnesses {
     pub(super) are_trusted: bool,
 }
 
-/// Rounds around a fact, by their positions in the [`lineage`].
+/// Rounds around a fact, by their positions among those that are not revoked.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Arrival {
     pub(super) round: usize,
+    /// Round on which that one builds.
+    pub(super) base: Option<usize>,
     /// Last round that had the whole log of the tenant without the fact.
     pub(super) lacking: Option<usize>,
 }
@@ -72,7 +77,6 @@ pub(super) struct Arrival {
 pub(super) struct Calendar {
     pub(super) summary: RoundsSummary,
     pub(super) complete_ms: u64,
-    /// Date of each round of the lineage.
     dates: Vec<RoundDate>,
 }
 
@@ -90,20 +94,29 @@ struct RoundDate {
     doubt: Option<Doubt>,
 }
 
-/// Returns the last round and those on which it builds, oldest first. If a base is no round, the first one fails its check.
-pub(super) fn lineage(rounds: &[Round]) -> Vec<&Round> {
-    let mut found: Vec<&Round> = Vec::new();
-    for round in rounds.iter().rev() {
-        if found.last().is_none_or(|next| next.base == round.seq) {
-            found.push(round);
-        }
+impl Witnesses {
+    /// Returns the policy that counts, and true if it is the auditor's. One without a witness is none.
+    pub(super) fn policy<'a>(
+        trusted: Option<&'a Policy>,
+        stated: Option<&'a Policy>,
+    ) -> Option<(&'a Policy, bool)> {
+        [(trusted, true), (stated, false)]
+            .into_iter()
+            .find_map(|(policy, is_trusted)| {
+                Some((
+                    policy.filter(|one| !one.witnesses().is_empty())?,
+                    is_trusted,
+                ))
+            })
     }
-    found.reverse();
-    found
 }
 
 impl Calendar {
-    pub(super) fn new(rounds: &[Round], witnesses: Option<&Witnesses>) -> Self {
+    pub(super) fn new(
+        rounds: &[Round],
+        lost: &BTreeSet<u64>,
+        witnesses: Option<&Witnesses>,
+    ) -> Self {
         let mut summary = RoundsSummary {
             rounds: rounds.len() as u64,
             witnessed: witnesses
@@ -116,14 +129,12 @@ impl Calendar {
         for next in (1..earliest.len()).rev() {
             earliest[next - 1] = earliest[next - 1].min(earliest[next]);
         }
-        let mut kept = lineage(rounds).into_iter().peekable();
         let mut dates = Vec::new();
         let mut date = RoundDate::default();
         for (round, earliest_ms) in rounds.iter().zip(earliest) {
             let (next, mut state) = date.next(round, earliest_ms, witnesses);
-            if kept.next_if(|one| one.seq == round.seq).is_some() {
-                dates.push(next);
-            } else {
+            dates.push(next);
+            if lost.contains(&round.seq) {
                 state = Some(RoundState::Lost);
             }
             match (state, summary.irregular.last_mut()) {
@@ -165,7 +176,7 @@ impl Calendar {
 
     pub(super) fn dating(&self, stated_ms: u64, arrival: Arrival) -> Dating {
         let own = &self.dates[arrival.round];
-        let before = arrival.lacking.or(arrival.round.checked_sub(1));
+        let before = arrival.lacking.or(arrival.base);
         let doubt = if before
             .is_some_and(|position| stated_ms + CLOCK_SKEW_MS < self.dates[position].claimed_ms)
         {
@@ -184,6 +195,7 @@ impl Calendar {
                 .saturating_sub(CLOCK_SKEW_MS)
                 .max(stated_ms.min(own.certain_ms)),
             shown_ms: Some(own.shown_ms),
+            first_round_ms: if arrival.round == 0 { own.time_ms } else { 0 },
             doubt,
         }
     }
@@ -217,20 +229,18 @@ impl RoundDate {
         } else {
             ((!is_agreed).then_some(RoundState::WitnessedLate), None)
         };
-        // Witnesses that the operator has chosen count only against it, and only once they have begun.
+        // Witnesses that the operator has chosen confirm nothing, so their absence takes nothing away.
         let is_refuted = is_ahead && are_trusted;
-        let counted_ms = seen_ms.filter(|_| are_trusted || lacked_ms.is_some());
+        let witnessed_ms = seen_ms.filter(|_| are_trusted);
         let is_certain =
             is_agreed || (!is_refuted && time_ms <= earliest_ms.saturating_add(CLOCK_SKEW_MS));
-        // The first round has all that a server delivered before it had rounds.
-        let own_ms = if self.seq == 0 { 0 } else { time_ms };
         let date = Self {
             seq: round.seq,
             time_ms,
             certain_ms: self.certain_ms.max(if is_certain { time_ms } else { 0 }),
             claimed_ms: self.claimed_ms.max(if is_refuted { 0 } else { time_ms }),
-            shown_ms: own_ms.max(counted_ms.unwrap_or(0)),
-            witnessed_ms: seen_ms.filter(|_| are_trusted),
+            shown_ms: time_ms.max(witnessed_ms.unwrap_or(0)),
+            witnessed_ms,
             doubt,
         };
         (date, state)

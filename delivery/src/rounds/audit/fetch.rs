@@ -1,6 +1,6 @@
 //! Fetches the changes of rounds from their server, and keeps them beside the copy of the log. No other node gets them.
 
-use std::{path::PathBuf, slice, time::Duration};
+use std::{slice, time::Duration};
 
 use snapshot::{home::Home, keys::Identities};
 use tlog::statement::stored::digest;
@@ -12,12 +12,15 @@ use crate::{
         round::{CHANGES_SIZE_MAX, Round},
         wire::Answer,
     },
-    rounds::{Replica, gossip::Dialer},
+    rounds::{
+        Replica,
+        gossip::Dialer,
+        leaves::{changes_file, read_changes},
+    },
 };
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 const PART_TIMEOUT: Duration = Duration::from_secs(60);
-const FILES_PER_DIRECTORY: u64 = 1000;
 
 /// Peer that may be the server of a log.
 pub(super) struct Source<'a> {
@@ -29,7 +32,7 @@ pub(super) struct Source<'a> {
 
 /// Returns the stored changes of a round, unless they are missing or damaged.
 pub(super) fn kept(replica: &Replica, round: &Round) -> Result<Option<Vec<u8>>, DeliveryError> {
-    Ok(files::read(&path(replica, round))?.filter(|bytes| digest(bytes) == round.changes))
+    read_changes(replica.directory(), round)
 }
 
 impl Source<'_> {
@@ -59,7 +62,7 @@ impl Source<'_> {
         if digest(&changes) != round.changes {
             return Ok(None);
         }
-        files::write(&path(self.replica, round), &changes)?;
+        files::write(&changes_file(self.replica.directory(), round.seq), &changes)?;
         Ok(Some(changes))
     }
 
@@ -87,12 +90,4 @@ impl Source<'_> {
             }
         }
     }
-}
-
-fn path(replica: &Replica, round: &Round) -> PathBuf {
-    replica.directory().join(format!(
-        "changes/{}/{}",
-        round.seq / FILES_PER_DIRECTORY,
-        round.seq
-    ))
 }

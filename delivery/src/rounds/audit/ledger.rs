@@ -7,22 +7,30 @@ use std::{
     sync::Arc,
 };
 
+use cid::Cid;
 use serde::Serialize;
 use tlog::statement::stored::digest;
 
-use super::calendar::{Arrival, TIME_MAX_MS};
+use super::{
+    calendar::{Arrival, TIME_MAX_MS},
+    skipped::Skipped,
+};
 use crate::{
     DeliveryError, Promise,
     format::round::{
         Change, Changes, Fact, FactKind, InvalidRound, Label, LeafOutcome, Leaves, Round,
     },
+    rounds::reading,
 };
 
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     pub(super) tenants: BTreeMap<Label, Track>,
+    pub(super) skipped: Skipped,
+    /// See [`Changes::former`].
+    pub(super) former: BTreeSet<Cid>,
     /// Number of rounds so far.
-    pub(super) rounds: usize,
+    rounds: usize,
     leaves: Leaves,
 }
 
@@ -33,6 +41,8 @@ pub(super) struct Track {
     /// Events with the positions of their rounds.
     pub(super) events: Vec<(usize, EventKind)>,
     pub(super) outcome: LeafOutcome,
+    /// Positions of the rounds with which it came and went, in turn.
+    moves: Vec<usize>,
     /// Last round before the latest change that had the whole log.
     lacking: Option<usize>,
     plans: BTreeSet<Arc<str>>,
@@ -87,37 +97,104 @@ pub(super) fn withheld(round: &Round) -> DeliveryError {
 }
 
 impl Ledger {
-    /// Returns the index of the last round, or 0.
-    pub(super) fn seq(&self) -> u64 {
-        self.leaves.seq
+    /// Adds the rounds that the ledger lacks. `read` returns the changes of a round, which it needs unless the round is skipped.
+    /// Returns the first round whose needed changes are missing.
+    pub(super) fn advance<'a>(
+        &mut self,
+        rounds: &'a [Round],
+        mut read: impl FnMut(&Round) -> Result<Option<Vec<u8>>, DeliveryError>,
+    ) -> Result<Option<&'a Round>, DeliveryError> {
+        let skipped = reading::skipped(rounds);
+        let last = self.rounds.checked_sub(1).and_then(|last| rounds.get(last));
+        if last
+            .is_none_or(|round| round.seq != self.leaves.seq || skipped.last() >= Some(&round.seq))
+        {
+            *self = Self {
+                skipped: Skipped::expecting(
+                    rounds.iter().filter(|round| skipped.contains(&round.seq)),
+                ),
+                ..Self::default()
+            };
+        }
+        for round in &rounds[self.rounds..] {
+            let is_skipped = skipped.contains(&round.seq);
+            let place = Arrival {
+                round: self.rounds,
+                base: rounds.binary_search_by_key(&round.base, |one| one.seq).ok(),
+                lacking: None,
+            };
+            match read(round)? {
+                None if is_skipped => {
+                    self.skipped.lost.insert(round.seq);
+                }
+                None => return Ok(Some(round)),
+                Some(bytes) if digest(&bytes) != round.changes => return Err(withheld(round)),
+                Some(bytes) => {
+                    let added = Changes::parse(&bytes).and_then(|changes| {
+                        if is_skipped {
+                            self.skipped.add(round, &changes, place)
+                        } else {
+                            self.add(round, changes, place)
+                        }
+                    });
+                    if let Err(reason) = added {
+                        *self = Self::default();
+                        return Err(DeliveryError::FalseRound {
+                            seq: round.seq,
+                            reason,
+                        });
+                    }
+                }
+            }
+            self.rounds += 1;
+        }
+        Ok(None)
     }
 
-    /// Adds the next round of the lineage. After an error, the ledger is of no further use.
-    pub(super) fn add(&mut self, round: &Round, bytes: &[u8]) -> Result<(), DeliveryError> {
-        if digest(bytes) != round.changes {
-            return Err(withheld(round));
-        }
-        let refused = |reason| DeliveryError::FalseRound {
-            seq: round.seq,
-            reason,
-        };
-        let changes = Changes::parse(bytes).map_err(refused)?;
-        self.leaves.verify_next(round, &changes).map_err(refused)?;
+    /// Returns the labels that were not removed before the round at a position.
+    pub(super) fn hosted_before(&self, position: usize) -> BTreeSet<Label> {
+        let is_hosted = |track: &Track| track.moves.partition_point(|at| *at < position) % 2 == 1;
+        self.tenants
+            .iter()
+            .filter_map(|(label, track)| is_hosted(track).then_some(*label))
+            .collect()
+    }
+
+    /// Returns the labels that came or went with the round at a position.
+    pub(super) fn moved_at(&self, position: usize) -> Vec<Label> {
+        self.tenants
+            .iter()
+            .filter_map(|(label, track)| track.moves.contains(&position).then_some(*label))
+            .collect()
+    }
+
+    /// Adds the next round of the lineage.
+    fn add(&mut self, round: &Round, changes: Changes, place: Arrival) -> Result<(), InvalidRound> {
+        self.leaves.verify_next(round, &changes)?;
+        self.skipped.keep_base(&self.leaves);
+        self.former.extend(changes.former);
         for change in changes.leaves {
             let is_new = !self.tenants.contains_key(&change.label);
             let track = self.tenants.entry(change.label).or_default();
-            let begins_again = !is_new && track.resume(&change, self.rounds);
-            if is_new && self.rounds > 0 {
+            if is_new || track.outcome == LeafOutcome::Removed {
+                track.moves.push(self.rounds);
+            }
+            let begins_again = !is_new && track.resume(&change, place);
+            if is_new && place.base.is_some() {
                 track.events.push((self.rounds, EventKind::Joined));
             }
             let arrival = Arrival {
-                round: self.rounds,
                 lacking: track.lacking,
+                ..place
             };
             for fact in &change.facts {
-                track.add(fact, arrival);
+                track.add(fact, self.skipped.arrival(change.label, fact, arrival));
             }
-            if begins_again {
+            let revokes = change
+                .facts
+                .iter()
+                .any(|fact| matches!(fact.kind, FactKind::Revoked { .. }));
+            if begins_again || revokes {
                 track.restate(
                     &self.leaves.by_label[&change.label].summary.promises,
                     round,
@@ -126,27 +203,27 @@ impl Ledger {
             }
             if change.outcome == LeafOutcome::Removed {
                 track.events.push((self.rounds, EventKind::Removed));
+                track.moves.push(self.rounds);
             }
             track.outcome = change.outcome;
         }
-        self.rounds += 1;
         Ok(())
     }
 }
 
 impl Track {
-    /// Prepares for the change in the round at a position. Returns true if it has all facts again.
-    fn resume(&mut self, change: &Change, round: usize) -> bool {
+    /// Prepares for the change in a round. Returns true if it has all facts again.
+    fn resume(&mut self, change: &Change, place: Arrival) -> bool {
         // The leaf of a stopped or removed tenant can be older than its log.
         if change.restarts || !matches!(self.outcome, LeafOutcome::Stopped | LeafOutcome::Removed) {
-            self.lacking = round.checked_sub(1);
+            self.lacking = place.base;
         }
         let event = match self.outcome {
             LeafOutcome::Removed => EventKind::Returned,
             _ if change.restarts => EventKind::Restarted,
             _ => return false,
         };
-        self.events.push((round, event));
+        self.events.push((place.round, event));
         self.withdraw(0);
         true
     }
@@ -230,7 +307,7 @@ impl Track {
         }
     }
 
-    /// Lets the promises of a restarted log hold from its round on, whatever the lost entries said.
+    /// Lets the promises of a leaf hold from its round on, whatever lost or revoked entries said.
     fn restate(&mut self, promises: &BTreeMap<String, Promise>, round: &Round, arrival: Arrival) {
         self.items.extend(self.plans.iter().map(|plan| Item {
             seq: 0,

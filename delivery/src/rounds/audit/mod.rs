@@ -7,15 +7,18 @@
 
 pub mod access;
 mod calendar;
+mod census;
 mod fetch;
 mod ledger;
 mod reader;
+mod skipped;
 mod verdict;
 pub mod watch;
 mod writer;
 
 pub use self::{
     calendar::{RoundState, RoundsSummary, Span},
+    census::Unaccounted,
     ledger::EventKind,
     reader::{BundleReader, entries, is_bundle},
     verdict::{Audit, JudgedTenant, TenantEvent},

@@ -24,7 +24,8 @@ use protocol::{
 use tlog::{BundleFileError, Cosignature, PartialTree, WitnessedTimes};
 
 use super::{
-    calendar::{Calendar, Witnesses, lineage},
+    calendar::Witnesses,
+    fetch,
     ledger::{Ledger, withheld},
     verdict::Audit,
     writer::no_rounds,
@@ -35,6 +36,7 @@ use crate::{
         audit::{Head, Section, Transcript},
         round::{CHANGES_SIZE_MAX, Round},
     },
+    rounds::{Replica, reading},
 };
 
 /// Maximum number of entries, and of cosignatures.
@@ -52,6 +54,8 @@ pub struct BundleReader<R> {
     pub vkey: VerifierKey,
     pub keys: KeyHistory,
     pub tree: PartialTree,
+    /// Copy of the log whose leaves [`Self::audit`] uses for the skipped rounds that the bundle lacks.
+    pub held: Option<Replica>,
     rounds: Vec<Round>,
     input: Input<R>,
 }
@@ -95,7 +99,7 @@ impl<R: Read> BundleReader<R> {
         if size > COUNT_MAX as u64 {
             return Err(BundleError::TooLong { what: "range" }.into());
         }
-        let (keys, tree, mut rounds) = input.read_log(size)?;
+        let (keys, tree, rounds) = input.read_log(size)?;
         let (vkey, checkpoint) = keys.verify(&note).map_err(BundleError::Checkpoint)?;
         if trusted.is_some_and(|trusted| keys.keys().all(|key| key != trusted)) {
             return Err(BundleError::OtherKey { origin }.into());
@@ -108,13 +112,13 @@ impl<R: Read> BundleReader<R> {
             }
             .into());
         }
-        rounds.retain(|round| keys.validity(round.seq) == Validity::Valid);
         Ok(Self {
             head,
             checkpoint,
             vkey: vkey.clone(),
             keys,
             tree,
+            held: None,
             rounds,
             input,
         })
@@ -124,10 +128,18 @@ impl<R: Read> BundleReader<R> {
     pub fn proves_fork(&self) -> Result<bool, BundleError> {
         let signers = Vec::from_iter(self.keys.keys().cloned().map(Signer::Log));
         for text in &self.head.forks {
-            if UnverifiedFork::parse(text.as_bytes())?
-                .verify(&signers)?
-                .blame(&self.keys)
-                == Blame::Log
+            let fork = UnverifiedFork::parse(text.as_bytes())?.verify(&signers)?;
+            // A key still answers for the log after its rotation, but not after a recovery.
+            let rotations = (self.keys.epoch() - self.keys.recovery_epoch()) as usize;
+            let answers = |signer| {
+                signers
+                    .iter()
+                    .rev()
+                    .take(rotations + 1)
+                    .any(|one| one == signer)
+            };
+            if matches!(fork.blame(&self.keys), Blame::Log | Blame::FormerKey)
+                && fork.signers().iter().all(answers)
             {
                 return Ok(true);
             }
@@ -141,7 +153,9 @@ impl<R: Read> BundleReader<R> {
         trusted: Option<&Policy>,
         stop: &AtomicBool,
     ) -> Result<Audit, DeliveryError> {
-        let rounds = mem::take(&mut self.rounds);
+        let (rounds, revoked): (Vec<_>, Vec<_>) = mem::take(&mut self.rounds)
+            .into_iter()
+            .partition(|round| self.keys.validity(round.seq) == Validity::Valid);
         if rounds.is_empty() {
             return Err(no_rounds());
         }
@@ -155,12 +169,21 @@ impl<R: Read> BundleReader<R> {
             section = self.input.section()?;
         }
         let mut ledger = Ledger::default();
-        for round in lineage(&rounds) {
+        let skipped = reading::skipped(&rounds);
+        let read = |wanted: &Round| {
             if stop.load(Ordering::Relaxed) {
                 return Err(DeliveryError::Interrupted);
             }
-            ledger.add(round, &self.input.changes(round, section)?)?;
+            if !matches!(section, Some(Section::Changes { round, .. }) if round == wanted.seq) {
+                let held = self.held.as_ref().filter(|_| skipped.contains(&wanted.seq));
+                return Ok(held.and_then(|copy| fetch::kept(copy, wanted).ok()?));
+            }
+            let changes = self.input.changes(wanted, section.take())?;
             section = self.input.section()?;
+            Ok(Some(changes))
+        };
+        if let Some(round) = ledger.advance(&rounds, read)? {
+            return Err(withheld(round));
         }
         let mut names = BTreeMap::new();
         while let Some(Section::Names(some)) = section {
@@ -183,17 +206,16 @@ impl<R: Read> BundleReader<R> {
             .policy
             .as_ref()
             .and_then(|text| Policy::parse(text.as_bytes()).ok());
-        let witnesses = trusted.or(stated.as_ref()).map(|policy| Witnesses {
-            times: WitnessedTimes::verify(policy, self.keys.origin(), &cosignatures, |size| {
-                self.tree.root(size)
-            }),
-            are_trusted: trusted.is_some(),
-        });
-        Ok(Audit {
-            names,
-            calendar: Calendar::new(&rounds, witnesses.as_ref()),
-            ledger,
-        })
+        let witnesses =
+            Witnesses::policy(trusted, stated.as_ref()).map(|(policy, are_trusted)| Witnesses {
+                times: WitnessedTimes::verify(policy, self.keys.origin(), &cosignatures, |size| {
+                    self.tree.root(size)
+                }),
+                are_trusted,
+            });
+        let mut audit = Audit::new(ledger, &rounds, &revoked, witnesses.as_ref());
+        audit.names = names;
+        Ok(audit)
     }
 }
 

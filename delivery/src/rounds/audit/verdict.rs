@@ -4,15 +4,16 @@ use std::collections::BTreeMap;
 
 use cid::Cid;
 use jiff::Timestamp;
-use protocol::log::policy::Policy;
+use protocol::log::{keys::origin_of, policy::Policy};
 use serde::Serialize;
 use tlog::{LogError, OwnPolicy, WitnessedTimes};
 
 use super::{
-    calendar::{Calendar, RoundsSummary, Witnesses, lineage},
+    calendar::{Calendar, RoundsSummary, Witnesses},
+    census::{self, Unaccounted},
     fetch,
     ledger::{EventKind, ItemKind, Ledger, Track},
-    writer::{no_rounds, own_changes},
+    writer::{no_rounds, report_loss},
 };
 use crate::{
     DeliveryError, History,
@@ -25,13 +26,18 @@ use crate::{
     rounds::{Replica, RoundLog, reading},
 };
 
+/// Time by which a delivery must precede the first round to be of an earlier run.
+const RUN_MAX_MS: u64 = 12 * 3_600_000;
+
 /// Verified rounds with the facts of all their tenants.
 #[derive(Debug)]
 pub struct Audit {
     /// Names that the operator states for labels.
     pub names: BTreeMap<Label, String>,
-    pub(super) calendar: Calendar,
-    pub(super) ledger: Ledger,
+    /// Rounds because of which the audit is incomplete.
+    pub unaccounted: Vec<Unaccounted>,
+    calendar: Calendar,
+    ledger: Ledger,
 }
 
 #[derive(Clone, Debug)]
@@ -60,7 +66,8 @@ impl Audit {
             &log.replica(),
             trusted,
             own.as_ref().map(OwnPolicy::policy),
-            |round| own_changes(log, round),
+            |round| log.changes(round),
+            |round| report_loss(log, round),
         )?;
         Ok(Self {
             names: log.names(),
@@ -70,13 +77,54 @@ impl Audit {
 
     /// Audits the rounds with the changes that an auditor's node has fetched.
     pub fn of_follower(replica: &Replica, trusted: Option<&Policy>) -> Result<Self, DeliveryError> {
-        Self::read(replica, trusted, replica.policy()?.as_ref(), |round| {
-            fetch::kept(replica, round)?.ok_or_else(|| {
-                DeliveryError::not_allowed(
-                    format!("this home lacks the leaves of round {}", round.seq),
-                    "`souverain sync` fetches them, once the operator has run `souverain log auditor add PEER_ID --all-tenants`",
-                )
-            })
+        let missing = |round: &Round| {
+            DeliveryError::not_allowed(
+                format!("this home lacks the leaves of round {}", round.seq),
+                "`souverain sync` fetches them, once the operator has run `souverain log auditor add PEER_ID --all-tenants`",
+            )
+        };
+        Self::read(
+            replica,
+            trusted,
+            replica.policy()?.as_ref(),
+            |round| fetch::kept(replica, round),
+            missing,
+        )
+    }
+
+    pub(super) fn new(
+        ledger: Ledger,
+        rounds: &[Round],
+        revoked: &[Round],
+        witnesses: Option<&Witnesses>,
+    ) -> Self {
+        Self {
+            names: BTreeMap::new(),
+            unaccounted: census::unaccounted(&ledger, rounds, revoked),
+            calendar: Calendar::new(rounds, &ledger.skipped.lost, witnesses),
+            ledger,
+        }
+    }
+
+    /// Returns the origins of the earlier logs of rounds, as the operator states them.
+    #[must_use]
+    pub fn former_logs(&self) -> Vec<String> {
+        self.ledger
+            .former
+            .iter()
+            .map(|genesis| origin_of(genesis).to_string())
+            .collect()
+    }
+
+    /// Returns true if the server has delivered before it had this log.
+    #[must_use]
+    pub fn has_earlier_deliveries(&self) -> bool {
+        let (_, first_ms) = self.calendar.round(0);
+        let mut items = self.ledger.tenants.values().flat_map(|track| &track.items);
+        items.any(|item| {
+            item.arrival.round == 0
+                && matches!(item.kind, ItemKind::Delivery { .. })
+                && item.time_ms + RUN_MAX_MS < first_ms
         })
     }
 
@@ -104,7 +152,8 @@ impl Audit {
         replica: &Replica,
         trusted: Option<&Policy>,
         stated: Option<&Policy>,
-        changes: impl Fn(&Round) -> Result<Vec<u8>, DeliveryError>,
+        changes: impl Fn(&Round) -> Result<Option<Vec<u8>>, DeliveryError>,
+        missing: impl Fn(&Round) -> DeliveryError,
     ) -> Result<Self, DeliveryError> {
         let log = replica.reader()?.ok_or_else(no_rounds)?;
         let rounds = reading::rounds(&log, 0)?;
@@ -112,21 +161,21 @@ impl Audit {
             return Err(no_rounds());
         }
         let mut ledger = Ledger::default();
-        for round in lineage(&rounds) {
-            ledger.add(round, &changes(round)?)?;
+        if let Some(round) = ledger.advance(&rounds, changes)? {
+            return Err(missing(round));
         }
-        let times = trusted
-            .or(stated)
-            .map(|policy| WitnessedTimes::read(policy, replica.directory(), &log));
-        let witnesses = times.transpose()?.map(|times| Witnesses {
-            times,
-            are_trusted: trusted.is_some(),
-        });
-        Ok(Self {
-            names: BTreeMap::new(),
-            calendar: Calendar::new(&rounds, witnesses.as_ref()),
+        let witnesses = Witnesses::policy(trusted, stated)
+            .map(|(policy, are_trusted)| {
+                WitnessedTimes::read(policy, replica.directory(), &log)
+                    .map(|times| Witnesses { times, are_trusted })
+            })
+            .transpose()?;
+        Ok(Self::new(
             ledger,
-        })
+            &rounds,
+            &reading::revoked_rounds(&log)?,
+            witnesses.as_ref(),
+        ))
     }
 }
 

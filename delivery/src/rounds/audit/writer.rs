@@ -12,7 +12,6 @@ use snapshot::home::Home;
 use store::log::BUNDLE_WIDTH;
 use tlog::{BundleFileError, statement::stored::digest, witness_journal};
 
-use super::calendar::lineage;
 use crate::{
     DeliveryError,
     format::{
@@ -72,8 +71,13 @@ pub fn write_bundle(
             &Section::Cosignatures(some.iter().map(ToString::to_string).collect()).encode(),
         )?;
     }
-    for round in lineage(&rounds) {
-        let changes = own_changes(log, round)?;
+    let skipped = reading::skipped(&rounds);
+    for round in &rounds {
+        let changes = match log.changes(round)? {
+            Some(changes) => changes,
+            None if skipped.contains(&round.seq) => continue,
+            None => return Err(report_loss(log, round)),
+        };
         let mut parts = changes.chunks(PART_LEN).peekable();
         while let Some(part) = parts.next() {
             let section = Section::Changes {
@@ -93,21 +97,19 @@ pub fn write_bundle(
     Ok(size)
 }
 
-/// Returns the changes of a round. If they are lost, makes the next round continue from the one before.
-pub(super) fn own_changes(log: &RoundLog, round: &Round) -> Result<Vec<u8>, DeliveryError> {
-    if let Some(changes) = log.changes(round)? {
-        return Ok(changes);
+/// Returns the error for lost changes in the lineage, and makes the next round continue from the one before.
+pub(super) fn report_loss(log: &RoundLog, round: &Round) -> DeliveryError {
+    if let Err(error) = log.lock().and_then(|_lock| log.forget_cache()) {
+        return error;
     }
-    let _lock = log.lock()?;
-    log.forget_cache()?;
-    Err(DeliveryError::not_allowed(
+    DeliveryError::not_allowed(
         format!(
             "the leaves of round {} are lost: {} is missing or damaged",
             round.seq,
             log.changes_file(round.seq).display()
         ),
         "restore the file from a backup; otherwise `souverain run PLAN` states all later deliveries again, and audits show the rounds between as lost",
-    ))
+    )
 }
 
 pub(super) fn no_rounds() -> DeliveryError {

@@ -15,7 +15,7 @@ use delivery::{
 pub use delivery::{
     format::round::LeafOutcome,
     periods::{Doubt, OpenPromise, Period, State, TimeSource},
-    rounds::audit::{EventKind, RoundState, RoundsSummary, Span, TenantEvent},
+    rounds::audit::{EventKind, RoundState, RoundsSummary, Span, TenantEvent, Unaccounted},
 };
 use jiff::Timestamp;
 use serde::Serialize;
@@ -107,7 +107,10 @@ pub enum Findings {
 pub fn run(session: &Session, options: &Options) -> Result<Vec<Report>, Error> {
     Ok(match examine(session, options)? {
         Findings::Logs(reports) => reports,
-        Findings::Rounds(all) => all.tenants,
+        Findings::Rounds(all) => {
+            all.require_complete()?;
+            all.tenants
+        }
     })
 }
 
@@ -189,6 +192,10 @@ impl Options {
 }
 
 impl Report {
+    fn is_removed_without_leaving(&self) -> bool {
+        self.outcome == Some(LeafOutcome::Removed) && !self.left
+    }
+
     fn counting(periods::Report { periods, open }: periods::Report) -> Self {
         let with = |state| periods.iter().filter(move |period| period.state == state);
         let count = |state| with(state).map(|period| period.count).sum();

@@ -6,7 +6,7 @@ use delivery::{
     format::round::Label,
     rounds::{
         Replica, RoundLog,
-        audit::{Audit, EventKind, RoundState, RoundsSummary},
+        audit::{Audit, EventKind, RoundState, RoundsSummary, Unaccounted},
         gossip,
     },
 };
@@ -20,9 +20,11 @@ use crate::{
     log::{
         bundle::operator_name,
         parse_origin,
-        rounds_file::{RoundsFile, name_rounds, warn_of_rounds},
+        rounds_file::{
+            RoundsFile, name_rounds, require_all_tenants, warn_of_dispute, warn_of_rounds,
+        },
     },
-    text::Printable,
+    text::{Printable, first_few},
 };
 
 /// Least number of characters with which a label can be named.
@@ -42,6 +44,12 @@ pub struct AllTenants {
     pub later_size: Option<u64>,
     #[serde(flatten)]
     pub summary: RoundsSummary,
+    /// Rounds that may have had a tenant which `tenants` lacks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unaccounted: Vec<Unaccounted>,
+    /// Origins of the earlier logs of rounds.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub former_logs: Vec<String>,
     /// Worst first. Their `periods` are only the late and missing ones; [`Self::periods`] has all.
     #[serde(skip)]
     pub tenants: Vec<Report>,
@@ -62,6 +70,11 @@ impl AllTenants {
         judge()
             .map(|judged| judged.report.periods)
             .unwrap_or_default()
+    }
+
+    /// Fails if the report may lack a tenant.
+    pub fn require_complete(&self) -> Result<(), Error> {
+        require_all_tenants(&self.audit)
     }
 
     /// Returns the name of the operator, or else that of its log.
@@ -89,10 +102,22 @@ impl AllTenants {
         let mut remarks = vec![format!(
             "Rounds: {rounds}, from {since} to {until}. {witnessed}"
         )];
+        remarks.extend(
+            self.unaccounted
+                .first()
+                .map(|first| format!("INCOMPLETE: {first}.")),
+        );
+        if !self.former_logs.is_empty() {
+            let former = first_few(self.former_logs.iter().cloned());
+            remarks.push(format!("This log replaces an earlier one, which can have had other tenants or a fork: {former}."));
+        }
+        if self.audit.has_earlier_deliveries() {
+            remarks.push("Some deliveries are older than this log, so no round or witness confirms their times.".to_owned());
+        }
         for (state, text) in [
             (
                 RoundState::Lost,
-                "the leaves are lost, and with them any tenant or delivery that no later round states again",
+                "the leaves are lost, as after a restore, so the deliveries of that time can be unproven",
             ),
             (
                 RoundState::DatedEarly,
@@ -205,7 +230,15 @@ impl Options {
             .with_code(ErrorCode::NotFound));
         }
         tenants.sort_by_cached_key(|one| {
-            (Reverse((one.missing, one.late, one.doubtful)), one.title())
+            (
+                Reverse((
+                    one.missing,
+                    one.late,
+                    one.is_removed_without_leaving(),
+                    one.doubtful,
+                )),
+                one.title(),
+            )
         });
         all.tenants = tenants;
         Ok(Some(all))
@@ -243,6 +276,8 @@ impl Options {
             trusted: vkey.is_some() || held.is_known,
             later_size: held.later_size,
             summary: audit.summary().clone(),
+            unaccounted: audit.unaccounted.clone(),
+            former_logs: audit.former_logs(),
             tenants: Vec::new(),
             audit,
             until_ms: None,
@@ -270,6 +305,7 @@ impl Options {
             None => (Audit::of_follower(&replica, policy.as_ref())?, None),
         };
         warn_of_rounds(session, audit.summary())?;
+        warn_of_dispute(session, &replica)?;
         Ok(AllTenants {
             operator,
             origin: key.name().to_owned(),
@@ -277,6 +313,8 @@ impl Options {
             trusted: true,
             later_size: None,
             summary: audit.summary().clone(),
+            unaccounted: audit.unaccounted.clone(),
+            former_logs: audit.former_logs(),
             tenants: Vec::new(),
             audit,
             until_ms: None,

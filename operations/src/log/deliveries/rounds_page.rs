@@ -68,12 +68,17 @@ pub(super) fn write(all: &AllTenants, out: &mut impl Write) -> io::Result<()> {
     );
     write!(
         out,
-        "{}<header class=\"verdict\"><p class=\"kind\">{title}</p><h1>{}</h1></header>\n\
+        "{}<header class=\"verdict\"><p class=\"kind\">{title}</p><h1>{}Periods of {}</h1></header>\n\
          <section class=\"part\"><header><h2>Rounds</h2></header><div><p class=\"empty\"><code>{}</code></p>\n{}</div></section>\n\
          <section class=\"part\"><header><h2>Limits</h2></header><div class=\"changes\">{}</div></section>\n\
          <section class=\"part\"><header><h2>Tenants</h2><p>worst first, times in UTC</p></header><div><table>\n\
          <thead><tr><th>Tenant</th><th>Periods</th></tr></thead>\n<tbody>\n",
         page_start(&title),
+        if all.unaccounted.is_empty() {
+            ""
+        } else {
+            "INCOMPLETE. "
+        },
         Total::of(&all.tenants).unwrap_or_default(),
         escape(&all.vkey),
         paragraphs(all.remarks()),
@@ -86,7 +91,7 @@ pub(super) fn write(all: &AllTenants, out: &mut impl Write) -> io::Result<()> {
             out,
             "<tr><th scope=\"row\"><span class=\"st{}\">{}</span></th>\
              <td><details><summary>{}</summary>{}<p><code>{}</code></p></details>{}</td></tr>",
-            if tenant.periods.is_empty() {
+            if tenant.periods.is_empty() && !tenant.is_removed_without_leaving() {
                 ""
             } else {
                 " bad"

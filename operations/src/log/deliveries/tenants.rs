@@ -22,6 +22,8 @@ pub struct Total {
     pub affected: usize,
     /// Tenants whose logs could not be judged.
     pub unchecked: usize,
+    /// Tenants that the operator has removed without a departure.
+    pub removed: usize,
     pub confirmed: u64,
     pub unconfirmed: u64,
     /// See [`Report::doubtful`].
@@ -43,6 +45,7 @@ impl Total {
 
     pub(super) fn add(&mut self, report: &Report) {
         self.tenants += 1;
+        self.removed += usize::from(report.is_removed_without_leaving());
         self.affected += usize::from(report.late + report.missing > 0);
         self.unchecked += usize::from(report.error.is_some());
         self.confirmed += report.confirmed;
@@ -93,6 +96,12 @@ impl fmt::Display for Total {
         if self.unchecked < self.tenants {
             let judged = tenants(self.tenants - self.unchecked);
             parts.push(format!("{judged}: {}", self.counts()));
+        }
+        if self.removed > 0 {
+            parts.push(format!(
+                "{} removed without a departure",
+                tenants(self.removed)
+            ));
         }
         f.write_str(&parts.join("; "))
     }

@@ -27,7 +27,7 @@ use crate::{
     log::{
         held_copy,
         known_logs::{is_known, known_log},
-        rounds_file::RoundsFile,
+        rounds_file::{RoundsFile, require_all_tenants},
     },
     text::Printable,
 };
@@ -208,6 +208,7 @@ fn verify_rounds_file(
         policy: policy.as_ref(),
     };
     let RoundsFile { log, audit, held } = RoundsFile::verify(session, path, trust)?;
+    require_all_tenants(&audit)?;
     let size = log.checkpoint.checkpoint().size();
     let vouched = vkey.is_some() || held.is_known;
     Ok(Verdict::Bundle(Bundled {

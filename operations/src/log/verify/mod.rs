@@ -15,7 +15,7 @@ use super::{
     held_copy::forked,
     known_logs::own_key,
     log_option::{LogOption, resolve_origin},
-    rounds_file::warn_of_rounds,
+    rounds_file::{require_all_tenants, warn_of_rounds},
 };
 use crate::{Error, ErrorCode, Session, input::SnapshotRef};
 
@@ -116,7 +116,9 @@ fn verify_rounds(session: &Session, requirements: &Requirements) -> Result<Verdi
             return Err(forked(log.origin()).with_hint("the next run begins a new log of rounds"));
         }
         if !requirements.tree && reading::newest_round(&log.reader()?)?.is_some() {
-            warn_of_rounds(session, Audit::of_server(&log, None)?.summary())?;
+            let audit = Audit::of_server(&log, None)?;
+            warn_of_rounds(session, audit.summary())?;
+            require_all_tenants(&audit)?;
         }
     }
     Ok(verdict)

@@ -23,7 +23,31 @@ fn witness_that_is_down_confirms_nothing_and_accuses_nobody() {
     );
     assert_eq!(script.periods(""), "receipt receipt receipt receipt");
     run(&script.sandbox, "log policy policy --all-tenants").succeeded();
-    assert_eq!(script.periods(""), "receipt receipt shown_late receipt");
+    assert_eq!(script.periods(""), "receipt receipt receipt receipt");
+    script.sandbox.write("none", "quorum none\n");
+    assert_eq!(
+        of_type(&script.audit("--policy none"), "rounds")[0]["irregular"][0]["state"],
+        "witnessed_late"
+    );
+}
+
+#[test]
+fn nights_before_the_first_round_raise_no_doubt_but_its_false_date_does() {
+    for (seen, last) in [(72, "witness"), (120, "shown_late")] {
+        let mut script = Script::without_rounds();
+        for hour in [0, 24, 48, 72] {
+            script.deliver(hour, hour);
+        }
+        assert_eq!(
+            script.round(72).witness(seen).periods(POLICY),
+            format!("receipt receipt receipt {last}")
+        );
+        assert!(
+            json!(script.audit(POLICY))
+                .to_string()
+                .contains("older than this log")
+        );
+    }
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod comparison;
 mod dates;
+mod losses;
 mod node;
 mod script;
 mod witnessed;
@@ -155,6 +156,9 @@ fn false_rounds_and_altered_bundles_fail_and_lost_leaves_are_shown() {
     }
     ok(&operator, "run nightly");
     fs::write(log.changes_file(4), "rot").expect("writes");
+    ok(&operator, "log verify --all-tenants");
+    fs::write(log.changes_file(4), "rot").expect("writes");
+    fs::remove_dir_all(operator.path("tenants/.rounds")).expect("removes");
     run(&operator, "log bundle all.car --all-tenants").failed(1, "round 4 are lost");
     ok(&operator, "run nightly");
     ok(

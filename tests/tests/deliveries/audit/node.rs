@@ -12,7 +12,7 @@ use souverain_tests::{program::Sandbox, running::RunningAgent};
 use super::{Lie, ok, operator, run, sign_round};
 
 /// Starts the server of an operator, and returns it with a home that follows its rounds.
-fn followed(operator: &Sandbox) -> (RunningAgent, Sandbox) {
+pub(super) fn followed(operator: &Sandbox) -> (RunningAgent, Sandbox) {
     let serve = [
         "serve",
         "--tenants",
@@ -35,7 +35,7 @@ fn followed(operator: &Sandbox) -> (RunningAgent, Sandbox) {
     (server, auditor)
 }
 
-fn authorise(operator: &Sandbox, verb: &str, auditor: &Sandbox) {
+pub(super) fn authorise(operator: &Sandbox, verb: &str, auditor: &Sandbox) {
     let peer = Home::open(&auditor.home())
         .expect("opens")
         .peer_id()
@@ -82,6 +82,7 @@ fn status_fails_without_a_round_and_for_an_authorised_node_without_one_delivery(
         .expect("opens")
         .expect("exists");
     fs::remove_file(log.changes_file(1)).expect("removes");
+    fs::remove_dir_all(operator.path("tenants/.rounds")).expect("removes");
     log.forget_cache().expect("removes");
     ok(&operator, "tenant remove birch --yes --tenants tenants");
     ok(&operator, "run nightly");

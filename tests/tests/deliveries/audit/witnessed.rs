@@ -26,7 +26,7 @@ pub(super) fn cosign(sandbox: &Sandbox, home: &Path, time_ms: u64) {
     tlog::add_cosignatures(home, checkpoint, &[(key.key(), line)]).expect("keeps");
 }
 
-fn witnessed(output: CommandOutput) -> Vec<bool> {
+pub(super) fn witnessed(output: CommandOutput) -> Vec<bool> {
     let periods = of_type(&output.succeeded().objects(), "period");
     periods
         .iter()

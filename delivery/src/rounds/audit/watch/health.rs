@@ -62,6 +62,8 @@ pub(super) struct Findings {
     pub(super) at_risk: Vec<(String, u64)>,
     /// Reason for which that round is false.
     pub(super) fault: Option<String>,
+    /// Number of reported findings about tenants that skipped rounds had.
+    pub(super) unaccounted: usize,
     /// Time since which leaves are lacking.
     pub(super) lacking_ms: Option<u64>,
 }
@@ -122,7 +124,7 @@ impl fmt::Display for Health {
         match (&self.problem, self.round, self.due) {
             (Some(problem), ..) => return write!(f, "FAILED: {problem}"),
             (None, None, _) => return f.write_str("no round has arrived yet"),
-            (None, Some(_), None) => f.write_str("none holds")?,
+            (None, Some(_), None) => f.write_str("the operator makes none at present")?,
             (None, Some(_), Some(due)) => write!(f, "the next round is due at {due}")?,
         }
         match self.tenants {

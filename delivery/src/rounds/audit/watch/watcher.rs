@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    mem,
     path::Path,
     sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
@@ -12,11 +13,12 @@ use snapshot::{clock::now_ms, home::Home};
 use super::health::{Findings, newest_round, watched};
 use crate::{
     DeliveryError, files,
-    format::round::{Label, LeafOutcome, Round},
+    format::round::{LeafOutcome, Round},
     rounds::{
         Replica,
         audit::{
-            calendar::{Calendar, lineage},
+            calendar::Calendar,
+            census,
             fetch::{self, Source},
             ledger::Ledger,
             verdict::judge,
@@ -136,32 +138,34 @@ impl Watched {
         sources: &[Source<'_>],
         findings: &mut Findings,
     ) -> Result<(), DeliveryError> {
-        let all = replica
-            .reader()?
-            .map_or(Ok(Vec::new()), |log| reading::rounds(&log, 0))?;
-        let up_to = |seq| &all[..all.partition_point(|round| round.seq <= seq)];
-        // A round that skips others must still have their tenants.
-        let before = match self.advance(replica, up_to(findings.audited), &[]) {
-            Ok(_) | Err(DeliveryError::FalseRound { .. }) => self.present(),
-            Err(error) => return Err(error),
+        let Some(log) = replica.reader()? else {
+            return Ok(());
         };
-        findings.fault = match self.advance(replica, up_to(newest.seq), sources) {
-            Ok(false) => return Ok(()),
-            Ok(true) => {
-                findings.tenants = Some(self.present().len());
+        let mut rounds = reading::rounds(&log, 0)?;
+        rounds.retain(|round| round.seq <= newest.seq);
+        let read = |round: &Round| {
+            let mut changes = fetch::kept(replica, round)?;
+            for source in sources {
+                if changes.is_none() {
+                    changes = source.fetch(round)?;
+                }
+            }
+            Ok(changes)
+        };
+        findings.fault = match self.ledger.advance(&rounds, read) {
+            Ok(Some(_)) => return Ok(()),
+            Ok(None) => {
+                findings.tenants = Some(self.ledger.hosted_before(rounds.len()).len());
                 findings.at_risk = self.at_risk(
-                    &Calendar::new(up_to(newest.seq), None),
+                    &Calendar::new(&rounds, &self.ledger.skipped.lost, None),
                     findings.time_of(newest),
                 );
-                let dropped = before
-                    .iter()
-                    .find(|label| !self.ledger.tenants.contains_key(label));
-                dropped.map(|label| {
-                    format!(
-                        "round {} lacks the tenant {label}, without a removal",
-                        newest.seq
-                    )
-                })
+                let mut revoked = reading::revoked_rounds(&log)?;
+                // Only the next round can state the tenants of a revoked one again.
+                revoked.retain(|round| round.seq < newest.seq);
+                let unaccounted = census::unaccounted(&self.ledger, &rounds, &revoked);
+                let known = mem::replace(&mut findings.unaccounted, unaccounted.len());
+                unaccounted.get(known).map(ToString::to_string)
             }
             Err(error @ DeliveryError::FalseRound { .. }) => Some(error.to_string()),
             Err(error) => return Err(error),
@@ -169,48 +173,6 @@ impl Watched {
         findings.audited = newest.seq;
         findings.lacking_ms = None;
         Ok(())
-    }
-
-    /// Brings the ledger to the last of some rounds. Returns false if changes are lacking.
-    fn advance(
-        &mut self,
-        replica: &Replica,
-        rounds: &[Round],
-        sources: &[Source<'_>],
-    ) -> Result<bool, DeliveryError> {
-        let lineage = lineage(rounds);
-        let last = self
-            .ledger
-            .rounds
-            .checked_sub(1)
-            .and_then(|position| lineage.get(position));
-        if last.is_none_or(|round| round.seq != self.ledger.seq()) {
-            self.ledger = Ledger::default();
-        }
-        for round in lineage.into_iter().skip(self.ledger.rounds) {
-            let mut changes = fetch::kept(replica, round)?;
-            for source in sources {
-                if changes.is_none() {
-                    changes = source.fetch(round)?;
-                }
-            }
-            let Some(changes) = changes else {
-                return Ok(false);
-            };
-            self.ledger
-                .add(round, &changes)
-                .inspect_err(|_| self.ledger = Ledger::default())?;
-        }
-        Ok(true)
-    }
-
-    fn present(&self) -> Vec<Label> {
-        let present = self
-            .ledger
-            .tenants
-            .iter()
-            .filter(|(_, track)| track.outcome != LeafOutcome::Removed);
-        present.map(|(label, _)| *label).collect()
     }
 
     /// `newest_ms` is the time of the newest round by the clock of the node.
