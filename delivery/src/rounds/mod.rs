@@ -8,8 +8,10 @@
 pub mod audit;
 mod collect;
 pub mod coverage;
+mod deferral;
 pub mod gossip;
 pub mod guard;
+mod intent;
 mod key_change;
 mod leaves;
 mod own;

@@ -5,20 +5,21 @@
 
 use std::path::Path;
 
-use protocol::log::tree;
+use protocol::log::{keys::Validity, tree};
 use serde_bytes::ByteBuf;
 use store::log::LogReader;
 use tlog::now_ms;
 
-use super::{Replica, coverage, reading};
+use super::{Replica, coverage, deferral::is_within_interval, reading};
 use crate::{
     DeliveryError, History,
     client::{Client, unexpected},
     follow,
     format::{
-        round::{LeafOutcome, LeafProof, Part, ProvenLeaf, Summary},
+        round::{LeafOutcome, LeafProof, Part, ProvenLeaf, Round, Summary},
         wire::{Answer, Ask, Refusal},
     },
+    history::Delivery,
     periods::time,
     subscription::{Sight, Standing, Subscription},
 };
@@ -40,9 +41,9 @@ pub enum Notice {
 
 /// Answers of a server or a mirror.
 struct Shown {
-    /// Size of the log of rounds, and index of its newest round, before the proof was made.
+    /// Size of the log of rounds, and its newest round, before the proof was made.
     rounds: u64,
-    newest: u64,
+    newest: Option<Round>,
     proof: Option<ByteBuf>,
     is_behind: bool,
     /// True if the server itself says that it is behind.
@@ -117,7 +118,7 @@ impl Check<'_> {
         self.standing.label = Some(label.to_string());
         let Shown {
             rounds,
-            newest,
+            newest: newest_round,
             proof,
             is_behind,
             is_restored,
@@ -134,6 +135,8 @@ impl Check<'_> {
             }
             asked => asked?,
         };
+        let newest = newest_round.map_or(0, |round| round.seq);
+        self.forget_revoked()?;
         let leaf = proof
             .map(|bytes| LeafProof::parse(&bytes)?.open(&label))
             .transpose();
@@ -171,7 +174,7 @@ impl Check<'_> {
             .into_iter()
             .flatten()
             .find(|one| one.entries > self.standing.covered);
-        self.check_delay(newest, sight, is_behind, is_restored);
+        self.check_delay(newest_round.as_ref(), sight, is_behind, is_restored);
         Ok(())
     }
 
@@ -224,14 +227,27 @@ impl Check<'_> {
         })
     }
 
-    fn newest(&self) -> Result<u64, DeliveryError> {
+    fn newest(&self) -> Result<Option<Round>, DeliveryError> {
         let round = self
             .replica
             .reader()?
             .as_ref()
             .map(reading::newest_round)
             .transpose()?;
-        Ok(round.flatten().map_or(0, |round| round.seq))
+        Ok(round.flatten())
+    }
+
+    /// Forgets the accepted leaf if its round is revoked: an earlier round is the newest again, and covers less.
+    fn forget_revoked(&mut self) -> Result<(), DeliveryError> {
+        if let (Some(seq), Some(rounds)) = (self.standing.round, self.replica.reader()?)
+            && seq < rounds.head().size
+            && is_revoked(&rounds, seq)?
+        {
+            self.standing.round = None;
+            self.standing.covered = 0;
+            self.standing.summary = Summary::default();
+        }
+        Ok(())
     }
 
     /// Returns the number of entries that a round must cover. The first one after a sight may have begun before it.
@@ -251,7 +267,7 @@ impl Check<'_> {
         let seq = leaf.round.seq;
         if !self.is_signed(leaf)? {
             return Ok(Some(format!(
-                "the proof has another round {seq} than the log of rounds"
+                "the proof has another round {seq} than the log of rounds, or a revoked one"
             )));
         }
         let longer = (leaf.size > log.head().size)
@@ -294,7 +310,7 @@ impl Check<'_> {
         Ok(None)
     }
 
-    /// Returns true if the log of rounds has the entry of a proof. Another entry in its place becomes the proof of a fork.
+    /// Returns true if the log of rounds has the entry of a proof, unrevoked. Another entry in its place proves a fork.
     fn is_signed(&self, leaf: &ProvenLeaf) -> Result<bool, DeliveryError> {
         let seq = leaf.round.seq;
         if seq >= self.replica.size()? {
@@ -309,10 +325,9 @@ impl Check<'_> {
             .replica
             .reader()?
             .filter(|rounds| seq < rounds.head().size);
-        Ok(rounds
-            .map(|rounds| rounds.entry(seq))
-            .transpose()?
-            .is_some_and(|entry| entry == leaf.entry.bytes()))
+        rounds.map_or(Ok(false), |rounds| {
+            Ok(rounds.entry(seq)? == leaf.entry.bytes() && !is_revoked(&rounds, seq)?)
+        })
     }
 
     /// Returns the facts that a leaf covers, if it states them.
@@ -360,14 +375,21 @@ impl Check<'_> {
     }
 
     /// Limits the time for which an excuse of the server holds.
-    fn check_delay(&mut self, newest: u64, now: Sight, is_behind: bool, is_restored: bool) {
+    fn check_delay(
+        &mut self,
+        round: Option<&Round>,
+        now: Sight,
+        is_behind: bool,
+        is_restored: bool,
+    ) {
+        let newest = round.map_or(0, |round| round.seq);
         let standing = &mut self.standing;
-        let waiting = self
-            .history
-            .deliveries
+        let deliveries = &self.history.deliveries;
+        let uncovered = &deliveries[deliveries.partition_point(|one| one.seq < standing.covered)..];
+        let waiting = uncovered.len();
+        let pressing = uncovered
             .iter()
-            .rev()
-            .take_while(|one| one.seq >= standing.covered)
+            .filter(|one| !may_wait(self.history, one, round))
             .count();
         let lacks_proof = standing
             .round
@@ -387,7 +409,7 @@ impl Check<'_> {
                 .saturating_mul(1000),
         );
         // Without further deliveries, the broken promise raises the alarm.
-        let is_overdue = waiting > 1 && now.time_ms - since_ms > patience_ms;
+        let is_overdue = pressing > 1 && now.time_ms - since_ms > patience_ms;
         // Until then, a further round can be one that another node has returned.
         standing.restored = standing
             .restored
@@ -408,6 +430,23 @@ impl Check<'_> {
             self.notices.push(Notice::Unproven(format!("the server cannot show that the log of {} is in round {newest}; it may have been restored", self.subscription.tenant)));
         }
     }
+}
+
+/// Returns true for a delivery between a round and the next full run, for which the server signs no round.
+fn may_wait(history: &History, delivery: &Delivery, newest: Option<&Round>) -> bool {
+    let promised = history
+        .promises
+        .iter()
+        .rfind(|one| one.plan == delivery.plan && one.seq < delivery.seq);
+    newest
+        .zip(promised.and_then(|one| one.promise))
+        .is_some_and(|(round, promise)| {
+            is_within_interval(round.time_ms, promise, delivery.time_ms)
+        })
+}
+
+fn is_revoked(rounds: &LogReader, seq: u64) -> Result<bool, DeliveryError> {
+    Ok(tlog::key_history(rounds)?.validity(seq) != Validity::Valid)
 }
 
 fn exchange(replica: &Replica, client: &Client) -> Result<(), DeliveryError> {

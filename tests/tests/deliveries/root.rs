@@ -107,7 +107,7 @@ fn log_has_one_entry_for_each_run_and_survives_an_old_copy_of_itself() {
             .iter()
             .map(|one| (one.seq, one.base, one.max_age_s / 3600)),
     );
-    assert_eq!(stated, [(1, 0, 26), (2, 1, 26), (3, 1, 26), (4, 3, 0)]);
+    assert_eq!(stated, [(1, 0, 26), (2, 1, 26), (3, 2, 26), (4, 3, 0)]);
 }
 
 #[test]
@@ -117,6 +117,11 @@ fn tenant_is_told_once_of_another_log_of_rounds() {
     service.deliver();
     run(&acme, "sync").exited(0, "another log of rounds");
     assert_eq!(checked_round(&acme), Some(1));
+    let audit = run(&service.operator, "log deliveries --all-tenants").succeeded();
+    assert!(
+        audit.stdout.contains("replaces an earlier one"),
+        "{audit:?}"
+    );
 }
 
 #[test]
@@ -178,4 +183,29 @@ fn restore_excuses_deliveries_without_a_round_until_the_server_signs_one() {
     acme.run_at("+73h", &["sync"])
         .exited(3, "are in no round")
         .assert_stderr_has("have arrived, but");
+}
+
+#[test]
+fn ordered_deliveries_join_the_next_full_round_without_an_alarm() {
+    let (service, acme) = after_first_night();
+    let birch = Sandbox::empty();
+    service.subscribe(&birch, "birch --id 2");
+    for _ in 0..2 {
+        run(&service.operator, "run nightly --only acme --only birch").succeeded();
+    }
+    assert_eq!([&acme, &birch].map(checked_round), [Some(1), None]);
+    acme.run_at("+27h", &["sync"]).succeeded();
+    service.deliver();
+    assert_eq!([&acme, &birch].map(checked_round), [Some(2); 2]);
+    let audit = run(&service.operator, "log deliveries --all-tenants").succeeded();
+    assert!(audit.stdout.ends_with("0 late, 0 missing\n"), "{audit:?}");
+}
+
+#[test]
+fn revoked_round_no_longer_counts_and_accuses_nobody() {
+    let (service, acme) = after_first_night();
+    service.deliver();
+    assert_eq!(checked_round(&acme), Some(2));
+    run(&service.operator, "log key recover --from 2 --all-tenants").succeeded();
+    assert_eq!(checked_round(&acme), Some(1));
 }
