@@ -161,13 +161,11 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             .iter()
             .for_each(|note| session.note(note));
     }
-    let delivery_error = match options.plans.is_empty() {
-        true => subscriptions::report(session, &home, on_event)?.or(watched::report(
-            home.path(),
-            on_event,
-        )
-        .unwrap_or_else(Some)),
-        false => None,
+    let delivery_error = if options.plans.is_empty() {
+        let subscribed = subscriptions::report(session, &home, on_event)?;
+        subscribed.or(watched::report(home.path(), on_event).unwrap_or_else(Some))
+    } else {
+        None
     };
     let fork_error = if options.plans.is_empty() || hosted.is_some() {
         witnessed::report(session, home.path(), on_event).unwrap_or_else(Some)
@@ -175,9 +173,10 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         None
     };
     let copy_error = copies.report(&listed, &options.plans, on_event)?;
-    let held_error = match options.plans.is_empty() {
-        true => held::report(&home, on_event)?.or(scrub::report(session, &home, on_event)?),
-        false => None,
+    let held_error = if options.plans.is_empty() {
+        held::report(&home, on_event)?.or(scrub::report(session, &home, on_event)?)
+    } else {
+        None
     };
     for member in erased_keys::unconfirmed(&home)? {
         on_event(Event::Unconfirmed(&member))?;
@@ -324,9 +323,10 @@ impl Subject {
 
     /// Returns the time of the last good export, or of the last run that delivered.
     pub fn exported(&self) -> Option<&str> {
-        match self.delivers {
-            true => self.last_run.as_ref()?.delivered.as_deref(),
-            false => Some(&self.last.export.as_ref()?.1),
+        if self.delivers {
+            self.last_run.as_ref()?.delivered.as_deref()
+        } else {
+            Some(&self.last.export.as_ref()?.1)
         }
     }
 
