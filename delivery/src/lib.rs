@@ -30,10 +30,11 @@ pub mod rollback;
 pub mod roster;
 pub mod rounds;
 pub mod server;
+mod server_holders;
 mod sql_rows;
 pub mod state;
 pub mod subscription;
-mod tail;
+pub mod tail;
 pub mod terms;
 
 pub use self::{

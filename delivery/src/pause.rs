@@ -34,6 +34,8 @@ pub(crate) struct Pause {
     /// Log size that each node claims to have.
     pub(crate) heard: BTreeMap<String, u64>,
     pub(crate) has_read_bucket: bool,
+    /// Holders whose mirrors could not be read at the last attempt.
+    pub(crate) unread_mirrors: BTreeSet<String>,
     /// Holder whose later copy began the pause.
     pub(crate) holder: Option<String>,
     pub(crate) rival: Option<Rival>,

@@ -374,9 +374,10 @@ fetched => fetched,
                     time_ms: *time,
                     signature: signature.to_vec(),
                 };
-                match Account::new(&open()?, self.session).add_receipt(*seq, &receipt)? {
-                    true => Ok(Answer::Done),
-                    false => Err(Refusal::Malformed.into()),
+                if Account::new(&open()?, self.session).add_receipt(*seq, &receipt)? {
+                    Ok(Answer::Done)
+                } else {
+                    Err(Refusal::Malformed.into())
                 }
             }
         }

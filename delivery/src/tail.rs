@@ -18,10 +18,26 @@ pub(crate) const SIZE_MAX: u64 = 8 << 20;
 const ENTRIES_MAX: u64 = 128;
 const ROUNDS_MAX: u64 = 32;
 
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Tail {
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tail {
     pub(crate) log: Part,
     pub(crate) rounds: Option<Part>,
+}
+
+impl Tail {
+    /// Parses a decrypted tail. Checks no signature.
+    #[must_use]
+    pub fn parse(bytes: &[u8]) -> Option<Self> {
+        if bytes.len() as u64 > SIZE_MAX {
+            return None;
+        }
+        serde_ipld_dagcbor::from_slice(bytes).ok()
+    }
+
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        serde_ipld_dagcbor::to_vec(self).expect("plain structures serialize")
+    }
 }
 
 /// Returns the present tail of a hosted home, encrypted to that home.
@@ -33,12 +49,7 @@ pub(crate) fn seal(home: &Home, rounds: Option<&RoundLog>) -> Result<Vec<u8>, De
     };
     let encrypt = || {
         let mut sealer = Sealer::new(Box::new(key(home)?.to_public()), LEVEL_DEFAULT, true).ok()?;
-        Some(
-            sealer
-                .seal(&serde_ipld_dagcbor::to_vec(&tail).ok()?)
-                .ok()?
-                .into_bytes(),
-        )
+        Some(sealer.seal(&tail.encode()).ok()?.into_bytes())
     };
     encrypt().ok_or_else(|| {
         DeliveryError::not_allowed(
@@ -52,7 +63,7 @@ pub(crate) fn seal(home: &Home, rounds: Option<&RoundLog>) -> Result<Vec<u8>, De
 pub(crate) fn open(home: &Home, bytes: &[u8]) -> Option<Tail> {
     let keys = [key(home)?];
     let plain = Opener::new(&keys).ok()?.open_bounded(bytes).ok()?;
-    serde_ipld_dagcbor::from_slice(&plain).ok()
+    Tail::parse(&plain)
 }
 
 /// Derives a key whose public half is secret too, so that nobody else can encrypt to it.

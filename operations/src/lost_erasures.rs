@@ -2,14 +2,14 @@
 
 use delivery::{rollback, roster::Tenant};
 
-pub(crate) const HINT: &str = "repeat each erasure since the backup with `souverain subject erase` and `--tenant`. Or let the tenant run `souverain subject erasures FILE`, add that file in its hosted home with `souverain subject erasures --add FILE`, and run the plan";
+pub(crate) const HINT: &str = "let the tenant run `souverain subject erasures FILE`, add that file in its hosted home with `souverain subject erasures --add FILE`, and run the plan. Or repeat each erasure since the backup with `souverain subject erase` and `--tenant`. If this alarm stays although all are back, end it with `souverain tenant confirm-restore NAME --erasures-repeated`";
 const NAMES_MAX: usize = 10;
 
-/// Returns `None` if no tenant is affected. A home that cannot be read has its own error.
+/// Returns `None` if no tenant is affected. An error ends no alarm.
 pub(crate) fn describe<'a>(tenants: impl IntoIterator<Item = &'a Tenant>) -> Option<String> {
     let lacking = tenants
         .into_iter()
-        .filter(|one| !one.has_left && rollback::lacks_erasures(&one.path).unwrap_or(false));
+        .filter(|one| !one.has_left && rollback::lacks_erasures(&one.path).unwrap_or(true));
     let mut names: Vec<&str> = lacking
         .map(|one| one.name.as_str())
         .take(NAMES_MAX + 1)

@@ -28,6 +28,9 @@ pub fn sending_changes<T>(
 
 /// A failure is only a caution: no delivery depends on the state, and `status` goes on showing it.
 pub(crate) fn send(session: &Session, server: &Path, extent: Extent) -> Result<(), Error> {
+    if state::holders(server).is_empty() {
+        return Ok(());
+    }
     let save = || -> Result<_, Error> {
         session.stop_if_interrupted()?;
         session.progress.reset();

@@ -183,7 +183,7 @@ impl Service {
             command.envs([FRESH_PAGES]);
         }
         if tenant.name != OWN_TENANT {
-            delivery::rollback::ask_once(&tenant.home, self.session());
+            delivery::state::ask_for_hosted(&tenant.home, self.session());
             // A confined job cannot read the roster. It finds the pause in the home, and reports it if it must sign.
             let _ = delivery::rollback::check(&tenant.home);
             let inherited = ENVIRONMENT
@@ -217,7 +217,7 @@ impl Service {
                 "use fewer or shorter values",
             ));
         }
-        delivery::rollback::ask_once(home, self.session());
+        delivery::state::ask_for_hosted(home, self.session());
         delivery::rollback::check(home)?;
         let home = Home::open(home)?;
         let has_followers = tlog::confirm_log(&home)?;

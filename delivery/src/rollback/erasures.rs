@@ -1,28 +1,88 @@
 //! Erasures whose entry has come back after a restore, but not their list. New nodes cannot get them.
+//!
+//! Each erasure is encrypted to the tenant, so the server cannot tell a repeated one from a new one. Only the lost list itself, or
+//! the operator, ends the alarm.
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
+
+use privacy::subject::ErasureList;
+use snapshot::home::Home;
+use tlog::statement::stored::digest;
 
 use crate::{DeliveryError, History, files, pause::own_log};
 
-/// File that marks the homes whose logs are worth reading for this.
+/// File with the digests of the lost lists, one in each line.
 const MARK: &str = "lacked-erasures";
 
-/// Returns true if a restored home still lacks the newest list of erasures that its log names.
+/// Returns true if a restored home does not offer all erasures that its log has named.
 pub fn lacks_erasures(home: &Path) -> Result<bool, DeliveryError> {
-    Ok(files::path(home, MARK).exists() && is_missing(home, &History::read(&own_log(home)?)?)?)
-}
-
-pub(super) fn mark(home: &Path, history: &History) -> Result<(), DeliveryError> {
     let path = files::path(home, MARK);
-    if is_missing(home, history)? {
-        files::write(&path, b"\n")
-    } else {
-        files::remove(&path)
+    if !path.exists() {
+        return Ok(false);
     }
+    if missing_list(home)?.is_some() || !still_lost(home)?.is_empty() {
+        return Ok(true);
+    }
+    // This only saves the next search.
+    let _ = files::remove(&path);
+    Ok(false)
 }
 
-fn is_missing(home: &Path, history: &History) -> Result<bool, DeliveryError> {
-    history.erasures.map_or(Ok(false), |(_, digest)| {
-        Ok(files::kept(home, &digest)?.is_none())
-    })
+/// Ends the alarm, because the operator has repeated each lost erasure.
+pub fn confirm_erasures(home: &Path) -> Result<(), DeliveryError> {
+    if missing_list(home)?.is_some() {
+        return Err(DeliveryError::not_allowed(
+            "the tenant has got no erasure since the restore",
+            "repeat each one with `souverain subject erase` and `--tenant`",
+        ));
+    }
+    files::remove(&files::path(home, MARK))
+}
+
+/// Records a lost list, beside those of earlier restores.
+pub(super) fn mark(home: &Path) -> Result<(), DeliveryError> {
+    let Some(missing) = missing_list(home)? else {
+        return Ok(());
+    };
+    let mut lost = marked(home)?;
+    lost.insert(missing);
+    files::write(
+        &files::path(home, MARK),
+        Vec::from_iter(lost).join("\n").as_bytes(),
+    )
+}
+
+/// Returns the digest of the newest list in the log, unless the home has that list.
+fn missing_list(home: &Path) -> Result<Option<String>, DeliveryError> {
+    let Some((_, newest)) = History::read(&own_log(home)?)?.erasures else {
+        return Ok(None);
+    };
+    Ok(files::kept(home, &newest)?
+        .is_none()
+        .then(|| newest.to_string()))
+}
+
+fn marked(home: &Path) -> Result<BTreeSet<String>, DeliveryError> {
+    let bytes = files::read(&files::path(home, MARK))?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&bytes)
+        .split_whitespace()
+        .map(str::to_owned)
+        .collect())
+}
+
+/// Returns the lost lists that the present one does not continue. A list is sorted by time, so an earlier one is a start of it.
+fn still_lost(home: &Path) -> Result<BTreeSet<String>, DeliveryError> {
+    let mut lost = marked(home)?;
+    let present = ErasureList::of_home(&Home::open(home)?)?
+        .unwrap_or_default()
+        .encode();
+    for (end, _) in present.rmatch_indices('\n').skip(1) {
+        if lost.is_empty() {
+            break;
+        }
+        let start = &present[..=end];
+        let earlier = format!("{start}end {}\n", blake3::hash(start.as_bytes()));
+        lost.remove(&digest(earlier.as_bytes()).to_string());
+    }
+    Ok(lost)
 }

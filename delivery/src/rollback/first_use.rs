@@ -14,6 +14,7 @@ use tlog::hosted;
 use super::{
     buckets::ask_buckets,
     copies::ask_holders,
+    environment,
     poll::{TIMEOUT, was_compared},
     shared,
 };
@@ -29,7 +30,7 @@ static SILENCES: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
 /// Pauses a hosted home if its bucket or a holder of the server is ahead of it. Later calls only wait for the first one.
 ///
 /// The caller must not have the lock of the account.
-pub fn ask_once(home: &Path, session: [u8; 16]) {
+pub(crate) fn ask_once(home: &Path, session: [u8; 16]) {
     if !hosted::is_hosted(home) {
         return;
     }
@@ -55,13 +56,7 @@ fn ask(home: &Path, session: [u8; 16]) {
     for holder in shared::list(roster.home(), home) {
         let names = slice::from_ref(&holder.name);
         ask_if_due(home, &holder, || {
-            ask_holders(
-                roster.home(),
-                names,
-                &[home],
-                &shared::environment(),
-                session,
-            );
+            ask_holders(roster.home(), names, &[home], &environment(), session);
         });
     }
 }

@@ -1,97 +1,215 @@
 //! Takes back the entries that the mirrors of a restored home show to their readers.
 
-use std::{path::Path, sync::Mutex};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::Mutex,
+    time::{Duration, Instant},
+};
 
-use holders::copies::{Caller, Settings};
+use holders::{
+    attachments::{self, Directory},
+    copies::{Address, Caller, CopyError, Settings, StorageError},
+    in_place::{NamedSource, Reader, Source},
+};
 use protocol::log::checkpoint::UnverifiedCheckpoint;
 use serde_bytes::ByteBuf;
-use snapshot::{home::Home, progress::Progress};
+use snapshot::home::Home;
 use tlog::excerpt::{Excerpt, Relation};
 
-use super::{
-    poll::{TIMEOUT, poll},
-    shared,
-};
+use super::poll::{TIMEOUT, poll};
 use crate::{
     DeliveryError,
     format::mirror::ENCRYPTED_FOLDER,
     pause::own_log,
     roster::guard::roster_of,
     rounds::RoundLog,
+    server_holders,
     tail::{self, Tail},
 };
 
-/// Returns the copies that are longer than the log of a home, shortest first. The log of rounds takes its entries at once.
-pub(super) fn longer_copies(home: &Path, session: [u8; 16]) -> Vec<Excerpt> {
-    let copies = Mutex::new(Vec::new());
-    each_longer_copy(&[home], session, |_, copy| {
-        copies.lock().expect("no panic while it is held").push(copy);
-        Ok(())
-    });
-    let mut copies = copies.into_inner().expect("no panic while it is held");
-    copies.sort_by_key(Excerpt::size);
-    copies
+/// Maximum time for one mirror. The request of a node can wait for it.
+const READ_TIME_MAX: Duration = Duration::from_secs(15);
+/// Time for which a silent holder is not asked for further homes.
+const SILENCE: Duration = Duration::from_secs(60);
+/// File in the directory of a holder that a hosted home has got from the server.
+const SHARED_MARK: &str = "of-server";
+
+/// Time of the last silence, by the address of the holder.
+static SILENCES: Mutex<BTreeMap<String, Instant>> = Mutex::new(BTreeMap::new());
+
+#[derive(Default)]
+pub(super) struct Answers {
+    /// Copies that are longer than the log of the home, shortest first.
+    pub(super) longer: Vec<Excerpt>,
+    /// Names of the holders that can have further entries.
+    pub(super) unread: BTreeSet<String>,
 }
 
-/// Like [`longer_copies`], for many homes and in any order.
+/// Holder that can have a mirror of a home.
+struct Place {
+    settings: Settings,
+    /// False if the server no longer delivers to it.
+    is_awaited: bool,
+    /// True for a directory that has the folder of the server. A missing folder of the tenant then means that it has no mirror.
+    is_mounted: bool,
+}
+
+/// Asks all mirrors of a home. The log of rounds takes its entries at once.
+pub(super) fn ask(home: &Path) -> Answers {
+    let mut answers = Answers::default();
+    for place in places(home) {
+        match longer_copy(home, &place.settings) {
+            Ok(copy) => answers.longer.extend(copy),
+            Err(DeliveryError::Copy(CopyError::Storage(StorageError::Unmounted(_))))
+                if place.is_mounted => {}
+            Err(error) => {
+                let holder = place.settings.name.to_string();
+                tracing::info!(%error, holder, "cannot read a mirror");
+                answers.unread.extend(place.is_awaited.then_some(holder));
+            }
+        }
+    }
+    answers.longer.sort_by_key(Excerpt::size);
+    answers
+}
+
+/// Like [`ask`], for many homes and in any order. Ignores the mirrors that fail.
 pub(super) fn each_longer_copy(
     homes: &[&Path],
-    session: [u8; 16],
     take: impl Fn(&Path, Excerpt) -> Result<(), DeliveryError> + Sync,
 ) {
     let holders: Vec<_> = homes
         .iter()
-        .flat_map(|&home| holders_of(home).into_iter().map(move |one| (home, one)))
+        .flat_map(|&home| {
+            places(home)
+                .into_iter()
+                .map(move |one| (home, one.settings))
+        })
         .collect();
     poll(&holders, |home, holder| {
-        let Some(Tail { log, rounds }) = read(home, holder, session)? else {
-            return Ok(());
-        };
-        let copy = Excerpt {
-            checkpoint: UnverifiedCheckpoint::parse(&log.checkpoint)
-                .map_err(tlog::LogError::from)?,
-            first: log.first,
-            entries: log.entries.into_iter().map(ByteBuf::into_vec).collect(),
-        };
-        match copy.compare(&own_log(home)?)? {
-            Relation::Longer => take(home, copy)?,
-            Relation::Contained => {}
-            // A former holder can keep a history that the operator has given up.
-            Relation::Contradicts | Relation::Unproven => return Ok(()),
-        }
-        if let Some(part) = rounds
-            && let Some(own) = RoundLog::of_hosted(home)?
-            && own.origin() == part.origin
-        {
-            own.take_back(&part)?;
-        }
-        Ok(())
+        longer_copy(home, holder)?.map_or(Ok(()), |copy| take(home, copy))
     });
 }
 
-fn holders_of(home: &Path) -> Vec<Settings> {
-    let mut holders = Settings::list(home).unwrap_or_default();
-    // A backup can be older than the first copy of its tenant.
-    let of_server = roster_of(home).and_then(|(roster, _)| Settings::list(roster.home()).ok());
-    for mut holder in of_server.unwrap_or_default() {
-        if holders.iter().all(|own| own.name != holder.name) {
-            holder.options.folder = None;
-            holders.push(holder);
-        }
+fn longer_copy(home: &Path, holder: &Settings) -> Result<Option<Excerpt>, DeliveryError> {
+    let Some(Tail { log, rounds }) = read(&Home::open(home)?, holder)? else {
+        return Ok(None);
+    };
+    let copy = Excerpt {
+        checkpoint: UnverifiedCheckpoint::parse(&log.checkpoint).map_err(tlog::LogError::from)?,
+        first: log.first,
+        entries: log.entries.into_iter().map(ByteBuf::into_vec).collect(),
+    };
+    let relation = copy.compare(&own_log(home)?)?;
+    // A former holder can keep a history that the operator has given up.
+    if matches!(relation, Relation::Contradicts | Relation::Unproven) {
+        return Ok(None);
     }
-    holders.retain(|one| one.name.as_str() != Settings::TENANT_BUCKET);
-    holders
+    // Trouble with rounds keeps no tenant stopped.
+    if let Some(part) = rounds
+        && let Ok(Some(own)) = RoundLog::of_hosted(home)
+        && own.origin() == part.origin
+        && let Err(error) = own.take_back(&part)
+    {
+        tracing::warn!(%error, "cannot take rounds back from a mirror");
+    }
+    Ok((relation == Relation::Longer).then_some(copy))
 }
 
-fn read(home: &Path, holder: &Settings, session: [u8; 16]) -> Result<Option<Tail>, DeliveryError> {
-    let caller = Caller {
-        home: &Home::open(home)?,
-        session,
-        actor: None,
-        environment: &shared::environment(),
-        progress: &Progress::default(),
+fn places(home: &Path) -> Vec<Place> {
+    let mut own = readable_holders(home);
+    let mut places = Vec::new();
+    // The server has the present credentials, and a backup can be older than the first copy of its tenant.
+    if let Some((roster, _)) = roster_of(home) {
+        let planned = server_holders::named(roster.home()).concat();
+        for mut settings in readable_holders(roster.home()) {
+            let is_mounted = matches!((&settings.address, &settings.options.folder), (Address::Directory(path), Some(folder)) if path.join(folder).exists());
+            let same = own.iter().position(|one| {
+                one.name == settings.name
+                    && one.address == settings.address
+                    && one.options.endpoint == settings.options.endpoint
+            });
+            settings.options.folder = same.and_then(|at| own.remove(at).options.folder);
+            places.push(Place {
+                is_awaited: same.is_some() || planned.contains(&settings.name),
+                is_mounted,
+                settings,
+            });
+        }
+    }
+    places.extend(own.into_iter().map(|settings| Place {
+        is_awaited: !settings.directory(home).join(SHARED_MARK).exists(),
+        is_mounted: false,
+        settings,
+    }));
+    places
+}
+
+fn readable_holders(home: &Path) -> Vec<Settings> {
+    let mut names = Settings::names(home).unwrap_or_default();
+    names.retain(|name| name.as_str() != Settings::TENANT_BUCKET);
+    names
+        .iter()
+        .filter_map(|name| Settings::find(home, name).ok())
+        .collect()
+}
+
+/// Returns `None` if the holder answers, and has no tail.
+fn read(home: &Home, holder: &Settings) -> Result<Option<Tail>, DeliveryError> {
+    let silences = || SILENCES.lock().expect("no panic while it is held");
+    let address = holder.address.in_log();
+    if silences()
+        .get(&address)
+        .is_some_and(|time| time.elapsed() < SILENCE)
+    {
+        return Err(unreadable());
+    }
+    let began = Instant::now();
+    let bytes = server_holders::within(READ_TIME_MAX, home, |caller| download(caller, holder));
+    if bytes.is_err() && began.elapsed() >= TIMEOUT {
+        silences().insert(address, Instant::now());
+    }
+    bytes?
+        .map(|bytes| tail::open(home, &bytes).ok_or_else(unreadable))
+        .transpose()
+}
+
+fn download(caller: Caller<'_>, holder: &Settings) -> Result<Option<Vec<u8>>, DeliveryError> {
+    let Address::Kubo(endpoint) = &holder.address else {
+        let name = format!("{ENCRYPTED_FOLDER}/{}", tail::FILE);
+        let bytes = holder.read_file_start(caller, &name, tail::SIZE_MAX, TIMEOUT)?;
+        // A bucket that refuses the credentials seems to lack each file.
+        if bytes.is_empty()
+            && holder.options.folder.is_some()
+            && matches!(holder.address, Address::Bucket(_))
+        {
+            holder.list_snapshots(caller, TIMEOUT)?;
+        }
+        return Ok((!bytes.is_empty()).then_some(bytes));
     };
-    let name = format!("{ENCRYPTED_FOLDER}/{}", tail::FILE);
-    let bytes = holder.read_file_start(caller, &name, tail::SIZE_MAX, TIMEOUT)?;
-    Ok(tail::open(caller.home, &bytes))
+    let environment = holder.environment(caller.home, caller.environment);
+    let (source, _) = Source::kubo(endpoint, &holder.options, environment, caller.progress)?;
+    let reader = Reader::new(
+        vec![NamedSource::new(holder.name.to_string(), source)],
+        caller.progress,
+    );
+    let pins = attachments::pinned(&reader, Some(&caller.home.peer_id().to_string()))?;
+    let mut tails = Vec::new();
+    for (root, _) in pins {
+        let directory = Directory::open(reader.blocks(&[]), root).ok().flatten();
+        let bytes = directory.and_then(|one| one.read(tail::FILE, tail::SIZE_MAX).ok()?);
+        tails.push(bytes.ok_or_else(unreadable)?);
+    }
+    // A killed run leaves the earlier pin too.
+    Ok(tails.into_iter().max_by_key(|bytes| {
+        tail::open(caller.home, bytes).map(|tail| (tail.log.first, tail.log.entries.len()))
+    }))
+}
+
+fn unreadable() -> DeliveryError {
+    DeliveryError::not_allowed(
+        "the mirror is damaged, or does not answer",
+        "check the holder",
+    )
 }

@@ -18,16 +18,20 @@ mod review;
 mod shared;
 pub(crate) mod subscribers;
 
-pub(crate) use self::overtaken::{is_unconfirmed, mark_outdated, pause_for_holder};
 pub use self::{
     buckets::ask_buckets,
     copies::ask_holders,
-    erasures::lacks_erasures,
-    first_use::ask_once,
+    erasures::{confirm_erasures, lacks_erasures},
     lost::LostDeliveries,
     removal::{find_removals, record_removal},
     restore::{Decision, ask_mirrors, confirm, take_bundle},
     review::{Awaited, Review},
-    shared::environment,
 };
-pub use crate::roster::guard::{HINT, check, is_stopped, removal_hint};
+pub(crate) use self::{
+    first_use::ask_once,
+    overtaken::{is_unconfirmed, mark_outdated, pause_for_holder},
+};
+pub use crate::{
+    roster::guard::{HINT, check, is_stopped, removal_hint},
+    server_holders::environment,
+};

@@ -6,6 +6,7 @@ use holders::copies::{Caller, Settings};
 use snapshot::{clock::now_ms, home::Home, progress::Progress};
 
 use super::{
+    environment,
     poll::{TIMEOUT, poll},
     shared,
 };
@@ -91,7 +92,7 @@ fn at_holders(
                 .map(|one| (home, one)),
         );
     }
-    let environment = &shared::environment();
+    let environment = &environment();
     poll(&holders, |home, holder| {
         let caller = Caller {
             home: &Home::open(home)?,

@@ -96,12 +96,12 @@ pub fn take_bundle(home: &Path, session: [u8; 16], bundle: &Excerpt) -> Result<(
     restore.settle().map(drop)
 }
 
-/// Takes the entries that these homes and the log of rounds lack from their mirrors in directories and buckets.
+/// Takes the entries that these homes and the log of rounds lack from their mirrors.
 pub fn ask_mirrors(homes: &[&Path], session: [u8; 16]) {
     // A refused confirmation changes nothing.
     let mut homes = homes.to_vec();
     homes.retain(|home| Pause::read(home).is_ok_and(|pause| pause.rival.is_none()));
-    mirrors::each_longer_copy(&homes, session, |home, copy| {
+    mirrors::each_longer_copy(&homes, |home, copy| {
         let mut restore = Restore::lock(home, session)?;
         restore.take(&copy)?;
         if is_stopped(home)? {
@@ -187,7 +187,7 @@ impl Restore {
             && review
                 .awaited
                 .iter()
-                .all(|one| matches!(one, Awaited::Proven { .. }))
+                .all(|one| matches!(one, Awaited::Proven { .. } | Awaited::Mirror { .. }))
             && self.take_from_mirrors()?
         {
             review = self.review()?;
@@ -204,13 +204,15 @@ impl Restore {
         Review::new(&self.home, &self.pause, &recap)
     }
 
-    /// Returns true if a mirror had a longer log.
+    /// Returns true if the answers can have changed what is awaited.
     fn take_from_mirrors(&mut self) -> Result<bool, DeliveryError> {
-        let copies = mirrors::longer_copies(self.home.path(), self.session);
-        for copy in &copies {
+        let answers = mirrors::ask(self.home.path());
+        for copy in &answers.longer {
             self.take(copy)?;
         }
-        Ok(!copies.is_empty())
+        let has_news = !answers.longer.is_empty() || answers.unread != self.pause.unread_mirrors;
+        self.pause.unread_mirrors = answers.unread;
+        Ok(has_news)
     }
 
     fn overrule(&self) -> Result<(), DeliveryError> {
@@ -243,7 +245,7 @@ impl Restore {
             self.account().close_tickets()?;
         }
         leftovers::set_aside(home)?;
-        erasures::mark(home, &recap.history)?;
+        erasures::mark(home)?;
         // A damaged list must not keep the tenant stopped.
         let mut lost = LostDeliveries::read(home).unwrap_or_default();
         let delivered = recap.history.deliveries.iter().map(|one| one.seq);

@@ -49,6 +49,9 @@ pub enum Awaited {
         entries: u64,
     },
     Bucket,
+    Mirror {
+        holder: String,
+    },
     Forked,
     /// The tenant was removed, and only the operator can take it back.
     Removed,
@@ -108,6 +111,7 @@ impl fmt::Display for Awaited {
             }
             Self::Proven { entries } => write!(f, "a checkpoint proves further entries: {entries}"),
             Self::Bucket => f.write_str("the log in the tenant's bucket has not been read"),
+            Self::Mirror { holder } => write!(f, "the mirror at {holder} cannot be read"),
             Self::Removed => f.write_str("the tenant was removed, and returns only by force"),
             Self::Forked => f.write_str("the two histories cannot be joined: remove the tenant and invite it again. Force revokes all its subscribers, and no node with the other history can subscribe again"),
         }
@@ -135,6 +139,8 @@ fn awaited(home: &Path, pause: &Pause, recap: &Recap) -> Result<Vec<Awaited>, De
             Some(entries) => awaited.push(Awaited::Claimed { node, entries }),
         }
     }
+    let unread = pause.unread_mirrors.iter().cloned();
+    awaited.extend(unread.map(|holder| Awaited::Mirror { holder }));
     if !pause.has_read_bucket && bucket::find(home)?.is_some() {
         awaited.push(Awaited::Bucket);
     }

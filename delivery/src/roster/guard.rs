@@ -56,6 +56,10 @@ pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryErro
         )
     } else if let Some(rival) = pause.rival {
         rival.hint().to_owned()
+    } else if !pause.unread_mirrors.is_empty() {
+        format!(
+            "make the holder readable, and run `souverain tenant confirm-restore` again; if it is lost, {force} continues without it, which forks the log if somebody has read further entries there"
+        )
     } else if pause.is_confirmed || kind == StopKind::Claim {
         format!(
             "let the tenant's nodes sync, or pass a bundle of their log with --bundle; if no node has more entries, {force} continues without them, which otherwise forks the log"
@@ -63,7 +67,9 @@ pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryErro
     } else {
         HINT.to_owned()
     };
-    let text = if pause.is_confirmed && !pause.is_forked {
+    let text = if let Some(holder) = pause.unread_mirrors.first().filter(|_| !pause.is_forked) {
+        format!("{reason}; the mirror at {holder} cannot be read")
+    } else if pause.is_confirmed && !pause.is_forked {
         format!("{reason}; the confirmed restore waits for the tenant's copies of the log")
     } else {
         reason.to_owned()

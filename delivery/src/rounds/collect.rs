@@ -78,7 +78,13 @@ impl Collector<'_> {
             None => reading::label(self.origin, &log)?,
         };
         // An old leaf is better than none, which would hide the tenant from auditors.
-        if is_doubtful && (tenant.was_removed || self.leaf(&label).is_some()) {
+        let keeps_leaf = match self.leaf(&label) {
+            Some(leaf) if guard::only_waits(tenant) => {
+                !excerpt::contains(&log, leaf.size, &leaf.root)?
+            }
+            leaf => leaf.is_some(),
+        };
+        if is_doubtful && (tenant.was_removed || keeps_leaf) {
             return Ok(None);
         }
         self.names.logs.insert(

@@ -1,18 +1,19 @@
 //! Keeps a restored server from forking its log of rounds.
 //!
-//! The log waits as long as a restored tenant does, because each node returns both logs at once. Each directory of tenants has a
-//! spare copy, for a restore of the server's home alone.
+//! Each node returns both logs at once, so the log waits as long as a restored tenant does, unless the holders show that it is
+//! complete. Each directory of tenants has a spare copy, for a restore of the server's home alone.
 
 use std::{fs, path::PathBuf};
 
 use protocol::log::checkpoint::UnverifiedCheckpoint;
 use tlog::{OwnLog, OwnPolicy, hosted, now_ms};
 
-use super::{Replica, RoundLog, witness};
+use super::{Replica, RoundLog, intent, witness};
 use crate::{
     DeliveryError, files,
     format::round::Part,
     homes,
+    pause::Pause,
     roster::{StopKind, Tenant},
 };
 
@@ -26,6 +27,12 @@ pub enum Hold {
         "the log of rounds waits until the restore is confirmed for each tenant; see `souverain tenant confirm-restore`"
     )]
     Restored,
+    #[error("the log of rounds waits until the nodes of half of the tenants have synced")]
+    FewNodes,
+    #[error(
+        "the log of rounds waits for each node, because the directories and buckets of the plans do not show that it is complete; see `souverain tenant confirm-restore`"
+    )]
+    MayBeBehind,
     #[error(
         "the log of rounds lacks entries that it has signed; let a node of a tenant sync, or begin a new log with `souverain tenant confirm-restore --force`"
     )]
@@ -58,8 +65,10 @@ impl RoundLog {
     ) -> Result<Option<Hold>, DeliveryError> {
         Ok(if self.replica().fork()?.is_some() {
             Some(Hold::Forked)
-        } else if self.is_paused()? && tenants.into_iter().any(is_restored) {
-            Some(Hold::Restored)
+        } else if self.is_paused()?
+            && let Some(hold) = self.hold_for_tenants(&Vec::from_iter(tenants))?
+        {
+            Some(hold)
         } else {
             (self.later_size()? > self.reader()?.head().size).then_some(Hold::Behind)
         })
@@ -81,6 +90,25 @@ impl RoundLog {
             policy.write(new.path()).map_err(tlog::LogError::Policy)?;
         }
         Ok(new)
+    }
+
+    /// Returns a reason if a restored tenant can have rounds that the log lacks.
+    fn hold_for_tenants(&self, tenants: &[&Tenant]) -> Result<Option<Hold>, DeliveryError> {
+        let restored: Vec<_> = tenants.iter().filter(|one| is_restored(one)).collect();
+        if restored.is_empty() {
+            return Ok(None);
+        }
+        if !restored.iter().all(|one| only_waits(one)) {
+            return Ok(Some(Hold::Restored));
+        }
+        // Nodes expose holders that have missed rounds, or have gone back too: the log is then longer than announced.
+        let has_nodes = |one: &Tenant| one.nodes > 0 && !one.has_left;
+        let silent = restored.iter().filter(|one| has_nodes(one)).count();
+        if 2 * silent > tenants.iter().filter(|one| has_nodes(one)).count() {
+            return Ok(Some(Hold::FewNodes));
+        }
+        let is_complete = intent::announced(self) == Some(self.reader()?.head().size);
+        Ok((!is_complete).then_some(Hold::MayBeBehind))
     }
 
     fn take_locked(&self, part: &Part) -> Result<u64, DeliveryError> {
@@ -169,6 +197,12 @@ pub(super) fn update_spares(log: &RoundLog, directories: &[PathBuf]) {
 /// Returns true if the log of a tenant waits for the confirmation of a restore.
 pub(super) fn is_restored(tenant: &Tenant) -> bool {
     tenant.stops.iter().any(|stop| stop.kind != StopKind::Row)
+}
+
+/// Returns true if a restore is confirmed, so that the log of the tenant can only grow.
+pub(super) fn only_waits(tenant: &Tenant) -> bool {
+    is_restored(tenant)
+        && Pause::read(&tenant.path).is_ok_and(|pause| pause.is_confirmed && !pause.is_forked)
 }
 
 fn size_of(checkpoint: &[u8]) -> u64 {

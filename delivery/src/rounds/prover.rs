@@ -12,9 +12,10 @@ use super::{RoundLog, reading};
 use crate::{
     DeliveryError,
     format::{
-        round::{LeafProof, Leaves, Map, Part},
+        round::{LeafOutcome, LeafProof, Leaves, Map, Part},
         wire::{Answer, Refusal},
     },
+    pause::own_log,
     roster::guard::roster_of,
 };
 
@@ -70,8 +71,13 @@ impl Prover {
         let log = RoundLog::of_hosted(hosted)?
             .filter(|log| log.origin() == origin)
             .ok_or(Refusal::Gone)?;
+        // Rounds go on while a tenant is stopped, and then lack the entries that its node returns.
+        let label = reading::label(origin, &own_log(hosted)?)?;
+        let newest = self.newest(&log)?;
+        let outcome = newest.leaves.by_label.get(&label).map(|leaf| leaf.outcome);
+        let is_stopped = outcome == Some(LeafOutcome::Stopped) || tlog::hosted::is_paused(hosted)?;
         Ok(Answer::Leaf {
-            behind: log.is_paused()? || self.newest(&log)?.is_outdated,
+            behind: log.is_paused()? || newest.is_outdated || is_stopped,
             proof: self.prove(&log, hosted)?.map(|proof| proof.encode().into()),
         })
     }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use holders::copies::{
-    Address, Caller, Settings,
+    Caller, Settings,
     state::{self, Sizes, StateHolder},
 };
 use snapshot::{home::Home, progress::Progress};
@@ -18,12 +18,14 @@ use super::{
     format::{Content, Part, PartName},
     keys,
     ledger::{self, Position},
+    succession,
     survey::{self, Survey},
 };
 use crate::{
     DeliveryError, files, homes,
     pause::Rival,
     rollback,
+    roster::guard::roster_of,
     rounds::{RoundLog, guard::SPARES},
 };
 
@@ -34,7 +36,28 @@ const READS_MAX: usize = 64;
 /// Servers whose holders this process has asked.
 static ASKED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
-/// Pauses all logs of a server if a directory or bucket has a later state. A holder that cannot be read proves nothing.
+/// Directories of tenants whose server this process has looked for.
+static DIRECTORIES: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
+/// Pauses a hosted home if a holder is ahead of it, or of its server. Call this before signing, without the lock of the account.
+pub fn ask_for_hosted(home: &Path, session: [u8; 16]) {
+    if !tlog::hosted::is_hosted(home) {
+        return;
+    }
+    let mut directories = DIRECTORIES.lock().unwrap_or_else(PoisonError::into_inner);
+    // A confined job finds no roster. Its server has asked for it.
+    if let Some(directory) = home.parent().filter(|one| !directories.contains(*one))
+        && let Some((roster, _)) = roster_of(home)
+        && let Ok(server) = Home::open(roster.home())
+    {
+        ask_once(&server, session);
+        directories.insert(directory.to_owned());
+    }
+    drop(directories);
+    rollback::ask_once(home, session);
+}
+
+/// Pauses all logs of a server if a holder has a later state. A holder that cannot be read proves nothing.
 pub fn ask_once(home: &Home, session: [u8; 16]) {
     let caller = Caller {
         home,
@@ -48,20 +71,31 @@ pub fn ask_once(home: &Home, session: [u8; 16]) {
     if !asked.insert(server.clone()) {
         return;
     }
-    for settings in survey::holders(&server) {
-        if !matches!(settings.address, Address::Peer(_))
-            && let Err(error) = ask(caller, &settings)
-        {
+    let holders = survey::holders(&server);
+    if holders.iter().any(succession::is_peer)
+        && let Err(error) = tlog::confirm_log(home)
+    {
+        tracing::info!(%error, "cannot compare the log of the server with its members");
+    }
+    for settings in holders {
+        if let Err(error) = ask(caller, &settings) {
             tracing::info!(%error, holder = %settings.name, "cannot compare the server with its state");
         }
     }
 }
 
 fn ask(caller: Caller<'_>, settings: &Settings) -> Result<(), DeliveryError> {
+    let server = caller.home.path();
+    if succession::is_peer(settings) {
+        if succession::declared(caller.home) <= Position::read(server).serial {
+            return Ok(());
+        }
+        let _lock = ledger::lock(server)?;
+        return compare_with_log(caller, settings, &mut Position::read(server));
+    }
     let mut holder = state::connect(caller, settings, TIMEOUT)?;
     // The listing comes first: a concurrent update reserves its serial before it writes.
     let listed = holder.list()?.unwrap_or_default();
-    let server = caller.home.path();
     let position = Position::read(server);
     if position.recovered.is_some()
         || newest_after(caller, &*holder, &listed, position.serial, |_| true)?.is_some()
@@ -86,6 +120,9 @@ pub(super) fn compare(
     listed: &Sizes,
     position: &mut Position,
 ) -> Result<(), DeliveryError> {
+    if succession::is_peer(settings) {
+        compare_with_log(caller, settings, position)?;
+    }
     if let Some(later) = newest_after(caller, holder, listed, position.serial, |_| true)? {
         // A claim is the first part of its chain.
         let mut firsts = listed.clone();
@@ -111,6 +148,18 @@ pub(super) fn compare(
         {
             rollback::mark_outdated(home, caller.session)?;
         }
+    }
+    Ok(())
+}
+
+fn compare_with_log(
+    caller: Caller<'_>,
+    peer: &Settings,
+    position: &mut Position,
+) -> Result<(), DeliveryError> {
+    let serial = succession::declared(caller.home);
+    if serial > position.serial {
+        give_way(caller, peer, serial, false, position)?;
     }
     Ok(())
 }

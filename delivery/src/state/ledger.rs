@@ -9,6 +9,7 @@ use std::{
 use holders::copies::state::Sizes;
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_bytes::ByteArray;
 use snapshot::name::Name;
 
 use super::format::{Digest, decode, encode};
@@ -63,6 +64,9 @@ pub(super) struct SentHome {
     pub(super) stamp: Option<Digest>,
     /// Size of its items in bytes.
     pub(super) size: u64,
+    /// Run of the program that has read it.
+    #[serde(default)]
+    pub(super) session: ByteArray<16>,
 }
 
 /// Transaction on the record of one holder. The caller has the [`lock`].
@@ -166,7 +170,7 @@ impl Ledger {
 
     pub(super) fn set(&self, home: &Path, value: &impl Serialize) -> Result<(), DeliveryError> {
         self.checked(self.connection.execute(
-            "REPLACE INTO records VALUES (?1, ?2)",
+            "INSERT INTO records VALUES (?1, ?2) ON CONFLICT DO UPDATE SET value = ?2 WHERE value != ?2",
             (home.to_str(), encode(value)),
         ))
         .map(drop)

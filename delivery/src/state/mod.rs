@@ -17,16 +17,18 @@ pub mod refill;
 mod relocate;
 mod save;
 mod scan;
+mod succession;
 mod survey;
 mod unpack;
 mod writer;
 
 pub use self::{
     find::{Found, Search, find},
-    guard::ask_once,
+    guard::{ask_for_hosted, ask_once},
     keys::{Trust, needs_vkey},
     ledger::{LastCopy, last_copies, send_anew},
     save::{Extent, claim, save},
-    survey::{holders, holders_of_plan, stamp},
-    unpack::{Destination, Unpacked},
+    survey::{holders, stamp},
+    unpack::{Destination, Unpacked, is_row},
 };
+pub use crate::server_holders::holders_of_plan;

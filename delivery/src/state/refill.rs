@@ -224,7 +224,7 @@ pub(super) fn create_store(home: &Path, rows: Vec<CatalogRow>) -> Result<(), Del
 }
 
 impl CatalogRow {
-    fn snapshot(&self) -> Option<ListedSnapshot> {
+    pub(super) fn snapshot(&self) -> Option<ListedSnapshot> {
         let Numbered { number, record } = serde_json::from_slice(&self.value).ok()?;
         Some(ListedSnapshot::new(
             Cid::try_from(&self.key[..]).ok()?,

@@ -25,6 +25,7 @@ use super::{
     keys::{self, Signer},
     ledger::{self, Chain, LastCopy, Ledger, Position, SentHome},
     scan::{Items, Scan},
+    succession,
     survey::{self, Survey, home_stamp},
     writer::{PART_FILL, Pending, Writer},
 };
@@ -44,7 +45,7 @@ const SAMPLE_PARTS: usize = 4;
 pub enum Extent {
     /// Reads only the homes whose logs or settings have changed, and gives up soon.
     Changes,
-    /// Reads all homes, checks a sample of the copy, and deletes old states.
+    /// Also reads the homes that this run has not read yet, checks a sample of the copy, and deletes old states.
     All,
 }
 
@@ -96,6 +97,11 @@ pub fn save(caller: Caller<'_>, extent: Extent) -> Result<Vec<(Name, String)>, D
         extent,
         serial: position.reserve(server)?,
     };
+    if holders.iter().any(succession::is_peer)
+        && let Err(error) = succession::declare(caller, update.serial)
+    {
+        tracing::warn!(%error, "cannot tell the members that this server has replaced another");
+    }
     guard::mark_current(&survey.directories, update.serial);
     let mut failures = Vec::new();
     for (settings, connected) in holders.iter().zip(connections) {
@@ -284,7 +290,8 @@ impl Update<'_> {
         let mut unread = self.write_home(writer, ledger, roster.home())?;
         for (home, is_sound) in homes {
             let is_due = writer.chain.homes.get(home).is_none_or(|sent| {
-                *is_sound && (self.extent == Extent::All || sent.stamp != Some(home_stamp(home)))
+                let is_unread = self.extent == Extent::All && *sent.session != self.caller.session;
+                *is_sound && (is_unread || sent.stamp != Some(home_stamp(home)))
             });
             if is_due {
                 // The roster reports the other homes.
@@ -310,6 +317,7 @@ impl Update<'_> {
         ledger: &Ledger,
         home: &Path,
     ) -> Result<Option<DeliveryError>, DeliveryError> {
+        tracing::debug!(home = %home.display(), "reading a home for the state");
         let stamp = home_stamp(home);
         let mut items: Items = ledger.get(home)?.unwrap_or_default();
         let unread = match Scan::new(writer, home, &mut items).run(&self.survey.roster) {
@@ -322,6 +330,7 @@ impl Update<'_> {
             SentHome {
                 stamp: unread.is_none().then_some(stamp),
                 size: items.size(),
+                session: self.caller.session.into(),
             },
         );
         Ok(unread)

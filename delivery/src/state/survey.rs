@@ -8,14 +8,15 @@ use std::{
 };
 
 use holders::copies::{Settings, state::can_hold};
-use snapshot::{home::is_home, name::Name};
-use toml_edit::{Item, Value};
+use snapshot::home::is_home;
 
 use super::{
     contents::PLANS,
     format::{Digest, hash},
 };
-use crate::{DeliveryError, account::State, files, homes, roster::Roster, rounds::RoundLog};
+use crate::{
+    DeliveryError, account::State, files, homes, roster::Roster, rounds::RoundLog, server_holders,
+};
 
 pub(super) struct Survey {
     pub(super) roster: Roster,
@@ -25,43 +26,12 @@ pub(super) struct Survey {
     pub(super) homes: BTreeMap<PathBuf, bool>,
 }
 
-/// Returns the directories, buckets and peers that get the state: those that a plan with `each-tenant` names, and if there is such a plan,
-/// those that get every export. Invalid plans and holders have their own errors.
+/// Returns the directories, buckets and peers that get the state.
 #[must_use]
 pub fn holders(server: &Path) -> Vec<Settings> {
-    let plans = homes::settings(&server.join(PLANS)).unwrap_or_default();
-    let named: Vec<_> = plans
-        .iter()
-        .filter_map(|(_, plan)| holders_of_plan(plan))
-        .collect();
-    let is_wanted = |one: &Settings| {
-        named
-            .iter()
-            .any(|names| one.options.gets_every_export || names.contains(&one.name))
-    };
-    let names = Settings::names(server).unwrap_or_default();
-    names
-        .iter()
-        .filter_map(|name| Settings::find(server, name).ok())
-        .filter(|one| can_hold(&one.address) && is_wanted(one))
-        .collect()
-}
-
-/// Returns the holders that a table of `plans.toml` names, or `None` if that plan does not deliver.
-#[must_use]
-pub fn holders_of_plan(plan: &Item) -> Option<Vec<Name>> {
-    let export = plan.get("export")?;
-    export.get("each-tenant").or(export.get("each_tenant"))?;
-    let values = match plan.get("copy").and_then(|copy| copy.get("to")?.as_value()) {
-        Some(Value::Array(values)) => values.iter().collect(),
-        value => Vec::from_iter(value),
-    };
-    Some(
-        values
-            .iter()
-            .filter_map(|value| value.as_str()?.parse().ok())
-            .collect(),
-    )
+    let mut holders = server_holders::list(server);
+    holders.retain(|one| can_hold(&one.address));
+    holders
 }
 
 /// Returns a value that changes with each log, account and plan of a server, or `None` if no holder gets its state. Writes nothing.

@@ -181,6 +181,13 @@ impl Unpacked {
     }
 }
 
+/// Returns true if an item of a state is a row of a database, or the record of a snapshot. For fuzzing.
+#[must_use]
+pub fn is_row(bytes: &[u8]) -> bool {
+    decode::<sql_rows::Row>(bytes).is_some()
+        || decode::<refill::CatalogRow>(bytes).is_some_and(|row| row.snapshot().is_some())
+}
+
 fn apply(record: Record, home: &Path, held: &mut Held) -> io::Result<()> {
     let removed = match record {
         Record::Write(name, offset, bytes) if name.starts_with('@') || name == VERSION => {

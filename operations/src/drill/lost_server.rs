@@ -38,6 +38,8 @@ pub struct Rehearsal {
     pub plans: usize,
     /// Number of tenants whose newest snapshot was fetched.
     pub fetched: usize,
+    /// Number of tenants whose newest snapshot is at no holder.
+    pub uncopied: usize,
     /// Time until the server could have started.
     pub recovery_seconds: f64,
 }
@@ -87,7 +89,7 @@ pub fn run(
     }
     if names.is_empty() {
         return Err(Error::failed("no holder has the state of a server in this home")
-            .with_hint("give a plan with `--each-tenant` a holder with `souverain plan set PLAN copy.to=HOLDER`, or pass `--from ADDRESS`"));
+            .with_hint("give a plan with `--each-tenant` a directory or bucket (Kubo gets no state) with `souverain plan set PLAN copy.to=HOLDER`, or pass `--from ADDRESS`"));
     }
     let keys = StateKeys::load(session, &keys(session, options, home.as_ref())?, vkey)?;
     let drill = Drill {
@@ -211,6 +213,7 @@ impl Drill<'_> {
                 })?
                 .len(),
             fetched: 0,
+            uncopied: 0,
             recovery_seconds: began.elapsed().as_secs_f64(),
         };
         check_log(&Home::open(home)?)?;
@@ -226,6 +229,13 @@ impl Drill<'_> {
                     path.file_name().unwrap_or_default().display()
                 ))
             })?;
+        }
+        if rehearsal.uncopied > 0 {
+            let text = format!(
+                "tenants whose newest delivery is at no holder, and would be lost with the server: {}; `souverain plan set PLAN copy.to=HOLDER` adds a directory or bucket",
+                rehearsal.uncopied
+            );
+            self.session.caution("delivery-not-copied", text)?;
         }
         Ok(rehearsal)
     }
@@ -270,11 +280,12 @@ impl Drill<'_> {
         // A peer would ask for the node key of the home.
         let is_storage =
             |address: &Address| matches!(address, Address::Directory(_) | Address::Bucket(_));
-        if let Some(newest) = refill::remote(path)?.pop()
-            && refill::holders_of(path, &newest.root)?
-                .iter()
-                .any(|one| is_storage(&one.address))
-        {
+        let Some(newest) = refill::remote(path)?.pop() else {
+            return Ok(fs::remove_dir_all(path)?);
+        };
+        let holders = refill::holders_of(path, &newest.root)?;
+        rehearsal.uncopied += usize::from(holders.is_empty());
+        if holders.iter().any(|one| is_storage(&one.address)) {
             let caller = Caller {
                 home,
                 session: session.id.into_bytes(),

@@ -28,7 +28,7 @@ pub(super) fn end_promises(home: &Path, plan: &str, session: [u8; 16]) -> Result
     };
     let mut outcome = Ok(());
     for hosted in homes::list(Path::new(&OsString::from_vec(directory)))? {
-        delivery::rollback::ask_once(&hosted.path, session);
+        delivery::state::ask_for_hosted(&hosted.path, session);
         let end = || Ok(Account::new(&Home::open(&hosted.path)?, session).end_promise(plan)?);
         let within =
             |error: Error| error.within(format!("cannot end the promise to {}", hosted.name));

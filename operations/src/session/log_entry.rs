@@ -57,7 +57,7 @@ impl LogEntry {
 
     /// Begins an entry. Fails if other nodes have a newer version of the log: then the command must not run.
     pub(crate) fn begin(&self, home: &Home, action: Action) -> Result<(), Error> {
-        delivery::rollback::ask_once(home.path(), self.session.into_bytes());
+        delivery::state::ask_for_hosted(home.path(), self.session.into_bytes());
         delivery::rollback::check(home.path())?;
         let has_followers = tlog::confirm_log(home)?;
         self.record_killed_exports(home);
@@ -296,7 +296,7 @@ impl LogEntry {
         let has_followers = match pending.has_followers {
             Some(has_followers) => has_followers,
             None => {
-                delivery::rollback::ask_once(pending.home.path(), self.session.into_bytes());
+                delivery::state::ask_for_hosted(pending.home.path(), self.session.into_bytes());
                 delivery::rollback::check(pending.home.path())?;
                 tlog::confirm_log(&pending.home)?
             }

@@ -38,7 +38,7 @@ impl Session {
 
     /// Returns the operator's side of the deliveries in the home of a tenant.
     pub(crate) fn account<'a>(&'a self, home: &'a Home) -> Account<'a> {
-        delivery::rollback::ask_once(home.path(), self.id.into_bytes());
+        delivery::state::ask_for_hosted(home.path(), self.id.into_bytes());
         Account::new(home, self.id.into_bytes()).by(self.actor.as_deref())
     }
 }

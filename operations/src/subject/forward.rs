@@ -13,7 +13,7 @@ use delivery::{
     roster::{Cause, Roster},
 };
 use privacy::subject::{Addressee, Forwarded, StoredMap};
-use snapshot::home::Home;
+use snapshot::home::{Home, lacks_recipients};
 
 use crate::{Error, Session, export::binding, text::Printable};
 
@@ -21,7 +21,7 @@ use crate::{Error, Session, export::binding, text::Printable};
 #[derive(Default)]
 pub(super) struct Tenants {
     pub(super) addressees: Vec<Addressee>,
-    /// Homes whose logs have got the erasure.
+    /// Homes whose logs have got the erasure, or whose mirrors must close because there is no key for it.
     pub(super) told: Vec<PathBuf>,
     bindings: BTreeMap<PathBuf, Binding>,
     /// Tenants that may lack the erasure, each with the reason.
@@ -175,7 +175,10 @@ impl Tenants {
                     names.push(name);
                     self.told.push(path);
                 }
-                Err(error) => self.failures.push((format!("the tenant {name}"), error)),
+                Err(error) => {
+                    self.failures.push((format!("the tenant {name}"), error));
+                    self.told.extend(lacks_recipients(&path).then_some(path));
+                }
             }
         }
         names
@@ -193,7 +196,7 @@ pub(super) fn name_of(home: &Path) -> String {
 
 fn publish(session: &Session, path: &Path) -> Result<(), Error> {
     let home = Home::open(path)?;
-    delivery::rollback::ask_once(path, session.id.into_bytes());
+    delivery::state::ask_for_hosted(path, session.id.into_bytes());
     Ok(Account::new(&home, session.id.into_bytes()).publish_erasures()?)
 }
 

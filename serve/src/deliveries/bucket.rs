@@ -93,7 +93,7 @@ fn with_caller<T>(
     tenant: &Tenant,
     work: impl FnOnce(Caller<'_>) -> Result<T, DeliveryError>,
 ) -> Result<T> {
-    delivery::rollback::ask_once(&tenant.home, session);
+    delivery::state::ask_for_hosted(&tenant.home, session);
     Ok(work(Caller {
         home: &Home::open(&tenant.home)?,
         session,

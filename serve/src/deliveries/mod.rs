@@ -161,7 +161,7 @@ pub(crate) fn with_account<T>(
         ));
     }
     let home = Home::open(&tenant.home)?;
-    delivery::rollback::ask_once(&tenant.home, service.session());
+    delivery::state::ask_for_hosted(&tenant.home, service.session());
     Ok(work(Account::new(&home, service.session()).by(token))?)
 }
 

@@ -138,6 +138,13 @@ pub fn confirm(
     Ok(status)
 }
 
+/// Ends the alarm about the lost erasures of a tenant.
+pub fn confirm_erasures(service: &Service, name: &str) -> Result<()> {
+    Ok(rollback::confirm_erasures(
+        &service.tenants.find(name)?.home,
+    )?)
+}
+
 /// Returns true if the log of rounds has signed entries that nobody has returned.
 pub fn lacks_rounds(service: &Service) -> Result<bool> {
     Ok(outdated_rounds(service)?.is_some())

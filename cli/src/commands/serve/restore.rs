@@ -40,9 +40,13 @@ pub(crate) struct ConfirmRestoreArgs {
     /// Revoke this subscriber first; can be repeated
     #[arg(long, value_name = "FINGERPRINT")]
     revoke: Vec<Fingerprint>,
-    /// Do not wait for nodes and buckets; if one has further entries, this forks the log for good
+    /// Do not wait for nodes and holders; if one has further entries, this forks the log for good
     #[arg(long)]
     force: bool,
+    /// Only end the alarm about lost erasures; a person whom you have not erased again can return
+    #[arg(long, requires = "names", conflicts_with_all = ["bundle", "revoke", "force", "dry_run"])]
+    erasures_repeated: bool,
+
     /// Print the list, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -54,6 +58,14 @@ pub(crate) struct ConfirmRestoreArgs {
 impl ConfirmRestoreArgs {
     pub(super) fn run(&self, context: &Context) -> Result<(), Error> {
         let service = self.location.open(context)?;
+        if self.erasures_repeated {
+            for name in &self.names {
+                restore::confirm_erasures(&service, name)
+                    .map_err(|error| Error::from(error).within(format!("cannot confirm {name}")))?;
+                context.note(format!("the erasures of {name} count as complete"));
+            }
+            return Ok(());
+        }
         self.collect_entries(context, &service)?;
         let mut listed = Vec::new();
         let mut failure = None;
@@ -161,7 +173,7 @@ impl ConfirmRestoreArgs {
                 "tenants that may have entries which the server lacks: {waiting}"
             ))
             .with_hint(
-                "keep the server running: each continues by itself when its nodes have synced, but a key that was not listed needs another confirmation. For a node of an earlier release, pass its log with `--bundle FILE`. If nobody has further entries, add `--force`; otherwise that forks the log for good",
+                "keep the server running: each continues by itself when its nodes have synced, but a key that was not listed needs another confirmation. If a holder could not be read, mend it and confirm again. For a node of an earlier release, pass its log with `--bundle FILE`. If nobody has further entries, add `--force`; otherwise that forks the log for good",
             )),
         }
     }

@@ -11,7 +11,9 @@ use crate::{
 impl Explain for PeerError {
     fn advice(&self) -> Advice {
         match self {
-            Self::NotMember(_) => usage("`souverain peer add INVITE` adds the peer"),
+            Self::NotMember(_) => usage(
+                "`souverain peer add INVITE` adds the peer; for deliveries, each hosted home must add it too",
+            ),
             Self::Unreachable(_) | Self::Stalled => failed(
                 "try again when `souverain agent run` runs on the peer; blocks that have arrived are kept",
             ),

@@ -303,7 +303,7 @@ impl Bindings {
     /// Returns true if the home of a tenant is restored or copied, or cannot say so.
     fn went_back(&self, tenant: &Tenant) -> bool {
         if self.roster.is_some() {
-            rollback::ask_once(&tenant.path, self.session);
+            delivery::state::ask_for_hosted(&tenant.path, self.session);
         }
         rollback::is_stopped(&tenant.path).unwrap_or(true)
     }
@@ -312,7 +312,7 @@ impl Bindings {
         if tenant.has_left || tenant.defect.is_some() {
             return Ok(());
         }
-        rollback::ask_once(&tenant.path, self.session);
+        delivery::state::ask_for_hosted(&tenant.path, self.session);
         Account::new(&Home::open(&tenant.path)?, self.session).log_loss(loss)
     }
 

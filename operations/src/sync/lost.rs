@@ -1,0 +1,33 @@
+//! A newest delivery whose entry has come back to a restored server, but not its data.
+
+use delivery::{DeliveryError, History, format::wire::Refusal, history::Delivery};
+
+use super::receive::Receiver;
+use crate::Error;
+
+impl Receiver<'_, '_> {
+    /// Returns true if the server declares a restore that can have lost a delivery.
+    pub(super) fn may_be_lost(&self, history: &History, delivery: &Delivery) -> bool {
+        self.client.is_at_server()
+            && (history.resumed > Some(delivery.seq) || self.subscription.standing.is_held)
+    }
+
+    /// Warns of a delivery, which stays wanted until a later one arrives. It gets no receipt, and keeps no promise.
+    pub(super) fn skip_lost(
+        &mut self,
+        history: &History,
+        delivery: &Delivery,
+    ) -> Result<(), Error> {
+        self.subscription.move_past(history, delivery, true);
+        self.subscription.save(self.home.path())?;
+        // After this error, `sync` asks the mirrors, and succeeds if one answers.
+        if !self.subscription.mirrors.places.is_empty() {
+            return Err(DeliveryError::Refused(Refusal::Gone).into());
+        }
+        let text = format!(
+            "the server has lost the delivery {} in a restore; its next run replaces it",
+            delivery.root
+        );
+        self.session.warn("delivery-skipped", text)
+    }
+}
