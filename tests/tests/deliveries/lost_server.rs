@@ -16,12 +16,12 @@ use souverain_tests::{
 
 use super::service::{Service, notes, run, sync};
 
-const RECOVER: &str = "recover -i key.txt --new-home --tenants tenants --from";
+pub(super) const RECOVER: &str = "recover -i key.txt --new-home --tenants tenants --from";
 const MAP: &str = "# Decided by the operator.\n";
 
 impl Service {
     /// Returns a server whose plan copies to a holder. `holder` has the last arguments of `copy add`.
-    fn copying_to(holder: &str) -> Self {
+    pub(super) fn copying_to(holder: &str) -> Self {
         let service = Self::start();
         let operator = &service.operator;
         operator.write("uploads/1/scan.bin", "small");
@@ -31,7 +31,7 @@ impl Service {
         service
     }
 
-    fn ok(&self, line: &str) -> CommandOutput {
+    pub(super) fn ok(&self, line: &str) -> CommandOutput {
         run(&self.operator, line).succeeded()
     }
 
@@ -39,12 +39,12 @@ impl Service {
         of_type(&self.ok(&format!("{line} --json")).objects(), kind).remove(0)
     }
 
-    fn rename(&self, from: &str, to: &str) {
+    pub(super) fn rename(&self, from: &str, to: &str) {
         fs::rename(self.operator.path(from), self.operator.path(to)).expect("renames");
     }
 
     /// Kills the server, and moves its directories away.
-    fn lose_disk(&mut self, prefix: &str) {
+    pub(super) fn lose_disk(&mut self, prefix: &str) {
         self.server = None;
         for name in ["home", "tenants"] {
             self.rename(name, &format!("{prefix}-{name}"));
@@ -69,7 +69,7 @@ impl Service {
     }
 
     /// Returns the sizes of the parts in the directory `vault`, oldest first.
-    fn parts(&self) -> BTreeMap<PathBuf, u64> {
+    pub(super) fn parts(&self) -> BTreeMap<PathBuf, u64> {
         let peer = Home::open(&self.operator.home()).expect("a home").peer_id();
         let entries =
             fs::read_dir(self.operator.path(&format!("vault/{peer}/state"))).expect("lists");
@@ -172,6 +172,16 @@ fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
     service.ok("tenant confirm-restore --yes");
     run(&service.operator, "status").exited(1, "lacks erasures of acme");
     run(&service.operator, "run nightly").assert_stderr_has("lacks erasures of acme");
+    let repeated = "tenant confirm-restore acme --erasures-repeated";
+    run(&service.operator, repeated).exited(1, "no erasure since");
+    service.ok("subject erase b@example.org --yes --tenant tenants.id=1");
+    run(&service.operator, "run nightly").exited(1, "lacks erasures of acme");
+    // Either the operator's word or the lost list ends the alarm.
+    let mark = "tenants/acme/delivery/lacked-erasures";
+    let lost = service.operator.read(mark);
+    service.ok(repeated);
+    service.deliver();
+    service.operator.write(mark, lost);
     for line in [
         "--home reader subject erasures list.txt",
         "--home tenants/acme subject erasures --add list.txt",
@@ -460,7 +470,14 @@ fn peer_returns_the_state_and_lists_only_snapshots() {
     service
         .ok("run nightly")
         .assert_stderr_has("was lost with the server");
-    service.ok("drill --server");
+    service
+        .ok("drill --server")
+        .assert_stderr_has("at no holder");
+
+    service.lose_disk("new");
+    service.rename("old-home", "home");
+    service.rename("old-tenants", "tenants");
+    run(&service.operator, "run nightly").exited(1, "use its successor");
 }
 
 #[test]

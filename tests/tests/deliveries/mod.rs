@@ -11,6 +11,7 @@ pub(crate) mod liar;
 mod lost_server;
 mod mirrors;
 mod omissions;
+mod outdated_server;
 mod proxies;
 mod readme;
 mod register;
