@@ -19,7 +19,8 @@ pub(crate) async fn start_node(
         dht: Dht::Off,
         ..NodeOptions::default()
     };
-    let (budgets, blocks) = (Budgets::new(&options.rates), Arc::new(SharedBlocks::none()));
+    let budgets = Budgets::new(&options.rates);
+    let blocks = Arc::new(SharedBlocks::none());
     let (node, addresses, _) = node::start(key, &options, &budgets, blocks, None, false).await?;
     Ok((node, addresses))
 }
