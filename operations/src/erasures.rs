@@ -207,7 +207,13 @@ impl Erasures {
         let is_own = home
             .as_ref()
             .is_some_and(|home| home.peer_id().to_string() == snapshot.manifest.snapshot.node);
-        let list = match &self.list {
+        let mut all = self.list.clone();
+        if !is_own
+            && let Some(more) = session.erasures_at_holders(&snapshot.manifest.snapshot.node)?
+        {
+            all.get_or_insert_default().merge(more);
+        }
+        let list = match &all {
             Some(list) if list.may_apply_to(snapshot) => list,
             None if !is_own && !session.is_delivery(&snapshot.root) => {
                 return session.warn("no-erasures", format!(

@@ -139,13 +139,8 @@ fn parse_one(
     };
     let options = storage.apply_to(StorageOptions::defaults(session, &address))?;
     Ok(Mirror {
-        address: address.to_string(),
         root,
-        folder: None,
-        credentials: options.credentials,
-        endpoint: options.endpoint,
-        region: options.region,
-        profile: options.profile,
+        ..Mirror::of_holder(&address, options)
     })
 }
 

@@ -9,10 +9,16 @@ use protocol::{
 };
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use snapshot::name::Name;
+use snapshot::{keys::RecipientSet, name::Name};
 use store::log::BUNDLE_WIDTH;
 
-use super::{has_signed, round::Part, sign, wire::BLOCKS_MAX};
+use super::{
+    fingerprint::{self, Fingerprint},
+    has_signed,
+    round::Part,
+    sign,
+    wire::{BLOCKS_MAX, RECIPIENTS_MAX},
+};
 
 /// Name of the head in the tenant's own bucket.
 pub const PLAIN_HEAD: &str = "mirror.cbor";
@@ -42,6 +48,14 @@ pub struct Head {
     pub roots: Vec<Cid>,
     /// Blinds the names of encrypted files.
     pub salt: ByteBuf,
+    pub erasures: Option<SignedErasures>,
+}
+
+/// Digest of the newest erasures, signed by the node that the manifests name. It serves readers that know no key of the log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignedErasures {
+    digest: Cid,
+    signature: ByteBuf,
 }
 
 /// File of a mirror that never changes.
@@ -87,6 +101,8 @@ pub struct Pass {
     node: String,
     signature: ByteBuf,
     solution: Option<ByteBuf>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    recipients: Vec<String>,
 }
 
 impl Head {
@@ -137,6 +153,25 @@ impl Head {
     }
 }
 
+impl SignedErasures {
+    #[must_use]
+    pub fn new(key: &Keypair, digest: Cid) -> Self {
+        Self {
+            digest,
+            signature: sign(key, &Self::message(&digest)).into(),
+        }
+    }
+
+    /// Returns the digest, if this node has signed it.
+    pub(crate) fn verify(&self, node: &str) -> Option<Cid> {
+        has_signed(node, &Self::message(&self.digest), &self.signature).then_some(self.digest)
+    }
+
+    fn message(digest: &Cid) -> Vec<u8> {
+        format!("souverain/mirror-erasures/v1\n{digest}\n").into_bytes()
+    }
+}
+
 impl Call {
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
@@ -159,7 +194,22 @@ impl Pass {
             node: key.public().to_peer_id().to_string(),
             signature: sign(key, &message(mirror, &[])).into(),
             solution: secret.map(|secret| sha256(&message(mirror, secret)).to_vec().into()),
+            recipients: Vec::new(),
         }
+    }
+
+    /// Adds the keys with which the node has subscribed.
+    pub(crate) fn set_recipients(&mut self, recipients: &RecipientSet) {
+        self.recipients = recipients
+            .strings()
+            .take(RECIPIENTS_MAX)
+            .map(str::to_owned)
+            .collect();
+    }
+
+    /// Computes the fingerprint of the node's subscription to a log. The log itself could state that of another node.
+    pub(crate) fn fingerprint(&self, origin: &str) -> Fingerprint {
+        Fingerprint::of(&fingerprint::digest(origin, &self.node, &self.recipients))
     }
 
     /// Returns the node that has signed the pass for a mirror.

@@ -85,7 +85,7 @@ impl Search<'_> {
     fn at_node(&self, address: Multiaddr) -> Result<Vec<View>, DeliveryError> {
         let remote = Rc::new(Remote::connect(
             address,
-            self.home.map(Home::node_key),
+            self.home,
             self.identities.as_deref(),
             self.progress.stop.clone(),
         )?);

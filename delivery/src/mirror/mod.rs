@@ -7,7 +7,6 @@
 //!
 //! Nobody trusts a mirror. Its answers go through the same code as those of the server.
 
-mod checksums;
 mod find;
 mod node;
 mod proof;
@@ -15,13 +14,15 @@ mod publish;
 mod remote;
 mod route;
 mod stock;
+mod upload;
 mod view;
 
 pub use self::{
     find::Search,
     node::NodeMirror,
     proof::keep_proof,
-    publish::{Publisher, send_to_bucket},
+    publish::{Publisher, is_mirror, send_to_bucket},
     route::client,
+    upload::{Faults, lacks_erasures},
     view::View,
 };

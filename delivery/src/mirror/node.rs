@@ -1,6 +1,7 @@
 //! Serves the subscriptions of a home to the other nodes of their tenants.
 //!
-//! A caller must have a key of the home, or be a subscriber according to the log. Anybody else gets only the challenge.
+//! A caller must have a key of the home, or be a subscriber that the owner of the home has confirmed. Anybody else gets only the challenge.
+//! The log can end an access, but grants none: the operator can log any subscriber, and name any block, file or log of the home.
 
 use std::{
     collections::HashSet,
@@ -138,7 +139,12 @@ impl NodeMirror {
         let is_subscriber = pass
             .signer(&own)
             .is_some_and(|node| history.fingerprint_of(node).is_some());
-        if !is_subscriber && !pass.solves(&own, &self.secret()?) {
+        let is_confirmed = is_subscriber
+            && subscription
+                .mirrors
+                .confirmed
+                .contains(&pass.fingerprint(subscription.origin()));
+        if !is_confirmed && !pass.solves(&own, &self.secret()?) {
             return Err(Refusal::Unknown.into());
         }
         Ok(Stock {
@@ -148,14 +154,15 @@ impl NodeMirror {
                 .rounds
                 .last()
                 .map(|key| Replica::in_home(home, key.name()))
-                .transpose()?,
+                .transpose()?
+                .filter(Replica::exists),
             leaf: proof::kept(home, subscription)?,
             log,
             history,
         })
     }
 
-    /// Returns the roots that a caller may fetch. The operator can log any subscriber and any CID, so without a key of the home
+    /// Returns the roots that a caller may fetch. The operator can log any CID, so without a key of the home
     /// these are only the deliveries that came from the operator.
     fn offered(
         &self,

@@ -1,10 +1,11 @@
 //! Makes the holders of a hosted home mirrors. The head is written last, so a reader finds all that it names.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
+use cid::Cid;
 use holders::{
     attachments::Writer,
-    copies::{Caller, Records, Settings},
+    copies::{Address, Caller, Depth, Records, Settings},
 };
 use protocol::{
     block::sha256,
@@ -13,16 +14,21 @@ use protocol::{
 use snapshot::keys::RecipientSet;
 use tlog::LogError;
 
-use super::{checksums::Checksums, stock::Stock};
+use super::{
+    stock::Stock,
+    upload::{Faults, Upload},
+};
 use crate::{
     DeliveryError, History, bucket, files,
-    format::mirror::{ENCRYPTED_FOLDER, ENCRYPTED_HEAD, FILE_SIZE_MAX, Head, PLAIN_HEAD},
+    format::mirror::{ENCRYPTED_FOLDER, ENCRYPTED_HEAD, Head, PLAIN_HEAD, SignedErasures},
     roster::guard,
     rounds::{Prover, RoundLog},
     tail,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(20);
+/// Replaces the head while the tenant has no key. A holder may forbid deleting it.
+const CLOSED: &[u8] = b"closed\n";
 
 /// Writer of the mirrors of any number of tenants.
 #[derive(Debug)]
@@ -38,7 +44,24 @@ pub fn send_to_bucket(caller: Caller<'_>, tenant: &str) -> Result<(), DeliveryEr
         return Ok(());
     };
     bucket::send_log(caller)?;
-    Publisher::new(RoundLog::of_hosted(home)?).publish(caller, tenant, &settings)
+    Publisher::new(RoundLog::of_hosted(home)?)
+        .publish(caller, tenant, &settings, Depth::Sample)
+        .map(drop)
+}
+
+/// Returns true if a holder has a delivery, and can take the other files.
+pub fn is_mirror(home: &Path, holder: &Settings, history: &History) -> Result<bool, DeliveryError> {
+    if !matches!(
+        holder.address,
+        Address::Directory(_) | Address::Bucket(_) | Address::Kubo(_)
+    ) {
+        return Ok(false);
+    }
+    let records = Records::read(home, &holder.name)?;
+    Ok(history
+        .deliveries
+        .iter()
+        .any(|one| was_copied(&records, &one.root)))
 }
 
 impl Publisher {
@@ -51,24 +74,24 @@ impl Publisher {
     }
 
     /// Sends a holder what it lacks. Only the tenant's own bucket gets anything unencrypted. Logs nothing, so the mirror has the whole log.
+    ///
+    /// Reads back all files, or with [`Depth::Sample`] those that the newest deliveries need.
     pub fn publish(
         &self,
         caller: Caller<'_>,
         tenant: &str,
         holder: &Settings,
-    ) -> Result<(), DeliveryError> {
+        depth: Depth,
+    ) -> Result<Faults, DeliveryError> {
         let home = caller.home.path();
         // A restored home must not overwrite a longer log.
         guard::check(home)?;
         let _lock = files::lock(&files::path(home, "mirror.lock"))?;
         let is_own = holder.name.as_str() == Settings::TENANT_BUCKET;
-        if !is_own && caller.home.lacks_recipients() {
-            return Ok(());
-        }
-        let Some(mut writer) =
+        let Some(writer) =
             Writer::open(caller, holder, if is_own { "" } else { ENCRYPTED_FOLDER })?
         else {
-            return Ok(());
+            return Ok(Faults::default());
         };
         // Before the logs, so that they reach as far as the proof. Trouble with rounds keeps no data from the mirror.
         let leaf = self
@@ -78,101 +101,112 @@ impl Publisher {
         let log = tlog::open_own(home)?.ok_or(LogError::Empty)?;
         let stock = Stock {
             home,
-            tenant: tenant.to_owned(),
+            // The roster numbers equal names, as in `acme@2`. A reader takes only the name.
+            tenant: tenant.split('@').next().unwrap_or(tenant).to_owned(),
             history: History::read(&log)?,
             log,
             rounds: self.rounds.as_ref().map(RoundLog::replica),
             leaf: leaf.map(|proof| proof.encode()),
         };
         let records = Records::read(home, &holder.name)?;
-        let head = stock.head(|root| records.get(root).is_some_and(|copy| copy.since.is_some()))?;
-        if !is_own {
-            writer.put(tail::FILE, tail::seal(caller.home, self.rounds.as_ref())?)?;
-            return write_encrypted(
-                writer,
-                &stock,
-                head,
-                &caller.home.default_recipients()?,
-                Checksums::read(home, &holder.name),
+        let mut head = stock.head(|root| was_copied(&records, root))?;
+        head.erasures = stock
+            .history
+            .erasures
+            .map(|(_, digest)| SignedErasures::new(caller.home.node_key(), digest));
+        // A restore and new keys change the salt. That voids the checksums, and gives encrypted files new names.
+        let resumed = stock.log.entry(stock.history.resumed.unwrap_or(0))?;
+        let upload = |salt: &[u8]| Upload::new(writer, home, holder, salt, depth);
+        if is_own {
+            // A restored server asks the bundle how far the bucket has seen the log.
+            let start =
+                holder.read_file_start(caller, bucket::LOG_FILE, bucket::LOG_START_LEN, TIMEOUT)?;
+            if matches!(depth, Depth::All) || tlog::claimed_log_size(&start) < Some(head.size()) {
+                bucket::send_log(caller)?;
+            }
+            return write_plain(upload(&resumed), &stock, &head);
+        }
+        let tail = tail::seal(caller.home, self.rounds.as_ref())?;
+        if caller.home.lacks_recipients() {
+            // A revoked key must get no new erasures, and so no deliveries either.
+            return upload(&resumed).finish(
+                [(tail::FILE, tail), (ENCRYPTED_HEAD, CLOSED.to_vec())],
+                &stock.history,
+                |name| name != tail::FILE && name != ENCRYPTED_HEAD,
             );
         }
-        // A restored server asks the bundle how far the bucket has seen the log.
-        let start =
-            holder.read_file_start(caller, bucket::LOG_FILE, bucket::LOG_START_LEN, TIMEOUT)?;
-        if tlog::claimed_log_size(&start) < Some(head.size()) {
-            bucket::send_log(caller)?;
-        }
-        write_plain(writer, &stock, &head)
+        let recipients = caller.home.default_recipients()?;
+        head.salt = sha256(&[&recipients.fingerprint()[..], &resumed].concat())
+            .to_vec()
+            .into();
+        write_encrypted(upload(&head.salt), &stock, &head, &recipients, tail)
     }
 }
 
-fn write_plain(mut writer: Writer, stock: &Stock<'_>, head: &Head) -> Result<(), DeliveryError> {
+fn was_copied(records: &Records, root: &Cid) -> bool {
+    records.get(root).is_some_and(|copy| copy.since.is_some())
+}
+
+fn write_plain(
+    mut upload: Upload,
+    stock: &Stock<'_>,
+    head: &Head,
+) -> Result<Faults, DeliveryError> {
     let log = &stock.log;
     for path in tiles(head.size()) {
-        let name = format!("log/{path}");
         let is_item = matches!(path.kind(), TileKind::Entries)
             && path.is_full()
             && path.is_in(head.log.first);
-        if !is_item && !writer.has(&name) {
-            let bytes = match path.kind() {
-                TileKind::Entries => log.bundle(path)?,
-                TileKind::Hashes(_) => log.tile(path)?.bytes().to_vec(),
-            };
-            writer.put(&name, bytes)?;
+        if !is_item {
+            upload.provide(&format!("log/{path}"), false, || {
+                Ok(Some(match path.kind() {
+                    TileKind::Entries => log.bundle(path)?,
+                    TileKind::Hashes(_) => log.tile(path)?.bytes().to_vec(),
+                }))
+            })?;
         }
     }
     let essentials = stock.essentials(head);
     for item in stock.items(head) {
-        let name = head.plain_name(item);
-        if (essentials.contains(&item) || !writer.has(&name))
-            && let Some(bytes) = stock.read(item)?
-            && writer.read(&name, bytes.len() as u64 + 1).as_ref() != Some(&bytes)
-        {
-            writer.put(&name, bytes)?;
-        }
+        upload.provide(&head.plain_name(item), essentials.contains(&item), || {
+            stock.read(item)
+        })?;
     }
-    writer.put("log/checkpoint", log.head().note.clone())?;
-    writer.put(PLAIN_HEAD, head.encode())?;
+    let changing = [
+        ("log/checkpoint", log.head().note.clone()),
+        (PLAIN_HEAD, head.encode()),
+    ];
     // Readers of `tlog-tiles` can rely on a partial tile until the full one exists.
-    Ok(writer.finish(|name| {
+    upload.finish(changing, &stock.history, |name| {
         let path = name
             .strip_prefix("log/")
             .and_then(|path| path.parse::<TilePath>().ok());
         path.is_some_and(|path| !path.is_full() && path.full().is_in(head.size()))
-    })?)
+    })
 }
 
 fn write_encrypted(
-    mut writer: Writer,
+    mut upload: Upload,
     stock: &Stock<'_>,
-    mut head: Head,
+    head: &Head,
     recipients: &RecipientSet,
-    mut checksums: Checksums,
-) -> Result<(), DeliveryError> {
-    // New keys and a restore give all files new names, so they are written again.
-    let resumed = stock.log.entry(stock.history.resumed.unwrap_or(0))?;
-    head.salt = sha256(&[&recipients.fingerprint()[..], &resumed].concat())
-        .to_vec()
-        .into();
+    tail: Vec<u8>,
+) -> Result<Faults, DeliveryError> {
     let mut names = BTreeSet::from([ENCRYPTED_HEAD.to_owned(), tail::FILE.to_owned()]);
-    let essentials = stock.essentials(&head);
-    for item in stock.items(&head) {
+    let essentials = stock.essentials(head);
+    for item in stock.items(head) {
         let name = head.blinded_name(item);
-        let is_intact = if essentials.contains(&item) {
-            writer
-                .read(&name, FILE_SIZE_MAX)
-                .is_some_and(|bytes| checksums.confirm(&name, &bytes))
-        } else {
-            writer.has(&name)
-        };
-        if !is_intact && let Some(bytes) = stock.read(item)? {
-            let encrypted = recipients.encrypt(&bytes)?;
-            checksums.add(&name, &encrypted);
-            writer.put(&name, encrypted)?;
-        }
+        upload.provide(&name, essentials.contains(&item), || {
+            Ok(stock
+                .read(item)?
+                .map(|bytes| recipients.encrypt(&bytes))
+                .transpose()?)
+        })?;
         names.insert(name);
     }
-    checksums.save();
-    writer.put(ENCRYPTED_HEAD, recipients.encrypt(&head.encode())?)?;
-    Ok(writer.finish(|name| !names.contains(name))?)
+    let changing = [
+        (tail::FILE, tail),
+        (ENCRYPTED_HEAD, recipients.encrypt(&head.encode())?),
+    ];
+    upload.finish(changing, &stock.history, |name| !names.contains(name))
 }

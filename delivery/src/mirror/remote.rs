@@ -19,6 +19,7 @@ use protocol::block::UnverifiedBlock;
 use serde_bytes::ByteBuf;
 use snapshot::{
     blocks::{Blocks, BlocksError},
+    home::Home,
     keys::Identities,
 };
 use tokio::runtime::Runtime;
@@ -55,10 +56,9 @@ pub(super) struct RemoteBlocks<'a> {
 }
 
 impl Remote {
-    /// `key` is that of the home, if there is one.
     pub(super) fn connect(
         address: Multiaddr,
-        key: Option<&Keypair>,
+        home: Option<&Home>,
         identities: Option<&Identities>,
         stop: Arc<AtomicBool>,
     ) -> Result<Self, DeliveryError> {
@@ -81,9 +81,12 @@ impl Remote {
         let secret = identities.and_then(|all| all.decrypt(&challenge).ok());
         remote.pass = Pass::new(
             &peer,
-            key.unwrap_or(&temporary),
+            home.map_or(&temporary, Home::node_key),
             secret.as_ref().map(|secret| &secret[..]),
         );
+        if let Some(Ok(recipients)) = home.map(Home::default_recipients) {
+            remote.pass.set_recipients(&recipients);
+        }
         Ok(remote)
     }
 

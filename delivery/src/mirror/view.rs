@@ -1,4 +1,4 @@
-//! Reads a tenant's data at a mirror, as of one head. Nothing of it is verified.
+//! Reads a tenant's data at a mirror, as of one head. The log and the blocks are not verified.
 
 use std::rc::Rc;
 
@@ -9,10 +9,12 @@ use holders::{
     in_place::{PlaceBlocks, Reader, Source},
 };
 use network::web::printable;
+use privacy::subject::ErasureList;
 use protocol::log::tile::parse_bundle;
 use serde_bytes::ByteBuf;
 use snapshot::{blocks::Blocks, keys::Identities, open};
 use store::log::BUNDLE_WIDTH;
+use tlog::statement::stored;
 
 use super::remote::{Remote, RemoteBlocks};
 use crate::{
@@ -75,6 +77,22 @@ impl View {
                 .at_holder(reader, root)
                 .is_ok_and(|blocks| is_refused(&blocks)),
         }
+    }
+
+    /// Returns the erasures for the deliveries that a node has exported. Anybody else's list could remove rows from them.
+    pub fn erasures_of(&self, node: &str) -> Result<Option<ErasureList>, DeliveryError> {
+        let Some(signed) = &self.head.erasures else {
+            return Ok(None);
+        };
+        let digest = signed
+            .verify(node)
+            .ok_or(MirrorError::Invalid("erasures of another node"))?;
+        let item = Item::File(digest);
+        let bytes = self
+            .read(item)?
+            .filter(|bytes| stored::digest(bytes) == digest);
+        let list = bytes.and_then(|bytes| ErasureList::parse(&bytes));
+        Ok(Some(list.ok_or_else(|| self.damaged(item))?))
     }
 
     /// Returns the first of some blocks of a delivery.

@@ -6,12 +6,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use holders::copies::{Address, Options};
 use serde::{Deserialize, Serialize};
 use snapshot::catalog::{self, delivered};
 use store::Store;
 
 use super::Subscription;
-use crate::{DeliveryError, History, history::Delivery};
+use crate::{DeliveryError, Fingerprint, History, history::Delivery};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -31,6 +32,8 @@ pub struct Mirrors {
     pub erasures: Option<String>,
     /// Snapshots that the home had before they were delivered. The operator may know only their CIDs.
     pub foreign: BTreeSet<String>,
+    /// Subscribers that were confirmed in this home, and so may use it as a mirror.
+    pub confirmed: BTreeSet<Fingerprint>,
 }
 
 /// Place that has the signed data of a subscription. It contains no secret.
@@ -97,6 +100,21 @@ impl Subscription {
             .take_while(|one| one.seq <= delivery.seq);
         for replaced in earlier.filter(|one| one.plan == delivery.plan) {
             missed.remove(&replaced.seq);
+        }
+    }
+}
+
+impl Mirror {
+    #[must_use]
+    pub fn of_holder(address: &Address, options: Options) -> Self {
+        Self {
+            address: address.to_string(),
+            root: None,
+            folder: None,
+            credentials: options.credentials,
+            endpoint: options.endpoint,
+            region: options.region,
+            profile: options.profile,
         }
     }
 }

@@ -3,6 +3,7 @@
 pub mod add;
 mod list;
 pub(crate) mod lost;
+pub(crate) mod mirrors;
 mod planned;
 mod release;
 pub(crate) mod shared;

@@ -2,13 +2,17 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use delivery::roster::{Cause, Tenant};
-use delivery::state::Extent;
+use delivery::{
+    roster::{Cause, Tenant},
+    state::Extent,
+};
 use holders::copies::{Address, Records, Settings};
 use snapshot::{catalog, home::Home, name::Name};
 
 use super::{
-    Event, OnEvent, for_each_holder, open, planned, send_wanted, shared,
+    Event, OnEvent, for_each_holder,
+    mirrors::Mirrors,
+    open, planned, send_wanted, shared,
     test::{Checked, Options, check, no_holders, test_holder, verdict},
 };
 use crate::{
@@ -31,6 +35,8 @@ struct Test<'a> {
 #[derive(Default)]
 struct Tested {
     checked: Vec<Checked>,
+    /// Holders that have answered.
+    reached: Vec<Name>,
     error: Option<Error>,
     /// Problems of the operator's holders, before the test and after it.
     before: Option<String>,
@@ -68,11 +74,13 @@ pub(super) fn run(
         event => on_event(event),
     });
     let mut failures = Failures::default();
+    let mut reached = BTreeMap::new();
     let step = session.step("checking");
     let work = |session: &Session, tenant: &Tenant| test.tenant(session, tenant);
     hosted.visit(session, Needs::Holders, work, |tenant, result| {
         let outcome = result.and_then(|tested| {
             tested.record(hosted, tenant);
+            reached.insert(tenant.name.clone(), tested.reached);
             tested
                 .checked
                 .into_iter()
@@ -88,6 +96,7 @@ pub(super) fn run(
     if own.is_ok() {
         server_state::send(session, server, Extent::All)?;
     }
+    let mirrored = test.mirrors(session, hosted, &reached, &mut failures);
     for sum in sums.values_mut() {
         sum.failed.sort_by(|a, b| a.tenant.cmp(&b.tenant));
         on_event(Event::Checked(sum))?;
@@ -98,7 +107,8 @@ pub(super) fn run(
     }
     own.and(of_tenants)
         .and(hosted.require_known())
-        .and(planned)?;
+        .and(planned)
+        .and(mirrored)?;
     if sums.is_empty() {
         return Err(no_holders());
     }
@@ -169,21 +179,63 @@ impl Test<'_> {
             for failed in &mut sum.failed {
                 failed.tenant = Some(tenant.name.clone());
             }
+            tested.error = tested
+                .error
+                .or(self.judge(session, tenant, &name, result).err());
+            tested.reached.extend((sum.unchecked == 0).then_some(name));
             tested.checked.push(sum);
-            match result {
-                // The tenant can break its own holder at any time.
-                Err(error)
-                    if self.options.names.is_empty()
-                        && Settings::is_of_tenant(home.path(), &name) =>
-                {
-                    session.caution("tenant-holder", error)?;
-                }
-                result => tested.error = tested.error.or(result.err()),
-            }
         }
         tested.error = tested.error.or(fetched.err());
         tested.after = first_problem(home)?;
         Ok(tested)
+    }
+
+    /// Turns the failure of a tenant's own holder into a caution, unless the user has named it. The tenant can break it at any time.
+    fn judge(
+        &self,
+        session: &Session,
+        tenant: &Tenant,
+        name: &Name,
+        result: Result<(), Error>,
+    ) -> Result<(), Error> {
+        match result {
+            Err(error)
+                if self.options.names.is_empty() && Settings::is_of_tenant(&tenant.path, name) =>
+            {
+                session.caution("tenant-holder", error)
+            }
+            result => result,
+        }
+    }
+
+    /// Tests the mirrors at the holders that each tenant has `reached`. This comes last, because the other checks add to the logs.
+    fn mirrors(
+        &self,
+        session: &Session,
+        hosted: &Hosted,
+        reached: &BTreeMap<String, Vec<Name>>,
+        failures: &mut Failures,
+    ) -> Result<(), Error> {
+        if reached.values().all(Vec::is_empty) {
+            return Ok(());
+        }
+        let _step = session.step("checking");
+        let mirrors = Mirrors::prepare(session, &session.open_home()?)
+            .map_err(|error| error.within("cannot check the mirrors"))?;
+        let work = |session: &Session, tenant: &Tenant| {
+            let mut outcome = Ok(());
+            for name in reached.get(&tenant.name).into_iter().flatten() {
+                let tested = mirrors.test(session, &tenant.name, name);
+                outcome = outcome.and(self.judge(session, tenant, name, tested));
+            }
+            outcome
+        };
+        hosted.visit(session, Needs::Holders, work, |tenant, result| {
+            if let Err(error) = result {
+                failures.add(&tenant.name, error);
+            }
+            Ok(())
+        })
     }
 
     /// Gives a tenant the holders that its plans name and that it lacks, as after a move. They must get its deliveries.

@@ -49,6 +49,7 @@ pub(super) fn brief_session(whole: &Session) -> Session {
     brief.log_entry = LogEntry::new(whole.id, None, whole.reporter.clone());
     brief.reporter = whole.reporter.clone();
     brief.progress = whole.progress.clone();
+    brief.read_holders.clone_from(&whole.read_holders);
     brief
 }
 

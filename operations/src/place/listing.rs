@@ -3,7 +3,9 @@
 use std::collections::{BTreeSet, HashSet};
 
 use cid::Cid;
+use delivery::format::mirror::{ENCRYPTED_HEAD, HEAD_SIZE_MAX};
 use holders::{
+    attachments::Directory,
     copies::{CopyError, packs::Skipped},
     in_place::Source,
     recovery::{self, Offer, Survey, is_future},
@@ -46,7 +48,20 @@ impl Place {
 
     /// Reads the manifests of all copies, or of those with one root.
     pub(crate) fn find(&self, session: &Session, only: Option<&Cid>) -> Result<Found, Error> {
-        self.survey(session, &self.offers(session, only)?)
+        let found = self.survey(session, &self.offers(session, only)?)?;
+        if !found.survey.damaged.is_empty()
+            && let Some(root) = self.named.iter().find(|root| self.is_mirror(root))
+        {
+            return Err(Error::usage(format!("{root} is a mirror, not a snapshot"))
+                .with_hint("`souverain subscribe` with the same `--from` gets its deliveries"));
+        }
+        Ok(found)
+    }
+
+    fn is_mirror(&self, root: &Cid) -> bool {
+        let directory = Directory::open(self.blocks(&[]), *root).ok().flatten();
+        directory
+            .is_some_and(|files| matches!(files.read(ENCRYPTED_HEAD, HEAD_SIZE_MAX), Ok(Some(_))))
     }
 
     /// Returns the roots of all copies, or only one, without a key. Fails if there is none.

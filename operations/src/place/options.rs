@@ -148,6 +148,17 @@ impl Dialer<'_> {
         environment: &Environment,
     ) -> Result<Dialed, Error> {
         let progress = &self.session.progress;
+        // A hosted home has its erasures, and its holders may not get the variables of the session.
+        if matches!(
+            address,
+            Address::Directory(_) | Address::Bucket(_) | Address::Kubo(_)
+        ) && !self
+            .home
+            .is_some_and(|home| tlog::hosted::is_hosted(home.path()))
+        {
+            self.session
+                .add_read_holder(address, options, self.identities);
+        }
         match (address, self.home) {
             (Address::Directory(_) | Address::Bucket(_), _) => {
                 let packs = PackReader::new(Finder::open(address, options, environment, progress)?);

@@ -108,6 +108,11 @@ impl super::Options {
             _ => holder.address.in_log(),
         };
         session.log_entry.add_holder(&address);
+        if let Some(newest) = found.survey.readable.last()
+            && let Some(list) = session.erasures_at_holders(&newest.manifest.snapshot.node)?
+        {
+            list.add_to(&home)?;
+        }
         let damaged = fetch_all(session, (&place, &found), &store, on_event)?;
         let listed = catalog::snapshots(&store)?;
         drop(store);

@@ -6,6 +6,7 @@ mod lock;
 mod log_entry;
 mod names;
 mod origin;
+mod read_holders;
 mod refill;
 mod running_export;
 mod tenant;
@@ -63,6 +64,7 @@ pub struct Session {
     wait_time: Option<Duration>,
     is_job: bool,
     has_refilled: Cell<bool>,
+    pub(crate) read_holders: RefCell<Vec<read_holders::ReadHolder>>,
     /// Id of this session, in all log entries and snapshots that it creates.
     pub id: Uuid,
     pub log_entry: LogEntry,
@@ -119,6 +121,7 @@ impl Session {
             wait_time: options.wait_time,
             is_job: options.id.is_some(),
             has_refilled: Cell::default(),
+            read_holders: RefCell::default(),
             id,
             log_entry: LogEntry::new(id, options.actor, reporter.clone()),
             interrupted: Arc::default(),
@@ -193,7 +196,7 @@ impl Session {
 
     /// Pauses the home of a hosted tenant that is older than the roster or its holders. Fails if it is paused.
     pub fn check_rollback(&self, home: &Home) -> Result<(), Error> {
-        delivery::rollback::ask_once(home.path(), self.id.into_bytes());
+        delivery::state::ask_for_hosted(home.path(), self.id.into_bytes());
         Ok(delivery::rollback::check(home.path())?)
     }
 

@@ -2,18 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use delivery::{
-    mirror::Publisher,
-    rounds::RoundLog,
-    state::{self, Extent},
-};
-use holders::copies::{Records, Settings};
-use snapshot::{home::Home, name::Name};
+use holders::copies::{Depth, Settings};
+use snapshot::home::Home;
 
 use super::forward::name_of;
 use crate::{
     Error, Session, Silent,
-    copy::shared,
+    copy::mirrors::Mirrors,
     text::Printable,
     workers::{self, Lane, Worker},
 };
@@ -28,15 +23,13 @@ pub(super) fn update(
     if homes.is_empty() {
         return Ok(());
     }
-    // A server that is recovered from an older state than its mirrors would fork their logs.
-    let outdated = match state::save(session.caller(server), Extent::Changes) {
-        Ok(failures) => failures,
-        Err(error) => return warn(session, "the tenants", &error.into()),
+    let mirrors = match Mirrors::prepare(session, server) {
+        Ok(mirrors) => mirrors,
+        Err(error) => return warn(session, "the tenants", &error),
     };
-    let publisher = Publisher::new(RoundLog::open(server.path()).ok().flatten());
     let step = |worker: &Worker<'_>, (home, failures): &mut (PathBuf, Vec<Error>)| {
-        *failures = publish(&worker.open(home, Silent), &publisher, home, &outdated)
-            .unwrap_or_else(|error| vec![error]);
+        *failures =
+            publish(&worker.open(home, Silent), &mirrors, home).unwrap_or_else(|error| vec![error]);
         None
     };
     let jobs = homes
@@ -49,39 +42,14 @@ pub(super) fn update(
     })
 }
 
-/// Returns the errors of the holders. Those in `outdated` lack the newest state of the server.
-fn publish(
-    session: &Session,
-    publisher: &Publisher,
-    path: &Path,
-    outdated: &[(Name, String)],
-) -> Result<Vec<Error>, Error> {
-    let home = Home::open(path)?;
-    let history = session.account(&home).history()?;
-    let send = |name: &Name| -> Result<(), Error> {
-        let records = Records::read(path, name)?;
-        let is_mirror = history.deliveries.iter().any(|one| {
-            records
-                .get(&one.root)
-                .is_some_and(|copy| copy.since.is_some())
-        });
-        if !is_mirror || (history.left.is_some() && Settings::is_of_tenant(path, name)) {
-            return Ok(());
-        }
-        if let Some((_, problem)) = outdated.iter().find(|(holder, _)| holder == name)
-            && !shared::is_overridden(&home, name)
-        {
-            return Err(Error::failed(problem));
-        }
-        Ok(publisher.publish(
-            session.caller(&home),
-            &name_of(path),
-            &Settings::find(path, name)?,
-        )?)
-    };
+/// Returns the errors of the holders.
+fn publish(session: &Session, mirrors: &Mirrors, path: &Path) -> Result<Vec<Error>, Error> {
     Ok(Settings::names(path)?
         .iter()
-        .filter_map(|name| Some(send(name).err()?.within(name)))
+        .filter_map(|name| {
+            let sent = mirrors.update(session, &name_of(path), name, Depth::Sample);
+            Some(sent.err()?.within(name))
+        })
         .collect())
 }
 

@@ -14,7 +14,7 @@ use delivery::{
     DeliveryError, application,
     client::Client,
     follow,
-    format::wire::Ask,
+    format::wire::{Ask, Refusal},
     subscription::{self, Subscription},
 };
 use protocol::{keys::ClassIdentity, log::entry::Action};
@@ -178,18 +178,35 @@ pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Resul
     Ok(Report::of(&subscription))
 }
 
-/// Lets another node of the tenant, which has used a ticket, get deliveries.
+/// Lets another node of the tenant, which has used a ticket, get deliveries from the server and from this node.
+///
+/// Needs no server for a node that is a subscriber already.
 pub fn confirm(session: &Session, name: Option<&str>, other: Fingerprint) -> Result<Report, Error> {
     let home = session.open_home()?;
-    let subscription = find(&home, name)?;
-    require_server(&subscription)?;
+    let _lock = lock(session, &home)?;
+    let mut subscription = find(&home, name)?;
+    let subscribers = subscription.history(home.path())?.subscribers;
+    let is_subscriber = subscribers
+        .iter()
+        .any(|one| one.fingerprint == other && one.ended.is_none());
+    if !is_subscriber {
+        require_server(&subscription)?;
+    }
     session.logged(|| {
         session.log_entry.begin(&home, Action::CONFIG)?;
         session
             .log_entry
             .add_detail("confirmed", &other.to_string());
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
-        client.tell(Ask::Confirm(other))?;
+        match client.tell(Ask::Confirm(other)) {
+            Err(
+                DeliveryError::Unreachable(_)
+                | DeliveryError::Refused(Refusal::Unknown | Refusal::Failed),
+            ) if is_subscriber => {}
+            told => told?,
+        }
+        subscription.mirrors.confirmed.insert(other);
+        subscription.save(home.path())?;
         session.log_entry.record_success()?;
         Ok(Report::of(&subscription))
     })

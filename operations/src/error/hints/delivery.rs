@@ -43,13 +43,13 @@ impl Explain for DeliveryError {
                 "nothing of it was accepted; `souverain subscribe --from MIRROR` adds another mirror",
             ),
             Self::Mirror(MirrorError::Damaged(_)) => unverified(
-                "wait for the operator's next round, or add another mirror; `souverain recover --from HOLDER` reads the deliveries without this file, but also without their erasures",
+                "wait for the operator's next round, or add another mirror; `souverain recover --from HOLDER` reads the deliveries without this file",
             ),
             Self::Mirror(MirrorError::WrongKey) => failed(
-                "pass a current key of the tenant to `souverain subscribe --from MIRROR --identity FILE`; without the log, `souverain recover` reads a holder",
+                "pass a current key of the tenant to `souverain subscribe --from MIRROR --identity FILE`, or run `souverain subscribe --confirm FINGERPRINT` on a node that is the mirror; without the log, `souverain recover` reads a holder",
             ),
             Self::Mirror(_) => failed(
-                "check the mirror, or add another one with `souverain subscribe --from MIRROR`; without the log, `souverain recover` reads a holder",
+                "check the mirror, or add another one with `souverain subscribe --from MIRROR`; a Kubo peer also needs `--from ipfs://CID`; without the log, `souverain recover` reads a holder",
             ),
             Self::Invalid(_) | Self::Round(_) => {
                 unverified("nothing of it was accepted; tell the operator")

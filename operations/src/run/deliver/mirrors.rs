@@ -6,8 +6,11 @@ use std::{
     time::Instant,
 };
 
-use delivery::{mirror::Publisher, rounds::RoundLog};
-use holders::copies::{CopyState, Records, Settings};
+use delivery::{
+    mirror::{self, Publisher},
+    rounds::RoundLog,
+};
+use holders::copies::{CopyState, Depth, Records, Settings};
 use snapshot::{home::Home, name::Name};
 
 use super::{
@@ -17,6 +20,7 @@ use super::{
 use crate::{
     Error, Session, Silent,
     copy::shared,
+    hosted::Needs,
     workers::{self, Lane, Worker},
 };
 
@@ -24,15 +28,17 @@ use crate::{
 pub(super) struct Mirrored {
     name: String,
     home: PathBuf,
+    is_stopped: bool,
     failures: Vec<(Name, Error)>,
 }
 
 impl Mirrored {
     pub(super) fn of(turn: &Turn) -> Option<Self> {
         let tenant = &turn.tenant;
-        tenant.obstacle().is_none().then(|| Self {
+        Needs::Holders.check(tenant).is_ok().then(|| Self {
             name: tenant.name.to_string(),
             home: tenant.path.clone(),
+            is_stopped: tenant.obstacle().is_some(),
             failures: Vec::new(),
         })
     }
@@ -56,7 +62,7 @@ pub(super) fn update(
         let session = worker.open(&tenant.home, Silent);
         // The round has reported a home that cannot be read.
         let home = Home::open(&tenant.home).ok()?;
-        for holder in current_holders(&session, &home, plan).ok()? {
+        for holder in due_holders(&session, &home, plan, tenant.is_stopped).ok()? {
             let is_shared = !shared::is_overridden(&home, &holder.name);
             if is_shared && silences.is_given_up(&holder.name) {
                 tenant
@@ -72,7 +78,8 @@ pub(super) fn update(
                 continue;
             }
             let began = Instant::now();
-            let sent = publisher.publish(session.caller(&home), &tenant.name, &holder);
+            let sent =
+                publisher.publish(session.caller(&home), &tenant.name, &holder, Depth::Sample);
             if is_shared {
                 // These requests give up sooner than a copy does.
                 silences.add(
@@ -112,25 +119,37 @@ pub(super) fn update(
     Ok(())
 }
 
-/// Returns the holders that have the newest delivery. The failure of any other one is known already.
-fn current_holders(session: &Session, home: &Home, plan: &str) -> Result<Vec<Settings>, Error> {
+/// Returns the holders that have the newest delivery, and any other mirror that lacks an erasure.
+fn due_holders(
+    session: &Session,
+    home: &Home,
+    plan: &str,
+    is_stopped: bool,
+) -> Result<Vec<Settings>, Error> {
+    let path = home.path();
     let account = session.account(home);
-    let Some(newest) = account.newest(plan)? else {
-        return Ok(Vec::new());
+    let state = account.state()?;
+    let newest = account.newest(plan)?;
+    let is_current = |holder: &Settings| {
+        if is_stopped || (state.left().is_some() && Settings::is_of_tenant(path, &holder.name)) {
+            return false;
+        }
+        Records::read(path, &holder.name).is_ok_and(|records| {
+            let copy = newest.as_ref().and_then(|newest| records.get(&newest.root));
+            copy.is_some_and(|copy| records.state(copy) == CopyState::Copied)
+        })
     };
-    let has_left = account.state()?.left().is_some();
-    let mut names = Settings::names(home.path())?;
-    names.retain(|name| {
-        let has_it = |records: Records| {
-            records
-                .get(&newest.root)
-                .is_some_and(|copy| records.state(copy) == CopyState::Copied)
-        };
-        !(has_left && Settings::is_of_tenant(home.path(), name))
-            && Records::read(home.path(), name).is_ok_and(has_it)
-    });
-    Ok(names
+    let (mut due, others): (Vec<_>, Vec<_>) = Settings::names(path)?
         .iter()
-        .flat_map(|name| Settings::find(home.path(), name))
-        .collect())
+        .flat_map(|name| Settings::find(path, name))
+        .partition(is_current);
+    if !others.is_empty() && state.erasures.is_some() {
+        let history = &account.history()?;
+        due.extend(others.into_iter().filter(|holder| {
+            // The update reports records that cannot be read.
+            mirror::lacks_erasures(path, holder, history)
+                && mirror::is_mirror(path, holder, history).unwrap_or(true)
+        }));
+    }
+    Ok(due)
 }
