@@ -1,5 +1,7 @@
 //! Subscriptions at mirrors: other nodes, directories, buckets, Kubo and gateways.
 
+mod lies;
+mod long;
 mod upkeep;
 
 use std::{
@@ -10,24 +12,19 @@ use std::{
 
 use delivery::{
     Account,
-    bucket::{self, Bucket},
     format::mirror::{Head, Item},
 };
-use holders::copies::{Caller, Environment};
-use protocol::log::{entry::Action, tile::tiles};
+use protocol::log::entry::Action;
 use serde_json::Value;
 use snapshot::{
     home::Home,
     keys::{Identities, NoPrompt},
-    progress::Progress,
 };
 use souverain_tests::{
     federation::{copy, wait_until},
-    kubo::Kubo,
     loopback,
     program::{CommandOutput, Sandbox, of_type},
     running::RunningAgent,
-    s3::S3,
 };
 use tlog::{Event, OwnLog};
 
@@ -101,6 +98,30 @@ impl World {
         self.service.operator.path(name).display().to_string()
     }
 
+    /// Returns the folder of acme's mirror in the directory `vault`.
+    fn folder(&self) -> PathBuf {
+        self.service
+            .operator
+            .path(&format!("vault/{}/mirror", self.hosted().peer_id()))
+    }
+
+    fn head(&self) -> Head {
+        let identities = Identities::load(
+            &[self.acme.path("home/identity.txt")],
+            None,
+            Arc::new(NoPrompt),
+        )
+        .expect("loads");
+        let encrypted = fs::read(self.folder().join("head")).expect("reads");
+        Head::parse(&identities.decrypt(&encrypted).expect("decrypts")).expect("a head")
+    }
+
+    fn write_head(&self, head: &Head) {
+        let recipients = self.hosted().default_recipients().expect("reads");
+        let encrypted = recipients.encrypt(&head.encode()).expect("encrypts");
+        fs::write(self.folder().join("head"), encrypted).expect("writes");
+    }
+
     fn stop_server(&mut self) {
         self.service.server = None;
         self.acme.ok(&[
@@ -108,6 +129,22 @@ impl World {
             "--address",
             &format!("http://{}", loopback::closed()),
         ]);
+    }
+
+    /// Reads the first of [`Self::two_nights`] without a home.
+    fn assert_erased_in_place(&self, from: &str) -> Sandbox {
+        let bare = Sandbox::empty();
+        bare.write("key", self.acme.read("home/identity.txt"));
+        let dumped = run(
+            &bare,
+            &format!("dump latest~1 customers -i key --from {from}"),
+        )
+        .succeeded();
+        assert!(
+            dumped.stdout.contains("bob@") && !dumped.stdout.contains(ALICE),
+            "{dumped:#?}"
+        );
+        bare
     }
 
     /// Sets up a new machine after [`Self::two_nights`], and checks all that it gets.
@@ -276,28 +313,13 @@ fn damaged_mirror_accuses_nobody_and_withholds_no_erasure() {
     world.two_nights();
     let vault = world.path("vault");
     let hosted = world.hosted();
-    let folder = Path::new(&vault)
-        .join(hosted.peer_id().to_string())
-        .join("mirror");
-    let identities = Identities::load(
-        &[world.acme.path("home/identity.txt")],
-        None,
-        Arc::new(NoPrompt),
-    )
-    .expect("loads");
-    let good = identities
-        .decrypt(&fs::read(folder.join("head")).expect("reads"))
-        .expect("decrypts");
-    let good = Head::parse(&good).expect("a head");
+    let folder = world.folder();
+    let good = world.head();
     let rewrite = |change: fn(&mut Head) -> &mut [u8]| {
         let mut head = good.clone();
         let bytes = change(&mut head);
         bytes[40] ^= 1;
-        let encrypted = hosted
-            .default_recipients()
-            .expect("reads")
-            .encrypt(&head.encode());
-        fs::write(folder.join("head"), encrypted.expect("encrypts")).expect("writes");
+        world.write_head(&head);
     };
     let (new, _) = join(&world.acme, &vault);
     rewrite(|head| head.log.entries.last_mut().expect("an entry"));
@@ -348,135 +370,4 @@ fn node_serves_only_the_keys_and_subscribers_of_its_tenant() {
     wait_until("the agent has asked the mirror", || {
         (second.snapshot_cids().len() == 2).then_some(())
     });
-}
-
-#[test]
-#[ignore = "long: starts S3, and sets up several machines"]
-fn bucket_of_the_tenant_has_the_log_in_tiles_and_is_a_mirror_also_without_them() {
-    let s3 = S3::start();
-    s3.create_bucket("acme", false);
-    let world = World::start(None);
-    let home = &world.hosted();
-    let caller = Caller {
-        home,
-        session: world.session(),
-        actor: None,
-        environment: &Environment::new([]),
-        progress: &Progress::default(),
-    };
-    let own = Bucket {
-        address: "s3://acme".to_owned(),
-        endpoint: s3.endpoint(),
-        region: None,
-        key_id: "full".to_owned(),
-        secret: "full-s3cret".into(),
-    };
-    bucket::set(caller, &own).expect("adds");
-    world.fill_log();
-    world.two_nights();
-    let request = |method, name: &str, body: &[u8]| {
-        s3.request(
-            method,
-            &format!("/acme/{}/{name}", home.peer_id()),
-            &[],
-            body,
-        )
-    };
-    let log = tlog::open_own(home.path()).expect("opens").expect("a log");
-    assert_eq!(request("GET", "log/checkpoint", b"").1, log.head().note);
-    for tile in tiles(log.head().size) {
-        assert_eq!(request("GET", &format!("log/{tile}"), b"").0, 200, "{tile}");
-    }
-    let from = format!(
-        "s3://acme --endpoint {} --credentials {}",
-        s3.endpoint(),
-        s3.credentials().display()
-    );
-    let bundle = request("GET", "log.car", b"").1;
-    request("DELETE", "log.car", b"");
-    assert!(is_in_round(&world.assert_complete(&from)));
-    join(&Sandbox::new(), &from)
-        .1
-        .failed(1, "nothing that this key opens");
-
-    // Leaves the files of earlier releases.
-    request("PUT", "log.car", &bundle);
-    let listing =
-        String::from_utf8(s3.request("GET", "/acme?list-type=2", &[], b"").1).expect("text");
-    for name in listing.split(['<', '>']).filter(|name| {
-        ["/log/", "/files/", "/mirror.cbor"]
-            .iter()
-            .any(|new| name.contains(new))
-    }) {
-        s3.request("DELETE", &format!("/acme/{name}"), &[], b"");
-    }
-    assert!(!is_in_round(&world.assert_complete(&from)));
-}
-
-#[test]
-#[ignore = "long: starts Kubo, and sets up several machines"]
-fn kubo_is_a_mirror_by_its_api_its_gateway_and_as_a_peer() {
-    let kubo = Kubo::configured(&[
-        ("Addresses.Gateway", r#""/ip4/127.0.0.1/tcp/0""#),
-        ("Gateway.NoFetch", "true"),
-    ]);
-    let api = format!("kubo:{}", kubo.api());
-    let world = World::start(Some(&api));
-    world.two_nights();
-    let root = kubo.ok(&["pin", "ls", "--quiet", "--name", "souverain-mirror"]);
-    let root = root.trim();
-    assert_eq!(root.lines().count(), 1);
-    let gateway = kubo.gateway();
-    let peer = kubo.address("/tcp/");
-    let name = kubo.ok(&[
-        "--offline",
-        "name",
-        "publish",
-        "--allow-offline",
-        "--quieter",
-        root,
-    ]);
-    for from in [
-        format!("{gateway}/ipfs/{root}"),
-        format!("{gateway}/ipns/{}", name.trim()),
-        format!("ipfs://{root} --from {peer}"),
-    ] {
-        let (new, subscribed) = join(&world.acme, &from);
-        subscribed.succeeded();
-        assert!(sync(&new).len() == 2 && is_in_round(&new), "{from}");
-    }
-    let new = world.assert_complete(&api);
-    let url = format!(
-        "ipfs://{}",
-        state(&new)["received"]["mirrored"]["root"]
-            .as_str()
-            .expect("text")
-    );
-
-    let acme = &world.acme;
-    let with_gateway = |gateway: &str, line: &str| {
-        acme.run_with(
-            &[("IPFS_GATEWAY", gateway)],
-            &Vec::from_iter(line.split(' ')),
-        )
-    };
-    let dump = format!("dump latest notes --from {url}");
-    with_gateway("", &dump).failed(2, "needs a place");
-    for dumped in [
-        with_gateway(&gateway, &dump),
-        run(acme, &format!("dump {url} notes --from {peer}")),
-    ] {
-        assert!(dumped.succeeded().stdout.contains("auger"));
-    }
-    run(
-        acme,
-        &format!("migrate {url} --peer {peer} --into sqlite:one.db"),
-    )
-    .succeeded();
-    run(acme, "--home other init").succeeded();
-    with_gateway(
-        &gateway,
-        &format!("--home other migrate {url} -i home/identity.txt --into sqlite:two.db"),
-    )
-    .succeeded();
 }

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use delivery::{Account, format::mirror::SignedErasures};
+use snapshot::home::Home;
 use souverain_tests::{loopback, program::Sandbox, running::RunningAgent};
 
 use super::{ALICE, World, files, join, run, state, sync};
@@ -16,8 +18,7 @@ fn erasure_reaches_the_mirror_at_once_or_warns() {
     operator.ok(&["subject", "erase", ALICE, "--yes"]);
     let (new, _) = join(&world.acme, &vault);
     sync(&new);
-    let rows = new.ok(&["dump", "latest", "customers"]);
-    assert!(rows.contains("bob@") && !rows.contains(ALICE), "{rows}");
+    assert_lacks_alice(&new);
     assert!(new.ok(&["status"]).contains("never reached the server"));
 
     fs::rename(&vault, &away).expect("renames");
@@ -85,4 +86,109 @@ fn snapshot_from_elsewhere_is_served_only_for_a_key_of_the_node() {
     ]);
     run(&second, "sync").exited(1, "lacks the newest delivery");
     assert_eq!(sync(&join(acme, agent.tcp()).0).len(), 1);
+}
+
+#[test]
+fn copy_test_finds_and_replaces_each_file_of_a_mirror() {
+    let world = World::start(Some("./vault"));
+    let operator = &world.service.operator;
+    world.two_nights();
+    for file in files(&world.folder()) {
+        fs::write(&file, "rot").expect("writes");
+        let name = file.file_name().expect("a name").display();
+        run(operator, "copy test").exited(3, &format!("such as {name}"));
+    }
+    fs::remove_dir_all(world.folder()).expect("removes");
+    run(operator, "--home tenants/acme copy test").exited(3, "complete again");
+    // The loss of the checksums is no fault of the holder.
+    fs::remove_dir_all(operator.path("tenants/acme/mirrors")).expect("removes");
+    run(operator, "copy test").succeeded();
+    world.assert_complete(&world.path("vault"));
+
+    fs::remove_dir_all(world.folder()).expect("removes");
+    fs::remove_dir_all(operator.path("tenants/acme/delivery/files")).expect("removes");
+    run(operator, "copy test").exited(3, "cannot serve a new node");
+}
+
+#[test]
+fn mirror_of_a_tenant_without_a_key_gives_no_delivery_without_its_erasures() {
+    let world = World::start(Some("./vault"));
+    let operator = &world.service.operator;
+    run(operator, "subject map sqlite:app.db").succeeded();
+    world.deliver();
+    let (new, _) = join(&world.acme, &world.path("vault"));
+    operator.ok(&[
+        "tenant",
+        "revoke",
+        "acme",
+        state(&world.acme)["fingerprint"].as_str().expect("text"),
+    ]);
+    let erase = format!("subject erase {ALICE} --yes");
+    run(operator, &erase).exited(0, "repeat the command with `--tenant`");
+    run(&new, "sync").failed(1, "nothing that this key opens");
+
+    world.service.subscribe(&world.acme, "acme");
+    run(operator, &format!("{erase} --tenant tenants.id=1")).succeeded();
+    sync(&new);
+    assert_lacks_alice(&new);
+}
+
+#[test]
+fn round_brings_a_missed_erasure_to_a_holder_that_no_plan_uses() {
+    let world = World::start(Some("./vault"));
+    let operator = &world.service.operator;
+    let [vault, away] = ["vault", "away"].map(|name| world.path(name));
+    world.deliver();
+    for line in [
+        "subject map sqlite:app.db",
+        "plan remove mirrored --yes",
+        "plan add other sqlite:app.db --each-tenant tenants.id",
+    ] {
+        run(operator, line).succeeded();
+    }
+    fs::rename(&vault, &away).expect("renames");
+    operator.ok(&["subject", "erase", ALICE, "--yes"]);
+    run(operator, "run other").exited(0, "stays behind");
+    fs::rename(&away, &vault).expect("renames");
+    run(operator, "run other").succeeded();
+    let (new, _) = join(&world.acme, &vault);
+    run(&new, "sync").exited(1, "lacks the newest delivery");
+    assert_lacks_alice(&new);
+}
+
+#[test]
+fn reader_without_a_subscription_applies_only_the_erasures_of_the_exporter() {
+    let world = World::start(Some("./vault"));
+    world.two_nights();
+    let vault = world.path("vault");
+    let hosted = &world.hosted();
+    world.assert_erased_in_place(&format!("{vault}/{}", hosted.peer_id()));
+    let bare = world.assert_erased_in_place(&vault);
+    run(&bare, &format!("recover --new-home -i key --from {vault}")).succeeded();
+    assert!(!bare.ok(&["dump", "latest~1", "customers"]).contains(ALICE));
+
+    let history = Account::new(hosted, world.session())
+        .history()
+        .expect("reads");
+    let stranger = Home::open(&bare.home()).expect("opens");
+    let mut head = world.head();
+    head.erasures = history
+        .erasures
+        .map(|(_, digest)| SignedErasures::new(stranger.node_key(), digest));
+    world.write_head(&head);
+    let dumped = run(
+        &world.acme,
+        &format!("dump latest~1 customers --from {vault}"),
+    );
+    assert!(
+        dumped
+            .exited(0, "erasures of another node")
+            .stdout
+            .contains(ALICE)
+    );
+}
+
+fn assert_lacks_alice(node: &Sandbox) {
+    let rows = node.ok(&["dump", "latest", "customers"]);
+    assert!(rows.contains("bob@") && !rows.contains(ALICE), "{rows}");
 }
