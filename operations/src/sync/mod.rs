@@ -1,6 +1,7 @@
 //! Gets the new deliveries and erasures of the subscriptions of a home, and confirms them.
 
 mod fallback;
+mod lost;
 mod news;
 mod omitted;
 mod pending;

@@ -155,6 +155,12 @@ impl Receiver<'_, '_> {
                     }))?;
                 }
                 Ok(_) => {}
+                Err(DeliveryError::Refused(Refusal::Gone))
+                    if is_newest && self.may_be_lost(history, delivery) =>
+                {
+                    self.skip_lost(history, delivery)?;
+                    continue;
+                }
                 Err(
                     DeliveryError::Refused(_)
                     | DeliveryError::Invalid(_)
