@@ -82,7 +82,7 @@ pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
         origin,
         size,
         peers: peers.iter().map(ToString::to_string).collect(),
-        witness: home.witness_key()?.key().to_string(),
+        witness: gossip::witness_key(home.path())?.key().to_string(),
     })
 }
 

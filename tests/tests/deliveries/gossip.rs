@@ -36,10 +36,18 @@ fn follow(node: &Sandbox, arguments: &str) -> String {
     let objects = run(node, &format!("log follow --json {arguments}"))
         .succeeded()
         .objects();
-    of_type(&objects, "followed")[0]["witness"]
+    let key = of_type(&objects, "followed")[0]["witness"]
         .as_str()
         .expect("text")
-        .to_owned()
+        .to_owned();
+    // Others may know the node by the name or the public key in its invite.
+    let invite = node.ok(&["peer", "invite", "--address", "/ip4/127.0.0.1/tcp/1"]);
+    assert!(invite.contains("souverain-witness/"), "{invite}");
+    assert!(
+        key.splitn(3, '+').all(|part| !invite.contains(part)),
+        "{key}"
+    );
+    key
 }
 
 fn state(node: &Sandbox) -> Value {

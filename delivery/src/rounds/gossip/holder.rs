@@ -6,9 +6,9 @@ use std::{
 };
 
 use protocol::log::policy::Policy;
-use snapshot::{home::Home, keys::log::WitnessKey};
+use snapshot::keys::log::WitnessKey;
 
-use super::following::Followed;
+use super::{following::Followed, key::witness_key};
 use crate::{
     Address, DeliveryError,
     format::{round::Part, wire::Refusal},
@@ -117,7 +117,7 @@ impl Holder {
     pub(super) fn follower(home: &Path, followed: Followed) -> Result<Self, DeliveryError> {
         let witness = followed
             .is_chosen
-            .then(|| Home::open(home)?.witness_key().map(Box::new))
+            .then(|| witness_key(home).map(Box::new))
             .transpose()?;
         Ok(Self {
             replica: Replica::in_home(home, &followed.origin)?,

@@ -7,12 +7,14 @@
 
 mod following;
 mod holder;
+mod key;
 mod links;
 mod responder;
 
 pub use self::{
     following::{Choice, Followed, choose, followed, is_forked, unfollow},
     holder::{Missed, meet},
+    key::witness_key,
     links::Gossip,
     responder::{Responder, Role},
 };
