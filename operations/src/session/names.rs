@@ -30,6 +30,7 @@ impl Session {
             Error::usage(format!("no peer has the name {name}")).with_code(ErrorCode::NoSuchPeer);
         Err(match nearest(name.as_str(), names.map(Name::as_str)) {
             Some(meant) => error.with_hint(format!("did you mean `{meant}`?")),
+            None if Path::new(name.as_str()).is_file() => error.with_hint(format!("pass the content of the file: \"$(cat {name})\"")),
             None => error.with_hint("pass the whole id, address or key, or name the peer with `souverain peer add INVITE --name NAME`"),
         })
     }

@@ -366,7 +366,7 @@ impl Explain for PolicyFileError {
             Self::Policy { error, .. } => error.advice(),
             Self::NotText { .. } => usage("save the file as UTF-8"),
             Self::Url { .. } => usage(
-                "write a witness as `witness NAME VKEY URL`; the URL is the part before /add-checkpoint",
+                "write a witness as `witness NAME VKEY URL`; the URL is the part before /add-checkpoint, or for `--all-tenants` a multiaddr that ends in /p2p/ID",
             ),
         }
     }
