@@ -2,11 +2,13 @@
 //! `POST add-checkpoint`, and `GET HASH/checkpoint`.
 
 use std::{
+    io,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
 use bytes::Bytes;
+use delivery::rounds::gossip;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::{
     Method, Request, Response, StatusCode,
@@ -105,14 +107,13 @@ impl Witness {
         let share = self.calls.try_take(busy.network(), 1).ok_or(BUSY)?;
         let (home, key) = (self.home.clone(), self.key.clone());
         // Move the share into the thread, which continues if the client disconnects.
-        let found =
-            spawn_blocking(move || (cosigned_checkpoints::find(&home, &key, &hash), share)).await;
+        let found = spawn_blocking(move || (find_cosigned(&home, &key, &hash), share)).await;
         let (found, _share) = found.map_err(|_| UNREADABLE)?;
         let found = found.map_err(|error| {
             tracing::error!(%error, "cannot read the cosigned checkpoint");
             UNREADABLE
         })?;
-        let bytes = found.ok_or(Refusal::NOT_FOUND)?.to_string().into_bytes();
+        let bytes = found.ok_or(Refusal::NOT_FOUND)?.into_bytes();
         let mut answer = Response::new(sent(bytes, busy));
         set(&mut answer, header::CONTENT_TYPE, MEDIA_TEXT);
         set(&mut answer, header::CACHE_CONTROL, "no-cache");
@@ -154,6 +155,17 @@ impl Witness {
         }
         Ok(answer)
     }
+}
+
+/// Looks for a cosignature by the key for members, and then by that for logs of rounds.
+fn find_cosigned(home: &Path, key: &CosignerKey, hash: &str) -> io::Result<Option<String>> {
+    let mut found = cosigned_checkpoints::find(home, key, hash)?;
+    if found.is_none()
+        && let Some(other) = gossip::read_witness_key(home).map_err(io::Error::other)?
+    {
+        found = cosigned_checkpoints::find(home, other.key(), hash)?;
+    }
+    Ok(found.map(|checkpoint| checkpoint.to_string()))
 }
 
 /// Returns a small body. The connection counts as busy until it is sent.

@@ -14,7 +14,7 @@ mod responder;
 pub use self::{
     following::{Choice, Followed, choose, followed, is_forked, unfollow},
     holder::{Missed, meet},
-    key::witness_key,
+    key::{read_witness_key, witness_key},
     links::Gossip,
     responder::{Responder, Role},
 };
