@@ -8,7 +8,6 @@
 pub mod audit;
 mod collect;
 pub mod coverage;
-mod deferral;
 pub mod gossip;
 pub mod guard;
 mod intent;

@@ -10,16 +10,15 @@ use serde_bytes::ByteBuf;
 use store::log::LogReader;
 use tlog::now_ms;
 
-use super::{Replica, coverage, deferral::is_within_interval, reading};
+use super::{Replica, coverage, reading};
 use crate::{
     DeliveryError, History,
     client::{Client, unexpected},
     follow,
     format::{
-        round::{LeafOutcome, LeafProof, Part, ProvenLeaf, Round, Summary},
+        round::{LeafOutcome, LeafProof, Part, ProvenLeaf, Summary},
         wire::{Answer, Ask, Refusal},
     },
-    history::Delivery,
     periods::time,
     subscription::{Sight, Standing, Subscription},
 };
@@ -41,9 +40,9 @@ pub enum Notice {
 
 /// Answers of a server or a mirror.
 struct Shown {
-    /// Size of the log of rounds, and its newest round, before the proof was made.
+    /// Size of the log of rounds, and index of its newest round, before the proof was made.
     rounds: u64,
-    newest: Option<Round>,
+    newest: u64,
     proof: Option<ByteBuf>,
     is_behind: bool,
     /// True if the server itself says that it is behind.
@@ -118,7 +117,7 @@ impl Check<'_> {
         self.standing.label = Some(label.to_string());
         let Shown {
             rounds,
-            newest: newest_round,
+            newest,
             proof,
             is_behind,
             is_restored,
@@ -135,7 +134,6 @@ impl Check<'_> {
             }
             asked => asked?,
         };
-        let newest = newest_round.map_or(0, |round| round.seq);
         self.forget_revoked()?;
         let leaf = proof
             .map(|bytes| LeafProof::parse(&bytes)?.open(&label))
@@ -174,7 +172,7 @@ impl Check<'_> {
             .into_iter()
             .flatten()
             .find(|one| one.entries > self.standing.covered);
-        self.check_delay(newest_round.as_ref(), sight, is_behind, is_restored);
+        self.check_delay(newest, sight, is_behind, is_restored);
         Ok(())
     }
 
@@ -227,14 +225,14 @@ impl Check<'_> {
         })
     }
 
-    fn newest(&self) -> Result<Option<Round>, DeliveryError> {
+    fn newest(&self) -> Result<u64, DeliveryError> {
         let round = self
             .replica
             .reader()?
             .as_ref()
             .map(reading::newest_round)
             .transpose()?;
-        Ok(round.flatten())
+        Ok(round.flatten().map_or(0, |round| round.seq))
     }
 
     /// Forgets the accepted leaf if its round is revoked: an earlier round is the newest again, and covers less.
@@ -375,22 +373,11 @@ impl Check<'_> {
     }
 
     /// Limits the time for which an excuse of the server holds.
-    fn check_delay(
-        &mut self,
-        round: Option<&Round>,
-        now: Sight,
-        is_behind: bool,
-        is_restored: bool,
-    ) {
-        let newest = round.map_or(0, |round| round.seq);
+    fn check_delay(&mut self, newest: u64, now: Sight, is_behind: bool, is_restored: bool) {
         let standing = &mut self.standing;
         let deliveries = &self.history.deliveries;
-        let uncovered = &deliveries[deliveries.partition_point(|one| one.seq < standing.covered)..];
-        let waiting = uncovered.len();
-        let pressing = uncovered
-            .iter()
-            .filter(|one| !may_wait(self.history, one, round))
-            .count();
+        let waiting =
+            deliveries.len() - deliveries.partition_point(|one| one.seq < standing.covered);
         let lacks_proof = standing
             .round
             .map_or(is_behind && newest > 0 && waiting > 0, |round| {
@@ -409,7 +396,7 @@ impl Check<'_> {
                 .saturating_mul(1000),
         );
         // Without further deliveries, the broken promise raises the alarm.
-        let is_overdue = pressing > 1 && now.time_ms - since_ms > patience_ms;
+        let is_overdue = waiting > 1 && now.time_ms - since_ms > patience_ms;
         // Until then, a further round can be one that another node has returned.
         standing.restored = standing
             .restored
@@ -430,19 +417,6 @@ impl Check<'_> {
             self.notices.push(Notice::Unproven(format!("the server cannot show that the log of {} is in round {newest}; it may have been restored", self.subscription.tenant)));
         }
     }
-}
-
-/// Returns true for a delivery between a round and the next full run, for which the server signs no round.
-fn may_wait(history: &History, delivery: &Delivery, newest: Option<&Round>) -> bool {
-    let promised = history
-        .promises
-        .iter()
-        .rfind(|one| one.plan == delivery.plan && one.seq < delivery.seq);
-    newest
-        .zip(promised.and_then(|one| one.promise))
-        .is_some_and(|(round, promise)| {
-            is_within_interval(round.time_ms, promise, delivery.time_ms)
-        })
 }
 
 fn is_revoked(rounds: &LogReader, seq: u64) -> Result<bool, DeliveryError> {

@@ -186,18 +186,18 @@ fn restore_excuses_deliveries_without_a_round_until_the_server_signs_one() {
 }
 
 #[test]
-fn ordered_deliveries_join_the_next_full_round_without_an_alarm() {
-    let (service, acme) = after_first_night();
-    let birch = Sandbox::empty();
-    service.subscribe(&birch, "birch --id 2");
-    for _ in 0..2 {
-        run(&service.operator, "run nightly --only acme --only birch").succeeded();
-    }
-    assert_eq!([&acme, &birch].map(checked_round), [Some(1), None]);
-    acme.run_at("+27h", &["sync"]).succeeded();
-    service.deliver();
-    assert_eq!([&acme, &birch].map(checked_round), [Some(2); 2]);
-    let audit = run(&service.operator, "log deliveries --all-tenants").succeeded();
+fn delivery_to_one_tenant_counts_in_the_audit_without_a_full_run() {
+    let (service, _acme) = after_first_night();
+    let operator = &service.operator;
+    operator
+        .run_at("+20h", &["run", "nightly", "--only", "acme"])
+        .succeeded();
+    let audit = operator
+        .run_at(
+            "+30h",
+            &["log", "deliveries", "--all-tenants", "--until", "now"],
+        )
+        .succeeded();
     assert!(audit.stdout.ends_with("0 late, 0 missing\n"), "{audit:?}");
 }
 

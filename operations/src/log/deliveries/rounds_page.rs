@@ -45,7 +45,7 @@ impl Report {
             )
         }));
         let state = match self.outcome {
-            Some(LeafOutcome::Failed) => Some("its last delivery failed"),
+            Some(LeafOutcome::Failed) => Some("its delivery has failed or is overdue"),
             Some(LeafOutcome::Stopped) => {
                 Some("it is stopped, so its log can have more than the rounds")
             }

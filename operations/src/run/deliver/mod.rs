@@ -75,8 +75,6 @@ pub(super) struct Round<'a> {
     plan: &'a Plan,
     /// `None` unless the run is for all tenants.
     attempts: Option<Attempts>,
-    /// Names of the tenants, unless the run is for all.
-    chosen: Option<Vec<String>>,
     /// Tenants that wait for the second pass, by name.
     turns: Vec<Turn>,
     tally: Tally<'a>,
@@ -140,8 +138,6 @@ impl<'a> Round<'a> {
             home,
             plan,
             attempts,
-            chosen: (!options.only.is_empty())
-                .then(|| turns.iter().map(|turn| turn.tenant.name.clone()).collect()),
             mirrored: turns.iter().filter_map(mirrors::Mirrored::of).collect(),
             turns,
             tally: Tally::new(session, plan, roster),
@@ -187,12 +183,7 @@ impl<'a> Round<'a> {
         let Some(log) = self.rounds.take() else {
             return Ok(());
         };
-        let run = root::Run {
-            plan: self.plan,
-            chosen: self.chosen.as_deref(),
-            is_complete: self.is_complete,
-        };
-        let sealed = log.and_then(|log| root::seal(self.session, &log, &run));
+        let sealed = log.and_then(|log| root::seal(self.session, &log));
         let outdated = root::save(self.session, self.home);
         let tenants = mem::take(&mut self.mirrored);
         let mirrored = mirrors::update(

@@ -9,15 +9,7 @@ use delivery::{
 };
 use snapshot::{clock::now_ms, home::Home};
 
-use crate::{Error, Session, lost_erasures, plan::Plan, text::Printable};
-
-pub(super) struct Run<'a> {
-    pub(super) plan: &'a Plan,
-    /// Names of its tenants, unless it is for all.
-    pub(super) chosen: Option<&'a [String]>,
-    /// True if each tenant had its turn.
-    pub(super) is_complete: bool,
-}
+use crate::{Error, Session, lost_erasures, text::Printable};
 
 /// Returns the log that the tenants of a round join. Replaces one that is forked.
 pub(super) fn open(session: &Session, server: &Path) -> Result<RoundLog, Error> {
@@ -35,25 +27,10 @@ pub(super) fn open(session: &Session, server: &Path) -> Result<RoundLog, Error> 
     Ok(log)
 }
 
-/// Signs the root over all tenants, unless the next full run does that in time.
-pub(super) fn seal(session: &Session, log: &RoundLog, run: &Run<'_>) -> Result<(), Error> {
-    let plan = &run.plan.name;
-    let promise = run.plan.promise().filter(|_| !plan.is_empty());
-    if let (Some(chosen), Some(promise)) = (run.chosen, promise)
-        && log.may_defer(plan, promise, chosen)?
-    {
-        return Ok(());
-    }
+/// Signs the root over all tenants.
+pub(super) fn seal(session: &Session, log: &RoundLog) -> Result<(), Error> {
     match rounds::seal(log, &Roster::open(log.server())?, session.id.into_bytes())? {
-        Sealed::Round(round) => {
-            if run.chosen.is_none()
-                && let Err(error) =
-                    log.note_full_run(plan, promise.filter(|_| run.is_complete), &round)
-            {
-                tracing::info!(%error, "cannot note the round of a full run");
-            }
-            cosign(session, log)
-        }
+        Sealed::Round(_) => cosign(session, log),
         Sealed::Held(hold) => session.caution("round-held", hold),
     }
 }

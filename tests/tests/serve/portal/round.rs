@@ -21,7 +21,7 @@ fn session_gets_the_proof_of_its_own_leaf_and_nothing_of_another_tenant() {
     host.cli("run nightly");
     let other = Portal::open(&host, 2);
     assert_eq!(other.call("GET round").ok()["proof"], Value::Null);
-    host.cli("run nightly");
+    host.cli("run nightly --only tenant-1");
 
     let rounds = RoundLog::open(&host.sandbox.home())
         .expect("opens")
