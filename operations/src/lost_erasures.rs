@@ -1,6 +1,6 @@
 //! Reports the tenants whose erasures a restored server lacks.
 
-use delivery::{rollback, roster::Tenant};
+use delivery::{lost_erasures::lacks_erasures, roster::Tenant};
 
 pub(crate) const HINT: &str = "let the tenant run `souverain subject erasures FILE`, add that file in its hosted home with `souverain subject erasures --add FILE`, and run the plan. Or repeat each erasure since the backup with `souverain subject erase` and `--tenant`. If this alarm stays although all are back, end it with `souverain tenant confirm-restore NAME --erasures-repeated`";
 const NAMES_MAX: usize = 10;
@@ -9,7 +9,7 @@ const NAMES_MAX: usize = 10;
 pub(crate) fn describe<'a>(tenants: impl IntoIterator<Item = &'a Tenant>) -> Option<String> {
     let lacking = tenants
         .into_iter()
-        .filter(|one| !one.has_left && rollback::lacks_erasures(&one.path).unwrap_or(true));
+        .filter(|one| !one.has_left && lacks_erasures(&one.path).unwrap_or(true));
     let mut names: Vec<&str> = lacking
         .map(|one| one.name.as_str())
         .take(NAMES_MAX + 1)

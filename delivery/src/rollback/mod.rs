@@ -5,7 +5,6 @@
 
 mod buckets;
 mod copies;
-mod erasures;
 mod first_use;
 mod leftovers;
 mod lost;
@@ -21,7 +20,6 @@ pub(crate) mod subscribers;
 pub use self::{
     buckets::ask_buckets,
     copies::ask_holders,
-    erasures::{confirm_erasures, lacks_erasures},
     lost::LostDeliveries,
     removal::{find_removals, record_removal},
     restore::{Decision, ask_mirrors, confirm, take_bundle},

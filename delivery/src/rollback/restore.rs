@@ -9,11 +9,11 @@ use tlog::{
     hosted,
 };
 
-use super::{Awaited, LostDeliveries, Review, erasures, is_stopped, leftovers, mirrors};
+use super::{Awaited, LostDeliveries, Review, is_stopped, leftovers, mirrors};
 use crate::{
     Account, DeliveryError, Fingerprint,
     account::Binding,
-    files,
+    files, lost_erasures,
     pause::{Overruled, Pause, Reason, own_log},
     recap::Recap,
     roster::{
@@ -245,7 +245,7 @@ impl Restore {
             self.account().close_tickets()?;
         }
         leftovers::set_aside(home)?;
-        erasures::mark(home)?;
+        lost_erasures::mark(home)?;
         // A damaged list must not keep the tenant stopped.
         let mut lost = LostDeliveries::read(home).unwrap_or_default();
         let delivered = recap.history.deliveries.iter().map(|one| one.seq);

@@ -140,7 +140,7 @@ pub fn confirm(
 
 /// Ends the alarm about the lost erasures of a tenant.
 pub fn confirm_erasures(service: &Service, name: &str) -> Result<()> {
-    Ok(rollback::confirm_erasures(
+    Ok(delivery::lost_erasures::confirm_erasures(
         &service.tenants.find(name)?.home,
     )?)
 }

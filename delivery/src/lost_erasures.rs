@@ -40,7 +40,7 @@ pub fn confirm_erasures(home: &Path) -> Result<(), DeliveryError> {
 }
 
 /// Records a lost list, beside those of earlier restores.
-pub(super) fn mark(home: &Path) -> Result<(), DeliveryError> {
+pub(crate) fn mark(home: &Path) -> Result<(), DeliveryError> {
     let Some(missing) = missing_list(home)? else {
         return Ok(());
     };
