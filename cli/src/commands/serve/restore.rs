@@ -146,16 +146,16 @@ impl ConfirmRestoreArgs {
         service: &Service,
         listed: &[(Arc<Tenant>, RestoreStatus)],
     ) -> Result<(), Error> {
-        let mut waiting = 0;
+        let mut waiting = Vec::new();
         let mut failure = None;
         for (tenant, seen) in listed {
             let name = &tenant.name;
             match self.confirm(service, tenant, seen) {
                 Ok(resumed) => {
-                    waiting += usize::from(!resumed);
                     let text = if resumed {
                         format!("confirmed {name}: the server signs for it again")
                     } else {
+                        waiting.push(name.as_str());
                         format!("confirmed {name}: still waiting")
                     };
                     let object = json!({ "tenant": name, "resumed": resumed });
@@ -168,12 +168,12 @@ impl ConfirmRestoreArgs {
         }
         match failure {
             Some(error) => Err(error),
-            None if waiting == 0 => Ok(()),
+            None if waiting.is_empty() => Ok(()),
             None => Err(Error::failed(format!(
-                "tenants that may have entries which the server lacks: {waiting}"
+                "tenants that may have entries which the server lacks: {}, such as {}", waiting.len(), waiting[0]
             ))
             .with_hint(
-                "keep the server running: each continues by itself when its nodes have synced, but a key that was not listed needs another confirmation. If a holder could not be read, mend it and confirm again. For a node of an earlier release, pass its log with `--bundle FILE`. If nobody has further entries, add `--force`; otherwise that forks the log for good",
+                "keep the server running: each continues by itself when its nodes have synced, but a key that was not listed needs another confirmation. If a holder could not be read, mend it and confirm again. For a node of an earlier release, pass its log with `--bundle FILE`. If nobody has further entries, add the name of the tenant and `--force`; otherwise that forks the log for good",
             )),
         }
     }

@@ -48,6 +48,9 @@ impl Explain for DeliveryError {
             Self::Mirror(MirrorError::WrongKey) => failed(
                 "pass a current key of the tenant to `souverain subscribe --from MIRROR --identity FILE`, or run `souverain subscribe --confirm FINGERPRINT` on a node that is the mirror; without the log, `souverain recover` reads a holder",
             ),
+            Self::Mirror(MirrorError::NoLog) => failed(
+                "check the mirror, and that `--vkey` is the key of the tenant's own log, not that for `--all-tenants`; a Kubo peer also needs `--from ipfs://CID`; without the log, `souverain recover` reads a holder",
+            ),
             Self::Mirror(_) => failed(
                 "check the mirror, or add another one with `souverain subscribe --from MIRROR`; a Kubo peer also needs `--from ipfs://CID`; without the log, `souverain recover` reads a holder",
             ),

@@ -196,6 +196,13 @@ impl Report {
         self.outcome == Some(LeafOutcome::Removed) && !self.left
     }
 
+    fn is_stalled(&self) -> bool {
+        matches!(
+            self.outcome,
+            Some(LeafOutcome::Failed | LeafOutcome::Stopped)
+        )
+    }
+
     fn counting(periods::Report { periods, open }: periods::Report) -> Self {
         let with = |state| periods.iter().filter(move |period| period.state == state);
         let count = |state| with(state).map(|period| period.count).sum();

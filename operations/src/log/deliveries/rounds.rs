@@ -235,6 +235,7 @@ impl Options {
                     one.missing,
                     one.late,
                     one.is_removed_without_leaving(),
+                    one.is_stalled(),
                     one.doubtful,
                 )),
                 one.title(),
