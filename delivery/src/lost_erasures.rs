@@ -1,15 +1,16 @@
-//! Erasures whose entry has come back after a restore, but not their list. New nodes cannot get them.
+//! Erasures whose entry has come back after a restore, but not their list. A node that lacks them gets no delivery.
 //!
 //! Each erasure is encrypted to the tenant, so the server cannot tell a repeated one from a new one. Only the lost list itself, or
 //! the operator, ends the alarm.
 
 use std::{collections::BTreeSet, path::Path};
 
+use cid::Cid;
 use privacy::subject::ErasureList;
 use snapshot::home::Home;
-use tlog::statement::stored::digest;
+use tlog::{hosted, statement::stored::digest};
 
-use crate::{DeliveryError, History, files, pause::own_log};
+use crate::{DeliveryError, History, account_state::State, files, pause::own_log};
 
 /// File with the digests of the lost lists, one in each line.
 const MARK: &str = "lacked-erasures";
@@ -28,15 +29,43 @@ pub fn lacks_erasures(home: &Path) -> Result<bool, DeliveryError> {
     Ok(false)
 }
 
-/// Ends the alarm, because the operator has repeated each lost erasure.
-pub fn confirm_erasures(home: &Path) -> Result<(), DeliveryError> {
-    if missing_list(home)?.is_some() {
+/// Returns true if the list of a home lacks erasures that its log has named.
+pub fn is_incomplete(home: &Path) -> Result<bool, DeliveryError> {
+    if hosted::is_paused(home)? && missing_list(home)?.is_some() {
+        return Ok(true);
+    }
+    Ok(files::path(home, MARK).exists() && !still_lost(home)?.is_empty())
+}
+
+/// Fails for an incomplete list. Whoever got it would restore erased persons, without a warning.
+pub fn require_complete(home: &Path) -> Result<(), DeliveryError> {
+    if is_incomplete(home)? {
+        return Err(DeliveryError::not_allowed(
+            "a restore of the server has lost erasures, so it offers no list until they are back",
+            "`souverain status` on the server shows how to bring them back",
+        ));
+    }
+    Ok(())
+}
+
+/// Returns true if the log names this list as its newest, and a restore has lost it.
+pub(crate) fn is_lost(home: &Path, list: &Cid) -> Result<bool, DeliveryError> {
+    let is_restored = hosted::is_paused(home)? || files::path(home, MARK).exists();
+    Ok(is_restored && missing_list(home)? == Some(list.to_string()))
+}
+
+/// Counts the present list as complete. The alarm ends when the log names it.
+pub(crate) fn confirm(home: &Home) -> Result<(), DeliveryError> {
+    let present =
+        ErasureList::of_home(home)?.map(|list| digest(list.encode().as_bytes()).to_string());
+    let home = home.path();
+    if missing_list(home)?.is_some() && present == State::read(home)?.erasures {
         return Err(DeliveryError::not_allowed(
             "the tenant has got no erasure since the restore",
             "repeat each one with `souverain subject erase` and `--tenant`",
         ));
     }
-    files::remove(&files::path(home, MARK))
+    files::write(&files::path(home, MARK), b"")
 }
 
 /// Records a lost list, beside those of earlier restores.

@@ -34,7 +34,7 @@ use crate::{
         entries::Receipt,
         wire::{ANSWER_FILL, Answer, Ask, BLOCKS_MAX, Refusal, Request},
     },
-    homes,
+    homes, lost_erasures,
     node::start_node,
     rollback::{ask_once, subscribers::Sender},
     roster::Roster,
@@ -354,7 +354,7 @@ fetched => fetched,
             Ask::Leaf { rounds } => self.prover.answer(&admitted.home, rounds),
             Ask::Blocks { root, cids } => self.blocks(&admitted.home, root, cids, fill),
             Ask::File { digest, offset } => {
-                let file = files::kept(&admitted.home, digest)?.ok_or(Refusal::Gone)?;
+                let file = kept_file(&admitted.home, digest)?;
                 let rest = usize::try_from(*offset)
                     .ok()
                     .and_then(|start| file.get(start..));
@@ -446,4 +446,13 @@ fn entries(admitted: &Admitted, from: u64, fill: usize) -> Result<Answer, Delive
         entries,
         since: admitted.since,
     })
+}
+
+fn kept_file(home: &Path, digest: &Cid) -> Result<Vec<u8>, DeliveryError> {
+    match files::kept(home, digest)? {
+        Some(file) => Ok(file),
+        // A node takes `Gone` to mean that a longer list follows, and goes on without erasures.
+        None if lost_erasures::is_lost(home, digest)? => Err(Refusal::Failed.into()),
+        None => Err(Refusal::Gone.into()),
+    }
 }

@@ -4,6 +4,7 @@ use std::{fs::File, io::Read, path::Path};
 
 use cid::Cid;
 use connectors::{AllEngines, PLANNER, may_have_erasures};
+use delivery::lost_erasures::is_incomplete;
 use privacy::subject::{ErasureList, lost_erasures};
 use protocol::manifest::Stream;
 use snapshot::{
@@ -260,6 +261,9 @@ pub(crate) fn warn_of_lost_erasures(
     home: &Home,
     list: &ErasureList,
 ) -> Result<(), Error> {
+    if is_incomplete(home.path()).unwrap_or(false) {
+        return session.warn("erasures-lost", "a restore of the server has lost erasures of this tenant, so erased persons can return; see `souverain status` on the server");
+    }
     let problem = match lost_erasures(home, list) {
         Ok(None) => return Ok(()),
         Ok(Some(problem)) => problem,

@@ -17,5 +17,5 @@ pub(crate) fn describe<'a>(tenants: impl IntoIterator<Item = &'a Tenant>) -> Opt
     if let Some(last) = names.get_mut(NAMES_MAX) {
         *last = "and others";
     }
-    (!names.is_empty()).then(|| format!("the restored server lacks erasures of {}, so new nodes get no delivery from a mirror, or restore erased persons", names.join(", ")))
+    (!names.is_empty()).then(|| format!("the restored server lacks erasures of {}, so it passes on no later ones, and nodes that lack them get no delivery", names.join(", ")))
 }

@@ -13,7 +13,7 @@ use snapshot::name::Name;
 use tlog::{Event, Inclusions, LogError, clear_details::HOLDER};
 use zeroize::Zeroizing;
 
-use crate::{Account, DeliveryError, account::State, error::random, files};
+use crate::{Account, DeliveryError, account::State, error::random, files, lost_erasures};
 
 /// Names of the files beside the copies, in the folder of the tenant's home.
 pub const LOG_FILE: &str = "log.car";
@@ -119,8 +119,11 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
     };
     tlog::write_bundle(&log, range, &cosignatures, &mut bundle)?;
     let mut sent = Vec::new();
-    let erasures = ErasureList::of_home(caller.home)?;
-    sent.extend(erasures.map(|list| (ERASURES_FILE.to_owned(), list.encode().into_bytes())));
+    // The bucket can have the lost list.
+    if !lost_erasures::is_incomplete(home)? {
+        let erasures = ErasureList::of_home(caller.home)?;
+        sent.extend(erasures.map(|list| (ERASURES_FILE.to_owned(), list.encode().into_bytes())));
+    }
     let state = State::read(home)?;
     for plan in state.promises.keys() {
         if let Some(newest) = Account::new(caller.home, caller.session).newest(plan)? {

@@ -35,6 +35,7 @@ use crate::{
     files,
     format::entries::{Receipt, inline},
     history::Delivery,
+    lost_erasures,
     roster::{Roster, guard},
 };
 pub use crate::{
@@ -221,6 +222,7 @@ impl<'a> Account<'a> {
             if state.erasures.as_ref() == Some(&name) {
                 return Ok(None);
             }
+            lost_erasures::require_complete(self.home.path())?;
             let subjects = vec![files::keep(self.home.path(), list.as_bytes())?];
             self.record(vec![self.event(Action::DELIVER_ERASURES, subjects)])?;
             Ok(state.erasures.replace(name))
@@ -229,6 +231,12 @@ impl<'a> Account<'a> {
             Some(old) => files::remove(&files::kept_path(self.home.path(), &old)),
             None => Ok(()),
         }
+    }
+
+    /// Offers the list of erasures again, because the operator has repeated each one that a restore has lost.
+    pub fn confirm_erasures(&self) -> Result<(), DeliveryError> {
+        lost_erasures::confirm(self.home)?;
+        self.publish_erasures()
     }
 
     /// Adds a receipt to the log, unless it has one of that node. Returns false if it confirms no delivery.

@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use delivery::lost_erasures;
 use privacy::subject::ErasureList;
 use protocol::log::entry::Action;
 use serde::Serialize;
@@ -69,6 +70,7 @@ pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
 
 /// Returns the list of a home as its file has it, or `None` if the home has no list.
 pub fn text(home: &Home) -> Result<Option<String>, Error> {
+    lost_erasures::require_complete(home.path())?;
     Ok(ErasureList::of_home(home)?.map(|list| list.encode()))
 }
 

@@ -203,7 +203,7 @@ fn publish(session: &Session, path: &Path) -> Result<(), Error> {
 fn warn(session: &Session, whom: &str, error: impl Display) -> Result<(), Error> {
     let text = format!(
         "cannot pass the erasure on to {whom}: {error}; restores of earlier deliveries can bring the person back; \
-         remove the cause, and repeat the command with `--tenant` or `--tenant-schema`"
+         remove the cause (see `souverain status`), and repeat the command with `--tenant` or `--tenant-schema`"
     );
     session.warn("erasure-not-forwarded", Printable(&text))
 }

@@ -28,6 +28,10 @@ impl Receiver<'_, '_> {
                 Err(DeliveryError::Refused(Refusal::Gone)) => {
                     Err(MirrorError::Lacks("the newest erasures").into())
                 }
+                Err(DeliveryError::Refused(Refusal::Failed)) if self.client.is_at_server() => {
+                    return Err(Error::from(DeliveryError::from(Refusal::Failed))
+                        .within("cannot get the erasures, without which no delivery is taken"));
+                }
                 count => count,
             };
             let count = count.map_err(|error| self.client.attribute(error))?;

@@ -11,7 +11,7 @@ use delivery::{
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::SubscriberStatus;
+use super::{SubscriberStatus, with_account};
 use crate::{
     Service,
     error::{Refusal, Result, at},
@@ -140,9 +140,8 @@ pub fn confirm(
 
 /// Ends the alarm about the lost erasures of a tenant.
 pub fn confirm_erasures(service: &Service, name: &str) -> Result<()> {
-    Ok(delivery::lost_erasures::confirm_erasures(
-        &service.tenants.find(name)?.home,
-    )?)
+    let tenant = service.tenants.find(name)?;
+    with_account(service, None, &tenant, |account| account.confirm_erasures())
 }
 
 /// Returns true if the log of rounds has signed entries that nobody has returned.

@@ -176,6 +176,19 @@ fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
     run(&service.operator, repeated).exited(1, "no erasure since");
     service.ok("subject erase b@example.org --yes --tenant tenants.id=1");
     run(&service.operator, "run nightly").exited(1, "lacks erasures of acme");
+    // The list with only the later erasure reaches no new node.
+    service.ok("--home late subscribe --from ./vault -i key.txt");
+    run(&service.operator, "--home late sync").exited(1, "the newest erasures");
+    run(
+        &service.operator,
+        "--home tenants/acme dump latest users -i key.txt",
+    )
+    .assert_stderr_has("has lost erasures");
+    service.restart();
+    let node = Sandbox::empty();
+    service.subscribe(&node, "acme");
+    run(&node, "sync").exited(1, "cannot get the erasures");
+    service.server = None;
     // Either the operator's word or the lost list ends the alarm.
     let mark = "tenants/acme/delivery/lacked-erasures";
     let lost = service.operator.read(mark);
@@ -188,6 +201,7 @@ fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
         "run nightly",
         "status",
         "--home reader sync",
+        "--home late sync",
     ] {
         service.ok(line);
     }
