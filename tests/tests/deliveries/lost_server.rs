@@ -186,7 +186,8 @@ fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
     .assert_stderr_has("has lost erasures");
     service.restart();
     let node = Sandbox::empty();
-    service.subscribe(&node, "acme");
+    let fingerprint = service.subscribe(&node, "acme");
+    service.ok(&format!("tenant confirm acme {fingerprint}"));
     run(&node, "sync").exited(1, "cannot get the erasures");
     service.server = None;
     // Either the operator's word or the lost list ends the alarm.
