@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Measures a server with many tenants: `status`, a scrape, the console's table, and its idle load. Compares a round with another build.
+"""Measures a server with many tenants: `status`, a scrape, the console's table, and its idle load. Compares a round with another build, or with its root.
 
     apt-get install sqlite3
     cargo build --profile dist --locked -p souverain
-    python3 bench/roster.py target/dist/souverain [--tenants 10000] [--other OLDER_PROGRAM]
+    python3 bench/roster.py target/dist/souverain [--tenants 10000] [--other OLDER_PROGRAM] [--root]
 
 Each tenant has a key, 100 rows and one delivery, but no node. Times are medians. The rounds of the two builds take turns.
 """
@@ -104,12 +104,30 @@ def compare_rounds(own: Machine, other: Machine) -> None:
     print(f"later round: {ours:.2f} s, with the other build {theirs:.2f} s, ratio {ours / theirs:.2f}")
 
 
+def shares_of_root(machine: Machine) -> tuple[float, float]:
+    """Returns the times of a round before its first delivery and after its last, relative to the time between. All work for the root is in them."""
+    command = [str(machine.program), "--quiet", "--home", "home", "--json", "run", "nightly"]
+    began = time.monotonic()
+    with subprocess.Popen(command, cwd=machine.work, stdout=subprocess.PIPE) as run:
+        first, *_, last = (time.monotonic() for line in run.stdout or [] if json.loads(line)["type"] == "tenant_delivery")
+    if run.returncode:
+        raise subprocess.CalledProcessError(run.returncode, command)
+    return (first - began) / (last - first), (time.monotonic() - last) / (last - first)
+
+
+def measure_root(machine: Machine) -> None:
+    rounds = [shares_of_root(machine) for _ in range(REPEATS)]
+    before, after = (statistics.median(shares) for shares in zip(*rounds, strict=True))
+    print(f"the root adds {after:.1%}; promises, the check of each log for its key, and reading the database add {before:.1%}")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program", type=Path)
-    parser.add_argument("--tenants", type=int, default=10_000, help="0 compares only the rounds")
+    parser.add_argument("--tenants", type=int, default=10_000, help="0 measures only the rounds")
     parser.add_argument("--idle-seconds", type=int, default=300, help="the server looks at 10,000 homes once in 100 s")
     parser.add_argument("--other", type=Path, help="build with which to compare a round")
+    parser.add_argument("--root", action="store_true", help="measure what the root over all tenants adds to a round")
     parser.add_argument("--round-tenants", type=int, default=300)
     parser.add_argument("--keep", type=Path, help="folder in which the large server stays for the next measurement")
     args = parser.parse_args()
@@ -118,6 +136,8 @@ def main() -> None:
         if args.tenants:
             machine = populate(args.program, (args.keep or work) / str(args.tenants), args.tenants)
             measure_server(machine, args.tenants, args.idle_seconds)
+        if args.root:
+            measure_root(populate(args.program, (args.keep or work) / str(args.round_tenants), args.round_tenants))
         if args.other:
             compare_rounds(populate(args.program, work / "own", args.round_tenants), populate(args.other, work / "other", args.round_tenants))
 
