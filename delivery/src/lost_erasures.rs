@@ -41,8 +41,8 @@ pub fn is_incomplete(home: &Path) -> Result<bool, DeliveryError> {
 pub fn require_complete(home: &Path) -> Result<(), DeliveryError> {
     if is_incomplete(home)? {
         return Err(DeliveryError::not_allowed(
-            "a restore of the server has lost erasures, so it offers no list until they are back",
-            "`souverain status` on the server shows how to bring them back",
+            "a restore of the server has lost erasures, so it offers no list until the operator adds them, or confirms `--erasures-repeated`",
+            "add the tenant's list in its hosted home with `souverain subject erasures --add FILE`; or repeat each lost erasure, and run `souverain tenant confirm-restore NAME --erasures-repeated`",
         ));
     }
     Ok(())
@@ -66,6 +66,20 @@ pub(crate) fn confirm(home: &Home) -> Result<(), DeliveryError> {
         ));
     }
     files::write(&files::path(home, MARK), b"")
+}
+
+/// Adds a list that a later copy of the home has written.
+pub(crate) fn take_back(home: &Home, bytes: &[u8]) -> Result<(), DeliveryError> {
+    let present = ErasureList::of_home(home)?.unwrap_or_default();
+    let mut all =
+        ErasureList::parse(bytes).ok_or(DeliveryError::Invalid("a malformed list of erasures"))?;
+    all.merge(present.clone());
+    if all != present {
+        // A kept file counts as not lost, so it comes last.
+        all.add_to(home)?;
+        files::keep(home.path(), bytes)?;
+    }
+    Ok(())
 }
 
 /// Records a lost list, beside those of earlier restores.

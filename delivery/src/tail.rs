@@ -1,5 +1,7 @@
-//! The last entries of both logs, beside each encrypted mirror. A restored server cannot decrypt the mirror, but must not contradict it.
+//! The last entries of both logs, and the erasures, beside each encrypted mirror. A restored server cannot decrypt the mirror, but must
+//! not contradict it.
 
+use privacy::subject::ErasureList;
 use protocol::{
     keys::ClassIdentity,
     seal::{LEVEL_DEFAULT, Opener, Sealer},
@@ -17,11 +19,14 @@ pub(crate) const SIZE_MAX: u64 = 8 << 20;
 /// Numbers of entries, for about a month of nightly runs. Nodes return the earlier ones.
 const ENTRIES_MAX: u64 = 128;
 const ROUNDS_MAX: u64 = 32;
+/// Size in bytes above which only the tenant can return its erasures.
+const ERASURES_SIZE_MAX: usize = 4 << 20;
 
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tail {
     pub(crate) log: Part,
     pub(crate) rounds: Option<Part>,
+    pub(crate) erasures: Option<String>,
 }
 
 impl Tail {
@@ -46,6 +51,9 @@ pub(crate) fn seal(home: &Home, rounds: Option<&RoundLog>) -> Result<Vec<u8>, De
         log: last_entries(&own_log(home.path())?, ENTRIES_MAX)?,
         // Trouble with rounds keeps no data from the mirror.
         rounds: rounds.and_then(|log| last_entries(&log.reader().ok()?, ROUNDS_MAX).ok()),
+        erasures: ErasureList::of_home(home)?
+            .map(|list| list.encode())
+            .filter(|text| text.len() <= ERASURES_SIZE_MAX),
     };
     let encrypt = || {
         let mut sealer = Sealer::new(Box::new(key(home)?.to_public()), LEVEL_DEFAULT, true).ok()?;

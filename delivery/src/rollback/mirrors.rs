@@ -21,6 +21,7 @@ use super::poll::{TIMEOUT, poll};
 use crate::{
     DeliveryError,
     format::mirror::ENCRYPTED_FOLDER,
+    lost_erasures,
     pause::own_log,
     roster::guard::roster_of,
     rounds::RoundLog,
@@ -93,7 +94,13 @@ pub(super) fn each_longer_copy(
 }
 
 fn longer_copy(home: &Path, holder: &Settings) -> Result<Option<Excerpt>, DeliveryError> {
-    let Some(Tail { log, rounds }) = read(&Home::open(home)?, holder)? else {
+    let opened = Home::open(home)?;
+    let Some(Tail {
+        log,
+        rounds,
+        erasures,
+    }) = read(&opened, holder)?
+    else {
         return Ok(None);
     };
     let copy = Excerpt {
@@ -105,6 +112,9 @@ fn longer_copy(home: &Path, holder: &Settings) -> Result<Option<Excerpt>, Delive
     // A former holder can keep a history that the operator has given up.
     if matches!(relation, Relation::Contradicts | Relation::Unproven) {
         return Ok(None);
+    }
+    if let Some(list) = erasures {
+        lost_erasures::take_back(&opened, list.as_bytes())?;
     }
     // Trouble with rounds keeps no tenant stopped.
     if let Some(part) = rounds

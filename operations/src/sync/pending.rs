@@ -30,7 +30,7 @@ impl Receiver<'_, '_> {
                 }
                 Err(DeliveryError::Refused(Refusal::Failed)) if self.client.is_at_server() => {
                     return Err(Error::from(DeliveryError::from(Refusal::Failed))
-                        .within("cannot get the erasures, without which no delivery is taken"));
+                        .within("cannot get the erasures, without which no delivery is taken").with_hint("tell the operator: a restore of its server may have lost them. Until they arrive, your earlier deliveries can show erased persons"));
                 }
                 count => count,
             };

@@ -9,8 +9,8 @@ use super::{
     service::{Service, run},
 };
 
-#[test]
-fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
+/// `before_last_run` gets the home of the operator after the erasure.
+fn recovered(before_last_run: impl FnOnce(&Sandbox)) -> Service {
     let mut service = Service::copying_to("./vault");
     service.server = None;
     service.operator.sqlite("app.db", "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id REFERENCES tenants, email TEXT); INSERT INTO users VALUES (1, 1, 'a@example.org'), (2, 1, 'b@example.org'), (3, 1, 'c@example.org')");
@@ -19,6 +19,7 @@ fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
     service.deliver();
     let old = service.parts();
     service.ok("subject erase a@example.org --yes --tenant tenants.id=1");
+    before_last_run(&service.operator);
     service.deliver();
     service.ok("--home reader subscribe --from ./vault -i key.txt");
     service.ok("--home reader sync");
@@ -32,6 +33,29 @@ fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
     service.lose_disk("old");
     service.ok(&format!("{RECOVER} ./vault"));
     service.ok("tenant confirm-restore --yes");
+    service
+}
+
+#[test]
+fn mirror_returns_its_erasures() {
+    let service = recovered(|_| ());
+    service.ok("subject erase b@example.org --yes --tenant tenants.id=1");
+    service.deliver();
+    service.ok("status");
+    service.ok("--home late subscribe --from ./vault -i key.txt");
+    let synced = service.ok("--home late sync");
+    assert!(
+        format!("{synced:?}").contains("which restores apply: 2"),
+        "{synced:?}"
+    );
+}
+
+#[test]
+fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
+    // The mirror then returns no list, as with one that is too long.
+    let mut service = recovered(|operator| {
+        fs::remove_file(operator.path("tenants/acme/subjects/erasures.txt")).expect("deletes")
+    });
     run(&service.operator, "status").exited(1, "lacks erasures of acme");
     run(&service.operator, "run nightly").assert_stderr_has("lacks erasures of acme");
     let repeated = "tenant confirm-restore acme --erasures-repeated";
