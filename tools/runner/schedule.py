@@ -72,11 +72,13 @@ class Run:
         units = [suite for suite in self.suites if not suite.runs_program]
         others = [suite for suite in self.suites if suite.runs_program]
         # One build of all suites keeps all processors busy.
-        if units and self.results.prepare(Job("build of the tests", suites.build_command(self.suites))):
-            self.unit_tests = suites.programs(units)
+        tests = Job("build of the tests", suites.build_command(self.suites))
+        if units and self.results.prepare(tests):
+            self.unit_tests = suites.programs(units, tests)
         if others or self.program_checks:
-            if self.results.prepare(Job("build of the program", suites.build_command(others))):
-                self.end_to_end = suites.programs(others)
+            program = Job("build of the program", suites.build_command(others))
+            if self.results.prepare(program):
+                self.end_to_end = suites.programs(others, program)
             else:
                 self.program_checks = []
         self.check(checks.of_rust())

@@ -65,9 +65,9 @@ def build_command(suites: list[Suite]) -> list[str]:
     return ["cargo", *command, *SHARED_BUILD, *(word for option in sorted(options) for word in option)]
 
 
-def programs(suites: list[Suite]) -> list[Job]:
-    """Returns the programs that a finished `build_command` has built, to be run as Cargo would run them."""
-    output = subprocess.check_output([*build_command(suites), "--quiet", "--message-format=json"], text=True)
+def programs(suites: list[Suite], build: Job) -> list[Job]:
+    """Returns the programs of a finished build, to be run as Cargo would run them. With fewer packages, Cargo would compile them again."""
+    output = subprocess.check_output([*build.command, "--quiet", "--message-format=json"], text=True)
     built = [message for message in map(json.loads, output.splitlines()) if message.get("executable") and message["profile"]["test"]]
     paths = {Path(message["target"]["src_path"]): message["executable"] for message in built}
     return [Job(suite.name, [paths[suite.root_file]], suite.folder, {"CARGO_MANIFEST_DIR": str(suite.folder)}) for suite in suites]
