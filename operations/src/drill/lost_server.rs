@@ -231,11 +231,7 @@ impl Drill<'_> {
             })?;
         }
         if rehearsal.uncopied > 0 {
-            let text = format!(
-                "tenants whose newest delivery is at no holder, and would be lost with the server: {}; `souverain plan set PLAN copy.to=HOLDER` adds a directory or bucket",
-                rehearsal.uncopied
-            );
-            self.session.caution("delivery-not-copied", text)?;
+            return Err(Error::failed(format!("tenants whose newest delivery is at no holder, and would be lost with the server: {}", rehearsal.uncopied)).with_hint("`souverain plan set PLAN copy.to=HOLDER` adds a directory or bucket, and the next run fills it"));
         }
         Ok(rehearsal)
     }

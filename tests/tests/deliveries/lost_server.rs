@@ -423,9 +423,7 @@ fn peer_returns_the_state_and_lists_only_snapshots() {
     service
         .ok("run nightly")
         .assert_stderr_has("was lost with the server");
-    service
-        .ok("drill --server")
-        .assert_stderr_has("at no holder");
+    run(&service.operator, "drill --server").exited(1, "at no holder");
 
     service.lose_disk("new");
     service.rename("old-home", "home");
