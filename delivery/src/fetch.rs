@@ -74,8 +74,9 @@ pub fn file(
     digest: &Cid,
 ) -> Result<std::path::PathBuf, DeliveryError> {
     let path = files::kept_path(home, digest);
-    if files::kept(home, digest)?.is_none() {
+    if files::kept(home, digest)?.is_none() || client.must_bring(digest)? {
         files::write(&path, &download(client, digest)?)?;
+        client.note_brought(&[*digest])?;
     }
     Ok(path)
 }
@@ -123,7 +124,7 @@ fn blocks(
             if nodes.len() as u64 > DIRECTORIES_MAX {
                 return Err(NOT_A_SNAPSHOT);
             }
-            if !catalog::contains_undamaged(store, &cid)? {
+            if !catalog::contains_undamaged(store, &cid)? || client.must_bring(&cid)? {
                 missing.push(cid);
             } else if is_node {
                 match store.get(&cid)?.and_then(|block| block.verify().ok()) {
@@ -140,7 +141,8 @@ fn blocks(
             Answer::Blocks(blocks) if (1..=missing.len()).contains(&blocks.len()) => blocks,
             _ => return Err(unexpected()),
         };
-        for (cid, bytes) in missing.drain(..blocks.len()).zip(blocks) {
+        let arrived = Vec::from_iter(missing.drain(..blocks.len()));
+        for (&cid, bytes) in arrived.iter().zip(blocks) {
             let len = bytes.len() as u64;
             let block = Block::verify(cid, bytes.into_vec())
                 .map_err(|_| DeliveryError::Invalid("a block that does not match its CID"))?;
@@ -149,6 +151,7 @@ fn blocks(
             (fetched.blocks, fetched.bytes) = (fetched.blocks + 1, fetched.bytes + len);
             progress.bytes_read.fetch_add(len, Ordering::Relaxed);
         }
+        client.note_brought(&arrived)?;
         if fetched.bytes - committed >= COMMIT_EVERY {
             store.commit()?;
             committed = fetched.bytes;

@@ -3,7 +3,7 @@
 pub(crate) mod http;
 
 use std::{
-    cell::{Cell, OnceCell},
+    cell::{Cell, OnceCell, RefCell},
     error::Error,
     iter,
     sync::{
@@ -14,6 +14,7 @@ use std::{
     time::Duration,
 };
 
+use cid::Cid;
 use libp2p_identity::Keypair;
 use network::{
     lock::{StartError, threads},
@@ -29,7 +30,7 @@ use crate::{
     Address, DeliveryError, MirrorError,
     format::wire::{Answer, Ask, Refusal, Request},
     node::start_node,
-    subscription::Subscription,
+    subscription::{Brought, Subscription},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -45,6 +46,9 @@ pub struct Client {
     routes: Vec<Route>,
     /// Answers in place of the server.
     mirror: Option<AnswerAsk>,
+    brought: RefCell<Brought>,
+    /// True if nodes without a key of the home use it as a mirror.
+    has_guests: bool,
     /// Last proof of a leaf that has arrived.
     proof: Cell<Option<Vec<u8>>>,
     /// Position of the route that answered last.
@@ -79,6 +83,8 @@ impl Client {
             origin: subscription.origin().to_owned(),
             routes,
             mirror: None,
+            brought: RefCell::new(Brought::of(home.path(), subscription)),
+            has_guests: !subscription.mirrors.confirmed.is_empty(),
             proof: Cell::new(None),
             preferred: Cell::new(0),
             stop,
@@ -160,6 +166,21 @@ impl Client {
     #[must_use]
     pub fn is_at_server(&self) -> bool {
         self.mirror.is_none()
+    }
+
+    /// Returns true if the server must send a block or file that the home has, before the home may pass it on.
+    pub(crate) fn must_bring(&self, cid: &Cid) -> Result<bool, DeliveryError> {
+        Ok(self.has_guests
+            && self.is_at_server()
+            && !self.brought.borrow_mut().all()?.contains(cid))
+    }
+
+    /// Records verified blocks or files. Those of a mirror do not count: it can have more than the operator.
+    pub(crate) fn note_brought(&self, cids: &[Cid]) -> Result<(), DeliveryError> {
+        if self.is_at_server() {
+            self.brought.borrow_mut().add(cids)?;
+        }
+        Ok(())
     }
 
     /// Returns true if the last answer may have come from one of these addresses.

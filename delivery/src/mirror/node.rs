@@ -4,7 +4,7 @@
 //! The log can end an access, but grants none: the operator can log any subscriber, and name any block, file or log of the home.
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     sync::{Arc, Mutex, PoisonError},
 };
 
@@ -22,13 +22,12 @@ use super::{proof, stock::Stock};
 use crate::{
     DeliveryError, History,
     format::{
-        mirror::{Call, Pass, Want},
+        mirror::{Call, Item, Pass, Want},
         sign,
         wire::{ANSWER_FILL, Answer, Refusal},
     },
-    history::Delivery,
     rounds::Replica,
-    subscription::{self, Subscription},
+    subscription::{self, Brought, Subscription},
 };
 
 /// Maximum number of requests that read the home at the same time. Further ones wait.
@@ -39,6 +38,8 @@ pub struct NodeMirror {
     working: Semaphore,
     /// Delivery that was asked for last, with its blocks.
     served: Mutex<(Cid, HashSet<[u8; 16]>)>,
+    /// Record of each subscription, by its origin.
+    brought: Mutex<HashMap<String, Brought>>,
 }
 
 impl NodeMirror {
@@ -48,6 +49,7 @@ impl NodeMirror {
             home,
             working: Semaphore::new(WORKING_MAX),
             served: Mutex::default(),
+            brought: Mutex::default(),
         })
     }
 
@@ -71,12 +73,19 @@ impl NodeMirror {
 
     fn execute(&self, call: &Call) -> Result<Answer, DeliveryError> {
         let all = subscription::list(self.home.path())?;
-        let open = |origin: &str| -> Result<Stock<'_>, DeliveryError> {
-            let found = all
-                .iter()
+        let find = |origin: &str| {
+            all.iter()
                 .find(|one| one.origin() == origin)
-                .ok_or(Refusal::Unknown)?;
-            self.admit(found, &call.pass)
+                .ok_or(Refusal::Unknown)
+        };
+        let open = |origin: &str| self.admit(find(origin)?, &call.pass);
+        let require = |origin: &str, cids: &[Cid]| -> Result<(), DeliveryError> {
+            let allowed = self.allowed(find(origin)?, &call.pass, cids.iter().copied())?;
+            Ok(cids
+                .iter()
+                .all(|cid| allowed.contains(cid))
+                .then_some(())
+                .ok_or(Refusal::Gone)?)
         };
         match &call.mirror {
             _ if all.is_empty() => Err(Refusal::Unknown.into()),
@@ -100,10 +109,16 @@ impl NodeMirror {
                 origin,
                 item: Some(item),
                 offset,
-            } => Ok(Answer::part_of(
-                &open(origin)?.read(*item)?.ok_or(Refusal::Gone)?,
-                *offset,
-            )),
+            } => {
+                let stock = open(origin)?;
+                if let Item::File(digest) = item {
+                    require(origin, &[*digest])?;
+                }
+                Ok(Answer::part_of(
+                    &stock.read(*item)?.ok_or(Refusal::Gone)?,
+                    *offset,
+                ))
+            }
             Want::File {
                 origin,
                 item: None,
@@ -111,21 +126,26 @@ impl NodeMirror {
             } => {
                 let stock = open(origin)?;
                 let store = self.store()?;
-                let offered =
-                    self.offered(&store, origin, &call.pass, &stock.history.deliveries)?;
+                let roots = stock.history.deliveries.iter().map(|one| one.root);
+                let mut offered = HashSet::new();
+                for root in self.allowed(find(origin)?, &call.pass, roots)? {
+                    offered.extend(catalog::snapshot(&store, &root)?.map(|_| root));
+                }
                 let head = stock.head(|root| offered.contains(root))?;
                 Ok(Answer::part_of(&head.encode(), *offset))
             }
             Want::Blocks { origin, root, cids } => {
-                let mut deliveries = open(origin)?.history.deliveries;
-                deliveries.retain(|one| one.root == *root);
+                let is_logged = open(origin)?
+                    .history
+                    .deliveries
+                    .iter()
+                    .any(|one| one.root == *root);
                 let store = self.store()?;
-                if self
-                    .offered(&store, origin, &call.pass, &deliveries)?
-                    .is_empty()
-                {
+                if !is_logged || catalog::snapshot(&store, root)?.is_none() {
                     return Err(Refusal::Gone.into());
                 }
+                require(origin, &[*root])?;
+                require(origin, cids)?;
                 self.blocks(&store, root, cids)
             }
         }
@@ -162,32 +182,23 @@ impl NodeMirror {
         })
     }
 
-    /// Returns the roots that a caller may fetch. The operator can log any CID, so without a key of the home
-    /// these are only the deliveries that came from the operator.
-    fn offered(
+    /// Returns those of some CIDs that a caller may have: without a key of the home, only what the server has sent.
+    fn allowed(
         &self,
-        store: &Store,
-        origin: &str,
+        subscription: &Subscription,
         pass: &Pass,
-        deliveries: &[Delivery],
+        cids: impl IntoIterator<Item = Cid>,
     ) -> Result<HashSet<Cid>, DeliveryError> {
-        let has_key = pass.solves(&self.home.peer_id(), &self.secret()?);
-        // A sync marks a snapshot as foreign before it commits, so this state must not be older than the store.
-        let all = subscription::list(self.home.path())?;
-        let subscription = all
-            .iter()
-            .find(|one| one.origin() == origin)
-            .ok_or(Refusal::Unknown)?;
-        let mut roots = HashSet::new();
-        for delivery in deliveries {
-            let is_offered = if has_key {
-                catalog::snapshot(store, &delivery.root)?.is_some()
-            } else {
-                subscription.has_brought(store, delivery)?
-            };
-            roots.extend(is_offered.then_some(delivery.root));
+        let mut cids = HashSet::from_iter(cids);
+        if !pass.solves(&self.home.peer_id(), &self.secret()?) {
+            let mut records = self.brought.lock().unwrap_or_else(PoisonError::into_inner);
+            let brought = records
+                .entry(subscription.origin().to_owned())
+                .or_insert_with(|| Brought::of(self.home.path(), subscription))
+                .all()?;
+            cids.retain(|cid| brought.contains(cid));
         }
-        Ok(roots)
+        Ok(cids)
     }
 
     /// Derives the secret of the challenge from the node's key. It changes with the recipients, so a former key opens nothing.

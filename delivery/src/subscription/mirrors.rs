@@ -1,18 +1,12 @@
 //! The mirrors of a subscription, and the work that their deliveries leave for the server.
 
-use std::{
-    collections::BTreeSet,
-    fmt,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeSet, fmt, path::PathBuf};
 
 use holders::copies::{Address, Options};
 use serde::{Deserialize, Serialize};
-use snapshot::catalog::{self, delivered};
-use store::Store;
 
 use super::Subscription;
-use crate::{DeliveryError, Fingerprint, History, history::Delivery};
+use crate::{Fingerprint, History, history::Delivery};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -30,8 +24,6 @@ pub struct Mirrors {
     pub missed: BTreeSet<u64>,
     /// Digest of the list of erasures that the home keeps for other nodes.
     pub erasures: Option<String>,
-    /// Snapshots that the home had before they were delivered. The operator may know only their CIDs.
-    pub foreign: BTreeSet<String>,
     /// Subscribers that were confirmed in this home, and so may use it as a mirror.
     pub confirmed: BTreeSet<Fingerprint>,
 }
@@ -57,33 +49,6 @@ impl Subscription {
     #[must_use]
     pub fn series(&self, delivery: &Delivery) -> String {
         format!("{}\0{}", self.origin(), delivery.plan)
-    }
-
-    /// Records that the home had all blocks of a delivery, before that joins its series.
-    pub fn note_present(
-        &mut self,
-        home: &Path,
-        store: &Store,
-        delivery: &Delivery,
-    ) -> Result<(), DeliveryError> {
-        if self.has_brought(store, delivery)? {
-            return Ok(());
-        }
-        self.mirrors.foreign.insert(delivery.root.to_string());
-        self.save(home)
-    }
-
-    /// Returns true if the home has a delivery, and got it through this subscription.
-    pub(crate) fn has_brought(
-        &self,
-        store: &Store,
-        delivery: &Delivery,
-    ) -> Result<bool, DeliveryError> {
-        let record = catalog::snapshot(store, &delivery.root)?;
-        Ok(
-            record.is_some_and(|record| delivered::is_in_series(&record, &self.series(delivery)))
-                && !self.mirrors.foreign.contains(&delivery.root.to_string()),
-        )
     }
 
     /// Records that a delivery needs no more work, unless a mirror has lacked it. Then it stays wanted until a later one of its plan arrives.

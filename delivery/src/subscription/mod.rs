@@ -1,5 +1,6 @@
 //! The tenant's side: its subscriptions in `HOME/delivery/subscriptions/`, and whether their promises hold.
 
+mod brought;
 mod keys;
 mod losses;
 mod mirrors;
@@ -19,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use snapshot::{clock::now_ms, home::Home, keys::RecipientSet};
 use store::log::LogReader;
 
-pub(crate) use self::standing::Sight;
+pub(crate) use self::{brought::Brought, standing::Sight};
 pub use self::{
     keys::{Keys, Mismatch},
     losses::Spared,
@@ -131,6 +132,19 @@ pub fn problem(home: &Path) -> Result<Option<Problem>, DeliveryError> {
         .into_iter()
         .map(|one| Ok(one.health(home)?.problem));
     problems.filter_map(Result::transpose).next().transpose()
+}
+
+/// Returns the name of a subscription whose log names erasures that have not arrived.
+pub fn lacking_erasures(home: &Path) -> Result<Option<String>, DeliveryError> {
+    for one in list(home)? {
+        if let Some((seq, digest)) = one.history(home)?.erasures
+            && seq >= one.handled
+            && one.mirrors.erasures != Some(digest.to_string())
+        {
+            return Ok(Some(one.tenant));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the file to lock while subscriptions change or get deliveries.

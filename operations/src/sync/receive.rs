@@ -134,10 +134,7 @@ impl Receiver<'_, '_> {
                         Ok((fetched, contents?))
                     });
             drop(step);
-            if matches!(&fetched, Ok((fetched, _)) if fetched.blocks == 0) {
-                self.subscription
-                    .note_present(self.home.path(), &store, delivery)?;
-            }
+
             let is_missed = fetched.is_err() && !self.client.is_at_server();
             match fetched {
                 Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
@@ -395,7 +392,9 @@ impl Receiver<'_, '_> {
                 .extend(spared.root.parse::<Cid>().ok().map(|root| (root, what)));
         }
         let on_event = &mut |event: forget::Event<'_>| (self.on_event)(Event::Forget(event));
-        forget::run(self.session, &options, on_event)
+        forget::run(self.session, &options, on_event)?;
+        let store = self.session.open_store_to_read("sync")?;
+        Ok(self.subscription.trim_brought(self.home.path(), &store)?)
     }
 
     /// Returns the tag that the deliveries get in this home. Those of another subscription can have it too.

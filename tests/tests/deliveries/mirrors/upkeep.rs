@@ -61,12 +61,15 @@ fn round_replaces_only_damaged_files() {
 }
 
 #[test]
-fn snapshot_from_elsewhere_is_served_only_for_a_key_of_the_node() {
+fn block_from_elsewhere_is_served_only_for_a_key_of_the_node() {
     let world = World::start(None);
     let acme = &world.acme;
     let second = Sandbox::empty();
     let fingerprint = world.service.subscribe(&second, "acme");
-    acme.ok(&["subscribe", "--confirm", &fingerprint]);
+    world
+        .service
+        .operator
+        .ok(&["tenant", "confirm", "acme", &fingerprint]);
     sync(&second);
     world.deliver();
     run(
@@ -76,6 +79,11 @@ fn snapshot_from_elsewhere_is_served_only_for_a_key_of_the_node() {
     .succeeded();
     acme.ok(&["car", "import", &world.path("one.car")]);
     sync(acme);
+    // The root of this delivery comes from the server, and the blocks of its unchanged tables do not.
+    world.service.add_note("auger");
+    world.deliver();
+    sync(acme);
+    acme.ok(&["subscribe", "--confirm", &fingerprint]);
     let agent = RunningAgent::start(acme, &[]);
     second.ok(&[
         "subscribe",
@@ -85,7 +93,12 @@ fn snapshot_from_elsewhere_is_served_only_for_a_key_of_the_node() {
         &format!("http://{}", loopback::closed()),
     ]);
     run(&second, "sync").exited(1, "lacks the newest delivery");
-    assert_eq!(sync(&join(acme, agent.tcp()).0).len(), 1);
+    assert_eq!(sync(&join(acme, agent.tcp()).0).len(), 2);
+
+    // A node with such a subscriber lets the server send these blocks too.
+    world.deliver();
+    run(acme, "sync").succeeded();
+    assert!(!sync(&second).is_empty());
 }
 
 #[test]
