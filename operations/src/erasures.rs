@@ -4,7 +4,7 @@ use std::{fs::File, io::Read, path::Path};
 
 use cid::Cid;
 use connectors::{AllEngines, PLANNER, may_have_erasures};
-use delivery::lost_erasures::is_incomplete;
+use delivery::{lost_erasures::is_incomplete, subscription::lacking_erasures};
 use privacy::subject::{ErasureList, lost_erasures};
 use protocol::manifest::Stream;
 use snapshot::{
@@ -263,6 +263,9 @@ pub(crate) fn warn_of_lost_erasures(
 ) -> Result<(), Error> {
     if is_incomplete(home.path()).unwrap_or(false) {
         return session.warn("erasures-lost", "a restore of the server has lost erasures of this tenant, so erased persons can return; see `souverain status` on the server");
+    }
+    if let Ok(Some(tenant)) = lacking_erasures(home.path()) {
+        return session.warn("erasures-lost", format!("the newest erasures of {} have not arrived, so erased persons can return; `souverain sync` fetches them", Printable(&tenant)));
     }
     let problem = match lost_erasures(home, list) {
         Ok(None) => return Ok(()),

@@ -18,6 +18,8 @@ fn recovered(before_last_run: impl FnOnce(&Sandbox)) -> Service {
     service.ok("subject map sqlite:app.db");
     service.deliver();
     let old = service.parts();
+    service.ok("--home early subscribe --from ./vault -i key.txt");
+    service.ok("--home early sync");
     service.ok("subject erase a@example.org --yes --tenant tenants.id=1");
     before_last_run(&service.operator);
     service.deliver();
@@ -65,6 +67,12 @@ fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
     // The list with only the later erasure reaches no new node.
     service.ok("--home late subscribe --from ./vault -i key.txt");
     run(&service.operator, "--home late sync").exited(1, "the newest erasures");
+    run(&service.operator, "--home early sync").exited(1, "the newest erasures");
+    run(
+        &service.operator,
+        "--home early dump latest users -i key.txt",
+    )
+    .assert_stderr_has("have not arrived");
     run(
         &service.operator,
         "--home tenants/acme dump latest users -i key.txt",
