@@ -90,7 +90,7 @@ pub(super) fn warn_of_rounds(session: &Session, summary: &RoundsSummary) -> Resu
     if let Some(rounds) = name_rounds(summary, &[RoundState::Lost]) {
         session.caution(
             "rounds-lost",
-            format!("the leaves of {rounds} are lost, so only later rounds show their deliveries"),
+            format!("the leaves of {rounds} are lost, so only later rounds show their deliveries, and only the operator says that they had no further tenant"),
         )?;
     }
     if let Some(rounds) = name_rounds(summary, &[RoundState::DatedEarly, RoundState::DatedAhead]) {

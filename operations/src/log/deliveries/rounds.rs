@@ -166,7 +166,7 @@ impl AllTenants {
     #[must_use]
     pub fn limits(&self) -> &'static [&'static str] {
         &[
-            "This report cannot show a tenant that was never enrolled: compare the number of tenants with the operator's contracts.",
+            "This report cannot show a tenant that was never enrolled, or only in rounds whose leaves are lost: compare the number of tenants with the operator's contracts.",
             "A name is the operator's word. A tenant can confirm its label, which `souverain log deliveries` prints on its node.",
             "The nodes of the tenants check their deliveries and receipts against the rounds; the auditor does not. For a tenant without a node, nobody does.",
             "A receipt appears in the round after its delivery. Only a later bundle shows whether the operator has taken back the last rounds.",
