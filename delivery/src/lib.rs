@@ -18,6 +18,7 @@ pub mod format;
 mod give_back;
 pub mod history;
 pub mod homes;
+pub mod live_copy;
 pub mod lost_erasures;
 pub mod mirror;
 mod misdated;

@@ -100,7 +100,7 @@ pub struct Health {
     pub problem: Option<Problem>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
     pub what: String,
     pub hint: String,

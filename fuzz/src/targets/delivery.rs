@@ -11,6 +11,7 @@ use delivery::{
         wire::{Answer, Request},
     },
     history::Promised,
+    live_copy::inventory::Inventory,
     periods::{self, Horizon},
 };
 use protocol::block::{CODEC_RAW, HASH_IDENTITY};
@@ -28,6 +29,16 @@ pub(crate) fn run(bytes: &[u8]) {
     }
     if let Ok(fingerprint) = text.parse::<Fingerprint>() {
         assert_eq!(fingerprint.to_string().parse().ok(), Some(fingerprint));
+    }
+    if let Ok(inventory) = Inventory::read(&mut &*bytes) {
+        let mut paths = inventory.files.keys().chain(inventory.unsure.keys());
+        assert!(paths.all(|path| path[0] != b'/' && !path.windows(4).any(|part| part == b"/../")));
+        let mut encoded = Vec::new();
+        inventory.write(&mut encoded).expect("writes to memory");
+        // The header can grow beyond the limit of a record.
+        if let Ok(again) = Inventory::read(&mut &encoded[..]) {
+            assert_eq!(again, inventory);
+        }
     }
     if let Some(answer) = Answer::parse(bytes) {
         assert_eq!(Answer::parse(&answer.encode()), Some(answer));
