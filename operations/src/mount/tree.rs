@@ -15,7 +15,7 @@ use snapshot::{
 };
 
 use super::node::{Failure, NOT_FOUND, attributes};
-use crate::Error;
+use crate::{Error, hard_links};
 
 const ROOT: &[u8] = b".";
 /// Maximum number of MiB of the archive that are read to count the names of files.
@@ -44,7 +44,11 @@ impl Tree {
     pub(super) fn lookup(&self, directory: u64, name: &[u8]) -> Result<u64, Failure> {
         let path = [&self.path(directory)?[..], b"/", name].concat();
         let found = self.index.find(&path)?.ok_or(NOT_FOUND)?;
-        Ok(item_of(&self.follow(found)?))
+        Ok(item_of(&hard_links::follow(
+            &self.index,
+            &self.archive,
+            found,
+        )?))
     }
 
     /// Passes the entries of a directory that follow the item `after` to `add`, until it returns true.
@@ -111,17 +115,6 @@ impl Tree {
         }
     }
 
-    /// Returns the file of a hard link, and any other entry as it is.
-    fn follow(&self, mut found: IndexedEntry) -> Result<IndexedEntry, Error> {
-        while found.entry.kind == PathKind::HardLink {
-            let link = ArchivedFile::open(&self.archive, &found)?.link;
-            found = (self.index.find(&[ROOT, b"/", &link].concat())?)
-                .filter(|file| file.offset < found.offset && file.entry.kind != PathKind::Directory)
-                .ok_or_else(|| self.archive.malformed())?;
-        }
-        Ok(found)
-    }
-
     /// Only the header of a hard link names its file. Counts nothing if that would read a large part of the archive.
     fn count_links(&self) -> HashMap<u64, u32> {
         let (links, mut counts) = (self.index.hard_links(), HashMap::new());
@@ -131,7 +124,7 @@ impl Tree {
         for &offset in links {
             // A damaged link fails when it is looked up.
             if let Ok(Some(link)) = self.index.entry_at(offset)
-                && let Ok(file) = self.follow(link)
+                && let Ok(file) = hard_links::follow(&self.index, &self.archive, link)
             {
                 *counts.entry(file.offset).or_insert(1) += 1;
             }
