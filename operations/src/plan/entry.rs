@@ -10,15 +10,14 @@ use serde::{Deserialize, de::IntoDeserializer};
 use toml_edit::{Item, TableLike, Value};
 
 use super::{
-    Schedule,
-    secret::{SECRET_HINT, is_secret_name, refuse_secret},
-    split_source,
+    Schedule, split_source,
     stage::{Stage, is_path},
 };
 use crate::{
     Error, ErrorCode,
     input::nearest,
     settings::{Key, Kind, Settings},
+    stored_secret::{SECRET_HINT, is_secret_name, refuse_secret},
     text::Printable,
 };
 

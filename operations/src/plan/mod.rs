@@ -12,7 +12,6 @@ pub(crate) mod promised;
 mod removal;
 mod rows;
 mod schedule;
-mod secret;
 mod setting;
 mod stage;
 pub(crate) mod state;

@@ -5,7 +5,6 @@
 
 pub mod deliver;
 mod dialects;
-mod hook;
 mod report;
 mod stages;
 
@@ -19,13 +18,13 @@ use snapshot::home::Home;
 
 use self::{
     deliver::Round,
-    hook::Hook,
     stages::{Stages, assess},
 };
 use crate::{
     Error, ErrorCode, Session, car, drill,
     export::{self, ExportReport, OneTimeOptions, SizeUpdate},
     forget,
+    hook::Hook,
     input::{SnapshotRef, TimeLimit},
     pin,
     plan::{
@@ -409,8 +408,10 @@ impl Run<'_> {
 
 fn hook<'a>(key: &'static str, command: &'a str, timeout: TimeLimit) -> Hook<'a> {
     Hook {
-        key,
+        name: format!("the command `{key}` of the plan"),
         command,
+        directory: None,
         timeout,
+        timeout_hint: "`hook-timeout` in plans.toml sets the limit",
     }
 }

@@ -1,8 +1,9 @@
-//! Runs the commands before and after a plan.
+//! Runs the commands before and after a plan, and after a delivery.
 
 use std::{
     io,
     os::unix::process::CommandExt,
+    path::Path,
     process::{Child, Command, ExitStatus, Stdio},
     thread,
     time::{Duration, Instant},
@@ -17,26 +18,32 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Time between SIGTERM and SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Shell command of a plan.
-pub(super) struct Hook<'a> {
-    /// Key of the plan that contains the command, for errors.
-    pub(super) key: &'static str,
-    pub(super) command: &'a str,
-    pub(super) timeout: TimeLimit,
+/// Shell command of the user.
+pub(crate) struct Hook<'a> {
+    /// Words for the command in errors.
+    pub(crate) name: String,
+    pub(crate) command: &'a str,
+    pub(crate) directory: Option<&'a Path>,
+    pub(crate) timeout: TimeLimit,
+    pub(crate) timeout_hint: &'static str,
 }
 
 impl Hook<'_> {
     /// Runs the command with additional environment variables. Its output goes to standard error.
     ///
     /// If `interruptible` is true, a signal to this program also stops the command.
-    pub(super) fn run(
+    pub(crate) fn run(
         &self,
         session: &Session,
         variables: &[(&str, String)],
         interruptible: bool,
     ) -> Result<(), Error> {
-        let key = self.key;
-        let mut child = Command::new("sh")
+        let name = &self.name;
+        let mut shell = Command::new("sh");
+        if let Some(directory) = self.directory {
+            shell.current_dir(directory);
+        }
+        let mut child = shell
             .args(["-c", self.command])
             .envs(variables.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
@@ -45,7 +52,7 @@ impl Hook<'_> {
             .process_group(0)
             .spawn()
             .map_err(|cause| {
-                Error::failed(format!("cannot run the command `{key}` of the plan"))
+                Error::failed(format!("cannot run {name}"))
                     .with_code(ErrorCode::HookFailed)
                     .with_cause(&cause)
             })?;
@@ -61,12 +68,10 @@ impl Hook<'_> {
             if Instant::now() >= deadline {
                 stop(&mut child)?;
                 let limit = self.timeout;
-                let message = format!(
-                    "the command `{key}` of the plan took longer than {limit}, and was stopped"
-                );
+                let message = format!("{name} took longer than {limit}, and was stopped");
                 return Err(Error::failed(message)
                     .with_code(ErrorCode::HookFailed)
-                    .with_hint("`hook-timeout` in plans.toml sets the limit"));
+                    .with_hint(self.timeout_hint));
             }
             thread::sleep(POLL_INTERVAL);
         }
@@ -76,7 +81,7 @@ impl Hook<'_> {
         if status.success() {
             return Ok(());
         }
-        let message = format!("the command `{}` of the plan failed: {status}", self.key);
+        let message = format!("{} failed: {status}", self.name);
         Err(Error::failed(message).with_code(ErrorCode::HookFailed))
     }
 }

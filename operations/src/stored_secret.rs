@@ -1,4 +1,4 @@
-//! Refuses secrets in plans: the file may be copied, printed or kept in a version control system.
+//! Refuses secrets in plans and subscriptions: their files may be copied, printed or kept in a version control system.
 
 use std::ffi::OsStr;
 
@@ -8,14 +8,14 @@ use crate::input::secrets;
 
 const DATABASE_HINT: &str = "leave the password out, and put it into ~/.my.cnf, into ~/.pgpass or into the file that PGPASSFILE names; the \
      environment variable PGPASSWORD works too, and so does the source env:VARIABLE with the whole URL in that variable";
-pub(super) const SECRET_HINT: &str = "put the secret into a file with mode 0600, and name the file: `--passphrase-file`, `--kubo-auth` and \
+pub(crate) const SECRET_HINT: &str = "put the secret into a file with mode 0600, and name the file: `--passphrase-file`, `--kubo-auth` and \
      `souverain pin service add --token-file` take one; commands can also read environment variables";
 
 /// Parts of the names of parameters and variables that hold secrets.
 const SECRET_NAMES: [&str; 4] = ["pass", "pwd", "token", "secret"];
 
 /// Fails with a message and a hint if a value in a plan contains a secret. They do not repeat it.
-pub(super) fn refuse_secret(text: &str) -> Result<(), (&'static str, &'static str)> {
+pub(crate) fn refuse_secret(text: &str) -> Result<(), (&'static str, &'static str)> {
     let is_url = |word: &str| word.contains("://");
     // With its prefix, the value of `backend` is no URL, and would be hidden as a whole.
     let mut words = text
@@ -33,7 +33,7 @@ pub(super) fn refuse_secret(text: &str) -> Result<(), (&'static str, &'static st
 }
 
 /// Returns true for keys such as `password`, which a plan does not have.
-pub(super) fn is_secret_name(key: &str) -> bool {
+pub(crate) fn is_secret_name(key: &str) -> bool {
     let key = key.to_lowercase();
     !key.ends_with("file") && SECRET_NAMES.iter().any(|name| key.contains(name))
 }

@@ -1,0 +1,53 @@
+//! Keeps databases and folders equal to the newest deliveries of a subscription.
+//!
+//! [`subscribe`](crate::subscribe) adds a live copy, [`sync`](crate::sync) updates it, and [`verify`](crate::verify) finds edits.
+
+mod after;
+mod check;
+mod database;
+mod folder;
+mod options;
+mod report;
+mod target;
+mod update;
+
+use std::fs::File;
+
+pub use delivery::live_copy::Health;
+use delivery::{live_copy::Lock, subscription::Subscription};
+use snapshot::home::Home;
+
+pub(crate) use self::{check::verify, options::remove_all, update::update};
+pub use self::{
+    options::LiveOptions,
+    report::{Difference, Outcome, Report},
+};
+use crate::{Error, Session};
+
+type OnReport<'a> = &'a mut dyn FnMut(&Report) -> Result<(), Error>;
+
+fn lock(
+    session: &Session,
+    home: &Home,
+    subscription: &Subscription,
+    lock: Lock,
+) -> Result<File, Error> {
+    session.lock(
+        &lock.path(home.path(), subscription)?,
+        "another command that updates live copies",
+    )
+}
+
+/// Keeps the first error, and warns of later ones.
+fn keep_first(
+    session: &Session,
+    first: &mut Result<(), Error>,
+    done: Result<(), Error>,
+) -> Result<(), Error> {
+    if first.is_ok() {
+        *first = done;
+    } else if let Err(error) = done {
+        session.warn("live-copy-failed", error)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,182 @@
+//! The part of a live copy that one plan fills, and the deliveries that go there.
+
+use std::sync::Arc;
+
+use cid::Cid;
+use connectors::{PLANNER, live::Stamp};
+use delivery::{
+    History,
+    history::Delivery,
+    live_copy::{LiveCopy, Version, erasures_digest},
+    periods::time,
+    subscription::Subscription,
+};
+use snapshot::{
+    catalog,
+    home::Home,
+    import::Selection,
+    seeking::{SeekableSnapshot, Seeker},
+};
+use store::InUse;
+
+use super::{Outcome, Report};
+use crate::{
+    Error, ErrorCode, Session,
+    erasures::ErasureOptions,
+    mirrors,
+    text::{Printable, shell_quoted},
+};
+
+/// The deliveries of a subscription at one time.
+pub(super) struct Deliveries<'a> {
+    pub(super) session: &'a Session,
+    pub(super) home: &'a Home,
+    pub(super) subscription: &'a Subscription,
+    pub(super) history: History,
+    /// Digest from before any list is applied, so that an erasure in between leaves the copies behind.
+    pub(super) erasures: String,
+}
+
+/// A decrypted delivery, whose blocks no prune deletes.
+pub(super) struct Opened {
+    pub(super) seekable: Arc<SeekableSnapshot>,
+    _in_use: Option<InUse>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Target<'a> {
+    pub(super) deliveries: &'a Deliveries<'a>,
+    pub(super) copy: &'a LiveCopy,
+    pub(super) plan: &'a str,
+}
+
+impl<'a> Deliveries<'a> {
+    pub(super) fn read(
+        session: &'a Session,
+        home: &'a Home,
+        subscription: &'a Subscription,
+    ) -> Result<Self, Error> {
+        Ok(Self {
+            session,
+            home,
+            subscription,
+            history: subscription.history(home.path())?,
+            erasures: erasures_digest(home)?,
+        })
+    }
+
+    /// Returns the newest delivery of a plan that has lost no data, or that the tenant has accepted.
+    pub(super) fn wanted(&self, plan: &str) -> Option<&Delivery> {
+        let seq = *self.subscription.good.get(plan)?;
+        self.history.deliveries.iter().rfind(|one| one.seq == seq)
+    }
+
+    pub(super) fn find(&self, root: &str) -> Option<&Delivery> {
+        let root: Cid = root.parse().ok()?;
+        self.history.deliveries.iter().rfind(|one| one.root == root)
+    }
+
+    pub(super) fn version(&self, delivery: &Delivery) -> Version {
+        Version {
+            seq: delivery.seq,
+            root: delivery.root.to_string(),
+            erasures: self.erasures.clone(),
+        }
+    }
+
+    /// Returns the stamp of a delivery. Its data is as old as the start of its export.
+    pub(super) fn stamp(&self, delivery: &Delivery, opened: &Opened) -> Stamp {
+        let created = opened
+            .seekable
+            .snapshot
+            .manifest
+            .snapshot
+            .created
+            .parse::<jiff::Timestamp>();
+        let created_ms = created
+            .ok()
+            .and_then(|created| u64::try_from(created.as_millisecond()).ok());
+        let as_of_ms = created_ms.unwrap_or(u64::MAX).min(delivery.time_ms);
+        Stamp {
+            delivery: delivery.root.to_string(),
+            as_of: time(as_of_ms - as_of_ms % 1000),
+            erasures: self.erasures.clone(),
+        }
+    }
+
+    /// Opens a delivery, and leaves out the erased persons.
+    pub(super) fn open(&self, delivery: &Delivery) -> Result<Opened, Error> {
+        let opened = self.open_unerased(delivery)?;
+        let SeekableSnapshot {
+            blocks, snapshot, ..
+        } = &*opened.seekable;
+        let sources = PLANNER.select(snapshot, &Selection::default())?;
+        let erasures =
+            ErasureOptions::default().load(self.session, &mirrors::keys(self.subscription))?;
+        erasures.apply(self.session, &**blocks, snapshot, &sources).map_err(|error| {
+            error.with_hint("the erasures cannot be applied; `souverain verify --all` finds damage, and `souverain subscribe --identity FILE --into TARGET` adds a key")
+        })?;
+        Ok(opened)
+    }
+
+    pub(super) fn open_unerased(&self, delivery: &Delivery) -> Result<Opened, Error> {
+        let root = &delivery.root;
+        let store = self.session.open_store_to_read("update a live copy")?;
+        let in_use = store.hold(root);
+        if catalog::snapshot(&store, root)?.is_none() {
+            return Err(Error::failed(format!("this home no longer has the delivery {root}"))
+                .with_code(ErrorCode::NoSuchSnapshot)
+                .with_hint("`souverain sync` goes on with the next delivery that lacks no data, or that you accept"));
+        }
+        let snapshot = self
+            .session
+            .open_snapshot(&store, root, &mirrors::keys(self.subscription));
+        let snapshot = snapshot.map_err(|error| {
+            if error.is_unverified() {
+                return error;
+            }
+            error.with_hint("a live copy needs a key of the tenant; `souverain subscribe --identity FILE --into TARGET` adds one")
+        })?;
+        let seekable = SeekableSnapshot {
+            seeker: Seeker::start(self.session.progress.uncounted()),
+            blocks: Arc::new(store),
+            snapshot,
+        };
+        Ok(Opened {
+            seekable: Arc::new(seekable),
+            _in_use: in_use,
+        })
+    }
+}
+
+impl<'a> Target<'a> {
+    /// Returns the name under which the target has the tables and files of the plan.
+    pub(super) fn plan_in_target(self) -> &'a str {
+        self.copy.former_plan.as_deref().unwrap_or(self.plan)
+    }
+
+    pub(super) fn is_folder(self) -> bool {
+        self.copy.format.is_some()
+    }
+
+    /// Returns the command that changes the settings of the copy, for hints.
+    pub(super) fn command(self) -> String {
+        format!(
+            "souverain subscribe --name {} --into {}",
+            self.deliveries.subscription.fingerprint,
+            Printable(&shell_quoted(&self.copy.target))
+        )
+    }
+
+    /// Returns a report without differences.
+    pub(super) fn report(self, delivery: &Delivery, outcome: Outcome) -> Report {
+        Report {
+            tenant: self.deliveries.subscription.tenant.clone(),
+            target: self.copy.target.clone(),
+            plan: self.plan.to_owned(),
+            cid: delivery.root.to_string(),
+            outcome,
+            ..Report::default()
+        }
+    }
+}
