@@ -29,7 +29,7 @@ fn every_option_is_a_key_with_the_same_type_values_and_default() {
     assert_same::<verify::Options>(
         Stage::Verify,
         "input",
-        "all cache credentials endpoint from node region swarm-key",
+        "all cache credentials endpoint from live-copies node region swarm-key",
     );
     assert_same::<copy::Options>(Stage::Copy, "snapshots", "");
     assert_same::<pin::Options>(Stage::Pin, "snapshot", "");

@@ -1,7 +1,7 @@
-//! Threads of the agent that get the deliveries of the home's subscriptions.
+//! Threads of the agent that get the deliveries of the home's subscriptions, and update their live copies.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, hash_map::Entry},
     path::Path,
     sync::{
         Arc,
@@ -23,9 +23,15 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Threads of the subscriptions, by the origins of their logs. Dropping this interrupts them, and waits for their end.
 #[derive(Default)]
 pub(super) struct Subscriptions {
-    threads: HashMap<String, Running>,
+    threads: HashMap<(String, Task), Running>,
     /// The last error, which is logged only once.
     error: Option<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Task {
+    Receive,
+    UpdateCopies,
 }
 
 struct Running {
@@ -34,7 +40,7 @@ struct Running {
 }
 
 impl Subscriptions {
-    /// Starts a thread for each subscription that has none.
+    /// Starts the threads that a subscription lacks.
     pub(super) fn supervise(&mut self, home: &Path) {
         self.threads
             .retain(|_, running| !running.thread.is_finished());
@@ -50,9 +56,11 @@ impl Subscriptions {
 
     fn start_missing(&mut self, home: &Path) -> Result<(), Error> {
         for subscription in subscription::list(home)? {
-            let origin = subscription.origin().to_owned();
-            if !self.threads.contains_key(&origin) {
-                self.threads.insert(origin.clone(), start(home, origin)?);
+            for task in [Task::Receive, Task::UpdateCopies] {
+                let origin = subscription.origin().to_owned();
+                if let Entry::Vacant(missing) = self.threads.entry((origin.clone(), task)) {
+                    missing.insert(start(home, origin, task)?);
+                }
             }
         }
         Ok(())
@@ -71,22 +79,32 @@ impl Drop for Subscriptions {
     }
 }
 
-fn start(home: &Path, origin: String) -> Result<Running, Error> {
+fn start(home: &Path, origin: String, task: Task) -> Result<Running, Error> {
     let session = Session::open(home, |warning: &Warning| tracing::warn!("{}", warning.text))?;
     let stop = [session.interrupted().clone(), session.progress.stop.clone()];
+    let name = match task {
+        Task::Receive => "get deliveries",
+        Task::UpdateCopies => "update live copies",
+    };
     let run = move || {
-        let ended = sync::keep_up(&session, &origin, &mut |event| {
-            if let Event::Received(delivery) = event {
-                tracing::info!(tenant = delivery.tenant, cid = %delivery.cid, "received a delivery");
+        let on_event = &mut |event: Event<'_>| {
+            match event {
+                Event::Received(delivery) => {
+                    tracing::info!(tenant = delivery.tenant, cid = %delivery.cid, "received a delivery");
+                }
+                Event::LiveCopy(report) => tracing::info!("{report}"),
+                _ => {}
             }
             Ok(())
-        });
+        };
+        let ended = match task {
+            Task::Receive => sync::keep_up(&session, &origin, on_event),
+            Task::UpdateCopies => sync::keep_copies_current(&session, &origin, on_event),
+        };
         if let (Err(error), Ok(())) = (ended, session.stop_if_interrupted()) {
-            tracing::warn!(%error, "cannot get deliveries");
+            tracing::warn!(%error, "cannot {name}");
         }
     };
-    let thread = thread::Builder::new()
-        .name("get deliveries".to_owned())
-        .spawn(run)?;
+    let thread = thread::Builder::new().name(name.to_owned()).spawn(run)?;
     Ok(Running { stop, thread })
 }

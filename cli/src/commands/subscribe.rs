@@ -19,27 +19,30 @@ use crate::context::Context;
 /// Creates a home if there is none, and sends its recipients to the server. Prints a fingerprint: the operator sees the same one.
 /// Then `souverain agent run` or `souverain sync` gets the deliveries. With rules, old deliveries are forgotten after each new one.
 ///
+/// With `--into`, your own database or folder follows the deliveries. See docs/live-copy.md.
+///
 /// With `--from` and a key of the tenant, a new home needs no ticket and no server. See docs/mirrors.md.
 ///
-/// Without a ticket, changes the addresses, the mirrors or the rules of a subscription, or confirms new recipients with `--identity`.
+/// Without a ticket, changes the addresses, the mirrors, the live copies or the rules of a subscription, or confirms new recipients with `--identity`.
 /// See docs/deliveries.md.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     souverain subscribe - < ticket\n  \
+    souverain subscribe --into postgres://me@localhost/reports\n  \
     souverain subscribe --from s3://acme/data --identity key.txt\n  \
     souverain subscribe --keep-daily 7 --keep-monthly 12")]
 pub(crate) struct Args {
     /// File with the ticket or the mail that has it, or - for standard input
-    #[arg(value_name = "FILE", conflicts_with = "vkey")]
+    #[arg(value_name = "FILE", conflicts_with_all = ["vkey", "not_into"])]
     ticket: Option<PathBuf>,
     /// Choose the subscription to change by its name or fingerprint, if the home has several
     #[arg(long, value_name = "NAME", conflicts_with = "ticket")]
     name: Option<String>,
     /// Let another node of the tenant get deliveries, by the fingerprint that its `subscribe` has printed
-    #[arg(long, value_name = "FINGERPRINT", conflicts_with_all = ["ticket", "address", "from", "not_from", "RuleOptions"])]
+    #[arg(long, value_name = "FINGERPRINT", conflicts_with_all = ["ticket", "address", "from", "not_from", "RuleOptions", "LiveOptions"])]
     confirm: Option<Fingerprint>,
     /// End the subscription in this home; its deliveries stay
-    #[arg(long, conflicts_with_all = ["ticket", "confirm", "address", "from", "not_from", "RuleOptions"])]
+    #[arg(long, conflicts_with_all = ["ticket", "confirm", "address", "from", "not_from", "RuleOptions", "LiveOptions"])]
     cancel: bool,
     #[command(flatten)]
     options: subscribe::Options,

@@ -15,6 +15,8 @@ use crate::context::Context;
 /// Fetches the operator's log, the erasures, and the blocks that this home lacks. Prints a line for each delivery, which is then an
 /// ordinary snapshot. Run it from a timer, or let `souverain agent run` do the same at once. `souverain status` fails if a delivery
 /// is overdue.
+///
+/// Then updates the targets of `subscribe --into`, and runs the command of `subscribe --after`. Fails if one of them stays behind.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
@@ -43,6 +45,9 @@ impl Args {
                     &json!({ "tenant": tenant, "statement": path }),
                     text,
                 )
+            }
+            Event::LiveCopy(report) if ui.is_json() || !ui.is_quiet() => {
+                ui.print_result("live_copy", report, report)
             }
             Event::Forget(event) => forget::print(context, event),
             Event::Complete { tenant, deliveries } if ui.is_json() => ui.print_object(

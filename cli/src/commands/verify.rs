@@ -77,6 +77,7 @@ pub(super) fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
         }
         Event::Verified(verified) => print_verified(context, verified),
         Event::Repaired(repaired) => print_repaired(context, repaired),
+        Event::LiveCopy(report) => context.ui.print_result("live_copy", report, report),
         Event::Log(verdict) => log::verify::print(context, verdict),
         Event::Fork(fork) => log::fork::print(context, fork),
         Event::Migration(statement) => print_migration(context, statement),

@@ -27,6 +27,7 @@ use crate::{
     erased_keys::{self, Unconfirmed},
     hosted::Hosted,
     input::Age,
+    live_copy,
     plan::{self, LastRun, Plan},
     text::{Printable, SourceLabels},
 };
@@ -94,6 +95,8 @@ pub enum Event<'a> {
         forgotten: bool,
     },
     Subscription(&'a Subscribed),
+    /// A live copy or the command of the subscription before it.
+    LiveCopy(&'a live_copy::Health),
     Witnessed(&'a Witnessed),
     /// The promises in a log of rounds that this node follows by its key.
     Watched(&'a Watched),

@@ -1,7 +1,7 @@
 //! Says whether the deliveries of each subscription arrive as promised.
 
 use delivery::{
-    Fingerprint,
+    Fingerprint, live_copy,
     periods::{OpenPromise, time},
     subscription::{self, Problem},
 };
@@ -55,7 +55,11 @@ pub(super) fn report(
 ) -> Result<Option<Error>, Error> {
     let mut first = None;
     for subscription in subscription::list(home.path())? {
-        let health = subscription.health(home.path())?;
+        let mut health = subscription.health(home.path())?;
+        let copies = live_copy::health(home.path(), &subscription)?;
+        health.problem = health
+            .problem
+            .or_else(|| copies.iter().find_map(|copy| copy.problem.clone()));
         let newest = subscription.received.values().max_by_key(|one| one.seq);
         on_event(Event::Subscription(&Subscribed {
             tenant: subscription.tenant.clone(),
@@ -81,6 +85,9 @@ pub(super) fn report(
                 .map(ToString::to_string)
                 .collect(),
         }))?;
+        for copy in &copies {
+            on_event(Event::LiveCopy(copy))?;
+        }
         for mirror in &subscription.mirrors.places {
             session.note(Printable(&format!(
                 "{} has the mirror {mirror}",
@@ -107,7 +114,8 @@ pub(super) fn report(
         }
         first = first.or(health.problem);
     }
-    Ok(first.map(|Problem { what, hint }| Error::failed(Printable(&what)).with_hint(hint)))
+    Ok(first
+        .map(|Problem { what, hint }| Error::failed(Printable(&what)).with_hint(Printable(&hint))))
 }
 
 fn report_omissions(session: &Session, tenant: &str, all: &[Omitted]) -> Result<(), Error> {

@@ -61,6 +61,7 @@ pub fn from_mirror(
     if !options.address.is_empty() {
         return Err(Error::usage("`--address` needs a ticket of the operator"));
     }
+    let live = options.live.check(session)?;
     let mut places = mirrors::parse(session, &options.mirrors.from, &options.mirrors.storage)?;
     let first = places
         .first_mut()
@@ -105,6 +106,7 @@ pub fn from_mirror(
         subscription.mirrors.places.push(first);
         remember_keys(&home, &mut subscription, &keys);
         add(session, &home, &mut subscription, places, Some(&identities))?;
+        live.save(session, &home, &subscription)?;
         subscription.save(home.path())?;
         session.log_entry.add_detail("log", &subscription.log);
         session.log_entry.record_success()
@@ -134,7 +136,7 @@ pub(super) fn change(
         remove(session, subscription, text)?;
     }
     let mut keys = KeyOptions::with_identities(&options.identities);
-    if !from.is_empty() || !subscription.has_server() {
+    if !from.is_empty() || !options.live.into.is_empty() || !subscription.has_server() {
         remember_keys(home, subscription, &keys);
     }
     if !from.is_empty() {

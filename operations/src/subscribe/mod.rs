@@ -25,8 +25,14 @@ use zeroize::Zeroizing;
 
 pub use self::from_mirror::{MirrorOptions, from_mirror};
 use crate::{
-    Error, ErrorCode, Session, forget::RuleOptions, init, input::KeyOptions, settings::Settings,
-    subscribed_keys, text::Printable,
+    Error, ErrorCode, Session,
+    forget::RuleOptions,
+    init,
+    input::KeyOptions,
+    live_copy::{self, LiveOptions},
+    settings::Settings,
+    subscribed_keys,
+    text::Printable,
 };
 
 const IDENTITY_SIZE_MAX: usize = 64 << 10;
@@ -43,6 +49,8 @@ pub struct Options {
     pub identities: Vec<PathBuf>,
     #[command(flatten)]
     pub mirrors: MirrorOptions,
+    #[command(flatten)]
+    pub live: LiveOptions,
     /// Rules that forget old deliveries. Without any, all stay.
     #[command(flatten)]
     pub rules: RuleOptions,
@@ -98,6 +106,7 @@ pub fn run(
     on_new_home: &mut dyn FnMut(&init::Report) -> Result<(), Error>,
 ) -> Result<Report, Error> {
     options.rules.check()?;
+    let live = options.live.check(session)?;
     let home = open_or_create_home(session, options, on_new_home)?;
     let (recipients, _lock) = (home.default_recipients()?, lock(session, &home)?);
     let mut subscription = Subscription::new(&home, ticket, &recipients)?;
@@ -121,8 +130,8 @@ pub fn run(
             let identities = || keys.load_without_prompt(Some(&home)).ok();
             subscribed_keys::update(session, &home, &client, &mut subscription, identities)?;
         }
-        subscription.save(home.path())?;
-        let fingerprint = subscription.fingerprint.to_string();
+        // First, so that a kill leaves no subscription without its live copies.
+live.save(session, &home, &subscription)?; subscription.save(home.path())?; let fingerprint = subscription.fingerprint.to_string();
         session
             .log_entry
             .add_subject(&subscription.digest(&home, &recipients));
@@ -144,11 +153,12 @@ pub fn run(
     })
 }
 
-/// Changes the addresses, the mirrors or the rules of a subscription. `name` can be left out if the home has only one.
+/// Changes the addresses, the mirrors, the live copies or the rules of a subscription. `name` can be left out if the home has only one.
 ///
-/// With identities and no new mirror, also sends the recipients of the home.
+/// With identities and no new mirror or live copy, also sends the recipients of the home.
 pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Result<Report, Error> {
     options.rules.check()?;
+    let live = options.live.check(session)?;
     let home = session.open_home()?;
     let _lock = lock(session, &home)?;
     let mut subscription = find(&home, name)?;
@@ -158,7 +168,9 @@ pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Resul
     options.apply_to(&mut subscription);
     from_mirror::change(session, &home, &mut subscription, options)?;
     subscription.save(home.path())?;
+    live.save_logged(session, &home, &subscription)?;
     if !options.identities.is_empty()
+        && options.live.into.is_empty()
         && options.mirrors.from.is_empty()
         && subscription.has_server()
     {
@@ -220,6 +232,7 @@ pub fn cancel(session: &Session, name: Option<&str>) -> Result<Report, Error> {
     session.logged(|| {
         session.log_entry.begin(&home, Action::UNSUBSCRIBE)?;
         session.log_entry.add_detail("log", &subscription.log);
+        live_copy::remove_all(session, &home, &subscription)?;
         subscription.remove(home.path())?;
         session.log_entry.record_success()?;
         Ok(Report::of(&subscription))
@@ -329,6 +342,7 @@ impl Options {
     pub fn is_empty(&self) -> bool {
         self.address.is_empty()
             && self.rules.is_empty()
+            && self.live.is_empty()
             && self.identities.is_empty()
             && self.mirrors.from.is_empty()
             && self.mirrors.not_from.is_empty()

@@ -1,11 +1,13 @@
 //! Gets the new deliveries and erasures of the subscriptions of a home, and confirms them.
 
 mod fallback;
+mod live;
 mod lost;
 mod news;
 mod omitted;
 mod pending;
 mod receive;
+mod retention;
 mod round;
 mod sizes;
 
@@ -22,11 +24,14 @@ use network::retry::Backoff;
 use serde::Serialize;
 use snapshot::{catalog, home::Home};
 
+pub use self::live::keep_copies_current;
 use self::{
     fallback::{Cautions, Fallback},
     receive::Receiver,
 };
-use crate::{Error, Session, followed_rounds, forget, subscribe, subscribed_keys, text::as_text};
+use crate::{
+    Error, Session, followed_rounds, forget, live_copy, subscribe, subscribed_keys, text::as_text,
+};
 
 /// Delays between the attempts of [`keep_up`] to reach a server.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
@@ -62,6 +67,8 @@ pub enum Event<'a> {
         statement: &'a Path,
     },
     Forget(forget::Event<'a>),
+    /// A live copy has got a delivery, or erasures.
+    LiveCopy(&'a live_copy::Report),
     /// The home has everything that the server offers a tenant. `deliveries` have just arrived.
     Complete {
         tenant: &'a str,
@@ -88,14 +95,15 @@ pub struct Received {
 
 type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
-/// Asks each server once, and the mirrors if it fails. Goes on after one has failed, and returns the first error.
+/// Asks each server once, and the mirrors if it fails. Then updates the live copies. Goes on after a failure, and returns the first error.
 pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
     let (home, mut first) = (session.open_home()?, None);
     let name = options.name.as_deref();
     if name.is_none() && followed_rounds::only_follows(home.path())? {
         return followed_rounds::meet_all(session, &home, None);
     }
-    for mut subscription in subscribe::matching(&home, name)? {
+    let subscriptions = subscribe::matching(&home, name)?;
+    for mut subscription in subscriptions.clone() {
         session.stop_if_interrupted()?;
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
         match once(
@@ -114,10 +122,22 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         }
     }
     let compared = followed_rounds::meet_all(session, &home, name);
+    // Last, so that no target delays a delivery or a receipt.
+    for mut subscription in subscriptions {
+        let known = subscription.received.clone();
+        match live::follow(session, &home, &mut subscription, &known, on_event) {
+            Err(error) if first.is_some() || compared.is_err() => {
+                session.warn("live-copy-failed", error)?
+            }
+            done => first = first.or(done.err()),
+        }
+    }
     first.map_or(compared, Err)
 }
 
 /// Gets the deliveries of the log with this origin as they are made. Reports failures as warnings, and tries again.
+///
+/// A subscription with live copies or a command also needs [`keep_copies_current`], which then applies its rules.
 ///
 /// Returns when the subscription ends or gets other addresses, and fails when the session is interrupted.
 pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result<(), Error> {

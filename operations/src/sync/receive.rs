@@ -2,8 +2,6 @@
 //!
 //! Each step can be repeated, and the subscription moves past an entry only after its last one. So a kill loses nothing.
 
-use std::collections::BTreeSet;
-
 use cid::Cid;
 use delivery::{
     Contents, DeliveryError, History, MirrorError,
@@ -21,10 +19,8 @@ use protocol::{log::entry::Action, manifest::Manifest};
 use snapshot::{catalog, clock::now_ms, home::Home};
 use store::Store;
 
-use super::{Event, OnEvent, Received, news, sizes};
-use crate::{
-    Error, Session, forget, input::KeyOptions, mirrors, settings, subscribed_keys, text::Printable,
-};
+use super::{Event, OnEvent, Received, live, news, retention, sizes};
+use crate::{Error, Session, input::KeyOptions, mirrors, subscribed_keys, text::Printable};
 
 pub(super) struct Receiver<'a, 'e> {
     pub(super) session: &'a Session,
@@ -101,12 +97,14 @@ impl Receiver<'_, '_> {
             // This adds the receipts to the copy of the log. The next attempt reports a lasting error.
             let _ = follow::update(home, self.subscription, self.client);
         }
-        // Deliveries for other keys must not replace those that the tenant can open.
-        if deliveries > 0
-            && !self.subscription.keep.is_empty()
-            && !self.subscription.keys.are_wrong()
-        {
-            self.forget(history)?;
+        if deliveries > 0 && !live::is_followed(self.home, self.subscription) {
+            retention::forget(
+                self.session,
+                self.home,
+                self.subscription,
+                history,
+                self.on_event,
+            )?;
         }
         (self.on_event)(Event::Complete { tenant, deliveries })
     }
@@ -215,7 +213,7 @@ impl Receiver<'_, '_> {
         let mut smaller = catalog::delivered::join_series(
             &store,
             root,
-            (&series, self.tag()),
+            (&series, retention::tag(self.subscription)),
             delivery.seq,
             lacks_data,
         )?;
@@ -375,35 +373,6 @@ impl Receiver<'_, '_> {
                 "the server of {tenant} has a new address: {new}"
             )));
         }
-    }
-
-    fn forget(&mut self, history: &History) -> Result<(), Error> {
-        let mut options: forget::Options = settings::read(&self.subscription.keep)?;
-        (options.tag, options.prune) = (Some(self.tag()), true);
-        let series = history
-            .deliveries
-            .iter()
-            .map(|one| self.subscription.series(one));
-        options.series = Some(Vec::from_iter(BTreeSet::from_iter(series)));
-        for spared in &self.subscription.spared {
-            let what = format!("the former data of {}", Printable(&spared.table.name));
-            options
-                .spared
-                .extend(spared.root.parse::<Cid>().ok().map(|root| (root, what)));
-        }
-        let on_event = &mut |event: forget::Event<'_>| (self.on_event)(Event::Forget(event));
-        forget::run(self.session, &options, on_event)?;
-        let store = self.session.open_store_to_read("sync")?;
-        Ok(self.subscription.trim_brought(self.home.path(), &store)?)
-    }
-
-    /// Returns the tag that the deliveries get in this home. Those of another subscription can have it too.
-    fn tag(&self) -> String {
-        format!(
-            "{}{:.55}",
-            catalog::delivered::TAG_PREFIX,
-            self.subscription.tenant.replace('.', "-")
-        )
     }
 }
 

@@ -19,6 +19,7 @@ use self::{file_kind::FileKind, tenants::Chosen};
 use crate::{
     Error, ErrorCode, Session, history,
     input::{KeyOptions, Located, Percentage, SnapshotInput},
+    live_copy,
     log::{
         self,
         fork::ProvenFork,
@@ -43,12 +44,16 @@ pub use audit::statement::{Claim, Statement};
 #[non_exhaustive]
 pub struct Options {
     /// Snapshot (see `souverain list`), a CAR file, or a folder of `souverain get`; or another file
-    #[arg(value_name = "CID|FILE|DIR", required_unless_present = "all")]
+    #[arg(value_name = "CID|FILE|DIR", required_unless_present_any = ["all", "live_copies"])]
     #[serde(deserialize_with = "text::option")]
     pub input: Option<SnapshotInput>,
     /// Verify all snapshots in this home and those of its tenants, or at the holder; segments that several of them contain are read once
     #[arg(long, conflicts_with = "input")]
     pub all: bool,
+    /// Find edited rows and files in the targets of `subscribe --into`; with --repair, overwrite the edits
+    #[arg(long, conflicts_with_all = ["input", "all", "keyless", "sample", "identities", "passphrase_file"])]
+    #[serde(skip)]
+    pub live_copies: bool,
     /// Verify only the encrypted blocks, without a key
     #[arg(long)]
     pub keyless: bool,
@@ -81,6 +86,7 @@ pub enum Event<'a> {
     /// A snapshot was read. Its problems came before.
     Verified(&'a Verified),
     Repaired(&'a Repaired),
+    LiveCopy(&'a live_copy::Report),
     Log(&'a Verdict),
     Fork(&'a ProvenFork),
     Migration(&'a MigrationStatement),
@@ -102,6 +108,11 @@ pub fn run(
     on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     options.check()?;
+    if options.live_copies {
+        return live_copy::verify(session, options.repair, &mut |report| {
+            on_event(Event::LiveCopy(report))
+        });
+    }
     let hosted = options.find_tenants(session);
     let verifier = Verifier {
         session,
@@ -148,7 +159,14 @@ pub(crate) fn run_in_store(
 impl Options {
     /// Refuses what the command line refuses: values out of their range, and options that do not fit together.
     pub fn check(&self) -> Result<(), InvalidOption> {
-        required("a snapshot or '--all'", self.input.is_some() || self.all)?;
+        required(
+            "a snapshot or '--all'",
+            self.input.is_some() || self.all || self.live_copies,
+        )?;
+        let live_copies = ("live-copies", self.live_copies);
+        conflict(live_copies, ("all", self.all))?;
+        conflict(live_copies, ("input", self.input.is_some()))?;
+        conflict(live_copies, ("from", self.place.is_given()))?;
         if self.all && self.input.is_some() {
             return Err(InvalidOption::new(
                 "all",

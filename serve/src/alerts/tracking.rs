@@ -47,6 +47,8 @@ pub(crate) enum Key {
     Subscription(String),
     /// Origin of the operator's log, for a delivery that has lost data.
     Loss(String),
+    /// Origin of the operator's log, for the live copies and the command of its subscription.
+    LiveCopies(String),
     /// Group in the roster. Tenants that join some groups later have a `wave` of their own.
     Roster { group: String, wave: String },
 }

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use delivery::{Promise, account::Departure, subscription};
+use delivery::{Promise, account::Departure, live_copy, subscription};
 use operations::text::Printable;
 
 use super::{bucket, leaving, with_account};
@@ -131,7 +131,7 @@ pub(crate) fn reused_ticket(tenant: &Tenant) -> Option<Finding> {
     ))
 }
 
-/// Returns a finding for each subscription of a home that has a problem, and another one if its newest delivery has lost data.
+/// Returns a finding for each subscription of a home that has a problem, one for its live copies, and one if its newest delivery has lost data.
 pub(crate) fn failing_subscriptions(home: &Path) -> Vec<Finding> {
     let finding = |failure| Finding::new(Kind::DeliveryMissed, None, failure);
     let check = |one: &subscription::Subscription| {
@@ -151,6 +151,8 @@ pub(crate) fn failing_subscriptions(home: &Path) -> Vec<Finding> {
         };
         [
             problem.map(|failure| keyed(Key::Subscription(one.origin().to_owned()), failure)),
+            failing_live_copy(home, one)
+                .map(|failure| keyed(Key::LiveCopies(one.origin().to_owned()), failure)),
             loss.map(|failure| Finding {
                 kind: Kind::DeliverySmaller,
                 ..keyed(Key::Loss(one.origin().to_owned()), failure)
@@ -160,6 +162,19 @@ pub(crate) fn failing_subscriptions(home: &Path) -> Vec<Finding> {
     match subscription::list(home) {
         Ok(all) => all.iter().flat_map(check).flatten().collect(),
         Err(error) => vec![finding(ServeError::from(error).failure())],
+    }
+}
+
+fn failing_live_copy(home: &Path, one: &subscription::Subscription) -> Option<Failure> {
+    match live_copy::health(home, one) {
+        Ok(all) => {
+            let problem = all.into_iter().find(|copy| copy.needs_alert)?.problem?;
+            Some(Failure::new(
+                Printable(&problem.what),
+                Printable(&problem.hint).to_string(),
+            ))
+        }
+        Err(error) => Some(ServeError::from(error).failure()),
     }
 }
 

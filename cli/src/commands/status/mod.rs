@@ -5,7 +5,7 @@ pub(super) mod tenants;
 
 use jiff::Timestamp;
 use operations::{
-    Error,
+    Error, live_copy,
     status::{self, Event, LastTimes, Problem, Subject, Subscribed},
     text::{Printable, Size, day},
 };
@@ -25,7 +25,7 @@ use crate::context::Context;
 ///
 /// A server also prints the states of its tenants. The exit code is 1 if one has failed, is stopped or is overdue, but not if it is only offline.
 ///
-/// Each subscription has a line. The exit code is 1 if its newest delivery is older than the operator has promised.
+/// Each subscription has a line. The exit code is 1 if its newest delivery is older than the operator has promised, or if one of its live copies is behind.
 ///
 /// Each copy at a holder has a line too. The exit code is also 1 if a copy or its check failed, or if it has waited for 26 hours.
 #[derive(Debug, clap::Args)]
@@ -85,6 +85,7 @@ fn print(context: &Context, event: Event<'_>) -> Result<(), Error> {
             forgotten,
         } => copies::print_copy(context, copy, root, forgotten),
         Event::Subscription(subscription) => print_subscription(context, subscription),
+        Event::LiveCopy(copy) => print_live_copy(context, copy),
         Event::Watched(log) => context.ui.print_result("watched", log, log),
         Event::Tenants(all) => tenants::print(context, all),
         Event::StateCopy(copy) => tenants::print_state(context, copy),
@@ -222,6 +223,20 @@ fn print_subscription(context: &Context, subscription: &Subscribed) -> Result<()
     context
         .ui
         .print_result("subscription", subscription, parts.join("  "))
+}
+
+fn print_live_copy(context: &Context, copy: &live_copy::Health) -> Result<(), Error> {
+    let mut parts = vec![copy.name()];
+    parts.extend(copy.plan.clone());
+    parts.push(copy.cid.as_deref().unwrap_or("no delivery yet").to_owned());
+    parts.extend(
+        copy.problem
+            .iter()
+            .map(|problem| format!("NEEDS ATTENTION: {}", problem.what)),
+    );
+    context
+        .ui
+        .print_result("live_copy_status", copy, Printable(&parts.join("  ")))
 }
 
 /// Returns a text such as `verified 5 hours ago` or `never copied`.
