@@ -8,6 +8,7 @@ mod gaps;
 mod gossip;
 mod key_changes;
 pub(crate) mod liar;
+mod live_copies;
 mod lost_erasures;
 mod lost_server;
 mod mirrors;

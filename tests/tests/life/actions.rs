@@ -5,6 +5,7 @@ use souverain_tests::packs;
 use super::{
     Life, application,
     event::{Event, index},
+    live_copies,
     model::{Customer, Node},
     world::SERVER,
 };
@@ -226,6 +227,8 @@ impl Life {
 /// Nodes.
 impl Life {
     fn subscribe(&mut self, customer: usize) {
+        self.model.customers[customer].nodes.clear();
+        let gets_copies = self.model.nodes().all(|node| node.live_copies.is_none());
         let home = self.model.new_name("node");
         let Customer {
             name, id, nodes, ..
@@ -234,9 +237,19 @@ impl Life {
             .world
             .ok(SERVER, &format!("tenant invite {name} --id {id}"));
         self.world.sandbox.write("ticket", ticket);
-        self.world.ok(&home, "subscribe ticket --keep-last 1");
+        let live_copies = gets_copies.then(|| format!("{home}.copies"));
+        let mut line = "subscribe ticket --keep-last 1".to_owned();
+        if let Some(directory) = &live_copies {
+            self.world.shell(&format!("mkdir {directory}"));
+            line = format!(
+                "{line} --format csv {}",
+                live_copies::arguments("--into", directory)
+            );
+        }
+        self.world.ok(&home, &line);
         *nodes = vec![Node {
             home,
+            live_copies,
             ..Node::default()
         }];
     }
@@ -282,8 +295,18 @@ impl Life {
         let nodes = &mut self.model.customers[customer].nodes;
         self.world.shell(&format!("cp -a {} {home}", nodes[0].home));
         nodes.truncate(1);
+        if let Some(directory) = &nodes[0].live_copies {
+            self.world.ok(
+                &home,
+                &format!(
+                    "subscribe {}",
+                    live_copies::arguments("--not-into", directory)
+                ),
+            );
+        }
         nodes.push(Node {
             home,
+            live_copies: None,
             ..nodes[0].clone()
         });
         self.healthy_day();

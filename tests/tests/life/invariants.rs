@@ -8,6 +8,7 @@ use souverain_tests::{federation::wait_until, program::CommandOutput};
 use super::{
     Life, application,
     event::index,
+    live_copies,
     model::{Customer, Data, Delivery, Node},
     world::{SERVER, World},
 };
@@ -58,6 +59,16 @@ impl Life {
                 let held = node.held.as_ref().expect("it had a healthy night");
                 // A node that has been silent can catch up with the last healthy night.
                 let earlier = [&held.data, &customer.delivered];
+                if let Some(copy) = live_copies::read(world, customer, node) {
+                    assert!(
+                        copy == customer.data || earlier.contains(&&copy),
+                        "held stays held: the live copies have {copy:?}"
+                    );
+                    assert!(
+                        copy == data || !world.succeeds(&node.home, "status"),
+                        "green means arrived: a live copy is behind"
+                    );
+                }
                 if data != customer.data && !earlier.contains(&&data) {
                     assert!(warns(&synced), "all of its own: no word of the loss");
                     let mut kept = listed.iter().map(|cid| restore(world, &node.home, cid));
@@ -180,6 +191,9 @@ fn expect_arrival(world: &World, customer: &Customer, node: &Node) -> String {
     let data = restore(world, &node.home, "latest");
     assert!(data.is_subset(&customer.owned), "only its own: {data:?}");
     assert_eq!(data, customer.data, "green means arrived");
+    if let Some(copy) = live_copies::read(world, customer, node) {
+        assert_eq!(copy, data, "green means arrived: in the live copies");
+    }
     let mut listed = list(world, node);
     assert!(listed.len() <= KEPT_MAX, "red means act: the rules stopped");
     listed.pop().expect("it was restored")

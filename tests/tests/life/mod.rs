@@ -12,6 +12,7 @@ mod actions;
 mod application;
 mod event;
 mod invariants;
+mod live_copies;
 mod migration;
 mod model;
 mod night;

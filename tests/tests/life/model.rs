@@ -45,6 +45,8 @@ pub(super) struct Node {
     pub(super) silent_nights: u32,
     /// Last complete delivery.
     pub(super) held: Option<Delivery>,
+    /// Directory with its live copies.
+    pub(super) live_copies: Option<String>,
 }
 
 #[derive(Clone, Debug)]

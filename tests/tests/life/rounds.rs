@@ -60,11 +60,12 @@ impl Life {
         self.world.ok(
             &home,
             &format!(
-                "subscribe --from {mirror} -i {}/identity.txt",
+                "subscribe --from {mirror} -i {}/identity.txt --into {home}.copy",
                 customer.nodes[0].home
             ),
         );
         self.world.ok(&home, "sync");
+        self.world.ok(&home, "verify --live-copies");
         assert_eq!(
             restore(&self.world, &home, "latest"),
             customer.data,

@@ -1,0 +1,155 @@
+//! A folder gets only changes, and loses only the files that the live copy has made.
+
+use std::{
+    fs,
+    os::unix::fs::{MetadataExt, symlink},
+    thread,
+    time::{Duration, Instant},
+};
+
+use souverain_tests::program::{Random, of_type, tree};
+
+use super::{NOTES, following, run};
+
+const UPLOADS: &str = "copy/nightly/uploads";
+
+#[test]
+fn only_changed_files_are_written_and_foreign_ones_stay() {
+    let (service, acme) = following("--into copy", |service| {
+        let operator = &service.operator;
+        for name in ["../../evil".to_owned(), "ü".repeat(200)] {
+            operator.sqlite(
+                "app.db",
+                &format!("CREATE TABLE \"{name}\" (tenant_id INT REFERENCES tenants)"),
+            );
+        }
+        for name in ["old/gone", "was-file", "was-directory/file", "new\nline"] {
+            operator.write(&format!("uploads/1/{name}"), name);
+        }
+    });
+    let upload = |name: &str| format!("{UPLOADS}/1/{name}");
+    assert_eq!(
+        tree(&acme.path(&upload(""))),
+        tree(&service.operator.path("uploads/1"))
+    );
+    assert_eq!(tree(&acme.path("copy/nightly/app")).len(), 4);
+    assert_eq!(
+        acme.path("copy").metadata().expect("exists").mode() & 0o77,
+        0
+    );
+
+    acme.write(&upload("old/mine"), "mine");
+    acme.write("outside/file", "mine");
+    symlink(acme.path("outside"), acme.path(&upload("linked"))).expect("links");
+    let source = service.operator.path("uploads/1");
+    fs::remove_file(source.join("old/gone")).expect("deletes");
+    fs::remove_file(source.join("was-file")).expect("deletes");
+    fs::remove_dir_all(source.join("was-directory")).expect("deletes");
+    for name in ["was-file/file", "was-directory", "linked/file"] {
+        service.operator.write(&format!("uploads/1/{name}"), "new");
+    }
+    service.add_note("awl");
+    service.deliver();
+    let before = tree(&acme.path("copy"));
+    run(&acme, "sync").exited(1, "in the way");
+    assert_eq!(tree(&acme.path("copy")), before);
+
+    fs::remove_file(acme.path(&upload("linked"))).expect("deletes");
+    let inodes = || {
+        [
+            upload("scan.bin").as_str(),
+            "copy/nightly/app/tenants.parquet",
+            "copy/nightly/app/notes.parquet",
+        ]
+        .map(|name: &str| acme.path(name).metadata().expect("exists").ino())
+    };
+    let old = inodes();
+    acme.ok(&["sync"]);
+    assert!(old[..2] == inodes()[..2] && old[2] != inodes()[2]);
+    service.operator.write("uploads/1/old/mine", "mine");
+    assert_eq!(tree(&acme.path(&upload(""))), tree(&source));
+    assert_eq!(acme.read("outside/file"), "mine");
+    assert!(
+        acme.read("copy/nightly/delivery.json")
+            .contains(&acme.snapshot_cids()[1])
+    );
+
+    run(&acme, "subscribe --into copy --format xlsx").succeeded();
+    run(&acme, "status").exited(1, "is behind");
+    acme.ok(&["sync"]);
+    assert!(acme.path("copy/nightly/app/app.xlsx").exists());
+    assert_eq!(tree(&acme.path("copy/nightly/app")).len(), 1);
+}
+
+#[test]
+fn inventory_proves_whose_a_file_is() {
+    let (_service, acme) = following("--into copy --format csv", |_| ());
+    let path = "copy/nightly/.souverain/files";
+    let inventory = acme.read(path);
+    let repair = || run(&acme, "verify --live-copies --repair");
+    acme.write(path, format!("{inventory}file 0 0 0 app/../../../ticket\0"));
+    repair().failed(1, "malformed");
+    fs::remove_file(acme.path(path)).expect("deletes");
+    repair().failed(1, "nothing shows");
+
+    // A killed update had announced this file, and the tenant has made it.
+    acme.write(
+        path,
+        format!(
+            "{}unsure 0 0 4 app/mine\0",
+            inventory.replace("\0file ", "\0unsure ")
+        ),
+    );
+    acme.write("copy/nightly/app/mine", "mine");
+    repair().succeeded();
+    assert!(acme.path("copy/nightly/app/mine").exists() && acme.path("ticket").exists());
+    assert_eq!(acme.read(path), inventory);
+}
+
+#[test]
+#[ignore = "long: kills many syncs"]
+fn kills_leave_whole_files_and_no_green_status_for_an_old_copy() {
+    let (service, acme) = following("--into copy --format csv", |_| ());
+    let source = service.operator.path("uploads/1");
+    let copy = acme.path(UPLOADS).join("1");
+    let mut random = Random::printed("kills");
+    let mut duration: Option<Duration> = None;
+    for round in 0..15 {
+        let old = tree(&source);
+        let _ = fs::remove_file(source.join(format!("files/{round}")));
+        for number in round + 1..round + 300 {
+            service.operator.write(
+                &format!("uploads/1/files/{number}"),
+                format!("{round} {number}"),
+            );
+        }
+        let new = tree(&source);
+        service.add_note(&format!("round {round}"));
+        service.deliver();
+        if let Some(duration) = duration {
+            let mut sync = acme.spawn(&["sync"]);
+            thread::sleep(duration * u32::try_from(random.below(100)).expect("is small") / 100);
+            sync.kill().expect("is killed or has ended");
+            sync.wait().expect("ends");
+            let found = tree(&copy);
+            assert!(
+                found
+                    .iter()
+                    .all(|(name, hash)| [old.get(name), new.get(name)].contains(&Some(hash)))
+            );
+            let stamp = fs::read_to_string(acme.path("copy/nightly/delivery.json"));
+            assert!(stamp.is_err() || found == old || found == new);
+            let status = run(&acme, "status --json");
+            if status.code == Some(0) {
+                let received = &of_type(&status.objects(), "subscription")[0]["cid"];
+                assert!(stamp.expect("reads").contains(&received.to_string()));
+            }
+        }
+        let began = Instant::now();
+        acme.ok(&["sync"]);
+        duration = duration.or(Some(began.elapsed()));
+        assert_eq!(tree(&copy), new);
+        assert!(acme.read(NOTES).contains(&format!("round {round}")));
+        assert_eq!(tree(&acme.path("copy/nightly/.souverain")).len(), 1);
+    }
+}
