@@ -51,7 +51,7 @@ impl Field {
     }
 
     /// Returns the paths in a value. None of them is empty.
-    pub(super) fn paths(&self, value: &str) -> Vec<String> {
+    pub(in crate::tenant) fn paths(&self, value: &str) -> Vec<String> {
         let path = |text: String| {
             let rest = self.without_prefix(&text)?;
             if self.is_url {
@@ -70,6 +70,21 @@ impl Field {
 
     /// Returns the value with a folder before each relative path. All other bytes stay.
     pub(in crate::tenant) fn moved(&self, value: &str, folder: &str) -> String {
+        self.with_paths(value, |path| format!("{folder}/{path}"))
+    }
+
+    /// Returns true if one of the [`texts`] of a value is a path of this field.
+    pub(in crate::tenant) fn describes(&self, key: Option<&str>, text: &str) -> bool {
+        (self.key.is_none() || self.key.as_deref() == key)
+            && self.without_prefix(text).is_some_and(|rest| !is_url(rest))
+    }
+
+    /// Returns the value with each relative path changed. A path keeps the escapes and the query of its URL.
+    pub(in crate::tenant) fn with_paths(
+        &self,
+        value: &str,
+        change: impl Fn(&str) -> String,
+    ) -> String {
         let moved = |text: &str| match self.without_prefix(text) {
             Some(rest)
                 if !rest.is_empty()
@@ -77,7 +92,7 @@ impl Field {
                     && !rest.contains("://")
                     && !self.is_partitioned =>
             {
-                format!("{}{folder}/{rest}", &text[..text.len() - rest.len()])
+                format!("{}{}", &text[..text.len() - rest.len()], change(rest))
             }
             _ => text.to_owned(),
         };
@@ -131,7 +146,7 @@ pub(in crate::tenant) fn texts(value: &str) -> Vec<(Option<String>, String)> {
     found
 }
 
-pub(super) fn is_url(text: &str) -> bool {
+pub(in crate::tenant) fn is_url(text: &str) -> bool {
     text.starts_with("https://") || text.starts_with("http://")
 }
 

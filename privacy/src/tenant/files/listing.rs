@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{Tree, row_pattern::Part, tree::is_regular};
 
 #[derive(Debug, Default)]
-pub(super) struct Listing {
+pub(in crate::tenant) struct Listing {
     /// Paths of regular files and directories, with true for a directory.
     entries: Vec<(Box<str>, bool)>,
     /// Hash of each word in a path, with the position of the entry. Sorted.
@@ -25,14 +25,31 @@ impl Listing {
         tree.visit(&BTreeSet::from([start.to_owned()]), true, |path, kind| {
             let is_folder = kind == PathKind::Directory;
             if let Some(path) = path.to_str().filter(|_| is_folder || is_regular(kind)) {
-                let at = listing.entries.len();
-                listing.words.extend(words(path).map(|word| (word, at)));
-                listing.entries.push((path.into(), is_folder));
+                listing.add(path, is_folder);
             }
         })?;
-        listing.words.sort_unstable();
-        listing.words.dedup();
-        Ok(listing)
+        Ok(listing.sorted())
+    }
+
+    /// Takes paths, with true for a directory.
+    pub(in crate::tenant) fn of<'p>(entries: impl Iterator<Item = (&'p str, bool)>) -> Self {
+        let mut listing = Self::default();
+        for (path, is_folder) in entries {
+            listing.add(path, is_folder);
+        }
+        listing.sorted()
+    }
+
+    fn add(&mut self, path: &str, is_folder: bool) {
+        let at = self.entries.len();
+        self.words.extend(words(path).map(|word| (word, at)));
+        self.entries.push((path.into(), is_folder));
+    }
+
+    fn sorted(mut self) -> Self {
+        self.words.sort_unstable();
+        self.words.dedup();
+        self
     }
 
     /// Returns the matches. Compares only the paths that have the rarest word of the pattern.
@@ -52,7 +69,7 @@ impl Listing {
     }
 }
 
-fn words(text: &str) -> impl Iterator<Item = u64> {
+pub(super) fn words(text: &str) -> impl Iterator<Item = u64> {
     let words = text.split(|one: char| !one.is_alphanumeric());
     words
         .filter(|word| !word.is_empty())
@@ -60,7 +77,7 @@ fn words(text: &str) -> impl Iterator<Item = u64> {
 }
 
 /// Returns the words that no wildcard can extend.
-fn whole_words(parts: &[Part]) -> Vec<u64> {
+pub(super) fn whole_words(parts: &[Part]) -> Vec<u64> {
     let mut found = Vec::new();
     for (at, part) in parts.iter().enumerate() {
         if let Part::Text(text) = part {

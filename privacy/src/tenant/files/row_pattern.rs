@@ -52,6 +52,14 @@ impl RowPattern {
         {
             return Ok(None);
         }
+        Self::parse_any(text, names).map(Some)
+    }
+
+    /// Does the same as [`Self::parse`], also for a pattern without columns.
+    pub(in crate::tenant) fn parse_any(
+        text: &str,
+        names: &[(String, String)],
+    ) -> Result<Self, String> {
         let folder = ["/**/*", "/**", "/*"]
             .iter()
             .find_map(|end| text.strip_suffix(end));
@@ -98,7 +106,7 @@ impl RowPattern {
                 );
             }
         }
-        Ok(Some(pattern))
+        Ok(pattern)
     }
 
     pub(super) fn has_wildcards(&self) -> bool {
@@ -150,10 +158,18 @@ impl RowPattern {
         row: Row<'_>,
         columns: &[usize],
     ) -> Result<Vec<Target>, PrivacyError> {
+        Ok(Self::values_of(row, columns)?.map_or_else(Vec::new, |values| self.targets(&values)))
+    }
+
+    /// Returns the values of some columns, unless one is NULL.
+    pub(in crate::tenant) fn values_of(
+        row: Row<'_>,
+        columns: &[usize],
+    ) -> Result<Option<Vec<String>>, PrivacyError> {
         let mut values = Vec::new();
         for &column in columns {
             let Some(value) = row.value(column)? else {
-                return Ok(Vec::new());
+                return Ok(None);
             };
             values.push(
                 row.table.columns[column]
@@ -162,7 +178,7 @@ impl RowPattern {
                     .to_owned(),
             );
         }
-        Ok(self.targets(&values))
+        Ok(Some(values))
     }
 
     /// Takes a value for each field. Several lists go together element by element.
@@ -182,7 +198,7 @@ impl RowPattern {
         {
             return Vec::new();
         }
-        let count = lists.iter().map(Vec::len).max().unwrap_or(0);
+        let count = lists.iter().map(Vec::len).max().unwrap_or(1);
         let target = |index: usize| {
             let mut target = Target {
                 parts: Vec::new(),
