@@ -17,7 +17,7 @@ use crate::{
     },
 };
 
-const CONFLICT: &str = "rows of the tenant would name the files of others";
+pub(super) const CONFLICT: &str = "rows of the tenant would name the files of others";
 
 /// Pattern of the map, with its place in the target.
 struct Upload {
@@ -46,7 +46,10 @@ impl Plan<'_> {
         // The folder with the old id is now that of another tenant.
         let has_old_id =
             |path: &str| old != new.as_deref() && path.split('/').any(|name| Some(name) == old);
-        let movable = Vec::from_iter(uploads.iter().filter(|upload| self.is_movable(upload)));
+        let movable =
+            Vec::from_iter(uploads.iter().filter(|upload| {
+                self.is_movable(&upload.pattern, upload.group, upload.columns[0])
+            }));
         let mut keeps_paths = !wanted.files.is_empty() || !wanted.request.map.uploads.is_empty();
         if movable.iter().any(|upload| {
             !self
@@ -57,13 +60,7 @@ impl Plan<'_> {
                 .as_deref()
                 .or(wanted.request.tenant_schema.as_deref())
                 .unwrap_or_default();
-            self.move_paths(
-                &movable,
-                &format!(
-                    "tenant-{}",
-                    id.replace(|one: char| !one.is_ascii_alphanumeric(), "-")
-                ),
-            );
+            self.move_paths(&movable, &folder_of(id));
             keeps_paths = movable.len() < wanted.request.map.uploads.len();
         }
         if keeps_paths && !self.new_keys.is_empty() {
@@ -101,13 +98,9 @@ impl Plan<'_> {
             .iter()
             .filter(|text| !claims.names_tenant(text))
         {
-            let invalid = |what| {
-                refusal(
-                    format!("cannot use the pattern {text:?}: {what}"),
-                    "correct `uploads` in the map",
-                )
-            };
-            let Some(pattern) = RowPattern::parse(text, &[]).map_err(invalid)? else {
+            let Some(pattern) =
+                RowPattern::parse(text, &[]).map_err(|what| invalid(text, &what))?
+            else {
                 continue;
             };
             let tables = pattern
@@ -191,18 +184,17 @@ impl Plan<'_> {
     }
 
     /// Returns true if a column has whole paths, and is no key.
-    fn is_movable(&self, upload: &Upload) -> bool {
+    pub(super) fn is_movable(&self, pattern: &RowPattern, at: usize, column: usize) -> bool {
         let layout = self.layout();
-        let group = &layout.groups[upload.group];
-        let column = upload.columns[0];
+        let group = &layout.groups[at];
         let mut ends = layout
             .links
             .iter()
             .flat_map(|link| [&link.child, &link.parent]);
-        upload.pattern.is_whole_path()
+        pattern.is_whole_path()
             && !group.domains[column].is_number()
             && !group.key.contains(&column)
-            && !ends.any(|end| end.group == upload.group && end.columns.contains(&column))
+            && !ends.any(|end| end.group == at && end.columns.contains(&column))
     }
 
     fn move_paths(&mut self, uploads: &[&Upload], folder: &str) {
@@ -313,6 +305,21 @@ impl Upload {
         )
         .join("/")
     }
+}
+
+/// Returns the new first folder for the paths of a tenant.
+pub(super) fn folder_of(id: &str) -> String {
+    format!(
+        "tenant-{}",
+        id.replace(|one: char| !one.is_ascii_alphanumeric(), "-")
+    )
+}
+
+pub(super) fn invalid(pattern: &str, what: &str) -> PrivacyError {
+    refusal(
+        format!("cannot use the pattern {pattern:?}: {what}"),
+        "correct `uploads` in the map",
+    )
 }
 
 /// Returns the files of the snapshot with whose paths the texts in a value end.
