@@ -20,10 +20,10 @@ use crate::{
 const RANDOM_LEN: usize = 32;
 
 /// New values of a row, by column.
-pub(super) type Changes = BTreeMap<usize, Option<Value<'static>>>;
+pub(crate) type Changes = BTreeMap<usize, Option<Value<'static>>>;
 
 /// Placeholders for the columns of one table.
-pub(super) struct Placeholders {
+pub(crate) struct Placeholders {
     /// Forms for each column, from the best to the worst.
     forms: BTreeMap<usize, Vec<Form>>,
     checks: Vec<Condition>,
@@ -73,7 +73,7 @@ impl fmt::Debug for Placeholders {
 
 impl Placeholders {
     /// Each of the `columns` comes with true if it may hold a credential, whatever its name is.
-    pub(super) fn new(
+    pub(crate) fn new(
         schema: &Schema,
         table: &Table,
         columns: &[(usize, bool)],
@@ -167,7 +167,7 @@ impl Placeholders {
     }
 
     /// Adds the placeholders for the columns of a row that are hidden.
-    pub(super) fn replace(
+    pub(crate) fn replace(
         &self,
         row: Row<'_>,
         is_hidden: impl Fn(usize) -> bool,

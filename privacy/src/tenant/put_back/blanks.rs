@@ -28,6 +28,7 @@ use crate::{
     map::Map,
     model::Model,
     schema::Array,
+    subset::withheld::Detail,
     tenant::secrets::{Finding, Settings, linked_columns, may_name_secret, without_secret_members},
 };
 
@@ -152,7 +153,20 @@ impl Plan<'_> {
         let mut cases = Vec::new();
         for (at, row) in self.returning_joint_rows().into_iter().chain(added) {
             let group = &layout.groups[at];
-            let columns = layout.blanked_columns(at, row).into_iter();
+            let table = &layout.schema.tables[group.tables[0]];
+            let has_placeholder = |column: usize| {
+                wanted.folders.is_some()
+                    && table.column(&group.columns[column]).is_ok_and(|own| {
+                        self.reader
+                            .settled
+                            .scope
+                            .hides(table.index, own, Detail::All)
+                    })
+            };
+            let columns = layout
+                .blanked_columns(at, row)
+                .into_iter()
+                .filter(|&column| !has_placeholder(column));
             let columns = BTreeSet::from_iter(
                 columns.map(|column| format!("{}.{}", group.name, group.columns[column])),
             );
@@ -168,6 +182,9 @@ impl Plan<'_> {
         }
         cases.dedup();
         let hint = match wanted.mode {
+            _ if wanted.folders.is_some() => {
+                "list these columns under `withhold` in the map, so that they get placeholders"
+            }
             Mode::PutBack => {
                 "choose a snapshot of the whole database, or first add these rows to the tenant with their keys and new secrets"
             }

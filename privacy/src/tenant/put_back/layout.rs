@@ -5,6 +5,7 @@ use std::{
     ops::Range,
 };
 
+use protocol::manifest::Column;
 use tables::{
     database::{Record, Shape, fields},
     rows::Value,
@@ -264,6 +265,28 @@ impl Layout {
             }
         }
         order
+    }
+
+    pub(super) fn has_default(&self, group: &Group, column: usize) -> bool {
+        self.declared(group, column)
+            .and_then(|own| own.default.as_deref())
+            .is_some_and(|sql| !sql.to_uppercase().starts_with("NULL"))
+    }
+
+    /// Returns true if the database can count the values of a column: it is an identity, or its default calls a function.
+    pub(super) fn has_counter(&self, group: &Group, column: usize) -> bool {
+        group.domains[column].is_number()
+            && self.declared(group, column).is_some_and(|own| {
+                own.identity.is_some() || own.default.as_ref().is_some_and(|sql| sql.contains('('))
+            })
+    }
+
+    fn declared(&self, group: &Group, column: usize) -> Option<&Column> {
+        self.schema.tables[group.tables[0]]
+            .description
+            .columns
+            .iter()
+            .find(|own| own.name == group.columns[column])
     }
 
     /// Names a row by its key, as in `orders id=7`.

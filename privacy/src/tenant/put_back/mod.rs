@@ -13,6 +13,7 @@ mod checks;
 mod diff;
 mod frozen;
 mod gained;
+mod joining;
 mod key_form;
 mod layout;
 mod new_ids;
@@ -32,7 +33,7 @@ mod undo;
 mod wanted;
 mod write;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use snapshot::{progress::Progress, source::Source};
 use tables::database::{Database, Intent, Triggers, Writer};
 
@@ -42,6 +43,7 @@ use self::{
     present::{Present, Reader},
 };
 pub use self::{
+    joining::{Holding, Joining, Placement, Receipt, TableReceipt, UploadFolder},
     overwritten::BlankedTables,
     wanted::{Mode, Wanted},
 };
@@ -62,6 +64,8 @@ pub struct Plan<'a> {
     diffs: Vec<Diff>,
     triggers: Triggers,
     pub new_keys: Vec<NewKey>,
+    /// Empty without [`Wanted::distrust`].
+    pub joining: Joining,
     /// Descriptions of data that does not return.
     pub warnings: Vec<String>,
 }
@@ -77,7 +81,7 @@ pub struct TableChanges {
 }
 
 /// Key of the snapshot that has another value in the target.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct NewKey {
     pub table: String,
@@ -128,6 +132,7 @@ impl<'a> Plan<'a> {
             diffs: Vec::new(),
             triggers,
             new_keys: Vec::new(),
+            joining: Joining::default(),
         };
         match wanted.mode {
             Mode::PutBack => plan.compare(wanted, snapshot, intent)?,

@@ -8,9 +8,10 @@ use super::{
     NewKey, Plan,
     checks::find,
     diff::Diff,
+    joining::{Columns, Match, settle_dangling},
     key_form::{KeyForm, check_range},
     layout::{Layout, project},
-    new_values::{Fate, Relocation},
+    new_values::{Fate, Moving, Relocation},
     refusal, refuse_any,
     wanted::{Origin, Wanted},
 };
@@ -26,13 +27,24 @@ struct Renumbering<'a> {
     differing: BTreeSet<&'a str>,
     /// Needed rows of shared tables that the target lacks.
     missing: Vec<String>,
+    /// The tenant can have forged the snapshot, so it chooses no counted key.
+    is_distrusted: bool,
+    /// Groups with persons of the target whom the tenant must not get by naming them.
+    unmatched: BTreeSet<usize>,
+    matches: Vec<Match>,
 }
 
 impl Plan<'_> {
     /// Plans to insert all rows of the tenant.
     pub(super) fn renumber(&mut self, wanted: &Wanted, intent: Intent) -> Result<(), PrivacyError> {
         let layout = &self.reader.layout;
+        let is_distrusted = wanted.folders.is_some();
         let mut renumbering = Renumbering {
+            is_distrusted,
+            unmatched: (0..layout.groups.len())
+                .filter(|&at| is_distrusted && self.has_persons(at))
+                .collect(),
+            matches: Vec::new(),
             database: self.database,
             layout,
             origin: wanted.origin,
@@ -40,6 +52,11 @@ impl Plan<'_> {
             keys: Vec::new(),
             differing: BTreeSet::new(),
             missing: Vec::new(),
+        };
+        let unlinked = if is_distrusted {
+            settle_dangling(layout, wanted, &mut renumbering.copy)?
+        } else {
+            Columns::new()
         };
         let value = renumbering.run()?;
         if !renumbering.differing.is_empty() {
@@ -49,13 +66,15 @@ impl Plan<'_> {
             ));
         }
         self.new_keys = renumbering.keys;
-        self.expected = renumbering.copy.rows_with(Fate::Own);
-        self.added = renumbering.copy.rows_with(Fate::Added);
-        let moved = renumbering.copy.rows;
-        self.note_lent_persons(&moved);
+        let mut moved = renumbering.copy.rows;
+        let matches = renumbering.matches;
         if let Some((tenant, value)) = self.reader.request.tenant.as_mut().zip(value) {
             tenant.value = value;
         }
+        self.join(wanted, &mut moved, &matches, unlinked)?;
+        self.expected = Moving::with_fate(&moved, Fate::Own);
+        self.added = Moving::with_fate(&moved, Fate::Added);
+        self.note_lent_persons(&moved);
         self.present = self.reader.read(self.database, intent == Intent::Write)?;
         let groups = &self.layout().groups;
         let used = groups
@@ -67,7 +86,9 @@ impl Plan<'_> {
             &Vec::from_iter(used.map(|(group, _)| group.name.clone())),
             "name the tenant by the key of the table of tenants, as in `--tenant tenants.id=42`, or delete these rows",
         )?;
-        self.settle_paths(wanted)?;
+        if !is_distrusted {
+            self.settle_paths(wanted)?;
+        }
         self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
         self.refuse_undecided_keys(wanted)?;
         self.conflicts(Some(&moved))?.refuse()?;
@@ -205,6 +226,7 @@ impl Renumbering<'_> {
         let mut keys = Vec::from_iter(group.unique.iter().filter(|key| **key != group.key));
         let has_others = !keys.is_empty();
         keys.extend((!group.key.is_empty()).then_some(&group.key));
+        keys.retain(|_| !self.unmatched.contains(&at));
         for key in keys {
             let (rows, found) = self.find_rows(at, key, &[Fate::Needed])?;
             for (position, other) in found {
@@ -228,6 +250,11 @@ impl Renumbering<'_> {
                         self.assign((at, rows[position], column), &value.text);
                     }
                 }
+                self.matches.push(Match {
+                    group: at,
+                    row: rows[position],
+                    found: other,
+                });
             }
         }
         for row in self.copy.rows[at]
@@ -251,7 +278,14 @@ impl Renumbering<'_> {
             return Ok(());
         };
         let (rows, found) = self.find_rows(at, key, &[Fate::Own, Fate::Added])?;
-        let colliding = BTreeSet::from_iter(found.into_iter().map(|(position, _)| rows[position]));
+        let mut colliding =
+            BTreeSet::from_iter(found.into_iter().map(|(position, _)| rows[position]));
+        // A chosen number could be that of a deleted row, or the last one of the counter.
+        let renews_all = self.is_distrusted
+            && self.counter(at) == Some(column)
+            && (group.key.len() == 1 || layout.has_counter(group, column))
+            && key.iter().all(|column| group.key.contains(column));
+        colliding.extend(rows.iter().filter(|_| renews_all));
         let text = |row: usize| {
             let value = layout.value(&self.copy.rows[at][row].new.record, column);
             value
@@ -270,7 +304,11 @@ impl Renumbering<'_> {
         );
         let new: Vec<String> = match self.copy.key_form(at, column) {
             Some(KeyForm::Integer) => {
-                let highest = rows.iter().filter_map(|&row| text(row).parse().ok()).max();
+                let highest = rows
+                    .iter()
+                    .filter(|_| !renews_all)
+                    .filter_map(|&row| text(row).parse().ok())
+                    .max();
                 let (table, name) = (group.tables[0], &group.columns[column]);
                 let numbers =
                     (self.database).reserve_keys(table, name, highest.unwrap_or(0), old.len())?;

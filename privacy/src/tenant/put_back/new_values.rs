@@ -28,6 +28,7 @@ pub(super) enum Fate {
     Added,
 }
 
+#[derive(Clone, Debug)]
 pub(super) struct Moving {
     pub(super) old: Record,
     pub(super) new: Row,
@@ -45,12 +46,29 @@ pub(super) struct Relocation<'a> {
 }
 
 /// Key that a row refers to.
-struct Target {
+pub(super) struct Target {
     /// See [`Layout::link_key`].
-    key: Vec<u8>,
-    fields: Record,
+    pub(super) key: Vec<u8>,
+    pub(super) fields: Record,
     /// Position in a JSON text, unless the key has escapes.
     span: Option<Range<usize>>,
+}
+
+impl Moving {
+    pub(super) fn is_inserted(&self) -> bool {
+        matches!(self.fate, Fate::Own | Fate::Added)
+    }
+
+    pub(super) fn with_fate(rows: &[Vec<Self>], fate: Fate) -> Rows {
+        let of_group = |rows: &Vec<Self>| {
+            Vec::from_iter(
+                rows.iter()
+                    .filter(|row| row.fate == fate)
+                    .map(|row| row.new.clone()),
+            )
+        };
+        rows.iter().map(of_group).collect()
+    }
 }
 
 impl<'a> Relocation<'a> {
@@ -91,13 +109,6 @@ impl<'a> Relocation<'a> {
 
     pub(super) fn has(&self, group: usize, fate: Fate) -> bool {
         self.rows[group].iter().any(|row| row.fate == fate)
-    }
-
-    pub(super) fn rows_with(&self, fate: Fate) -> Rows {
-        let of_group = |rows: &Vec<Moving>| {
-            Vec::from_iter((rows.iter().filter(|row| row.fate == fate)).map(|row| row.new.clone()))
-        };
-        self.rows.iter().map(of_group).collect()
     }
 
     /// Returns the form of the keys in a column, or `None` if no new ones can be made.
@@ -276,7 +287,7 @@ impl<'a> Relocation<'a> {
 }
 
 /// Returns the keys that a row refers to through a link.
-fn targets(layout: &Layout, link: &Link, record: &[u8]) -> Vec<Target> {
+pub(super) fn targets(layout: &Layout, link: &Link, record: &[u8]) -> Vec<Target> {
     let Some(path) = &link.path else {
         return Vec::from_iter(layout.link_key(link, record, true).map(|key| Target {
             key,

@@ -34,7 +34,7 @@ impl Wanted {
 }
 
 /// Returns the columns of a group that the omissions of a kind name.
-fn columns(omissions: &[Omission], kind: OmissionKind, group: &Group) -> Vec<usize> {
+pub(super) fn columns(omissions: &[Omission], kind: OmissionKind, group: &Group) -> Vec<usize> {
     let own = omissions
         .iter()
         .filter(|one| one.kind == kind && one.name == group.name);

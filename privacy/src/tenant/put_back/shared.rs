@@ -15,7 +15,7 @@ use super::{
 use crate::{PrivacyError, map::Owner};
 
 impl Plan<'_> {
-    fn has_persons(&self, at: usize) -> bool {
+    pub(super) fn has_persons(&self, at: usize) -> bool {
         self.reader
             .settled
             .scope

@@ -84,7 +84,12 @@ impl Plan<'_> {
                         changed.contains(&*value.text)
                     }
                 });
-                if (map.has_owners() && !values.is_empty() && (has_changed || !is_list))
+                let may_be_forged = wanted.folders.is_some()
+                    && values
+                        .iter()
+                        .any(|value| value.text.contains(char::is_alphanumeric));
+                if may_be_forged
+                    || (map.has_owners() && !values.is_empty() && (has_changed || !is_list))
                     || (has_changed && suggested.contains(&(table.index, own)))
                 {
                     refused.push(table.label(own));

@@ -9,7 +9,7 @@ use tables::{
     schema::{Schema, Table},
 };
 
-use super::{refusal, scanned::Scanned, undo};
+use super::{UploadFolder, refusal, scanned::Scanned, undo};
 use crate::{
     PrivacyError,
     input::{Input, Row},
@@ -64,6 +64,8 @@ pub struct Wanted {
     pub(super) has_large_objects: bool,
     /// Paths of the files in the snapshot, each relative to its source.
     pub files: BTreeSet<String>,
+    /// Folders of the target, if the tenant can have forged the snapshot.
+    pub(super) folders: Option<Vec<UploadFolder>>,
     /// Rules for the parts that the snapshot lacks.
     pub(super) left_out: Vec<String>,
     /// They include the records of [`snapshot::blanks`].
@@ -124,6 +126,7 @@ impl Wanted {
             subset,
             lines: Vec::new(),
             files: BTreeSet::new(),
+            folders: None,
             has_large_objects,
             left_out,
             warnings,
