@@ -38,6 +38,9 @@ pub mod files;
 pub mod gaps;
 pub mod json;
 mod lines;
+pub mod live;
+pub mod load;
+pub mod loader;
 pub mod location;
 pub mod mysql;
 mod origin;
@@ -53,7 +56,12 @@ mod wire;
 pub mod tree {
     pub use crate::files::{
         compare::{Aspect, compare},
-        restore::{compare_with_bucket, layout::ArchivedFile, read_back, read_file},
+        restore::{
+            compare_with_bucket,
+            layout::ArchivedFile,
+            read_back, read_file,
+            shared_folder::{FileContent, SharedFolder, TreeFiles},
+        },
     };
 }
 

@@ -16,6 +16,7 @@ mod mover;
 pub(crate) mod new_files;
 mod places;
 mod reader;
+pub(crate) mod shared_folder;
 mod skipped;
 mod staging;
 mod writeback;

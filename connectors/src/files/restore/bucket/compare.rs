@@ -12,7 +12,7 @@ use protocol::{
     paths::{PathEntry, PathKind},
 };
 use snapshot::{
-    objects::{Failure, Headers, ObjectError},
+    objects::{Failure, Headers, ObjectError, Version},
     source::SourceError,
     target::Content,
 };
@@ -30,11 +30,11 @@ use crate::files::{
 };
 
 /// Maximum number of bytes in one request.
-const PART_SIZE: u64 = 2 << 20;
+pub(super) const PART_SIZE: u64 = 2 << 20;
 
 /// Content of an object.
-struct Digest {
-    hash: blake3::Hash,
+pub(super) struct Digest {
+    pub(super) hash: blake3::Hash,
     headers: Headers,
 }
 
@@ -174,7 +174,7 @@ fn read_all<'e>(
 ) -> Result<(), SourceError> {
     let files = entries.filter(|entry| !entry.is_directory);
     let jobs = files.map(|entry| (entry, entry.size().min(PART_SIZE)));
-    let read = |entry: &'e Entry| (entry, digest(folder, entry));
+    let read = |entry: &'e Entry| (entry, digest(folder, &entry.key, entry.version.as_ref()));
     pool::for_each(jobs, read, |(entry, digest)| {
         match digest {
             Err(error) if !matches!(error.kind, Failure::Missing | Failure::Changed) => {
@@ -186,13 +186,18 @@ fn read_all<'e>(
     })
 }
 
-fn digest(folder: &Folder, entry: &Entry) -> Result<Digest, ObjectError> {
-    let (key, size) = (folder.full_key(&entry.key), entry.size());
+pub(super) fn digest(
+    folder: &Folder,
+    key: &str,
+    version: Option<&Version>,
+) -> Result<Digest, ObjectError> {
+    let key = folder.full_key(key);
+    let size = version.map_or(0, |version| version.size);
     let (mut hasher, mut headers) = (blake3::Hasher::new(), Headers::new());
     // An empty object needs a request too, for its headers.
     for start in (0..size.max(1)).step_by(PART_SIZE as usize) {
         let range = start..size.min(start + PART_SIZE);
-        let fetched = folder.store.read(&key, entry.version.as_ref(), range)?;
+        let fetched = folder.store.read(&key, version, range)?;
         hasher.update(&fetched.data);
         headers = fetched.headers;
     }

@@ -3,8 +3,9 @@
 //! A bucket has no transactions. Each object appears whole as soon as it is written, and stays if the import fails later.
 //! Only the deletions of `--replace` wait for [`Target::commit`].
 
+pub(super) mod additions;
 pub(super) mod compare;
-mod uploader;
+pub(super) mod uploader;
 
 use std::{collections::BTreeSet, ffi::OsStr, path::Path, sync::atomic::Ordering};
 

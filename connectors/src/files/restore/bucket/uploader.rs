@@ -43,9 +43,10 @@ enum Job {
 /// ETag of a part, or `None` for a whole object.
 type Outcome = Result<Option<String>, ObjectError>;
 /// Passes the data of a file on. Returns false if some of it is damaged.
-type Body<'a> = dyn FnMut(&mut DataSink<'_>) -> Result<bool, TargetError> + 'a;
+pub(in crate::files::restore) type Body<'a> =
+    dyn FnMut(&mut DataSink<'_>) -> Result<bool, TargetError> + 'a;
 
-struct Uploader<'a, 'p> {
+pub(super) struct Uploader<'a, 'p> {
     folder: &'a Folder,
     pool: &'a mut Pool<'p, Job, Outcome>,
     /// Existing keys that the snapshot has not named so far.
@@ -65,17 +66,7 @@ pub(super) fn upload(
     obsolete: &mut BTreeSet<Box<str>>,
     warnings: &mut Vec<String>,
 ) -> Result<StreamReport, TargetError> {
-    let run = |job: Job| job.run(folder);
-    with_pool(run, |pool| {
-        let mut uploader = Uploader {
-            folder,
-            pool,
-            obsolete,
-            linkable: BTreeSet::new(),
-            skipped: Skipped::default(),
-            renamed: 0,
-            entries: 0,
-        };
+    with_uploader(folder, obsolete, |uploader| {
         uploader.write_all(reader)?;
         let renamed = uploader.renamed;
         warnings.extend((renamed > 0).then(|| {
@@ -87,6 +78,25 @@ pub(super) fn upload(
             entries: uploader.entries,
             skipped,
             ..StreamReport::default()
+        })
+    })
+}
+
+pub(super) fn with_uploader<T>(
+    folder: &Folder,
+    obsolete: &mut BTreeSet<Box<str>>,
+    work: impl FnOnce(&mut Uploader<'_, '_>) -> T,
+) -> T {
+    let run = |job: Job| job.run(folder);
+    with_pool(run, |pool| {
+        work(&mut Uploader {
+            folder,
+            pool,
+            obsolete,
+            linkable: BTreeSet::new(),
+            skipped: Skipped::default(),
+            renamed: 0,
+            entries: 0,
         })
     })
 }
@@ -205,7 +215,7 @@ impl Uploader<'_, '_> {
     }
 
     /// Writes an object. Returns false, and leaves the key as it was, if the data is damaged.
-    fn write(
+    pub(super) fn write(
         &mut self,
         key: String,
         headers: Headers,
@@ -296,7 +306,7 @@ impl Uploader<'_, '_> {
         pushed.map_err(|error| failed(self.folder, error))
     }
 
-    fn wait(&mut self, etags: &mut Vec<String>) -> Result<(), TargetError> {
+    pub(super) fn wait(&mut self, etags: &mut Vec<String>) -> Result<(), TargetError> {
         let take = |outcome: Outcome| outcome.map(|etag| etags.extend(etag));
         let finished = self.pool.finish(take);
         finished.map_err(|error| failed(self.folder, error))
@@ -304,7 +314,7 @@ impl Uploader<'_, '_> {
 }
 
 /// Passes all `size` bytes of a file to `write`, with zeros in the place of its holes.
-pub(super) fn without_holes(
+pub(in crate::files::restore) fn without_holes(
     size: u64,
     body: &mut Body<'_>,
     write: &mut dyn FnMut(&[u8]) -> Result<(), TargetError>,
