@@ -4,6 +4,7 @@
 //! values of each row.
 
 mod copy;
+pub mod equivalence;
 mod live;
 mod pattern;
 mod schemas;
