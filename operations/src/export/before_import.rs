@@ -7,7 +7,7 @@ use super::{OpenSources, Options, report};
 use crate::{Error, Session};
 
 /// Tag of these snapshots.
-const TAG: &str = "before-put-back";
+pub(crate) const UNDO_TAG: &str = "before-put-back";
 
 /// Exports a source to the home, with a log entry of its own. Durable on return.
 pub(crate) fn save_before_import(
@@ -16,7 +16,7 @@ pub(crate) fn save_before_import(
     source: Box<dyn Source + '_>,
 ) -> Result<Cid, Error> {
     let mut options = Options::new([url]);
-    options.encryption.tags.push(TAG.to_owned());
+    options.encryption.tags.push(UNDO_TAG.to_owned());
     // A tenant that was deleted has no rows.
     options.one_time.accept_smaller = true;
     options.one_time.is_internal = true;

@@ -44,8 +44,9 @@ use self::tenant::OpenSources;
 use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, text::Printable};
 
 pub(crate) use self::{
-    before_import::save_before_import,
+    before_import::{UNDO_TAG, save_before_import},
     each_tenant::{Divided, TenantExport},
+    tenant_files::uploads,
 };
 pub use self::{
     csv::{DetectedDialect, DialectOptions, describe_dialect},

@@ -88,7 +88,7 @@ impl TenantOptions {
 }
 
 /// Returns the patterns of a map. A relative one starts at the folder of its `file`, because a plan runs in any directory.
-pub(super) fn uploads(map: &Map, file: Option<&Path>) -> Result<Vec<FilePattern>, Error> {
+pub(crate) fn uploads(map: &Map, file: Option<&Path>) -> Result<Vec<FilePattern>, Error> {
     let file = file.map(path::absolute).transpose()?;
     let pattern = |text: &String| {
         let pattern = text

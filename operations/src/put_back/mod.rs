@@ -20,6 +20,7 @@ use privacy::{
 };
 use tables::database::{Database, Intent, Location, Triggers, Writer};
 
+pub(crate) use self::snapshot::{database, select};
 pub use crate::restore::tenant_options::PutBackOptions;
 use crate::{
     Error, ErrorCode, Session,
@@ -63,12 +64,12 @@ pub struct Report {
     pub undo: Option<Undo>,
 }
 
-struct Run<'a> {
+pub(crate) struct Run<'a> {
     session: &'a Session,
     options: &'a PutBackOptions,
     settings: &'a Settings,
-    url: &'a str,
-    location: Location,
+    pub(crate) url: &'a str,
+    pub(crate) location: Location,
     doubt: Option<successor::Doubt>,
 }
 
@@ -85,14 +86,7 @@ pub fn run(
     tenant.check(settings)?;
     let url = restore::tenant_options::target(&options.into)?;
     session.warn_of_password(url)?;
-    let mut run = Run {
-        session,
-        options: tenant,
-        settings,
-        url,
-        location: connectors::database::locate(url)?,
-        doubt: None,
-    };
+    let mut run = Run::new(session, tenant, settings, url)?;
     if let Some(path) = tenant.key_table.as_ref().filter(|path| path.exists()) {
         return Err(Error::usage(format!("{} exists", path.display()))
             .with_code(ErrorCode::TargetExists)
@@ -127,9 +121,25 @@ pub fn run(
     })
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    pub(crate) fn new(
+        session: &'a Session,
+        options: &'a PutBackOptions,
+        settings: &'a Settings,
+        url: &'a str,
+    ) -> Result<Self, Error> {
+        Ok(Self {
+            session,
+            options,
+            settings,
+            url,
+            location: database::locate(url)?,
+            doubt: None,
+        })
+    }
+
     /// Returns the request with the map of `--map`, or with the one that the home has for the target.
-    fn request(&self) -> Result<Request, Error> {
+    pub(crate) fn request(&self) -> Result<Request, Error> {
         let stored = StoredMap::find(
             &self.session.open_home()?,
             &AllEngines,
@@ -190,15 +200,11 @@ impl Run<'_> {
         on_event: OnEvent<'_>,
     ) -> Result<Result<Report, Error>, Error> {
         let (session, step) = (self.session, self.session.step("comparing rows"));
-        let triggers = match self.options.without_triggers {
-            true => Triggers::Skip,
-            false => Triggers::Run,
-        };
         let plan = Plan::new(
             database,
             wanted,
             stored,
-            (intent, triggers),
+            (intent, self.triggers()),
             &session.progress,
         )?;
         drop(step);
@@ -230,15 +236,11 @@ impl Run<'_> {
             on_event(Event::Saved(undo))?;
             let (step, keys) = (session.step("writing rows"), plan.new_keys.clone());
             let trigger_columns = match plan.write(self.options.keep_trigger_values)? {
-                Written::Verified { trigger_columns } => trigger_columns.join(", "),
+                Written::Verified { trigger_columns } => trigger_columns,
                 Written::Overtaken(error) => return Ok(Err(error.into())),
             };
             drop(step);
-            if !trigger_columns.is_empty() {
-                let text =
-                    format!("these columns have the values of their triggers: {trigger_columns}");
-                session.caution("put-back", Printable(&text))?;
-            }
+            self.warn_of_triggers(&trigger_columns)?;
             erasures.refuse_newer(session, &self.settings.erasures)?;
             // The keys must be known if the program is killed after the commit.
             match &self.options.key_table {
@@ -255,12 +257,31 @@ impl Run<'_> {
         Ok(Ok(report))
     }
 
+    pub(crate) fn triggers(&self) -> Triggers {
+        if self.options.without_triggers {
+            Triggers::Skip
+        } else {
+            Triggers::Run
+        }
+    }
+
+    pub(crate) fn warn_of_triggers(&self, columns: &[String]) -> Result<(), Error> {
+        if columns.is_empty() {
+            return Ok(());
+        }
+        let text = format!(
+            "these columns have the values of their triggers: {}",
+            columns.join(", ")
+        );
+        self.session.caution("put-back", Printable(&text))
+    }
+
     fn name(&self, tenant: Option<&Tenant>) -> String {
         let tenant = tenant.map(|Tenant { column, value }| format!("{column}={value}"));
         (tenant.or(self.options.tenant_schema.clone())).unwrap_or_default()
     }
 
-    fn undo(&self, root: Cid, tenant: Option<&Tenant>) -> Undo {
+    pub(crate) fn undo(&self, root: Cid, tenant: Option<&Tenant>) -> Undo {
         let options = self.options;
         let absolute = |path: &Path| {
             let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
@@ -292,8 +313,8 @@ impl Run<'_> {
     }
 }
 
-/// Writes a new CSV file. Durable on return.
-fn write_key_table(path: &Path, keys: &[NewKey]) -> Result<(), Error> {
+/// Returns the keys as CSV.
+pub(crate) fn key_table(keys: &[NewKey]) -> String {
     let mut text = String::from("table,column,old,new\n");
     for key in keys {
         let fields = [&key.table, &key.column, &key.old, &key.new].map(|field| {
@@ -304,8 +325,13 @@ fn write_key_table(path: &Path, keys: &[NewKey]) -> Result<(), Error> {
         });
         text += &(fields.join(",") + "\n");
     }
+    text
+}
+
+/// Writes a new file. Durable on return.
+fn write_key_table(path: &Path, keys: &[NewKey]) -> Result<(), Error> {
     let written = File::create_new(path).and_then(|mut file| {
-        file.write_all(text.as_bytes())
+        file.write_all(key_table(keys).as_bytes())
             .and_then(|()| file.sync_all())
     });
     written.map_err(|cause| {

@@ -8,14 +8,14 @@ use delivery::homes;
 use privacy::{
     PrivacyError,
     subset::Request,
-    tenant::put_back::{BlankedTables, Wanted},
+    tenant::put_back::{BlankedTables, Mode, Wanted},
 };
 use protocol::{
     log::entry::{Action, EntryFields, Outcome},
     manifest::StreamKind,
     paths::PathKind,
 };
-use snapshot::{home::Home, open::OpenSnapshot};
+use snapshot::{blocks::Blocks, home::Home, open::OpenSnapshot};
 use store::Store;
 use tables::database::Database;
 
@@ -93,33 +93,14 @@ pub(super) fn read<T>(
         ));
     }
     let index = database(&snapshot, &settings.sources)?;
-    let streams = snapshot.manifest.streams.iter().map(|stream| &stream.meta);
-    let size: u64 = streams
-        .filter(|meta| meta.source as usize == index)
-        .map(|meta| meta.bytes)
-        .sum();
-    let read_blanked = || -> Result<BlankedTables, Error> {
-        let mut stored = StoredDatabase::open(blocks, &snapshot, index, &session.progress)?;
-        let tables =
-            BlankedTables::read(Box::new(&mut stored), size, &request.map, &session.progress)?;
-        Ok(tables)
-    };
-    let before = read_blanked()?;
-    erasures.apply_to_database(session, blocks, &snapshot, (index, is_hosted))?;
-    let has_erased = snapshot
-        .manifest
-        .streams
-        .iter()
-        .any(|stream| snapshot.erased_rows(stream) > 0);
-    let after = has_erased.then(read_blanked).transpose()?;
-    let mut stored = StoredDatabase::open(blocks, &snapshot, index, &session.progress)?;
-    let step = session.step("reading the tenant");
-    let request = (request, options.mode());
-    let mut wanted =
-        Wanted::read(Box::new(&mut stored), size, request, &session.progress).map_err(explain)?;
-    if let Some(after) = after {
-        wanted.compare_erased(&before, &after)?;
-    }
+    let (mut wanted, mut stored) = select(
+        session,
+        blocks,
+        &snapshot,
+        (index, is_hosted),
+        (request, options.mode()),
+        erasures,
+    )?;
     for stream in &snapshot.manifest.streams {
         if options.new_ids && stream.meta.kind == StreamKind::Tree {
             StoredTree::new(blocks, &snapshot, stream, &session.progress).list(|path, found| {
@@ -131,7 +112,6 @@ pub(super) fn read<T>(
             })?;
         }
     }
-    drop(step);
     if snapshot
         .manifest
         .sources
@@ -147,6 +127,45 @@ pub(super) fn read<T>(
             .with_hint("the database is unchanged; choose another snapshot")
     })?;
     Ok(f(&wanted, &mut stored, &Provenance { time_ms, hosted }))
+}
+
+/// Applies the erasures to the database at `index`, and selects the rows of the tenant in it.
+pub(crate) fn select<'a>(
+    session: &Session,
+    blocks: &'a dyn Blocks,
+    snapshot: &'a OpenSnapshot,
+    (index, is_hosted): (usize, bool),
+    (request, mode): (Request, Mode),
+    erasures: &Erasures,
+) -> Result<(Wanted, StoredDatabase<'a>), Error> {
+    let streams = snapshot.manifest.streams.iter().map(|stream| &stream.meta);
+    let size: u64 = streams
+        .filter(|meta| meta.source as usize == index)
+        .map(|meta| meta.bytes)
+        .sum();
+    let read_blanked = || -> Result<BlankedTables, Error> {
+        let mut stored = StoredDatabase::open(blocks, snapshot, index, &session.progress)?;
+        let tables =
+            BlankedTables::read(Box::new(&mut stored), size, &request.map, &session.progress)?;
+        Ok(tables)
+    };
+    let before = read_blanked()?;
+    erasures.apply_to_database(session, blocks, snapshot, (index, is_hosted))?;
+    let has_erased = snapshot
+        .manifest
+        .streams
+        .iter()
+        .any(|stream| snapshot.erased_rows(stream) > 0);
+    let after = has_erased.then(read_blanked).transpose()?;
+    let mut stored = StoredDatabase::open(blocks, snapshot, index, &session.progress)?;
+    let _step = session.step("reading the tenant");
+    let request = (request, mode);
+    let mut wanted =
+        Wanted::read(Box::new(&mut stored), size, request, &session.progress).map_err(explain)?;
+    if let Some(after) = after {
+        wanted.compare_erased(&before, &after)?;
+    }
+    Ok((wanted, stored))
 }
 
 /// Returns the start of an export. The id of its session has the milliseconds, if it began in the same second.
@@ -179,7 +198,7 @@ fn explain(error: PrivacyError) -> Error {
 }
 
 /// Returns the index of the only database among the sources with these names, or among all.
-fn database(snapshot: &OpenSnapshot, names: &[String]) -> Result<usize, Error> {
+pub(crate) fn database(snapshot: &OpenSnapshot, names: &[String]) -> Result<usize, Error> {
     let sources = &snapshot.manifest.sources;
     let databases =
         Vec::from_iter((0..sources.len()).filter(|&at| may_have_erasures(&sources[at].engine)));

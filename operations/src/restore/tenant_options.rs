@@ -101,6 +101,8 @@ impl PutBackOptions {
         let others = [
             ("replace", settings.replace.replace),
             ("merge", settings.merge),
+            ("data-only", settings.replace.data_only),
+            ("cast", !settings.conversion.casts.is_empty()),
             ("stream", !settings.streams.is_empty()),
             ("path", !settings.paths.is_empty()),
             ("format", settings.format.is_some()),
