@@ -53,19 +53,14 @@ pub(super) fn run(context: &Context, options: &Options) -> Result<(), Error> {
     context.ui.print_result("put_back", &summary, text)
 }
 
-fn print_event(context: &Context, event: Event<'_>) -> Result<(), Error> {
+pub(super) fn print_event(context: &Context, event: Event<'_>) -> Result<(), Error> {
     match event {
         Event::NewKeys(keys) => keys.iter().try_for_each(|key| {
             let text = format!("{}.{}: {} -> {}", key.table, key.column, key.old, key.new);
             context.ui.print_result("new_key", key, Printable(&text))
         }),
         Event::Saved(undo) => {
-            let mut command = format!("souverain {}", undo.arguments);
-            if !context.is_default_home() {
-                let home = context.home()?;
-                let home = std::path::absolute(&home).unwrap_or(home);
-                command += &format!(" --home {}", shell_quoted(&home.to_string_lossy()));
-            }
+            let command = undo_command(context, undo)?;
             let object = Undo {
                 cid: undo.root.to_string(),
                 command: &command,
@@ -75,4 +70,14 @@ fn print_event(context: &Context, event: Event<'_>) -> Result<(), Error> {
         }
         _ => Ok(()),
     }
+}
+
+pub(super) fn undo_command(context: &Context, undo: &put_back::Undo) -> Result<String, Error> {
+    let mut command = format!("souverain {}", undo.arguments);
+    if !context.is_default_home() {
+        let home = context.home()?;
+        let home = std::path::absolute(&home).unwrap_or(home);
+        command += &format!(" --home {}", shell_quoted(&home.to_string_lossy()));
+    }
+    Ok(command)
 }

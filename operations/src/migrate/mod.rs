@@ -4,31 +4,35 @@
 //! The import runs while later segments still arrive. Afterwards the target is read back, and the statement
 //! contains the hashes of both the snapshot and the target.
 
+mod comparison;
 mod converted;
+mod origin;
 mod read_back;
 mod report;
+mod tenant;
 mod transfer;
 
-use std::{ffi::OsString, path::PathBuf, slice};
+use std::{ffi::OsString, path::PathBuf};
 
-use cid::Cid;
 use holders::{
     pull::{PullReport, Scope},
     puller::{Puller, pull_streams},
 };
-use protocol::{
-    log::entry::Action,
-    migration::{Migrated, Migration},
-};
+use protocol::migration::Migration;
 use serde::Serialize;
 use snapshot::{
     blocks::{Blocks, arrivals::Arrivals},
     home::Home,
     import::{PlannedSource, SourceReport, Targets},
+    open::OpenSnapshot,
     target::TargetError,
 };
 
-use self::report::{differs, report, sign};
+use self::{
+    comparison::Comparison,
+    origin::Origin,
+    report::{differs, report, sign},
+};
 use crate::{
     Error, Session, buckets,
     copy::StorageOptions,
@@ -36,12 +40,14 @@ use crate::{
     input::{KeyOptions, SnapshotRef},
     output_file::OutputFile,
     pull::{self, add_holders},
+    put_back,
     restore::{
-        Checked, ConversionOptions, Preview, ReplaceOptions, Restored, Sequence, Settings,
-        TrustOptions, parse_targets, report::is_complete,
+        ConversionOptions, Preview, ReplaceOptions, Restored, Sequence, Settings, TrustOptions,
+        parse_targets, report::is_complete,
     },
 };
 
+pub use self::tenant::{MoveOptions, Moved};
 pub(crate) use self::{
     read_back::{only_file, read_back},
     transfer::MigrateError,
@@ -50,11 +56,14 @@ pub(crate) use self::{
 #[derive(Clone, Debug, clap::Args)]
 #[non_exhaustive]
 pub struct Options {
-    /// Full CID of the snapshot, also as ipfs://CID, or its name if this home lists it
-    #[arg(value_name = "CID")]
+    /// Full CID of the snapshot, also as ipfs://CID, its name if this home lists it, or a CAR file
+    #[arg(value_name = "CID", value_parser = origin::snapshot_or_file)]
     pub snapshot: SnapshotRef,
     #[command(flatten)]
     pub pull_sources: pull::Sources,
+    /// Read at this holder or mirror instead of fetching, as `souverain import` does; can be repeated
+    #[arg(long, value_name = "PLACE")]
+    pub from: Vec<String>,
     /// Directory, bucket or database to restore to, as for `souverain import`. With SOURCE=, can be repeated
     #[arg(long, value_name = "[SOURCE=]TARGET", required = true)]
     pub into: Vec<OsString>,
@@ -66,6 +75,9 @@ pub struct Options {
     pub sources: Vec<String>,
     #[command(flatten)]
     pub keys: KeyOptions,
+    /// Add to a target that is not empty, as `souverain import` does
+    #[arg(long, conflicts_with = "replace")]
+    pub merge: bool,
     #[command(flatten)]
     pub replace: ReplaceOptions,
     /// Restore the owners and privileges of a PostgreSQL database, as far as the roles exist
@@ -86,11 +98,14 @@ pub struct Options {
     /// Write the statement to this new file instead of standard output
     #[arg(long, value_name = "FILE")]
     pub statement: Option<PathBuf>,
-    /// Print what would be restored and deleted; rows are fetched only for a conversion
+    /// Print what would be restored and deleted; rows are fetched only if the checks need them
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
     pub storage: StorageOptions,
+    // At the end, because its heading also applies to everything after it.
+    #[command(flatten)]
+    pub tenant: MoveOptions,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -101,6 +116,10 @@ pub enum Event<'a> {
     Restored(&'a Restored<'a>),
     /// The result. It comes before the error of a migration whose data differs.
     Compared(&'a Report),
+    /// The new keys of a tenant that moves, or the way to remove its rows again.
+    Tenant(put_back::Event<'a>),
+    /// The rows of a tenant are committed, and its files follow. A dry run ends here.
+    Moved(&'a Moved),
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -122,6 +141,19 @@ struct Finished {
     pulled: PullReport,
     migration: Migration,
     statement_file: Option<OutputFile>,
+    /// See [`Comparison::schema_differences`].
+    schema_differences: Vec<(String, String)>,
+}
+
+/// Snapshot to restore.
+struct Input<'a> {
+    blocks: &'a dyn Blocks,
+    snapshot: &'a OpenSnapshot,
+    /// `None` if `blocks` has all of the snapshot.
+    puller: Option<&'a Puller>,
+    /// Directories that the restore must not change.
+    folders: &'a [PathBuf],
+    began: String,
 }
 
 /// Fetches, restores and compares a snapshot, signs the statement, and logs the migration. Returns `None` after a dry run.
@@ -131,11 +163,13 @@ pub fn run(
     on_event: &mut dyn FnMut(Event<'_>) -> Result<(), Error>,
 ) -> Result<Option<Report>, Error> {
     session.logged(|| {
-        let into = parse_targets(session, &options.into)?;
-        session.examine_name(&options.snapshot, &options.keys)?;
-        let root = session.root_to_fetch(&options.snapshot)?;
         let home = session.open_home()?;
-        let Some(done) = options.migrate(session, &home, root, &into, on_event)? else {
+        let done = if options.tenant.new_ids || options.tenant.tenant.is_some() {
+            tenant::run(session, options, &home, on_event)?
+        } else {
+            options.migrate(session, &home, on_event)?
+        };
+        let Some(done) = done else {
             return Ok(None);
         };
         let statement = sign(session, &done.migration, &home)?;
@@ -147,7 +181,9 @@ pub fn run(
         if is_complete(&done.sources) && !data.any(differs) {
             session.log_entry.record_success()?;
         }
-        session.describe_imported(&[root], &options.keys);
+        if let Ok(root) = done.migration.root.parse() {
+            session.describe_imported(&[root], &options.keys);
+        }
         report(session, done, statement, on_event).map(Some)
     })
 }
@@ -176,6 +212,9 @@ impl Options {
             statement: None,
             dry_run: false,
             storage: StorageOptions::default(),
+            from: Vec::new(),
+            merge: false,
+            tenant: MoveOptions::default(),
         }
     }
 
@@ -184,39 +223,88 @@ impl Options {
         &self,
         session: &Session,
         home: &Home,
-        root: Cid,
-        into: &Targets,
         on_event: &mut OnEvent<'_>,
     ) -> Result<Option<Finished>, Error> {
-        let (began, settings) = (session.now(), self.settings(session)?);
-        if !self.dry_run {
-            session.log_entry.begin(home, Action::MIGRATE)?;
-            session.log_entry.add_subject(&root);
+        let into = parse_targets(session, &self.into)?;
+        let began = session.now();
+        let mut settings = self.settings(session)?;
+        if let Some(origin) = Origin::in_place(session, self, home, &mut settings)? {
             session.log_entry.add_detail("target", &into.to_string());
+            let erasures = self.fetch_erasures(session)?;
+            let input = Input {
+                blocks: &*origin.input.blocks,
+                snapshot: &origin.snapshot,
+                puller: None,
+                folders: &origin.folders,
+                began,
+            };
+            return self
+                .restore(session, input, &into, &settings, &erasures, on_event)
+                .map_err(|error| origin.input.explain(error));
         }
+        session.examine_name(&self.snapshot, &self.keys)?;
+        let root = session.root_to_fetch(&self.snapshot)?;
+        self.begin_log_entry(session, home, &root)?;
+        session.log_entry.add_detail("target", &into.to_string());
         let erasures = self.fetch_erasures(session)?;
         let puller = self
             .pull_sources
             .or_gateway(session)?
             .puller(session, root)?;
-        let (arrivals, progress) = (Arrivals::default(), &session.progress);
-        puller.pull(&Scope::Top, &began, &arrivals, progress)?;
+        puller.pull(&Scope::Top, &began, &Arrivals::default(), &session.progress)?;
         let store = &*puller.store()?;
         let snapshot = &session.open_snapshot(store, &root, &self.keys)?;
-        let sequence = Sequence::plan(session, store, snapshot, into, true, &settings)?;
+        let input = Input {
+            blocks: store,
+            snapshot,
+            puller: Some(&puller),
+            folders: &[],
+            began,
+        };
+        self.restore(session, input, &into, &settings, &erasures, on_event)
+    }
+
+    fn restore(
+        &self,
+        session: &Session,
+        input: Input<'_>,
+        into: &Targets,
+        settings: &Settings,
+        erasures: &Erasures,
+        on_event: &mut OnEvent<'_>,
+    ) -> Result<Option<Finished>, Error> {
+        let Input {
+            blocks,
+            snapshot,
+            puller,
+            folders,
+            began,
+        } = input;
+        let progress = &session.progress;
+        let sequence = Sequence::plan(session, blocks, snapshot, into, true, settings)?;
         let planned = &sequence.sources;
         refuse_plain_files(planned)?;
-        // A conversion and the search for erased persons need all tables before the first row is restored.
-        let mut needed = converted::needed_streams(snapshot, planned);
+        // A conversion, a load and the search for erased persons need all tables before the first row is restored.
+        let mut needed = converted::needed_streams(snapshot, planned, settings);
         let is_converted = !needed.is_empty();
         needed.extend(erasures.needed_streams(snapshot, planned));
         let erase = || -> Result<_, Error> {
-            let early = pull_streams(&puller, snapshot, &needed, &began, &arrivals, progress)?;
-            Ok((early, erasures.apply(session, store, snapshot, planned)?))
+            let pull = |puller| {
+                pull_streams(
+                    puller,
+                    snapshot,
+                    &needed,
+                    &began,
+                    &Arrivals::default(),
+                    progress,
+                )
+            };
+            let early = puller.map(pull).transpose()?.unwrap_or_default();
+            Ok((early, erasures.apply(session, blocks, snapshot, planned)?))
         };
         let erased = is_converted.then(erase).transpose()?;
-        let checked = sequence.check(session, store, &settings, &[])?;
-        let preview = Preview::new(&sequence, Some(&checked), &settings);
+        let checked = sequence.check(session, blocks, settings, folders)?;
+        let preview = Preview::new(&sequence, Some(&checked), settings);
         on_event(Event::Planned(&preview))?;
         if self.dry_run {
             return Ok(None);
@@ -227,38 +315,47 @@ impl Options {
         let script = conversions.write_script(planned)?;
         let (early, erased) = erased.map_or_else(erase, Ok)?;
         let (created, step) = (session.now(), session.step("migrating"));
-        let result = transfer::pull_and_import(
-            &puller, store, &sequence, &checked, erased, &created, progress,
-        );
+        let result = match puller.zip(blocks.store()) {
+            Some((puller, store)) => transfer::pull_and_import(
+                puller, store, &sequence, &checked, erased, &created, progress,
+            ),
+            None => sequence
+                .write(blocks, &checked, erased, progress)
+                .map(|sources| (sources, PullReport::default()))
+                .map_err(MigrateError::from),
+        };
         drop(step);
         let (sources, mut pulled) = result.map_err(|error| {
             let error = match error {
                 MigrateError::Import(error) => {
-                    conversions.explain(session, store, (&sequence, &settings), error)
+                    conversions.explain(session, blocks, (&sequence, settings), error)
                 }
                 other => other.into(),
             };
             checked.explain(session, error)
         })?;
         conversions.conclude(session, script)?;
-        self.pull_rest(session, &puller, &created, &mut pulled)?;
+        if let Some(puller) = puller {
+            self.pull_rest(session, puller, &created, &mut pulled)?;
+        }
         add_holders(session, &pulled);
         pulled.add(early);
-        let streams = compare(session, store, &sequence, &checked, &settings)?;
+        let compared = Comparison::new(session, blocks, &sequence, &checked, settings)?;
         let migration = Migration {
-            root: root.to_string(),
+            root: snapshot.root.to_string(),
             source: snapshot.manifest.snapshot.node.clone(),
-            target: home.peer_id().to_string(),
+            target: session.open_home()?.peer_id().to_string(),
             began,
             ended: session.now(),
-            streams,
-            omitted: read_back::omitted(snapshot, planned),
+            streams: compared.streams,
+            omitted: compared.omitted,
         };
         Ok(Some(Finished {
             sources,
             pulled,
             migration,
             statement_file,
+            schema_differences: compared.schema_differences,
         }))
     }
 
@@ -269,6 +366,7 @@ impl Options {
             sources: self.sources.clone(),
             keys: self.keys.clone(),
             replace: self.replace.clone(),
+            merge: self.merge,
             grants: self.grants,
             keep_going: self.keep_going,
             jobs: self.jobs,
@@ -334,31 +432,4 @@ fn refuse_plain_files(planned: &[PlannedSource<'_>]) -> Result<(), TargetError> 
         ))),
         None => Ok(()),
     }
-}
-
-/// Reads all targets back.
-fn compare(
-    session: &Session,
-    blocks: &dyn Blocks,
-    sequence: &Sequence<'_>,
-    checked: &Checked,
-    settings: &Settings,
-) -> Result<Vec<Migrated>, MigrateError> {
-    let (snapshot, progress) = (sequence.snapshot, &session.progress);
-    let observer = session.reporter.observer();
-    let _step = observer.step("reading back", &Default::default());
-    let mut streams = Vec::new();
-    for (position, part) in sequence.sources.iter().enumerate() {
-        streams.extend(match checked.conversions.of(position) {
-            Some(conversion) => converted::read_back(blocks, snapshot, part, conversion, progress)?,
-            None => read_back(
-                blocks,
-                snapshot,
-                slice::from_ref(part),
-                &settings.buckets,
-                progress,
-            )?,
-        });
-    }
-    Ok(streams)
 }

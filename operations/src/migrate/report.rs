@@ -1,6 +1,6 @@
 //! Signs the statement of a migration, and reports its result.
 
-use std::io::Write;
+use std::{collections::BTreeSet, io::Write};
 
 use protocol::{
     migration::{Migrated, Migration},
@@ -15,6 +15,9 @@ use crate::{
     restore::report::report_streams,
     text::{Printable, Size},
 };
+
+/// Maximum number of statements that a warning names.
+const EXAMPLES_MAX: usize = 5;
 
 pub(super) fn sign(session: &Session, migration: &Migration, home: &Home) -> Result<String, Error> {
     match migration::sign(migration, home.node_key()) {
@@ -44,11 +47,13 @@ pub(super) fn report(
     let restored = report_streams(session, &done.sources, &mut |one| {
         on_event(Event::Restored(one))
     });
-    session.note(format!(
-        "fetched {} in {} blocks",
-        Size(pulled.bytes),
-        pulled.blocks
-    ));
+    if pulled.blocks + pulled.blocks_kept > 0 {
+        session.note(format!(
+            "fetched {} in {} blocks",
+            Size(pulled.bytes),
+            pulled.blocks
+        ));
+    }
     let differing = migration.streams.iter().filter(|stream| differs(stream));
     let (data, schema): (Vec<_>, Vec<_>) = differing.partition(|stream| stream.is_data());
     if let Some(mut file) = done.statement_file {
@@ -62,15 +67,19 @@ pub(super) fn report(
         statement,
     };
     on_event(Event::Compared(&report))?;
-    for stream in schema {
-        session.warn(
-            "schema-differs",
-            format!(
-                "the schema of {} differs in the target; another version of the database can \
-                 cause this",
-                Printable(&stream.source)
-            ),
-        )?;
+    for source in BTreeSet::from_iter(schema.iter().map(|stream| &stream.source)) {
+        let own = done
+            .schema_differences
+            .iter()
+            .filter(|(name, _)| name == source);
+        let examples = String::from_iter(
+            own.take(EXAMPLES_MAX)
+                .map(|(_, start)| format!("; see {start}")),
+        );
+        let text = format!(
+            "the schema of {source} differs in the target; another version of the database can cause this{examples}"
+        );
+        session.warn("schema-differs", Printable(&text))?;
     }
     restored?;
     if let Some(first) = data.first() {
