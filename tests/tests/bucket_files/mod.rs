@@ -3,6 +3,7 @@
 mod answers;
 mod export;
 mod keys;
+mod moves;
 mod restore;
 mod tenants;
 mod variables;

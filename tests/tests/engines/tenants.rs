@@ -20,7 +20,7 @@ pub(super) fn words(line: &str) -> Vec<&str> {
 
 impl Database {
     /// Returns the argument that names the database as a source with tables.
-    pub(super) fn with_prefix(&self) -> String {
+    pub(crate) fn with_prefix(&self) -> String {
         match self.engine {
             Engine::Sqlite => format!("sqlite:{}", self.url),
             _ => self.url.clone(),

@@ -1,0 +1,45 @@
+//! The uploads of a tenant that moves into a bucket.
+
+use super::Lab;
+
+#[test]
+fn repeat_completes_a_move_and_replaces_no_object() {
+    let lab = Lab::new("moves");
+    for file in ["old.db", "new.db"] {
+        lab.home.sqlite(
+            file,
+            "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1)",
+        );
+    }
+    lab.put_with("old/1/a", &[("content-type", "image/png")], b"mine");
+    lab.put("new/1/a", "theirs");
+    lab.ok("export sqlite:old.db --tenant tenants.id=1 --files @/old/{id}/**");
+    let migrate = "migrate latest --into sqlite:new.db --new-ids --tenant tenants.id=1 --files @/new/{id}/** --trust-snapshot";
+    lab.proxy.refuse(&["PUT "], 403, "AccessDenied");
+    lab.run(migrate)
+        .failed(1, "the same command completes the move");
+    lab.proxy.forward_all();
+
+    lab.put("new/2/a", "newer");
+    lab.run(migrate).exited(3, "is not the tenant's file");
+    assert_eq!(lab.get("new/2/a"), b"newer");
+    assert_eq!(
+        super::SERVER
+            .request("DELETE", "/moves/new/2/a", &[], b"")
+            .0,
+        204
+    );
+
+    lab.ok(migrate);
+    assert_eq!(
+        [lab.get("new/1/a"), lab.get("new/2/a")].concat(),
+        b"theirsmine"
+    );
+    assert!(lab.head("new/2/a").contains("image/png"));
+    assert_eq!(
+        lab.home
+            .sqlite("new.db", "SELECT count(*) FROM tenants")
+            .trim(),
+        "2"
+    );
+}
