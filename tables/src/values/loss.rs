@@ -23,6 +23,16 @@ pub enum LossKind {
     InvalidDate,
     /// NaN, infinity, or a year that the target lacks.
     OutOfRange,
+    Nanoseconds,
+    // Only an existing table causes the kinds below.
+    Rounded,
+    TooLong,
+    WrongType,
+    Padding,
+    MissingCharacter,
+    ChangedJson,
+    MissingColumn,
+    MissingTable,
 }
 
 impl LossKind {
@@ -37,9 +47,18 @@ impl LossKind {
             Self::MissingValue => "NULL where the target needs a value",
             Self::DuplicateKey => "a key that becomes equal to that of another row",
             Self::MissingParent => "a reference to a row that does not exist",
+            Self::Nanoseconds => "a time with more than six digits after its seconds",
             Self::FailedCheck => "a value that fails a check",
             Self::InvalidDate => "a zero date, or another that the calendar lacks",
             Self::OutOfRange => "NaN, infinity or a year that the target does not have",
+            Self::Rounded => "more digits than the column keeps",
+            Self::TooLong => "a value that is longer than the column",
+            Self::WrongType => "a value that the type of the column does not have",
+            Self::Padding => "a value whose end a column of fixed length changes",
+            Self::MissingCharacter => "a character that the column does not have",
+            Self::ChangedJson => "JSON with a repeated member, or a number that the target rounds",
+            Self::MissingColumn => "a value in a column that the target lacks or computes",
+            Self::MissingTable => "no table in the target",
             Self::LeftOut => "a value in a column whose type or formula cannot be converted",
         }
     }
@@ -55,9 +74,17 @@ impl LossKind {
             Self::MissingValue => "the column allows NULL, and a primary key becomes a unique key",
             Self::DuplicateKey => "the key is left out, with the foreign keys that refer to it",
             Self::MissingParent => "the foreign key is left out",
+            Self::Nanoseconds => "the time is cut to microseconds",
             Self::FailedCheck => "the check is left out",
             Self::InvalidDate | Self::OutOfRange => "it becomes NULL, which the column then allows",
-            Self::LeftOut => "the values are left out",
+            Self::Rounded => "a number is rounded, and a time is cut",
+            Self::TooLong => "it is cut",
+            Self::WrongType => "it becomes NULL",
+            Self::Padding => "a text loses its last spaces, and bytes gain zeros",
+            Self::MissingCharacter => "it becomes `?`",
+            Self::ChangedJson => "the last such member stays, and the number is rounded",
+            Self::MissingTable => "the rows are left out",
+            Self::LeftOut | Self::MissingColumn => "the values are left out",
         }
     }
 }
