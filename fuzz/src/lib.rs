@@ -24,6 +24,7 @@ targets! {
     bitswap_message
     capsule
     car
+    cast
     class_key
     cluster
     condition
@@ -35,6 +36,7 @@ targets! {
     elements
     erasures
     federation
+    fit
     format1
     gateway_request
     hold_message

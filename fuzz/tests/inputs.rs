@@ -35,6 +35,7 @@ tests! {
     bitswap_message
     capsule
     car
+    cast
     class_key
     cluster
     condition
@@ -46,6 +47,7 @@ tests! {
     elements
     erasures
     federation
+    fit
     format1
     gateway_request
     hold_message
