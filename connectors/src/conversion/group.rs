@@ -42,7 +42,7 @@ pub fn join(group: &mut [&mut Conversion]) {
 }
 
 /// Returns a target for each of `len` sources, which all write to `target`.
-pub(super) fn share(target: Box<dyn Target>, len: usize) -> Vec<Box<dyn Target>> {
+pub(crate) fn share(target: Box<dyn Target>, len: usize) -> Vec<Box<dyn Target>> {
     let shared = Rc::new(RefCell::new(Some(target)));
     let member = |position: usize| -> Box<dyn Target> {
         Box::new(Member {

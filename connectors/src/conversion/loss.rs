@@ -25,6 +25,9 @@ impl Loss {
     /// Returns `TABLE.COLUMN`, by which the user allows the loss.
     #[must_use]
     pub fn name(&self) -> String {
+        if self.kind == LossKind::MissingTable {
+            return self.table.clone();
+        }
         match self.table.is_empty() {
             true => self.column.clone(),
             false => format!("{}.{}", self.table, self.column),

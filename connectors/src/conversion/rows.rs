@@ -49,7 +49,7 @@ impl<'a> LineConverter<'a> {
             conversion,
             table,
             stream: &description.tables[part.table].name,
-            reader: scan::reader(description, part, &columns),
+            reader: RowReader::for_table(description, table, part, &columns),
             codec: RowCodec::new(syntax, &written.description),
             padding: written.padding,
             replacement: String::new(),
@@ -64,41 +64,16 @@ impl<'a> LineConverter<'a> {
         (head, tail): (Vec<u8>, Vec<u8>),
         take: impl FnOnce(&mut dyn Content) -> Result<R, TargetError>,
     ) -> Result<R, TargetError> {
-        let skipped = io::copy(&mut (&mut *source).take(meta.head.into()), &mut io::sink());
-        skipped.map_err(TargetError::unreadable(&meta.name))?;
-        let (batches, inbox) = bounded::<Vec<u8>>(BATCHES_MAX);
-        let (outbox, results) = bounded(BATCHES_MAX);
-        thread::scope(|scope| {
-            scope.spawn(move || {
-                inbox
-                    .iter()
-                    .try_for_each(|batch| outbox.send(self.convert(&batch)).ok())
-            });
-            let mut content = Converted {
-                source,
-                left: (meta.bytes).saturating_sub(u64::from(meta.head) + u64::from(meta.tail)),
-                batches,
-                results,
-                pending: 0,
-                is_large: false,
-                current: io::Cursor::new(head),
-                tail: Some(tail),
-                failure: None,
-            };
-            let taken = take(&mut content);
-            content.failure.take().map_or(taken, Err)
-        })
-    }
-
-    fn convert(&mut self, batch: &[u8]) -> Result<Vec<u8>, TargetError> {
-        let mut out = Vec::with_capacity(batch.len() * 2);
-        let mut rest = batch;
-        while !rest.is_empty() {
-            let len = memchr::memchr(b'\n', rest).map_or(rest.len(), |at| at + 1);
-            self.convert_line(&rest[..len], &mut out)?;
-            rest = &rest[len..];
-        }
-        Ok(out)
+        pipe(
+            meta,
+            source,
+            |line, out| self.convert_line(line, out),
+            |content| {
+                content.current = io::Cursor::new(head);
+                content.tail = Some(tail);
+                take(content)
+            },
+        )
     }
 
     fn convert_line(&mut self, line: &[u8], out: &mut Vec<u8>) -> Result<(), TargetError> {
@@ -135,8 +110,50 @@ impl<'a> LineConverter<'a> {
     }
 }
 
+/// Calls `take` with the rows of a stream, after `convert` has appended each line to a batch on a second thread.
+pub(crate) fn pipe<R>(
+    meta: &StreamMeta,
+    source: &mut dyn Content,
+    mut convert: impl FnMut(&[u8], &mut Vec<u8>) -> Result<(), TargetError> + Send,
+    take: impl FnOnce(&mut Converted<'_>) -> Result<R, TargetError>,
+) -> Result<R, TargetError> {
+    let skipped = io::copy(&mut (&mut *source).take(meta.head.into()), &mut io::sink());
+    skipped.map_err(TargetError::unreadable(&meta.name))?;
+    let (batches, inbox) = bounded::<Vec<u8>>(BATCHES_MAX);
+    let (outbox, results) = bounded(BATCHES_MAX);
+    let mut convert_batch = move |mut rest: &[u8]| {
+        let mut out = Vec::with_capacity(rest.len() * 2);
+        while !rest.is_empty() {
+            let len = memchr::memchr(b'\n', rest).map_or(rest.len(), |at| at + 1);
+            convert(&rest[..len], &mut out)?;
+            rest = &rest[len..];
+        }
+        Ok(out)
+    };
+    thread::scope(|scope| {
+        scope.spawn(move || {
+            inbox
+                .iter()
+                .try_for_each(|batch| outbox.send(convert_batch(&batch)).ok())
+        });
+        let mut content = Converted {
+            source,
+            left: (meta.bytes).saturating_sub(u64::from(meta.head) + u64::from(meta.tail)),
+            batches,
+            results,
+            pending: 0,
+            is_large: false,
+            current: io::Cursor::default(),
+            tail: None,
+            failure: None,
+        };
+        let taken = take(&mut content);
+        content.failure.take().map_or(taken, Err)
+    })
+}
+
 /// Stream in the syntax of the target.
-struct Converted<'a> {
+pub(crate) struct Converted<'a> {
     source: &'a mut dyn Content,
     /// Number of bytes of rows that the source still has.
     left: u64,
@@ -153,7 +170,7 @@ struct Converted<'a> {
 
 impl Converted<'_> {
     /// Returns the next part of the stream, or `None` at its end.
-    fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
+    pub(crate) fn next_part(&mut self) -> io::Result<Option<Vec<u8>>> {
         let stopped = || io::Error::other("the conversion has stopped");
         if self.failure.is_some() {
             return Err(stopped());
@@ -198,7 +215,7 @@ impl Converted<'_> {
 impl BufRead for Converted<'_> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         while self.current.fill_buf()?.is_empty()
-            && let Some(next) = self.next()?
+            && let Some(next) = self.next_part()?
         {
             self.current = io::Cursor::new(next);
         }
