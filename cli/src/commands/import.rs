@@ -15,7 +15,7 @@ use crate::{context::Context, output::stderr_is_terminal};
 ///
 /// A TARGET is a directory, s3://BUCKET/PREFIX, or sqlite:PATH, postgres://USER@HOST/DATABASE, mysql://… or env:VARIABLE for a database. Tables of
 /// another engine, and of CSV and JSON files, are converted; the import is refused if that would lose something. In a
-/// directory, a PostgreSQL or MySQL database becomes schema.sql and a file for each table. The target must be empty, unless you pass --merge or
+/// directory, a PostgreSQL or MySQL database becomes schema.sql and a file for each table. The target must be empty, unless you pass --merge, --data-only or
 /// --replace. The data appears all at once at the end. If an import fails, the target is unchanged; only a bucket keeps what was written.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
@@ -75,7 +75,12 @@ pub(super) fn review(context: &Context, preview: &Preview) -> Result<(), Error> 
         return Ok(());
     };
     if !(io::stdin().is_terminal() && stderr_is_terminal()) {
-        return Err(Error::failed(format!("`--replace` would delete {lost}"))
+        let option = if preview.is_data_only {
+            "--data-only"
+        } else {
+            "--replace"
+        };
+        return Err(Error::failed(format!("`{option}` would delete {lost}"))
             .with_code(ErrorCode::NotConfirmed)
             .with_hint("add `--yes` to delete this data, or choose an empty target"));
     }

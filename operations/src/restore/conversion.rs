@@ -1,7 +1,7 @@
-//! Restores into another engine: `--allow-loss`, `--save-sql`, and the report of a conversion.
+//! Plans the sources whose values are converted: for new tables in another engine, or for tables that exist.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashMap},
     io::Write,
     path::{Path, PathBuf},
     sync::Arc,
@@ -9,20 +9,23 @@ use std::{
 
 use connectors::{
     Buckets,
-    conversion::{self, Conversion, Loss, target_of},
-    database::StoredDatabase,
+    conversion::{self, CastRule, Conversion, Loss, target_of},
+    loader::{self, Load},
 };
 use protocol::manifest::StreamKind;
 use snapshot::{
     blocks::Blocks,
     import::{ImportError, PlannedSource},
-    target::{Target, TargetError},
+    target::{Deletion, Target, TargetError},
 };
-use tables::{convert::LeftOut, values::LossKind};
+use tables::convert::{Blueprint, LeftOut};
 
 use super::{
-    Sequence, Settings,
-    conversion_report::{ConversionReport, options_for},
+    Sequence, Settings, casts,
+    conversion_report::ConversionReport,
+    loads::{self, Paired},
+    losses::{self, Obstacle, is_named},
+    table_reader::TableReader,
 };
 use crate::{
     Error, Session,
@@ -36,9 +39,12 @@ const SCRIPT_SUFFIX: &str = ".not-converted.sql";
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
 pub struct ConversionOptions {
-    /// Convert this column to another engine although it loses something (see --dry-run); can be repeated
+    /// Convert this column although it loses something (see --dry-run); can be repeated
     #[arg(long, value_name = "TABLE.COLUMN")]
     pub allow_loss: Vec<String>,
+    /// Read this column as a type, such as boolean, uuid, unix-ms or date-dmy (see --dry-run); can be repeated
+    #[arg(long = "cast", value_name = "COLUMN=TYPE")]
+    pub casts: Vec<CastRule>,
     /// Save the SQL of the objects that are not converted in this file [default: NAME.not-converted.sql]
     #[arg(long, value_name = "FILE")]
     pub save_sql: Option<PathBuf>,
@@ -47,8 +53,11 @@ pub struct ConversionOptions {
 /// Conversions of a restore, by the position of their source in its [`Sequence`].
 #[derive(Debug, Default)]
 pub(crate) struct Conversions {
-    all: Vec<Option<Arc<Conversion>>>,
-    /// Positions of the converted sources, for each database.
+    /// Sources that get new tables.
+    all: BTreeMap<usize, Arc<Conversion>>,
+    /// Sources that go into existing tables.
+    loads: BTreeMap<usize, Arc<Load>>,
+    /// Positions of the sources with tables, for each database.
     groups: Vec<Vec<usize>>,
     options: ConversionOptions,
 }
@@ -57,7 +66,7 @@ pub(crate) struct Conversions {
 pub(crate) struct Script(Option<(OutputFile, PathBuf)>);
 
 impl Conversions {
-    /// Reads the schemas and values of the sources that go to another engine. The erasures must be applied.
+    /// Reads the schemas and values of the sources that are converted. The erasures must be applied.
     ///
     /// Without `examines`, it saves a search for losses if the import would be refused at the first one anyway.
     pub(crate) fn plan(
@@ -67,53 +76,112 @@ impl Conversions {
         settings: &Settings,
         examines: bool,
     ) -> Result<Self, Error> {
-        let (snapshot, options) = (sequence.snapshot, settings.conversion.clone());
-        let examines = examines || !options.allow_loss.is_empty();
-        let mut all = Vec::new();
-        for part in &sequence.sources {
-            let (Some(target), Some(first)) = (target_of(part), part.streams.first()) else {
-                all.push(None);
-                continue;
-            };
-            refuse_options(settings)?;
-            let (_step, index) = (
-                session.step("reading the values"),
-                first.meta.source as usize,
-            );
-            let mut database = StoredDatabase::open(blocks, snapshot, index, &session.progress)?;
-            let tables =
-                (part.streams.iter()).filter(|stream| stream.meta.kind == StreamKind::Table);
-            let selected = tables
-                .map(|stream| &*stream.meta.name)
-                .collect::<HashSet<_>>();
-            let is_selected = |name: &str| selected.contains(name);
-            let mut conversion = Conversion::new(&mut database, target, &is_selected, examines)?;
-            allow(&mut conversion, &options.allow_loss);
-            all.push(Some(conversion));
-        }
-        let groups = groups(&sequence.sources, &all);
-        for group in groups.iter().filter(|group| group.len() > 1) {
-            let members = all.iter_mut().enumerate();
-            let members =
-                members.filter_map(|(at, one)| one.as_mut().filter(|_| group.contains(&at)));
-            conversion::join(&mut Vec::from_iter(members));
-        }
-        let conversions = Self {
-            all: all.into_iter().map(|one| one.map(Arc::new)).collect(),
-            groups,
-            options,
+        let reader = TableReader {
+            session,
+            blocks,
+            snapshot: sequence.snapshot,
+            sources: &sequence.sources,
+            settings,
         };
-        conversions.refuse_unknown_names()?;
-        Ok(conversions)
+        let mut planned = Self {
+            options: settings.conversion.clone(),
+            ..Self::default()
+        };
+        for group in groups(&sequence.sources) {
+            planned.plan_group(&reader, &group, examines)?;
+            planned.groups.push(group);
+        }
+        if settings.replace.data_only && planned.loads.is_empty() {
+            return Err(
+                Error::usage("`--data-only` needs tables, and a database as their target")
+                    .with_hint("write the target as `sqlite:PATH`, or as the URL of a database"),
+            );
+        }
+        let plans = Vec::from_iter(planned.plans());
+        losses::refuse_unknown_names(&planned.options.allow_loss, &plans)?;
+        let of_loads = planned.loads.values().flat_map(|load| &load.casts);
+        let applied = planned
+            .iter()
+            .flat_map(|conversion| &conversion.casts)
+            .chain(of_loads);
+        casts::refuse_unused(&planned.options.casts, applied, !plans.is_empty())?;
+        Ok(planned)
     }
 
-    /// Returns the conversion of the source at a position of the sequence.
+    /// Decides whether the sources of one database are restored, converted to new tables, or loaded into existing ones.
+    fn plan_group(
+        &mut self,
+        reader: &TableReader<'_>,
+        group: &[usize],
+        examines: bool,
+    ) -> Result<(), Error> {
+        let Some(paired) = Paired::find(reader, group)? else {
+            self.all.extend(convert(reader, group, examines)?);
+            return Ok(());
+        };
+        let first = &reader.sources[group[0]];
+        let is_merge = !reader.settings.replace.data_only;
+        if is_merge && target_of(first).is_none() && paired.is_for_restore(reader) {
+            return Ok(());
+        }
+        // A conversion can add the missing tables, and finds those that it has renamed, if the others are as it would make them.
+        if is_merge && target_of(first).is_some() && !paired.is_complete() {
+            let converted = convert(reader, group, examines)?;
+            let mut targets = conversion::open_targets(
+                members(&converted, reader.sources, group),
+                &first.target,
+            )?;
+            if let Ok(()) | Err(TargetError::PowerfulRole { .. }) =
+                targets[0].check(first.source, reader.settings.import_options())
+            {
+                self.all.extend(converted);
+                return Ok(());
+            }
+        }
+        let loads = paired.plan(reader, examines)?.into_iter();
+        self.loads
+            .extend(loads.map(|(position, load)| (position, Arc::new(load))));
+        Ok(())
+    }
+
+    /// Returns the conversion of the source at a position of the sequence, if it gets new tables.
     pub(crate) fn of(&self, position: usize) -> Option<&Arc<Conversion>> {
-        self.all.get(position)?.as_ref()
+        self.all.get(&position)
+    }
+
+    /// Returns the plan for the source at a position of the sequence, if it goes into existing tables.
+    pub(crate) fn load_of(&self, position: usize) -> Option<&Arc<Load>> {
+        self.loads.get(&position)
     }
 
     fn iter(&self) -> impl Iterator<Item = &Conversion> {
-        self.all.iter().flatten().map(|conversion| &**conversion)
+        self.all.values().map(|conversion| &**conversion)
+    }
+
+    /// Iterates over the schemas of all converted sources, each with its losses.
+    fn plans(&self) -> impl Iterator<Item = (&Blueprint, &[Loss])> {
+        let of_loads = self
+            .loads
+            .values()
+            .map(|load| (&load.schema, &*load.losses));
+        self.iter()
+            .map(|conversion| (&conversion.schema, &*conversion.losses))
+            .chain(of_loads)
+    }
+
+    /// Returns the rows of existing tables that are replaced.
+    pub(super) fn deletions(&self, planned: &[PlannedSource<'_>]) -> Vec<Deletion> {
+        self.loads
+            .iter()
+            .filter_map(|(at, load)| loads::deletion(&planned[*at], load))
+            .collect()
+    }
+
+    /// Reports what the user should know before rows go into existing tables.
+    pub(super) fn announce(&self, session: &Session) -> Result<(), Error> {
+        self.loads
+            .values()
+            .try_for_each(|load| loads::announce(session, load))
     }
 
     /// Opens a target for each source, which converts its streams if necessary.
@@ -124,11 +192,14 @@ impl Conversions {
     ) -> Result<Vec<Box<dyn Target>>, TargetError> {
         let mut converting = HashMap::new();
         for group in &self.groups {
-            let members = group.iter().filter_map(|&at| {
-                let source = planned[at].streams.first()?.meta.source;
-                Some((source, self.of(at)?.clone()))
-            });
-            let opened = conversion::open_targets(members.collect(), &planned[group[0]].target)?;
+            let opened = if self.loads.contains_key(&group[0]) {
+                loader::open_targets(members(&self.loads, planned, group))
+            } else {
+                conversion::open_targets(
+                    members(&self.all, planned, group),
+                    &planned[group[0]].target,
+                )?
+            };
             converting.extend(group.iter().zip(opened));
         }
         let mut targets = Vec::new();
@@ -144,46 +215,49 @@ impl Conversions {
         Ok(targets)
     }
 
-    /// Returns true for a table that only the engine of its source needs.
+    /// Returns true for a stream that the target does not need.
     pub(super) fn ignores(&self, position: usize, kind: StreamKind, name: &str) -> bool {
         (self.of(position)).is_some_and(|conversion| conversion.ignores(kind, name))
+            || self
+                .load_of(position)
+                .is_some_and(|load| load.ignores(kind, name))
     }
 
     pub(crate) fn reports(&self, planned: &[PlannedSource<'_>]) -> Vec<ConversionReport> {
-        let pairs = planned.iter().zip(&self.all);
-        let reports = pairs.filter_map(|(part, conversion)| {
-            Some(ConversionReport::new(part, conversion.as_ref()?))
-        });
-        reports.collect()
+        let created = self
+            .all
+            .iter()
+            .map(|(at, conversion)| ConversionReport::new(&planned[*at], conversion));
+        let loaded = self
+            .loads
+            .iter()
+            .map(|(at, load)| ConversionReport::of_load(&planned[*at], load));
+        created.chain(loaded).collect()
     }
 
     /// Fails if a known loss is not allowed, with a warning for each.
     pub(crate) fn refuse_losses(&self, session: &Session) -> Result<(), Error> {
         let losses = self.iter().flat_map(|conversion| &conversion.losses);
-        let refused = Vec::from_iter(losses.filter(|loss| !loss.allowed));
-        let Some(options) = options_for(&refused) else {
-            for loss in self.iter().flat_map(|conversion| &conversion.losses) {
-                session.log_entry.add_detail("allowed-loss", &loss.name());
+        let mut obstacles = Vec::from_iter(losses.map(|loss| Obstacle {
+            loss,
+            existing_type: None,
+            can_be_allowed: true,
+        }));
+        for load in self.loads.values() {
+            for (losses, can_be_allowed) in [(&load.losses, true), (&load.refusals, false)] {
+                obstacles.extend(losses.iter().map(|loss| Obstacle {
+                    loss,
+                    existing_type: load.type_of(loss),
+                    can_be_allowed,
+                }));
             }
-            return Ok(());
-        };
-        for loss in &refused {
-            let text = format!("{loss}; with `--allow-loss`, {}", loss.kind.effect());
-            session.warn("would-lose", Printable(&text))?;
         }
-        let mut names = Vec::from_iter(refused.iter().map(|loss| loss.name()));
-        names.dedup();
-        let message = format!(
-            "the conversion would lose something in {}",
-            Printable(&names.join(", "))
-        );
-        let remedy = match refused.iter().all(|loss| loss.kind == LossKind::LeftOut) {
-            true => "make these ordinary columns or tables",
-            false => "correct these rows",
-        };
-        Err(Error::failed(message).with_hint(format!(
-            "{remedy} in the source, or add `{options}`; the target is unchanged"
-        )))
+        obstacles.retain(|obstacle| !obstacle.loss.allowed);
+        losses::refuse(session, &obstacles)?;
+        for loss in self.plans().flat_map(|(_, losses)| losses) {
+            session.log_entry.add_detail("allowed-loss", &loss.name());
+        }
+        Ok(())
     }
 
     /// Replaces the failure of an import with the report of all its losses, if it has any that were not searched for.
@@ -198,9 +272,12 @@ impl Conversions {
             error,
             ImportError::Target(TargetError::Unsuitable(_) | TargetError::Database { .. })
         );
-        let refusal = (may_be_loss && self.iter().any(|conversion| !conversion.is_examined))
+        let may_find_more =
+            !self.loads.is_empty() || self.iter().any(|conversion| !conversion.is_examined);
+        let refusal = (may_be_loss && may_find_more)
             .then(|| Self::plan(session, blocks, sequence, settings, true).ok())
             .flatten()
+            .filter(|examined| examined.loads.len() == self.loads.len())
             .and_then(|examined| examined.refuse_losses(session).err());
         refusal.unwrap_or_else(|| error.into())
     }
@@ -211,7 +288,7 @@ impl Conversions {
             .iter()
             .flat_map(|conversion| &conversion.written.left_out);
         let objects = Vec::from_iter(objects.cloned());
-        let first = planned.iter().find(|part| target_of(part).is_some());
+        let first = self.all.keys().next().map(|at| &planned[*at]);
         let Some(part) = first.filter(|_| !objects.is_empty()) else {
             return Ok(Script(None));
         };
@@ -240,10 +317,8 @@ impl Conversions {
             for column in &conversion.retyped {
                 session.note(Printable(&column.to_string()));
             }
-            for loss in &conversion.losses {
-                let text = format!("{loss}; {}", loss.kind.effect());
-                session.caution("allowed-loss", Printable(&text))?;
-            }
+            casts::report(session, conversion)?;
+            warn_of_losses(session, &conversion.losses)?;
             for object in &conversion.written.renamed {
                 session.caution("renamed", Printable(&object.to_string()))?;
             }
@@ -254,6 +329,10 @@ impl Conversions {
                 )?;
             }
         }
+        for load in self.loads.values() {
+            loads::conclude(session, load)?;
+            warn_of_losses(session, &load.losses)?;
+        }
         path.map_or(Ok(()), |path| {
             let text = format!(
                 "the SQL of the objects that are not converted is in {}",
@@ -262,32 +341,62 @@ impl Conversions {
             session.caution("not-converted", Printable(&text))
         })
     }
-
-    fn refuse_unknown_names(&self) -> Result<(), Error> {
-        let is_in = |conversion: &Conversion, given: &str| {
-            let tables = &conversion.schema.tables;
-            let is_lost = |loss: &Loss| is_named(given, conversion, &loss.table, &loss.column);
-            conversion.losses.iter().any(is_lost)
-                || tables.iter().any(|table| {
-                    let mut columns = table.columns.iter();
-                    columns
-                        .any(|column| is_named(given, conversion, &table.source_name, &column.name))
-                })
-        };
-        let is_unknown = |given: &&String| !self.iter().any(|conversion| is_in(conversion, given));
-        match self.options.allow_loss.iter().find(is_unknown) {
-            Some(given) if self.iter().next().is_some() => {
-                let message = format!("`--allow-loss {}` names no column", Printable(given));
-                Err(Error::usage(message)
-                    .with_hint("`--dry-run` lists the columns that would lose something"))
-            }
-            _ => Ok(()),
-        }
-    }
 }
 
-/// Returns the positions of the converted sources. Plain files with the same target are together.
-fn groups(planned: &[PlannedSource<'_>], all: &[Option<Conversion>]) -> Vec<Vec<usize>> {
+/// Plans new tables for the sources of one database, unless it has their engine.
+fn convert(
+    reader: &TableReader<'_>,
+    group: &[usize],
+    examines: bool,
+) -> Result<BTreeMap<usize, Arc<Conversion>>, Error> {
+    let Some(target) = target_of(&reader.sources[group[0]]) else {
+        return Ok(BTreeMap::new());
+    };
+    refuse_options(reader.settings)?;
+    let _step = reader.session.step("reading the values");
+    let options = &reader.settings.conversion;
+    let examines = examines || !options.allow_loss.is_empty();
+    let mut all = Vec::new();
+    for &position in group {
+        let mut database = reader.open(position)?;
+        let is_selected = reader.selection(position);
+        let mut conversion = casts::plan(&options.casts, &options.allow_loss, |rules| {
+            Conversion::with_casts(&mut database, target, &is_selected, examines, rules)
+        })?;
+        for loss in &mut conversion.losses {
+            let mut names = options.allow_loss.iter();
+            loss.allowed =
+                names.any(|given| is_named(given, &conversion.schema, &loss.table, &loss.column));
+        }
+        all.push(conversion);
+    }
+    if all.len() > 1 {
+        conversion::join(&mut Vec::from_iter(&mut all));
+    }
+    Ok(group
+        .iter()
+        .copied()
+        .zip(all.into_iter().map(Arc::new))
+        .collect())
+}
+
+/// Returns the plans of a group, each with the index of its source in the manifest.
+fn members<T>(
+    plans: &BTreeMap<usize, Arc<T>>,
+    planned: &[PlannedSource<'_>],
+    group: &[usize],
+) -> Vec<(u32, Arc<T>)> {
+    let member = |at: &usize| {
+        Some((
+            planned[*at].streams.first()?.meta.source,
+            plans.get(at)?.clone(),
+        ))
+    };
+    group.iter().filter_map(member).collect()
+}
+
+/// Returns the positions of the sources that go into a database. Plain files with the same target are together.
+fn groups(planned: &[PlannedSource<'_>]) -> Vec<Vec<usize>> {
     let mut groups = Vec::<Vec<usize>>::new();
     for (position, part) in planned.iter().enumerate() {
         let takes = |group: &&mut Vec<usize>| {
@@ -295,7 +404,7 @@ fn groups(planned: &[PlannedSource<'_>], all: &[Option<Conversion>]) -> Vec<Vec<
             first.target == part.target && conversion::can_share([first, part], &part.target)
         };
         match groups.iter_mut().find(takes) {
-            _ if all[position].is_none() => {}
+            _ if part.streams.is_empty() || !loader::can_load(part) => {}
             Some(group) => group.push(position),
             None => groups.push(vec![position]),
         }
@@ -313,30 +422,11 @@ fn refuse_options(settings: &Settings) -> Result<(), Error> {
     }
 }
 
-fn allow(conversion: &mut Conversion, names: &[String]) {
-    let mut losses = std::mem::take(&mut conversion.losses);
-    for loss in &mut losses {
-        loss.allowed =
-            (names.iter()).any(|given| is_named(given, conversion, &loss.table, &loss.column));
-    }
-    conversion.losses = losses;
-}
-
-/// Returns true if a value of `--allow-loss` names a column: alone, with its table, or with its table in the default schema.
-fn is_named(given: &str, conversion: &Conversion, table: &str, column: &str) -> bool {
-    let names_table = |name: &str| {
-        name == table
-            || conversion.schema.tables.iter().any(|known| {
-                known.source_name == table && known.namespace.is_none() && known.name == name
-            })
-    };
-    let names_column = |name: &str| {
-        let before = name.strip_suffix(column);
-        before.is_some_and(|before| {
-            before.is_empty() || before.strip_suffix('.').is_some_and(names_table)
-        })
-    };
-    names_column(given) || given.split(',').any(names_column)
+fn warn_of_losses(session: &Session, losses: &[Loss]) -> Result<(), Error> {
+    losses.iter().try_for_each(|loss| {
+        let text = format!("{loss}; {}", loss.kind.effect());
+        session.caution("allowed-loss", Printable(&text))
+    })
 }
 
 /// Returns a path beside a database that is a file, and otherwise one in the working directory.

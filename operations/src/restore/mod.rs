@@ -11,17 +11,21 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod casts;
 mod conversion;
 mod conversion_report;
 pub(crate) mod file;
 mod format;
 pub(crate) mod gaps;
+mod loads;
+mod losses;
 mod options;
 pub(crate) mod output;
 mod parts;
 mod replace;
 pub(crate) mod report;
 mod sequence;
+mod table_reader;
 mod targets;
 pub(crate) mod tenant_options;
 mod trust;
@@ -56,6 +60,7 @@ pub(crate) use self::{
     targets::parse_targets,
 };
 pub use connectors::conversion::{Loss, Retyped};
+pub use connectors::loader::{LoadedColumn, LoadedTable};
 pub use protocol::manifest::StreamKind;
 pub use snapshot::{
     contents::PathPattern,
@@ -140,6 +145,7 @@ impl<'a> Planned<'a> {
             let erasures = settings.erasures.load(session, &settings.keys)?;
             let erased = erasures.apply(session, blocks, sequence.snapshot, &sequence.sources)?;
             if !has_targets && !settings.dry_run {
+                casts::refuse_unused(&settings.conversion.casts, [], false)?;
                 return Ok((selected, erased, None));
             }
             if let Some(format) = sequence.sources.iter().find_map(|part| part.format) {

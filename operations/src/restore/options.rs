@@ -122,6 +122,8 @@ impl Settings {
         !(self.streams.is_empty() && self.sources.is_empty() && self.paths.is_empty())
             || self.format.is_some()
             || self.merge
+            || self.replace.data_only
+            || !self.conversion.casts.is_empty()
             || self.skip_damaged
             || self.keep_going
             || self.jobs.is_some()
@@ -137,6 +139,17 @@ impl Settings {
         conflict(("merge", self.merge), replace)?;
         conflict(("keep-going", self.keep_going), replace)?;
         conflict(paths, replace)?;
+        let needs_restore = [
+            replace,
+            paths,
+            ("format", self.format.is_some()),
+            ("skip-damaged", self.skip_damaged),
+            ("grants", self.grants),
+            ("keep-going", self.keep_going),
+        ];
+        for other in needs_restore {
+            conflict(("data-only", self.replace.data_only), other)?;
+        }
         conflict(paths, ("stream", !self.streams.is_empty()))?;
         self.erasures.check()
     }

@@ -20,10 +20,13 @@ use crate::{
 #[non_exhaustive]
 pub struct ReplaceOptions {
     /// Replace the target, and delete everything in it
-    #[arg(long)]
+    #[arg(long, group = "replacing")]
     pub replace: bool,
-    /// Do not ask before --replace deletes data; required without a terminal
-    #[arg(long, requires = "replace")]
+    /// Load only rows into the tables that the application has created, and delete the rows that these have
+    #[arg(long, group = "replacing")]
+    pub data_only: bool,
+    /// Do not ask before --replace or --data-only deletes data; required without a terminal
+    #[arg(long, requires = "replacing")]
     pub yes: bool,
 }
 

@@ -16,6 +16,8 @@ pub struct Preview {
     /// Reports for the sources that go to another engine.
     pub conversions: Vec<ConversionReport>,
     pub is_dry_run: bool,
+    /// True if the deletions are only rows of existing tables.
+    pub is_data_only: bool,
     /// True if the options agree to the deletions. Otherwise, ask the user.
     pub is_confirmed: bool,
 }
@@ -85,6 +87,7 @@ impl Preview {
                 checked.conversions.reports(&sequence.sources)
             }),
             is_dry_run: settings.dry_run,
+            is_data_only: settings.replace.data_only,
             is_confirmed: settings.replace.yes,
         }
     }
@@ -158,7 +161,15 @@ pub(crate) fn report_streams(
         for warning in &source.warnings {
             session.warn("restore-differs", Printable(warning))?;
         }
-        warn_of_cautions(session, &source.cautions);
+        let engine = connectors::engine_of(source.target.as_ref());
+        let target = engine.and_then(|engine| connectors::of(&engine).ok());
+        if target.is_some_and(|target| target.dbms().is_some()) {
+            for caution in &source.cautions {
+                session.caution("existing-schema", Printable(caution))?;
+            }
+        } else {
+            warn_of_cautions(session, &source.cautions);
+        }
     }
     if skipped == 0 {
         return Ok(());

@@ -74,7 +74,7 @@ impl<'a> Sequence<'a> {
     /// Checks the targets and the trust in the snapshot, and finds the data that the restore deletes. That may include neither
     /// the keys, the blocks, nor `inputs`. Then warns about the sources that were exported in part.
     ///
-    /// A source that goes to another engine is read, so its erasures must be applied.
+    /// A source that goes to another engine or into existing tables is read, so its erasures must be applied.
     pub(crate) fn check(
         &self,
         session: &Session,
@@ -88,7 +88,7 @@ impl<'a> Sequence<'a> {
         let (trust, options) = (&settings.trust, settings.import_options());
         let conversions = Conversions::plan(session, blocks, self, settings, settings.dry_run)?;
         let open = || conversions.open_targets(&self.sources, &settings.buckets);
-        let (options, deletions) = trust.check(
+        let (options, mut deletions) = trust.check(
             session,
             blocks,
             self.snapshot,
@@ -96,6 +96,8 @@ impl<'a> Sequence<'a> {
             options,
             &open,
         )?;
+        deletions.extend(conversions.deletions(&self.sources));
+        conversions.announce(session)?;
         let mut inputs = [&settings.keys.files(), inputs].concat();
         inputs.extend(blocks.file().and_then(|file| fs::canonicalize(file).ok()));
         refuse_deletion_of_inputs(session, &deletions, &inputs)?;

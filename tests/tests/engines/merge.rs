@@ -135,10 +135,10 @@ fn mysql_keeps_each_value_or_names_its_column() {
         let (refused, kept): (Vec<Case>, Vec<Case>) =
             cases.iter().partition(|case| case[3] == REFUSED);
         let (target, output) = merge_cases(&sandbox, [from, to], &refused);
-        let output = output.failed(1, "would change values");
+        let output = output.failed(1, "would lose something");
         for (at, case) in refused.iter().enumerate() {
             assert!(
-                output.stderr.contains(&format!("t.c{at} ")),
+                output.stderr.contains(&format!("t.c{at}: ")),
                 "{case:?}: {}",
                 output.stderr
             );
@@ -213,9 +213,9 @@ fn only_a_trigger_that_sets_a_column_excuses_its_change() {
              CREATE TRIGGER two BEFORE INSERT ON t FOR EACH ROW CALL p(NEW.b, NEW.e);
              CREATE TRIGGER three AFTER INSERT ON t FOR EACH ROW SET @x = NEW.c",
         );
-        let output = merge(&sandbox, &source.url, &target).failed(1, "would change values");
+        let output = merge(&sandbox, &source.url, &target).failed(1, "would lose something");
         let named =
-            ["t.a ", "t.b ", "t.c ", "t.d ", "t.e "].map(|name| output.stderr.contains(name));
+            ["t.a: ", "t.b: ", "t.c: ", "t.d: ", "t.e: "].map(|name| output.stderr.contains(name));
         assert_eq!(named, [true, true, true, false, false]);
     }
 }
@@ -253,7 +253,7 @@ fn sqlite_takes_values_of_any_type_only_in_a_strict_table() {
     let sandbox = Sandbox::new();
     let [source, loose, strict] = ["STRICT; INSERT INTO t VALUES ('01000')", "", "STRICT"]
         .map(|rest| Engine::Sqlite.create(&sandbox, &format!("CREATE TABLE t (zip ANY) {rest}")));
-    merge(&sandbox, &source.url, &loose).failed(1, "column zip");
+    merge(&sandbox, &source.url, &loose).failed(1, "t.zip");
     merge(&sandbox, &source.url, &strict).succeeded();
     assert_eq!(strict.query("SELECT zip FROM t"), "01000");
 }

@@ -97,7 +97,7 @@ fn existing_tables_take_only_rows_that_fit_exactly() {
         target.execute(TABLES);
         for narrow in ["varchar(2)", "decimal(3,1)", "enum('x')", "int"] {
             target.execute(format!("ALTER TABLE b MODIFY v {narrow}"));
-            import(&sandbox, &url, &["--merge"]).failed(1, "table b");
+            import(&sandbox, &url, &["--merge"]).failed(1, "b.v");
             assert_eq!(target.query("SELECT * FROM a; SELECT * FROM b"), "");
         }
         target.execute("ALTER TABLE b MODIFY v varchar(9)");

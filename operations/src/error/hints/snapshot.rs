@@ -367,7 +367,7 @@ impl Explain for TargetError {
             ),
             Self::NotDirectory(_) => failed("pass a new or empty directory"),
             Self::TableNotEmpty(_) => failed(
-                "only empty tables can be filled: restore into an empty database, and copy the rows from there",
+                "only empty tables can be filled: restore into an empty database, and copy the rows from there; or delete the rows of the tables with `--data-only`",
             ),
             Self::OtherSchema(_) => {
                 failed("restore into an empty database, and copy the data from there")
@@ -399,9 +399,9 @@ impl Explain for TargetError {
             Self::TooLarge(_) => {
                 unverified("if you trust the creator of the snapshot, pass `--trust-snapshot`")
             }
-            Self::Referenced { .. } => {
-                failed("drop the foreign key, or restore the table into an empty database")
-            }
+            Self::Referenced { .. } => failed(
+                "replace both tables, drop the foreign key, or restore into an empty database",
+            ),
             Self::NoSpace { .. } => failed(format!(
                 "nothing was changed; {MAKE_ROOM}, or choose another target"
             )),
