@@ -24,6 +24,11 @@ pub trait Values {
         self.value(Value::Binary(bytes));
     }
 
+    /// Adds a value of an enumeration that is none of its labels. Its server shows empty text.
+    fn missing_label(&mut self) {
+        self.value(Value::Text(""));
+    }
+
     /// Adds all values of the row as an object in JSON. Returns false if the format needs single values.
     fn object(&mut self, _object: &str) -> bool {
         false

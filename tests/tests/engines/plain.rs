@@ -27,7 +27,7 @@ fn each_value_comes_back_from_each_format() {
         for format in ["csv", "jsonl", "parquet", "xlsx"] {
             sandbox.ok(&["import", "latest", "--into", format, "--format", format]);
         }
-        let row = r#"{"id":1,"t":"\\x8790","e":0,"doc":null,"needed":null,"at":"2024-02-29T03:04:05.600","instant":"2023-12-31T18:30:00.000000+00:00","noon":"12:00:00.00","price":1.50,"wide":1.5000,"sling_96":1,"sling_386":"0000-00-00 00:00:00"}"#;
+        let row = r#"{"id":1,"t":"\\x8790","e":"","doc":null,"needed":null,"at":"2024-02-29T03:04:05.600","instant":"2023-12-31T18:30:00.000000+00:00","noon":"12:00:00.00","price":1.50,"wide":1.5000,"sling_96":1,"sling_386":"0000-00-00 00:00:00"}"#;
         assert_eq!(
             sandbox.read("jsonl/confusable.jsonl").lines().next(),
             Some(row)

@@ -30,6 +30,7 @@ pub(super) fn read_row(
         let kind = spelling(domain);
         match Field::parse(&line[field.clone()]).ok_or(RowError::Malformed)? {
             Field::Null => out.value(Value::Null),
+            Field::Number("0") if kind == Kind::Enum => out.missing_label(),
             Field::Number(digits) => out.value(number(digits)),
             Field::Text(text) => match &*literal::unescape(text) {
                 json if kind == Kind::Json && is_json(json) => out.value(Value::Json(json)),

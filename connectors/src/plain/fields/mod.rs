@@ -73,7 +73,7 @@ pub(super) struct Field {
     pub(super) has_empty_text: bool,
     /// See [`Converter::has_odd_texts`](tables::convert::Converter::has_odd_texts).
     pub(super) has_odd_texts: bool,
-    /// Empty text is a label, so a number stands for a value without one.
+    /// Empty text is a label, and also shows a value without one.
     pub(super) has_empty_label: bool,
 }
 

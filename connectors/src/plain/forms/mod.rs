@@ -38,6 +38,8 @@ enum Ambiguity {
     Untyped,
     /// Strings of JSON that look like infinity or like binary data.
     Strings,
+    /// Empty texts in an enumeration that has this label.
+    Labels,
     /// Cells that look like JSON.
     Json,
     /// The `null` of JSON.
@@ -80,8 +82,10 @@ impl Ambiguity {
             }
             (Json | Jsonl, Loose, _) => Some(Self::Strings),
             (Csv, Typing::Json, _) => Some(Self::Json),
-            (Csv | Parquet, Strict, Kind::Text) if field.has_odd_texts && field.has_empty_label => {
-                Some(Self::Untyped)
+            (Csv | Json | Jsonl | Parquet, Strict, Kind::Text)
+                if field.has_odd_texts && field.has_empty_label =>
+            {
+                Some(Self::Labels)
             }
             (Csv | Json | Jsonl | Parquet, Strict, Kind::Text) if field.has_odd_texts => {
                 Some(Self::Strings)
@@ -98,6 +102,7 @@ impl Ambiguity {
     /// Returns true if a value needs a note. The answer is the same for the value and for its cell in the file.
     fn covers(self, value: Value<'_>) -> bool {
         match (self, value) {
+            (Self::Labels, _) => value == Value::Text(""),
             (Self::Nulls | Self::Documents, Value::Null) => true,
             (Self::Documents, Value::Json(json)) => json.trim_ascii().starts_with(['n', '"']),
             (Self::Documents, Value::Decimal(_)) => false,

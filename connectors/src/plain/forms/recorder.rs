@@ -60,12 +60,16 @@ impl Recorder {
     pub(in crate::plain) fn finish(self, table: &StreamMeta) -> Forms {
         let named = table.row_columns().zip(self.columns);
         let named = named.filter_map(|(column, forms)| Some((column.name.clone(), forms?)));
-        named
-            .filter(|(_, forms)| !forms.runs.0.is_empty())
-            .collect()
+        let is_needed = |forms: &ColumnForms| {
+            !matches!(
+                (forms.cells, &forms.runs.0[..]),
+                (_, []) | (Ambiguity::Labels, [(_, Form::Text)])
+            )
+        };
+        named.filter(|(_, forms)| is_needed(forms)).collect()
     }
 
-    /// `is_malformed` is true for binary data that is a text.
+    /// `is_malformed` is true for binary data that is a text, and for a text that is no label.
     fn note(&mut self, value: Value<'_>, is_malformed: bool) {
         let column = self.column;
         self.column += 1;
@@ -130,6 +134,11 @@ impl Values for Recording<'_> {
     fn malformed_text(&mut self, bytes: &[u8]) {
         self.recorder.note(Value::Binary(bytes), true);
         self.writer.malformed_text(bytes);
+    }
+
+    fn missing_label(&mut self) {
+        self.recorder.note(Value::Text(""), true);
+        self.writer.missing_label();
     }
 
     fn object(&mut self, object: &str) -> bool {

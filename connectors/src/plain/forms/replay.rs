@@ -85,6 +85,8 @@ impl Replay {
         *count -= 1;
         self.text.clear();
         let value = match (*form, cell) {
+            // Labels are numbered from 1.
+            (Form::Malformed, _) if column.cells == Ambiguity::Labels => Value::Decimal("0"),
             (Form::Text, Value::Null) => Value::Json("null"),
             (Form::Text, Value::Json(text)) => Value::Text(text),
             (Form::Malformed, Value::Binary(bytes)) => {
