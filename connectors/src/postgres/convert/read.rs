@@ -20,6 +20,19 @@ use super::{read_expression::Dialect, read_tables};
 use crate::postgres::{name::quote, syntax::SYNTAX};
 
 const NOT_CONVERTED: &str = "a conversion takes only tables, keys and indexes";
+/// Words of the casts that change neither the name of a sequence nor its value.
+const CAST_WORDS: [&str; 10] = [
+    "(",
+    ")",
+    ":",
+    "regclass",
+    "text",
+    "character",
+    "varying",
+    "smallint",
+    "integer",
+    "bigint",
+];
 const UNUSED: &str = "no column has it as its type, other than in an array";
 
 pub(crate) struct Reader;
@@ -285,6 +298,17 @@ impl Script {
         self.draft.left_out.extend(unused);
     }
 
+    /// Returns the full name of a sequence. One without a namespace is in that of its table, or else in `public`.
+    fn find_sequence(&self, name: DraftName, table: &DraftName) -> Option<String> {
+        if name.namespace.is_some() || self.sequences.contains_key(&name.full) {
+            return Some(name.full);
+        }
+        let namespaces = table.namespace.as_deref().into_iter().chain(["public"]);
+        namespaces
+            .map(|namespace| SYNTAX.table_name(namespace.to_owned(), name.own.clone()))
+            .find(|full| self.sequences.contains_key(full))
+    }
+
     /// Makes an identity of each column of integers that takes its values from a sequence.
     fn resolve_sequences(&mut self) {
         let mut users = BTreeMap::<String, Vec<(usize, usize)>>::new();
@@ -299,6 +323,7 @@ impl Script {
                     .default
                     .as_deref()
                     .and_then(next_value_of)
+                    .and_then(|name| self.find_sequence(name, &table.name))
                     .filter(|_| is_integer);
                 name.into_iter()
                     .for_each(|name| users.entry(name).or_default().push((at, position)));
@@ -350,13 +375,16 @@ fn name_in(sql: &str) -> Option<DraftName> {
     Name::read(&mut Cursor(&SYNTAX.significant(sql))).map(|name| statement.name(name))
 }
 
-/// Returns the sequence of a default that only takes its next value.
-fn next_value_of(default: &str) -> Option<String> {
+/// Returns the sequence of a default that only takes its next value. Old schemas write `nextval(('name'::text)::regclass)`.
+fn next_value_of(default: &str) -> Option<DraftName> {
     let tokens = SYNTAX.significant(default);
-    let mut cursor = Cursor(&tokens);
-    let name = cursor.take("nextval (").then(|| cursor.next())??;
-    (cursor.take(": : regclass )") && cursor.0.is_empty()).then_some(())?;
-    Some(name_in(&name.text)?.full)
+    let is_cast = |token: &&Token| CAST_WORDS.iter().any(|word| token.is(word));
+    match Vec::from_iter(tokens.iter().filter(|token| !is_cast(token)))[..] {
+        [call, name] if call.is("nextval") && name.kind == TokenKind::Literal => {
+            name_in(&name.text)
+        }
+        _ => None,
+    }
 }
 
 fn number(cursor: &mut Cursor<'_>) -> Option<i64> {
