@@ -28,6 +28,8 @@ pub trait ValueWriter: Sync {
     /// Returns the type that keeps all values of a neutral type, in the SQL of the engine.
     fn native_type(&self, kind: &TypeKind) -> String;
 
+    fn habits(&self) -> Habits;
+
     /// Returns false if the native type of a decimal depends on `is_long`.
     fn has_long_decimals(&self) -> bool;
 
@@ -53,4 +55,17 @@ pub trait ValueWriter: Sync {
         value: Value<'_>,
         buffer: &'a mut String,
     ) -> Option<(LossKind, Value<'a>)>;
+}
+
+/// Behaviour of an engine on which the queries of applications rely. For texts, it is that of a converted column.
+#[derive(Clone, Copy, Debug)]
+pub struct Habits {
+    pub like_ignores_case: bool,
+    /// Texts are sorted by their bytes, and not by a locale.
+    pub sorts_bytes: bool,
+    /// Times, labels and long decimals are compared as such, and not as text.
+    pub has_types: bool,
+    pub has_uuids: bool,
+    /// The present moment is in the time zone of the session.
+    pub has_local_clock: bool,
 }

@@ -4,6 +4,7 @@
 //! No SQL passes between them as text. Both list everything that they cannot express as [`LeftOut`].
 
 mod assemble;
+mod cast;
 mod converter;
 pub mod draft;
 mod keys;
@@ -18,7 +19,8 @@ pub mod statement;
 use snapshot::source::SourceError;
 
 pub use self::{
-    converter::{Converter, ValueWriter},
+    cast::{Cast, CastMemory, ColumnCast, Notation, UnknownCast},
+    converter::{Converter, Habits, ValueWriter},
     left_out::{LeftOut, Renamed},
     reader::RowReader,
 };
@@ -113,6 +115,10 @@ pub struct Column {
     pub fallback: Option<TypeKind>,
     /// The longest or the largest value matters, although the source is strict.
     pub needs_survey: bool,
+    /// The decimals of a file without types look like codes, whose last zeros count.
+    pub may_have_codes: bool,
+    /// Cast that [`RowReader::for_table`] applies to each value.
+    pub cast: Option<ColumnCast>,
     pub default: Option<Formula>,
     pub generated: Option<Formula>,
     pub identity: Option<Identity>,
@@ -198,6 +204,8 @@ pub struct Written {
     /// All of [`Blueprint::left_out`], and the objects that the target cannot express.
     pub left_out: Vec<LeftOut>,
     pub renamed: Vec<Renamed>,
+    /// Names of the unique indexes that enforce a key of the source, under another name than the key.
+    pub added_indexes: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -318,6 +326,8 @@ impl Column {
             has_unusual_json: false,
             fallback: None,
             needs_survey: false,
+            may_have_codes: false,
+            cast: None,
             default: None,
             generated: None,
             identity: None,

@@ -1,7 +1,8 @@
 //! Reads the rows of any engine as neutral values.
 
-use std::ops::Range;
+use std::{mem::discriminant, ops::Range};
 
+use super::{CastMemory, ColumnCast, Part, Table};
 use crate::{
     database::Description,
     rows::{MalformedRow, RowCodec, RowSyntax},
@@ -17,6 +18,9 @@ pub struct RowReader {
     fields: Vec<Range<usize>>,
     decoded: Vec<u8>,
     cast: CastBuffer,
+    /// Cast of each column. Empty if none has one.
+    chosen: Vec<Option<ColumnCast>>,
+    memory: CastMemory,
 }
 
 impl RowReader {
@@ -30,7 +34,36 @@ impl RowReader {
             fields: Vec::new(),
             decoded: Vec::new(),
             cast: CastBuffer::default(),
+            chosen: Vec::new(),
+            memory: CastMemory::default(),
         }
+    }
+
+    /// Prepares to read the columns with these indexes in one stream of a table. A column with a cast gives values of its own type.
+    pub fn for_table(
+        description: &Description,
+        table: &Table,
+        part: &Part,
+        columns: &[(usize, TypeKind)],
+    ) -> Self {
+        let place = |(at, wanted): &(usize, TypeKind)| {
+            let column = &table.columns[*at];
+            let kind = match &column.cast {
+                None => wanted.clone(),
+                Some(own) if discriminant(&own.cast.kind) == discriminant(&column.kind) => {
+                    TypeKind::Mixed
+                }
+                // A survey has found that the target needs another type for these values.
+                Some(_) => column.kind.clone(),
+            };
+            (part.positions[*at], kind)
+        };
+        let mut reader = Self::new(description, part.table, columns.iter().map(place).collect());
+        let casts = columns.iter().map(|(at, _)| &table.columns[*at].cast);
+        if casts.clone().any(Option::is_some) {
+            reader.chosen = casts.cloned().collect();
+        }
+        reader
     }
 
     /// Passes each value of a line to `visit`, with the index of its column in the reader.
@@ -62,6 +95,11 @@ impl RowReader {
     ) -> Result<Value<'a>, MalformedRow> {
         let (position, kind) = &self.columns[index];
         let field = &line[self.fields.get(*position).ok_or(MalformedRow)?.clone()];
+        if let Some(Some(chosen)) = self.chosen.get(index) {
+            let value = self.syntax.read(field, &chosen.stored, &mut self.decoded)?;
+            let value = chosen.apply(value, &mut self.memory).ok_or(MalformedRow)?;
+            return cast(value, kind, &mut self.cast).ok_or(MalformedRow);
+        }
         let value = self.syntax.read(field, kind, &mut self.decoded)?;
         match self.is_strict {
             true => Ok(value),

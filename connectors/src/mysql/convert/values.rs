@@ -2,7 +2,7 @@
 
 use protocol::manifest::Column;
 use tables::{
-    convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
+    convert::{Converter, Habits, SchemaReader, SchemaWriter, ValueWriter},
     values::{DecimalSize, LossKind, TypeKind, Value, time},
 };
 
@@ -35,6 +35,16 @@ impl ValueWriter for Values {
 
     fn native_type(&self, kind: &TypeKind) -> String {
         types::native(kind, None)
+    }
+
+    fn habits(&self) -> Habits {
+        Habits {
+            like_ignores_case: false,
+            sorts_bytes: true,
+            has_types: true,
+            has_uuids: false,
+            has_local_clock: true,
+        }
     }
 
     fn has_long_decimals(&self) -> bool {

@@ -65,6 +65,7 @@ impl SchemaWriter for Writer {
         Written {
             left_out: layout.left_out,
             renamed: layout.renamed,
+            added_indexes: layout.added_indexes,
             ..written
         }
     }

@@ -154,9 +154,7 @@ impl<'a, 'b> Indexes<'a, 'b> {
             Some(..=KEY_SIZE_MAX) => KEY_SIZE_MAX,
             _ => KEY_SIZE_MAX / terms.len() as u32,
         };
-        let name = self
-            .layout
-            .index_name(self.at, index.name.as_deref(), "idx");
+        let name = self.layout.name_index(self.at, index);
         let (mut parts, mut whole) = (Vec::new(), Vec::new());
         for ((term, value), size) in terms.iter().zip(&values).zip(sizes) {
             let fits = size.is_some_and(|size| size <= share);

@@ -52,6 +52,7 @@ impl SchemaWriter for Writer {
             internal: Vec::new(),
             left_out: script.layout.left_out,
             renamed: script.layout.renamed,
+            added_indexes: script.layout.added_indexes,
         }
     }
 }

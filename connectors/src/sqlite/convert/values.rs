@@ -2,7 +2,7 @@
 
 use protocol::manifest::Column;
 use tables::{
-    convert::{Converter, SchemaReader, SchemaWriter, ValueWriter},
+    convert::{Converter, Habits, SchemaReader, SchemaWriter, ValueWriter},
     values::{LossKind, TypeKind, Value},
 };
 
@@ -32,6 +32,16 @@ impl ValueWriter for Values {
 
     fn native_type(&self, kind: &TypeKind) -> String {
         types::native(kind)
+    }
+
+    fn habits(&self) -> Habits {
+        Habits {
+            like_ignores_case: true,
+            sorts_bytes: true,
+            has_types: false,
+            has_uuids: false,
+            has_local_clock: false,
+        }
     }
 
     fn has_long_decimals(&self) -> bool {

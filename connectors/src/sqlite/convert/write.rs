@@ -54,6 +54,7 @@ impl SchemaWriter for Writer {
             internal: Vec::from_iter((!counters.is_empty()).then(|| sequence_table(&counters))),
             left_out: layout.left_out,
             renamed: layout.renamed,
+            added_indexes: layout.added_indexes,
         }
     }
 }

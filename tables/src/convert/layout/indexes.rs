@@ -24,6 +24,15 @@ impl Layout<'_> {
         name
     }
 
+    /// Returns the name of an index. Lists a unique one that has no name in the source as added.
+    pub fn name_index(&mut self, at: usize, index: &Index) -> String {
+        let name = self.index_name(at, index.name.as_deref(), "idx");
+        if index.is_unique && index.name.is_none() {
+            self.added_indexes.push(name.clone());
+        }
+        name
+    }
+
     fn can_index(&self, at: usize, column: usize) -> bool {
         let column = self.tables[at].columns[column].as_ref();
         column.is_some_and(|column| self.dialect.can_index(&column.kind))
@@ -58,6 +67,9 @@ impl Layout<'_> {
                 false => format!("{}_key", self.tables[at].names(&key.columns).join("_")),
             };
             let name = self.index_name(at, key.name.as_deref(), &ending);
+            if key.is_index && key.name.is_none() {
+                self.added_indexes.push(name.clone());
+            }
             match is_primary {
                 true => self.tables[at].primary = Some(PlacedKey { name, key }),
                 false => self.tables[at].unique.push(PlacedKey { name, key }),
@@ -78,7 +90,7 @@ impl Layout<'_> {
             let table = &self.schema.tables[at];
             return self.leave_out(table, LeftOut::new("index", name, reason, &index.sql));
         };
-        let name = self.index_name(at, index.name.as_deref(), "idx");
+        let name = self.name_index(at, index);
         if self.exceeded_limit(at, index).is_some() {
             let table = &self.schema.tables[at];
             let columns = index

@@ -59,6 +59,8 @@ pub struct Layout<'a> {
     pub tables: Vec<PlacedTable>,
     pub left_out: Vec<LeftOut>,
     pub renamed: Vec<Renamed>,
+    /// See [`Written::added_indexes`](super::Written::added_indexes).
+    pub added_indexes: Vec<String>,
 }
 
 #[derive(Debug, Default)]
@@ -126,6 +128,7 @@ impl<'a> Layout<'a> {
             tables: Vec::new(),
             left_out: schema.left_out.clone(),
             renamed: Vec::new(),
+            added_indexes: Vec::new(),
         };
         for (table, wanted) in schema.tables.iter().zip(&wanted) {
             let name = layout.names.keep(wanted);
