@@ -49,6 +49,8 @@ pub(super) fn print(context: &Context, report: &ConversionReport) -> Result<(), 
             &text,
         )?;
     }
+    print_existing_tables(context, report)?;
+    print_meaning(context, report)?;
     for item in &report.losses {
         let option = if item.allowed {
             "as allowed"
@@ -61,6 +63,76 @@ pub(super) fn print(context: &Context, report: &ConversionReport) -> Result<(), 
     report.missing_options().map_or(Ok(()), |options| {
         context.warn("would-lose", format!("the import needs `{options}`"))
     })
+}
+
+fn print_meaning(context: &Context, report: &ConversionReport) -> Result<(), Error> {
+    let source = &report.source;
+    for item in &report.casts {
+        print_item(
+            context,
+            "would_cast",
+            &InSource { source, item },
+            &item.to_string(),
+        )?;
+    }
+    for item in &report.changes {
+        print_item(
+            context,
+            "would_change_meaning",
+            &InSource { source, item },
+            &item.in_full(),
+        )?;
+    }
+    for item in &report.proposals {
+        print_item(
+            context,
+            "proposed_cast",
+            &InSource { source, item },
+            &item.to_string(),
+        )?;
+    }
+    Ok(())
+}
+
+fn print_existing_tables(context: &Context, report: &ConversionReport) -> Result<(), Error> {
+    let source = &report.source;
+    for item in &report.loaded {
+        let columns = item
+            .columns
+            .iter()
+            .map(|column| format!("{} {}", column.name, column.native_type));
+        let mut parts = vec![format!(
+            "would load {} ({})",
+            item.name,
+            Vec::from_iter(columns).join(", ")
+        )];
+        parts.extend(
+            (!item.defaults.is_empty())
+                .then(|| format!("defaults in {}", item.defaults.join(", "))),
+        );
+        parts.extend((item.replaced > 0).then(|| format!("rows to delete: {}", item.replaced)));
+        print_item(
+            context,
+            "would_load",
+            &InSource { source, item },
+            &parts.join("; "),
+        )?;
+    }
+    for item in &report.refusals {
+        print_item(
+            context,
+            "would_refuse",
+            &InSource { source, item },
+            &format!("would refuse {item}"),
+        )?;
+    }
+    if report.refusals.is_empty() {
+        return Ok(());
+    }
+    context.warn(
+        "would-lose",
+        "the import fails until these rows or their columns change",
+    )
 }
 
 fn print_item(

@@ -6,7 +6,7 @@ use tables::{
 };
 
 use super::{
-    measures::{Digits, is_unusual_json},
+    measures::{Digits, Fractions, is_unusual_json},
     scan::Tally,
 };
 
@@ -40,6 +40,10 @@ const DECIMAL: TypeKind = TypeKind::Decimal {
 pub(super) struct ColumnSurvey {
     declared: TypeKind,
     storage: Storage,
+    /// Nothing declares the size of a decimal, so the values decide it.
+    is_unsized: bool,
+    /// `None` unless only the spelling makes a value a number.
+    pub(super) fractions: Option<Fractions>,
     /// Types that all values fit, the best first.
     candidates: Vec<TypeKind>,
     classes: [Tally; CLASSES.len()],
@@ -60,6 +64,13 @@ pub(super) struct ColumnSurvey {
 impl ColumnSurvey {
     pub(super) fn new(column: &Column, storage: Storage, writer: &dyn ValueWriter) -> Self {
         let declared = &column.kind;
+        let is_unsized = matches!(storage, Storage::Json | Storage::Text)
+            && !matches!(declared, TypeKind::Decimal { size: Some(_), .. });
+        let storage = if column.cast.is_some() {
+            Storage::Strict
+        } else {
+            storage
+        };
         let mut candidates = match (storage, declared) {
             (Storage::Strict, _) => {
                 Vec::from_iter([declared].into_iter().chain(&column.fallback).cloned())
@@ -102,6 +113,8 @@ impl ColumnSurvey {
         Self {
             declared: declared.clone(),
             storage,
+            is_unsized,
+            fractions: (storage == Storage::Text).then(Fractions::default),
             candidates,
             classes: Default::default(),
             longest: Default::default(),
@@ -142,6 +155,11 @@ impl ColumnSurvey {
             (self.candidates).retain(|kind| fits(value, kind, declared, storage, buffer));
         } else if self.candidates.len() > 1 && cast(value, &self.declared, buffer).is_none() {
             self.candidates.remove(0);
+        }
+        if let (Some(fractions), Value::Text(text), [TypeKind::Decimal { .. }, ..]) =
+            (&mut self.fractions, value, &self.candidates[..])
+        {
+            fractions.add(text);
         }
         if let Some(digits) = &mut self.digits
             && self.candidates.iter().any(TypeKind::is_number)
@@ -191,9 +209,7 @@ impl ColumnSurvey {
             kind = (self.has_long_decimal).map_or_else(|| TypeKind::decimal(size), measured);
             match self.digits.as_ref().map(Digits::size) {
                 Some(None) => kind = TypeKind::TEXT,
-                Some(size) if matches!(self.storage, Storage::Json | Storage::Text) => {
-                    kind = TypeKind::decimal(size)
-                }
+                Some(size) if self.is_unsized => kind = TypeKind::decimal(size),
                 _ => {}
             }
         }

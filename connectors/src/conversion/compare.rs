@@ -6,7 +6,7 @@ use protocol::{
 };
 use snapshot::source::SourceError;
 use tables::{
-    convert::{Part, Table},
+    convert::{Column, Part, Table},
     database::Database,
     values::{CastBuffer, TypeKind, Value, cast, number::write_integer},
 };
@@ -80,6 +80,7 @@ impl Conversion {
         let found = Table {
             source_name: written.description.name.clone(),
             parts: vec![part],
+            columns: vec![Column::new("", TypeKind::Mixed, 0); columns.len()],
             ..Table::default()
         };
         let mut scanner = Scanner {
@@ -100,7 +101,7 @@ impl Conversion {
 }
 
 /// Sum of the hashes of some rows.
-struct ValueHash<'a> {
+pub(crate) struct ValueHash<'a> {
     key: &'a ContentKey,
     sum: ContentHash,
     bytes: u64,
@@ -111,7 +112,7 @@ struct ValueHash<'a> {
 }
 
 impl<'a> ValueHash<'a> {
-    fn new(key: &'a ContentKey) -> Self {
+    pub(crate) fn new(key: &'a ContentKey) -> Self {
         Self {
             key,
             sum: ContentHash::default(),
@@ -123,7 +124,7 @@ impl<'a> ValueHash<'a> {
         }
     }
 
-    fn add(&mut self, value: Value<'_>) {
+    pub(crate) fn add(&mut self, value: Value<'_>) {
         self.text.clear();
         let (tag, bytes) = match value {
             Value::Null => return self.row.push(b'N'),
@@ -145,14 +146,14 @@ impl<'a> ValueHash<'a> {
         self.row.extend_from_slice(bytes);
     }
 
-    fn end_row(&mut self) {
+    pub(crate) fn end_row(&mut self) {
         self.sum += self.key.item(&self.row);
         self.bytes += self.row.len() as u64;
         self.rows += 1;
         self.row.clear();
     }
 
-    fn finish(self) -> Content {
+    pub(crate) fn finish(self) -> Content {
         Content {
             bytes: self.bytes,
             rows: Some(self.rows),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use snapshot::source::SourceError;
 use tables::{
     convert::{Blueprint, Formula, LeftOut, Table, Written},
+    database::{Database, Description},
     values::{LossKind, TypeKind, Value},
 };
 
@@ -125,8 +126,28 @@ pub(super) fn describe(
 }
 
 /// Returns the key of the rows at some positions, and the number of all rows.
-fn examples(
+pub(crate) fn examples(
     scanner: &mut Scanner<'_>,
+    table: &Table,
+    rows: impl Iterator<Item = u64>,
+) -> Result<(BTreeMap<u64, String>, u64), SourceError> {
+    keys_at(scanner.database, scanner.description, table, rows)
+}
+
+/// Returns the key of the row at a position.
+pub(super) fn example(
+    database: &mut dyn Database,
+    description: &Description,
+    table: &Table,
+    row: u64,
+) -> Result<String, SourceError> {
+    let (keys, _) = keys_at(database, description, table, [row].into_iter())?;
+    Ok(keys.into_values().collect())
+}
+
+fn keys_at(
+    database: &mut dyn Database,
+    description: &Description,
     table: &Table,
     rows: impl Iterator<Item = u64>,
 ) -> Result<(BTreeMap<u64, String>, u64), SourceError> {
@@ -137,24 +158,34 @@ fn examples(
     let columns = key.iter().flat_map(|key| &key.columns);
     // The user looks the row up in the source, so the values keep the form that they have there.
     let columns = Vec::from_iter(columns.map(|column| (*column, TypeKind::Mixed)));
+    let mut uncast = table.clone();
+    for column in &mut uncast.columns {
+        column.cast = None;
+    }
     let (mut size, mut buffer) = (0, Vec::new());
-    scanner.scan(table, &columns, |reader, line, row| {
-        size = row + 1;
-        let Some(example) = examples.get_mut(&row) else {
-            return Ok(());
-        };
-        let mut parts = Vec::new();
-        reader.read(line, |index, value| {
-            if value != Value::Null {
-                let text = value.text(&mut buffer).chars().take(EXAMPLE_LEN_MAX);
-                let name = &table.columns[columns[index].0].name;
-                parts.push(format!("{name}={}", String::from_iter(text)));
+    scan::rows(
+        database,
+        description,
+        &uncast,
+        &columns,
+        |reader, line, row| {
+            size = row + 1;
+            let Some(example) = examples.get_mut(&row) else {
+                return Ok(());
+            };
+            let mut parts = Vec::new();
+            reader.read(line, |index, value| {
+                if value != Value::Null {
+                    let text = value.text(&mut buffer).chars().take(EXAMPLE_LEN_MAX);
+                    let name = &table.columns[columns[index].0].name;
+                    parts.push(format!("{name}={}", String::from_iter(text)));
+                }
+            })?;
+            if !parts.is_empty() && parts.len() == columns.len() {
+                *example = parts.join(", ");
             }
-        })?;
-        if !parts.is_empty() && parts.len() == columns.len() {
-            *example = parts.join(", ");
-        }
-        Ok(())
-    })?;
+            Ok(())
+        },
+    )?;
     Ok((examples, size))
 }

@@ -33,6 +33,7 @@ pub(super) fn remove_broken(
         for key in table.keys().filter(|key| is_stored(table, &key.columns)) {
             let can_merge = |column: &usize| {
                 findings.has(index, *column)
+                    || table.columns[*column].cast.is_some()
                     || !(is_strict || has_one_spelling(&table.columns[*column].kind))
             };
             if let Some(&column) = key.columns.iter().find(|column| can_merge(column)) {
@@ -73,6 +74,13 @@ pub(super) fn remove_broken(
     Ok(())
 }
 
+/// Returns true if a cast can make two keys equal, or a reference differ from its key.
+pub(super) fn have_casts(schema: &Blueprint) -> bool {
+    schema.tables.iter().any(|table| {
+        (0..table.columns.len()).any(|at| table.columns[at].cast.is_some() && table.is_in_key(at))
+    })
+}
+
 /// Returns true if rows can break a foreign key in the target, which would not refuse them.
 pub(super) fn have_doubtful_references(scanner: &Scanner<'_>, schema: &Blueprint) -> bool {
     let is_doubtful = |table: &Table| {
@@ -96,6 +104,7 @@ fn can_break(child: &Table, parent: &Table, key: &ForeignKey) -> bool {
         )
     };
     let is_alike = |own: &Column, other: &Column| match (&own.kind, &other.kind) {
+        _ if own.cast.is_some() || other.cast.is_some() => false,
         (TypeKind::Text { .. }, TypeKind::Text { .. }) => {
             !other.ignores_case && (other.ignores_padding || !own.ignores_padding)
         }

@@ -1,10 +1,14 @@
-//! Measures decimals and JSON for a target that limits them.
+//! Measures decimals and JSON for a target that limits them, and tells decimals from codes.
 
 use tables::values::{Decimal, DecimalSize, TypeKind, Value};
 
 /// Levels of JSON, and digits of its numbers, that all engines take.
 const JSON_DEPTH_MAX: usize = 30;
 const JSON_DIGITS_MAX: usize = 200;
+/// Endings of the names of columns with codes such as `3.10`.
+const CODE_NAMES: [&str; 6] = [
+    "version", "release", "edition", "code", "section", "chapter",
+];
 
 /// Most digits that the numbers of a column have.
 #[derive(Debug)]
@@ -46,6 +50,35 @@ impl Digits {
             scale,
         });
         sizes.into_iter().find(|size| size.is_within(self.limit))
+    }
+}
+
+/// Numbers of digits after the points in a column.
+#[derive(Debug, Default)]
+pub(super) struct Fractions {
+    shortest: Option<usize>,
+    /// Length of the longest fraction that ends with a zero, but is not zero.
+    longest_padded: usize,
+}
+
+impl Fractions {
+    pub(super) fn add(&mut self, number: &str) {
+        let Some((_, fraction)) = number.split_once('.') else {
+            return;
+        };
+        let len = fraction.len();
+        self.shortest = Some(self.shortest.unwrap_or(len).min(len));
+        if (1..len).contains(&fraction.trim_end_matches('0').len()) {
+            self.longest_padded = self.longest_padded.max(len);
+        }
+    }
+
+    /// Returns true if a last zero is not there to give all numbers the same length, as in `3.9` and `3.10`.
+    pub(super) fn may_be_codes(&self, column: &str) -> bool {
+        let is_named = CODE_NAMES
+            .iter()
+            .any(|name| column.to_ascii_lowercase().ends_with(name));
+        self.longest_padded > 0 && (is_named || self.shortest < Some(self.longest_padded))
     }
 }
 

@@ -3,18 +3,22 @@
 //! [`Conversion::new`] reads the schema, and the values that decide the types. [`open_targets`] then wraps the usual
 //! target of the other engine, which gets the streams that an export of its own would have.
 
+mod casts;
 mod checks;
 mod column;
-mod compare;
-mod examine;
-mod group;
+pub(crate) mod compare;
+pub(crate) mod examine;
+pub(crate) mod group;
 mod keys;
 mod loss;
+mod meaning;
 mod measures;
-mod rows;
-mod scan;
+pub(crate) mod row_numbers;
+pub(crate) mod rows;
+pub(crate) mod scan;
 mod survey;
 mod target;
+pub(crate) mod unchecked;
 
 use std::{ffi::OsStr, fmt, sync::Arc};
 
@@ -31,8 +35,10 @@ use tables::{
 
 use self::scan::{Findings, Scanner};
 pub use self::{
+    casts::{AppliedCast, CastRule, InvalidCastRule, Proposal, apply_casts},
     group::{can_share, join},
     loss::Loss,
+    meaning::{Change, ChangeKind},
     survey::Retyped,
 };
 use crate::{connector::Connector, environment, registry};
@@ -46,7 +52,7 @@ pub fn target_of(part: &PlannedSource<'_>) -> Option<&'static dyn Connector> {
 }
 
 /// Returns the connector of a target that can take converted tables.
-fn database_at(given: &OsStr) -> Option<&'static dyn Connector> {
+pub(crate) fn database_at(given: &OsStr) -> Option<&'static dyn Connector> {
     let target = registry::by_prefix(&environment::resolve(given).ok()?)?;
     target.converter()?.writer().map(|_| target)
 }
@@ -76,6 +82,10 @@ pub struct Conversion {
     /// All losses if [`Conversion::is_examined`], and otherwise none.
     pub losses: Vec<Loss>,
     pub retyped: Vec<Retyped>,
+    pub casts: Vec<AppliedCast>,
+    /// All proposals if the caller has asked for a search for losses, and otherwise the notable ones.
+    pub proposals: Vec<Proposal>,
+    pub changes: Vec<Change>,
     /// All values were read, and the target gets a replacement for each lost one. Otherwise the first loss fails the import.
     pub is_examined: bool,
     description: Description,
@@ -91,6 +101,17 @@ impl Conversion {
         is_selected: &dyn Fn(&str) -> bool,
         examines: bool,
     ) -> Result<Self, SourceError> {
+        Self::with_casts(database, target, is_selected, examines, &[])
+    }
+
+    /// Plans as [`Conversion::new`] does, after [`apply_casts`].
+    pub fn with_casts(
+        database: &mut dyn Database,
+        target: &'static dyn Connector,
+        is_selected: &dyn Fn(&str) -> bool,
+        examines: bool,
+        rules: &[CastRule],
+    ) -> Result<Self, SourceError> {
         let description = database.description().clone();
         let source = registry::of(&description.source.engine)?;
         let writer = target.converter().and_then(Converter::writer);
@@ -101,6 +122,7 @@ impl Conversion {
         };
         let mut schema = Blueprint::read(converter, database)?;
         select(&mut schema, &description, is_selected);
+        let casts = apply_casts(database, &mut schema, rules)?;
         let mut scanner = Scanner {
             database,
             description: &description,
@@ -111,21 +133,37 @@ impl Conversion {
         let retyped = survey::run(&mut scanner, &mut schema, has_types, &mut findings)?;
         let mut written = writer.schema().write_schema(&schema);
         let loses_objects = written.left_out.iter().any(|object| object.loses_values);
+        let mut losses = Vec::from_iter(casts.iter().filter_map(|cast| cast.loss.clone()));
         let is_examined = examines
+            || !losses.is_empty()
+            || keys::have_casts(&schema)
             || loses_objects
             || !findings.is_empty()
             || keys::have_doubtful_references(&scanner, &schema);
-        let mut losses = Vec::new();
+
         if is_examined {
             examine::run(&mut scanner, &mut schema, &mut findings)?;
             written = writer.schema().write_schema(&schema);
-            losses = examine::describe(&mut scanner, &schema, &written, findings)?;
+            losses.extend(examine::describe(
+                &mut scanner,
+                &schema,
+                &written,
+                findings,
+            )?);
         }
+        let proposals = casts::propose(&mut scanner, &schema, &retyped, examines)?;
+        // No application queries a plain file.
+        let changes = converter.writer().map_or_else(Vec::new, |source| {
+            meaning::changes(&description, source.habits(), writer, &schema, &written)
+        });
         Ok(Self {
             schema,
             written,
             losses,
             retyped,
+            casts,
+            proposals,
+            changes,
             is_examined,
             description,
             writer,
@@ -160,7 +198,7 @@ impl fmt::Debug for Conversion {
 }
 
 /// Removes the tables and partitions whose streams are not selected.
-fn select(schema: &mut Blueprint, description: &Description, is_selected: &dyn Fn(&str) -> bool) {
+pub(crate) fn select(schema: &mut Blueprint, description: &Description, is_selected: &dyn Fn(&str) -> bool) {
     if (description.tables.iter()).all(|table| is_selected(&table.name)) {
         return;
     }

@@ -4,24 +4,24 @@ use std::{collections::BTreeMap, ops::ControlFlow};
 
 use snapshot::source::SourceError;
 use tables::{
-    convert::{Part, RowReader, Table, ValueWriter},
+    convert::{RowReader, Table, ValueWriter},
     database::{Database, Description, Scan},
     rows::MalformedRow,
     values::{LossKind, TypeKind},
 };
 
 /// Source of a conversion, with the limits of its target.
-pub(super) struct Scanner<'a> {
-    pub(super) database: &'a mut dyn Database,
-    pub(super) description: &'a Description,
-    pub(super) writer: &'static dyn ValueWriter,
+pub(crate) struct Scanner<'a> {
+    pub(crate) database: &'a mut dyn Database,
+    pub(crate) description: &'a Description,
+    pub(crate) writer: &'static dyn ValueWriter,
 }
 
 /// Number of some rows, and the position of the first in its table.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Tally {
-    pub(super) count: u64,
-    pub(super) first: u64,
+pub(crate) struct Tally {
+    pub(crate) count: u64,
+    pub(crate) first: u64,
 }
 
 /// Rows with a loss, by the indexes of their table and column.
@@ -30,38 +30,38 @@ pub(super) struct Findings(pub(super) BTreeMap<(usize, usize, LossKind), Tally>)
 
 impl Scanner<'_> {
     /// Calls `visit` for each row of a table, with a reader for `columns`, the line, and its position.
-    pub(super) fn scan(
+    pub(crate) fn scan(
         &mut self,
         table: &Table,
         columns: &[(usize, TypeKind)],
-        mut visit: impl FnMut(&mut RowReader, &[u8], u64) -> Result<(), MalformedRow>,
+        visit: impl FnMut(&mut RowReader, &[u8], u64) -> Result<(), MalformedRow>,
     ) -> Result<(), SourceError> {
-        let mut row = 0;
-        for part in &table.parts {
-            let mut reader = reader(self.description, part, columns);
-            let mut visited = Ok(());
-            self.database
-                .read_rows(Scan::all(part.table), &mut |line| {
-                    visited = visit(&mut reader, line, row);
-                    row += 1;
-                    visited.map_or(ControlFlow::Break(()), ControlFlow::Continue)
-                })?;
-            visited.map_err(|MalformedRow| SourceError::Unsupported {
-                what: format!("row {row} of table {:?} is malformed", table.source_name),
-            })?;
-        }
-        Ok(())
+        rows(self.database, self.description, table, columns, visit)
     }
 }
 
-/// Returns a reader for the columns of a table with these indexes, in the rows of one of its streams.
-pub(super) fn reader(
+/// Does the work of [`Scanner::scan`], which needs no target.
+pub(super) fn rows(
+    database: &mut dyn Database,
     description: &Description,
-    part: &Part,
+    table: &Table,
     columns: &[(usize, TypeKind)],
-) -> RowReader {
-    let placed = (columns.iter()).map(|(column, kind)| (part.positions[*column], kind.clone()));
-    RowReader::new(description, part.table, placed.collect())
+    mut visit: impl FnMut(&mut RowReader, &[u8], u64) -> Result<(), MalformedRow>,
+) -> Result<(), SourceError> {
+    let mut row = 0;
+    for part in &table.parts {
+        let mut reader = RowReader::for_table(description, table, part, columns);
+        let mut visited = Ok(());
+        database.read_rows(Scan::all(part.table), &mut |line| {
+            visited = visit(&mut reader, line, row);
+            row += 1;
+            visited.map_or(ControlFlow::Break(()), ControlFlow::Continue)
+        })?;
+        visited.map_err(|MalformedRow| SourceError::Unsupported {
+            what: format!("row {row} of table {:?} is malformed", table.source_name),
+        })?;
+    }
+    Ok(())
 }
 
 /// Adds the type to each index of a column.
@@ -75,7 +75,7 @@ pub(super) fn typed(
 
 impl Tally {
     #[inline]
-    pub(super) fn count(&mut self, row: u64) {
+    pub(crate) fn count(&mut self, row: u64) {
         self.add(Self {
             count: 1,
             first: row,

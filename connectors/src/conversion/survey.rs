@@ -11,6 +11,7 @@ use tables::{
 
 use super::{
     column::{ColumnSurvey, Storage},
+    meaning,
     measures::Digits,
     scan::{Findings, Scanner},
 };
@@ -26,6 +27,8 @@ pub struct Retyped {
     pub column: String,
     pub declared: String,
     pub kind: String,
+    #[serde(skip)]
+    pub(super) was_time: bool,
 }
 
 /// Survey of each column of a table, or `None` where the declaration is enough.
@@ -38,6 +41,7 @@ pub(super) fn run(
     has_types: bool,
     findings: &mut Findings,
 ) -> Result<Vec<Retyped>, SourceError> {
+    meaning::keep(scanner.description, scanner.writer, schema);
     let features = scanner.description.syntax.features();
     let storage = match () {
         () if features.is_strict => Storage::Strict,
@@ -125,13 +129,23 @@ fn conclude(
     column.longest = survey.longest(&kind);
     column.whole_digits = survey.digits.as_ref().map_or(0, Digits::whole);
     column.has_unusual_json = survey.has_unusual_json == Some(true);
+    column.may_have_codes = matches!(kind, TypeKind::Decimal { .. })
+        && survey
+            .fractions
+            .as_ref()
+            .is_some_and(|fractions| fractions.may_be_codes(&column.name));
     let declared = std::mem::replace(&mut column.kind, kind);
     let is_news = declared != TypeKind::Mixed && declared.to_string() != column.kind.to_string();
-    (is_news && !is_mixed).then(|| Retyped {
+    let is_chosen = column.cast.is_some() && discriminant(&declared) == discriminant(&column.kind);
+    (is_news && !is_mixed && !is_chosen).then(|| Retyped {
         table: table.source_name.clone(),
         column: column.name.clone(),
         declared: declared.to_string(),
         kind: column.kind.to_string(),
+        was_time: matches!(
+            declared,
+            TypeKind::Date | TypeKind::Time | TypeKind::Timestamp | TypeKind::TimestampTz
+        ),
     })
 }
 
@@ -191,6 +205,7 @@ impl fmt::Display for Retyped {
             column,
             declared,
             kind,
+            ..
         } = self;
         write!(
             f,

@@ -1,14 +1,17 @@
 //! Describes a conversion before it runs.
 
-use connectors::conversion::{Conversion, Loss, Retyped};
+use connectors::{
+    conversion::{AppliedCast, Change, Conversion, Loss, Proposal, Retyped},
+    loader::{Load, LoadedTable},
+};
 use serde::Serialize;
 use snapshot::import::PlannedSource;
 use tables::convert::{LeftOut, Renamed};
 
 use crate::text::Printable;
 
-/// The result that a restore into another engine would have.
-#[derive(Clone, Debug)]
+/// The result that a restore into another engine, or into existing tables, would have.
+#[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct ConversionReport {
     pub source: String,
@@ -18,6 +21,13 @@ pub struct ConversionReport {
     pub retyped: Vec<Retyped>,
     pub renamed: Vec<Renamed>,
     pub left_out: Vec<LeftOut>,
+    pub casts: Vec<AppliedCast>,
+    pub proposals: Vec<Proposal>,
+    pub changes: Vec<Change>,
+    /// Existing tables that get rows.
+    pub loaded: Vec<LoadedTable>,
+    /// Rows that an existing table cannot take, whatever the options are.
+    pub refusals: Vec<Loss>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -61,6 +71,21 @@ impl ConversionReport {
             retyped: conversion.retyped.clone(),
             renamed: written.renamed.clone(),
             left_out: written.left_out.clone(),
+            casts: conversion.casts.clone(),
+            proposals: conversion.proposals.clone(),
+            changes: conversion.changes.clone(),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn of_load(part: &PlannedSource<'_>, load: &Load) -> Self {
+        Self {
+            source: part.source.name.clone(),
+            losses: load.losses.clone(),
+            casts: load.casts.clone(),
+            loaded: load.tables(),
+            refusals: load.refusals.clone(),
+            ..Self::default()
         }
     }
 
