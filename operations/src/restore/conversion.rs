@@ -94,7 +94,7 @@ impl Conversions {
         if settings.replace.data_only && planned.loads.is_empty() {
             return Err(
                 Error::usage("`--data-only` needs tables, and a database as their target")
-                    .with_hint("write the target as `sqlite:PATH`, or as the URL of a database"),
+                    .with_hint("name a database as `sqlite:PATH` or by its URL, in the export and in `--into`"),
             );
         }
         let plans = Vec::from_iter(planned.plans());
