@@ -25,7 +25,13 @@ pub use self::{
     scratch::{Program, ScratchError, ScratchOptions, ScratchServer},
     server::Server,
 };
-use crate::SourceOptions;
+use crate::{
+    SourceOptions,
+    load::{
+        dialect::Dialect,
+        session::{Session, SessionOptions},
+    },
+};
 
 /// One kind of source and target.
 pub trait Connector: Sync {
@@ -158,6 +164,16 @@ pub trait Dbms: Sync {
 
     /// Begins a transaction that can change rows.
     fn open_writer(&self, given: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError>;
+
+    /// Begins a transaction that loads rows into the tables of a database.
+    fn open_session(
+        &self,
+        given: &OsStr,
+        options: SessionOptions,
+    ) -> Result<Box<dyn Session>, TargetError>;
+
+    /// Returns the SQL for one session of a live copy.
+    fn live_dialect(&self) -> Box<dyn Dialect>;
 
     /// Parses an address. Does not connect.
     fn locate(&self, given: &str) -> Result<Location, SourceError>;

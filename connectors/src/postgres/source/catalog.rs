@@ -9,13 +9,15 @@ use super::{
     schema,
     tables::Table,
 };
-use crate::postgres::{
-    STAGING_PREFIX,
-    client::Client,
-    failure::Failure,
-    name::{CopyHead, TableName, literal, oid_array, quote},
-    order,
-    session::{self, Purpose},
+use crate::{
+    load::order,
+    postgres::{
+        STAGING_PREFIX,
+        client::Client,
+        failure::Failure,
+        name::{CopyHead, TableName, literal, oid_array, quote},
+        session::{self, Purpose},
+    },
 };
 
 /// Number of sequences to read in one statement.
