@@ -19,11 +19,17 @@ use crate::{
         About, Connector, Dbms, Program, SchemaCheck, ScratchError, ScratchOptions, ScratchServer,
         Server,
     },
+    load::{
+        dialect::Dialect,
+        session::{Session, SessionOptions},
+    },
 };
 
 use super::{
     address::{self, Parameters},
     endpoint::Endpoint,
+    live::Live,
+    load::PostgresSession,
     restore::{PostgresTarget, read_statements},
     scratch::{self, percent_encoded},
     source::{PostgresSource, error::failed},
@@ -111,6 +117,17 @@ impl Dbms for Postgres {
         PostgresSource::open(given, 0)?.into_writer(intent)
     }
 
+    fn open_session(
+        &self,
+        given: &OsStr,
+        options: SessionOptions,
+    ) -> Result<Box<dyn Session>, TargetError> {
+        Ok(Box::new(PostgresSession::open(
+            &given.to_string_lossy(),
+            options,
+        )?))
+    }
+
     fn locate(&self, given: &str) -> Result<Location, SourceError> {
         let cannot = || failed("cannot use the address");
         let mut parameters = Parameters::parse(given).map_err(cannot())?;
@@ -127,6 +144,10 @@ impl Dbms for Postgres {
 
     fn address_in(&self, value: &str) -> Option<String> {
         address::is_address(value).then(|| value.to_owned())
+    }
+
+    fn live_dialect(&self) -> Box<dyn Dialect> {
+        Box::new(Live)
     }
 
     fn schema_check(&self) -> Option<SchemaCheck> {

@@ -2,7 +2,11 @@
 
 use std::io;
 
-use crate::{fault::Fault, wire::Problem};
+use crate::{
+    fault::Fault,
+    load::engine::{MISSING_PARENT, REFUSED_ROW},
+    wire::Problem,
+};
 
 /// Codes of the server's errors (SQLSTATE).
 pub(crate) mod code {
@@ -85,8 +89,7 @@ pub(crate) struct Failure {
     message: String,
     hint: Option<String>,
     fault: Option<Fault>,
-    /// Code and first sentence of an error of the server.
-    refusal: Option<(String, String)>,
+    refusal: Option<Box<Notice>>,
 }
 
 /// Fields of an error or a notice of the server.
@@ -96,6 +99,9 @@ pub(crate) struct Notice {
     pub(crate) message: String,
     pub(crate) detail: Option<String>,
     pub(crate) hint: Option<String>,
+    /// Functions and rows that the server was working on, one in each line.
+    pub(crate) context: String,
+    pub(crate) constraint: Option<String>,
 }
 
 impl Failure {
@@ -140,7 +146,7 @@ impl Failure {
     /// Returns true for an error of the server with one of these codes.
     pub(crate) fn is(&self, codes: &[&str]) -> bool {
         let refusal = self.refusal.as_ref();
-        refusal.is_some_and(|(code, _)| codes.contains(&code.as_str()))
+        refusal.is_some_and(|notice| codes.contains(&notice.code.as_str()))
     }
 
     /// Returns true if a table or its schema does not exist.
@@ -150,13 +156,51 @@ impl Failure {
 
     /// Returns the message of the server without its details, which can quote rows. Returns `None` for other errors.
     pub(crate) fn refusal(&self) -> Option<&str> {
-        self.refusal.as_ref().map(|(_, message)| message.as_str())
+        self.refusal.as_ref().map(|notice| notice.message.as_str())
+    }
+
+    /// Returns the fields of an error of the server.
+    pub(crate) fn notice(&self) -> Option<&Notice> {
+        self.refusal.as_deref()
+    }
+
+    /// Removes the values from an error about a row, because they can be secrets. The columns of a key stay, and so does an id.
+    pub(crate) fn without_rows(self) -> Self {
+        let Some(notice) = self.notice() else {
+            return self;
+        };
+        let mut message = notice.message.clone();
+        if notice.code.starts_with("22") {
+            if let Some((start, end)) = message
+                .find(['"', '«', '»'])
+                .zip(message.rfind(['"', '«', '»']))
+            {
+                message.replace_range(start..end, "\"…");
+            }
+        } else if notice.code.starts_with("23") {
+            let detail = notice.detail.as_deref().unwrap_or_default();
+            let is_key = self.is(&[code::FOREIGN_KEY_VIOLATION, "23505", "23P01"]);
+            if let Some((key, rest)) = detail.split_once("=(").filter(|_| is_key) {
+                let is_id = rest
+                    .rsplit_once(')')
+                    .is_some_and(|(value, _)| value.parse::<i32>().is_ok());
+                message = format!("{message} ({})", if is_id { detail } else { key });
+            }
+        } else {
+            return self;
+        }
+        let hint = if self.is(&[code::FOREIGN_KEY_VIOLATION]) {
+            MISSING_PARENT
+        } else {
+            REFUSED_ROW
+        };
+        Self { message, ..self }.with_hint(hint)
     }
 
     /// Replaces the message of an error about a value, because the server quotes the value.
     pub(crate) fn without_value(self) -> Self {
-        match &self.refusal {
-            Some((code, _)) if code.starts_with("22") => Self::new(
+        match self.notice() {
+            Some(Notice { code, .. }) if code.starts_with("22") => Self::new(
                 format!("a value does not fit its operation (SQLSTATE {code})"),
                 "try the condition in `psql`, which shows the value",
             ),
@@ -167,7 +211,7 @@ impl Failure {
 
 impl From<Notice> for Failure {
     fn from(error: Notice) -> Self {
-        let detail = error.detail.map(|detail| format!(" ({detail})"));
+        let detail = error.detail.as_ref().map(|detail| format!(" ({detail})"));
         let own = HINTS.iter().find(|(code, _)| *code == error.code);
         let own = own.map(|(code, hint)| match *code {
             code::INSUFFICIENT_PRIVILEGE
@@ -179,9 +223,9 @@ impl From<Notice> for Failure {
         });
         Self {
             message: format!("{}{}", error.message, detail.unwrap_or_default()),
-            hint: own.map(str::to_owned).or(error.hint),
+            hint: own.map(str::to_owned).or_else(|| error.hint.clone()),
             fault: fault_of(&error.code),
-            refusal: Some((error.code, error.message)),
+            refusal: Some(Box::new(error)),
         }
     }
 }

@@ -11,8 +11,9 @@ mod connector;
 pub(crate) mod convert;
 pub(crate) mod endpoint;
 pub(crate) mod failure;
+mod live;
+mod load;
 pub(crate) mod name;
-mod order;
 mod passfile;
 pub mod restore;
 mod scratch;
@@ -48,6 +49,7 @@ pub fn decode_all(input: &[u8]) {
     drop(client::scram::Challenge::parse(input));
     crate::wire::decode_certificate(input);
     address::parse_service_file(&text);
+    live::types::is_ordered(&text);
     if let Ok(given) = address::Parameters::parse(&text) {
         let url = given.public_url();
         let again = address::Parameters::parse(&url).map(|again| again.public_url());

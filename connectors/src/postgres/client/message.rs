@@ -35,6 +35,10 @@ pub(crate) trait FromText: Sized {
 }
 
 impl Row {
+    pub(crate) fn into_values(self) -> Vec<Option<String>> {
+        self.0
+    }
+
     pub(crate) fn get<T: FromText>(&self, index: usize) -> Result<T, Failure> {
         let value = self.0.get(index).ok_or_else(unexpected)?;
         Ok(T::from_text(value.as_deref()).ok_or_else(unexpected)?)
@@ -110,6 +114,8 @@ pub(super) fn notice(body: &[u8], charset: &Charset) -> Notice {
             b'C' => notice.code = text,
             b'M' => notice.message = text,
             b'D' => notice.detail = Some(text),
+            b'W' => notice.context = text,
+            b'n' => notice.constraint = Some(text),
             b'H' => notice.hint = Some(text),
             _ => {}
         }

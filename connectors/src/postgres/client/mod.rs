@@ -125,6 +125,24 @@ impl Client {
         self.await_answer()
     }
 
+    /// Runs statements, and returns the number of rows that the last one with such a number reports.
+    pub(crate) fn count_changes(&mut self, sql: &str) -> Result<u64, Failure> {
+        self.send_query(sql)?;
+        let mut count = 0;
+        self.read_answer(&mut |kind, body| {
+            if kind == b'C' {
+                let tag = String::from_utf8_lossy(message::texts(body).next().unwrap_or_default());
+                count = tag
+                    .rsplit(' ')
+                    .next()
+                    .and_then(|digits| digits.parse().ok())
+                    .unwrap_or(count);
+            }
+            Ok(())
+        })?;
+        Ok(count)
+    }
+
     /// Waits for the end of the statements of [`Client::send_query`].
     pub(crate) fn await_answer(&mut self) -> Result<(), Failure> {
         self.read_answer(&mut |_, _| Ok(()))
