@@ -10,7 +10,7 @@ use connectors::postgres::{restore::PostgresTarget, source::PostgresSource};
 use protocol::{
     chunker::Chunker,
     content::ContentKey,
-    manifest::{SourceMeta, StreamKind, StreamMeta},
+    manifest::{self, SourceMeta, StreamKind, StreamMeta},
 };
 use snapshot::{
     source::{Source, SourceError},
@@ -234,8 +234,18 @@ pub(crate) fn check_chosen(
     let mut target = PostgresTarget::open(url)?;
     target.check(&export.meta, options)?;
     let tables = export.streams.iter().filter(|s| keep(s));
+    let mut checked = Vec::new();
     for stream in tables.filter(|s| s.meta.kind == StreamKind::Table) {
         target.check_table(&stream.meta)?;
+        checked.push(manifest::Stream {
+            file: String::new(),
+            meta: stream.meta.clone(),
+            lists: Vec::new(),
+            index: Vec::new(),
+        });
+    }
+    if options.existing == Existing::Replace {
+        target.deletion(&Vec::from_iter(&checked), options)?;
     }
     Ok(())
 }

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use protocol::manifest::{Column, StreamMeta};
+use protocol::manifest::{Column, StreamKind, StreamMeta};
 use snapshot::target::TargetError;
 
 use super::{Plan, Setup, failed, objects::USER_SCHEMA, staging};
 use crate::postgres::{
     client::{Client, Row},
     failure::Failure,
+    load::{self, clearing},
     name::{TableName, literal},
 };
 
@@ -75,13 +76,7 @@ pub(super) fn check_table(
         )));
     }
     if setup.plan == Plan::Refill {
-        return match referring_table(client, table).map_err(cannot())? {
-            Some(by) if condition.is_none() => Err(TargetError::Referenced {
-                table: table.to_string(),
-                by,
-            }),
-            _ => Ok(()),
-        };
+        return Ok(());
     }
     if condition.is_some() && meta.rows == Some(0) {
         return Ok(());
@@ -102,18 +97,33 @@ pub(super) fn check_table(
     }
 }
 
-/// Returns a table with a foreign key to this one or to a part of it, for which the server refuses to truncate it.
-fn referring_table(client: &mut Client, table: &TableName) -> Result<Option<String>, Failure> {
-    client.optional(&format!(
-        "WITH RECURSIVE truncated AS (
-            SELECT {} AS oid
-            UNION SELECT inhrelid FROM pg_inherits JOIN truncated ON inhparent = oid)
-         SELECT conrelid::regclass::text FROM pg_constraint
-         WHERE contype = 'f' AND confrelid IN (SELECT oid FROM truncated)
-            AND conrelid NOT IN (SELECT oid FROM truncated)
-         ORDER BY 1 LIMIT 1",
-        id(table)
-    ))
+/// Returns the ids of the user's tables that take the rows of some streams.
+pub(super) fn table_ids<'a>(
+    client: &mut Client,
+    setup: &Setup,
+    streams: impl Iterator<Item = &'a StreamMeta>,
+) -> Result<Vec<u32>, TargetError> {
+    let names = streams
+        .filter(|meta| meta.kind == StreamKind::Table)
+        .filter_map(|meta| TableName::parse(&meta.name))
+        .filter(|name| setup.existing.contains(name));
+    load::ids(client, names.map(|name| name.quoted()))
+        .map_err(failed("cannot list the contents of the target"))
+}
+
+/// Fails if a table whose rows stay refers to one of those whose rows are replaced.
+pub(super) fn refuse_references(client: &mut Client, tables: &[u32]) -> Result<(), TargetError> {
+    let first = client
+        .query(&clearing::outside_keys(tables))
+        .and_then(|rows| {
+            rows.first()
+                .map(|row| Ok((row.get(0)?, row.get(1)?)))
+                .transpose()
+        });
+    match first.map_err(failed("cannot list the foreign keys of the target"))? {
+        Some((table, by)) => Err(TargetError::Referenced { table, by }),
+        None => Ok(()),
+    }
 }
 
 /// Returns true if the existing table has the columns of the stream.

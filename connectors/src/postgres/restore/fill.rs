@@ -1,6 +1,6 @@
 //! Puts rows into tables that exist. No SQL of the snapshot runs: only the numbers in its statements are used.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use protocol::manifest::{Stream, StreamKind, StreamMeta};
 use snapshot::target::{Conclusion, Content, StreamReport, TargetError};
@@ -15,12 +15,22 @@ use super::{
     statement::{Kind, Statement},
     transactions::Transactions,
 };
-use crate::postgres::{
-    client::Client,
-    failure::{Failure, code},
-    name::{TableName, literal},
-    order,
-    session::{self, Purpose},
+use crate::{
+    load::{
+        engine::{NextValues, fired_triggers, skipped_triggers},
+        order,
+        session::Mode,
+    },
+    postgres::{
+        client::Client,
+        failure::{Failure, code},
+        load::{
+            clearing, counters,
+            suspension::{self, LARGE_SIZE, Suspension},
+        },
+        name::{TableName, literal},
+        session::{self, Purpose},
+    },
 };
 
 /// Running import into existing tables.
@@ -34,6 +44,11 @@ pub(super) struct Fill {
     /// Large object whose content comes next. `None` while an existing one is skipped.
     large_object: Option<u32>,
     existing_objects: u64,
+    suspension: Suspension,
+    /// Names of the streams whose tables are ready, and the ids of the tables.
+    prepared: HashSet<String>,
+    ids: Vec<u32>,
+    cautions: Vec<String>,
 }
 
 impl Fill {
@@ -47,6 +62,10 @@ impl Fill {
             sequences: Vec::new(),
             large_object: None,
             existing_objects: 0,
+            suspension: Suspension::default(),
+            prepared: HashSet::new(),
+            ids: Vec::new(),
+            cautions: Vec::new(),
         })
     }
 
@@ -79,6 +98,39 @@ impl Fill {
         let order = order::parents_first(&parents);
         let arranged: Vec<&Stream> = order.into_iter().map(|i| streams[i]).collect();
         streams.copy_from_slice(&arranged);
+        Ok(())
+    }
+
+    /// Suspends the foreign keys of the tables of some streams. If their rows are replaced, empties them together.
+    pub(super) fn prepare(
+        &mut self,
+        client: &mut Client,
+        streams: &[&StreamMeta],
+    ) -> Result<(), TargetError> {
+        let replaces = self.setup.plan == Plan::Refill;
+        let changed = streams
+            .iter()
+            .copied()
+            .filter(|meta| replaces || meta.rows != Some(0));
+        let ids = existing::table_ids(client, &self.setup, changed)?;
+        let cannot = || failed("cannot prepare the tables of the target");
+        if replaces {
+            existing::refuse_references(client, &ids)?;
+        }
+        // To leave out a table that breaks a key, the server must check each table by itself.
+        if !self.setup.options.keeps_going {
+            self.suspension.keys(client, &ids).map_err(cannot())?;
+        }
+        if replaces {
+            let skipped = self.suspension.triggers(client, &ids).map_err(cannot())?;
+            self.cautions.extend(skipped_triggers(&skipped));
+            clearing::clear(client, &ids, Mode::Load).map_err(cannot())?;
+        }
+        let active = suspension::active_triggers(client, &ids).map_err(cannot())?;
+        self.cautions.extend(fired_triggers(&active));
+        self.prepared
+            .extend(streams.iter().map(|meta| meta.name.clone()));
+        self.ids.extend(ids);
         Ok(())
     }
 
@@ -143,14 +195,18 @@ impl Fill {
             self.types.check(client, &own)?;
         }
         let is_of_extension = self.setup.extension_tables.contains_key(&own);
-        match self.setup.plan {
-            Plan::Refill if is_of_extension => {
-                existing::empty_extension_tables(client, &self.setup, std::slice::from_ref(&own))
-            }
-            Plan::Refill => client.execute(&format!("TRUNCATE {}", own.quoted())),
-            _ => Ok(()),
+        if self.setup.plan == Plan::Refill && is_of_extension {
+            existing::empty_extension_tables(client, &self.setup, std::slice::from_ref(&own))
+                .map_err(cannot())?;
         }
-        .map_err(cannot())?;
+        if !self.prepared.contains(&meta.name) {
+            self.prepare(client, &[meta])?;
+        }
+        if meta.bytes >= LARGE_SIZE && !is_of_extension && !self.setup.options.keeps_going {
+            self.suspension
+                .indexes(client, &own.quoted())
+                .map_err(failed(format!("cannot load table {own}")))?;
+        }
         self.tables += 1;
         let loaded = match meta.rows {
             Some(0) => rows.skip(),
@@ -159,7 +215,7 @@ impl Fill {
         };
         loaded.map_err(|error| match error {
             LoadError::Server(failure) if failure.is(&[code::FOREIGN_KEY_VIOLATION]) => {
-                let hint = "if the foreign keys of the target form a cycle, make one of them DEFERRABLE; or import into an empty database";
+                let hint = "if the foreign keys of the target form a cycle, connect as the owner of the tables, and leave out `--keep-going`";
                 LoadError::Server(failure.with_hint(hint)).of(meta)
             }
             error => error.of(meta),
@@ -204,6 +260,16 @@ impl Fill {
         let client = &mut transactions.client;
         (client.execute("SET CONSTRAINTS ALL IMMEDIATE"))
             .map_err(failed("cannot commit the import"))?;
+        let cannot = || failed("cannot load the rows");
+        self.suspension
+            .restore_constraints(client)
+            .map_err(Failure::without_rows)
+            .map_err(cannot())?;
+        // The statements of the snapshot miss sequences with other names, and a partial import does not read them.
+        let remarks =
+            counters::advance(client, &self.ids, &NextValues::default()).map_err(cannot())?;
+        self.cautions.extend(remarks);
+        self.suspension.restore(client).map_err(cannot())?;
         let room = usize::try_from(transactions.capacity.saturating_sub(self.tables))
             .unwrap_or(usize::MAX);
         let first = self.sequences.len().saturating_sub(room);
@@ -217,6 +283,7 @@ impl Fill {
         }
         Ok(Conclusion {
             warnings,
+            cautions: std::mem::take(&mut self.cautions),
             ..Conclusion::default()
         })
     }

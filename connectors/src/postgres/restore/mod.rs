@@ -6,8 +6,8 @@
 //!
 //! - [`Existing::Refuse`] refuses the import.
 //! - [`Existing::Merge`] adds rows to existing tables, which must be empty and have the same columns. It runs
-//!   no SQL of the snapshot. Constraints and triggers of the target apply, as for any COPY; deferrable
-//!   constraints are checked at the end. Only a conversion can instead add its tables, if none of them exists.
+//!   no SQL of the snapshot. Constraints and triggers of the target apply, as for any COPY; foreign
+//!   keys are checked at the end. Only a conversion can instead add its tables, if none of them exists.
 //! - [`Existing::Replace`] drops all user objects.
 //!
 //! With `partial`, an import into an empty database creates all tables, but fills only the selected ones and
@@ -49,7 +49,7 @@ use transactions::Transactions;
 
 use crate::connector::{FILLING, without_jobs};
 use crate::postgres::{
-    client::Stop,
+    client::{Client, Stop},
     endpoint::Endpoint,
     failure::{Failure, code},
     name::TableName,
@@ -92,7 +92,20 @@ enum State {
     Committed,
 }
 
-fn failed(what: impl Into<String>) -> impl FnOnce(Failure) -> TargetError {
+/// Connects to a database that is to get rows.
+pub(super) fn connect(address: &str) -> Result<(Endpoint, Client), TargetError> {
+    let mut endpoint = Endpoint::from_url(address).map_err(failed("cannot use the address"))?;
+    let client = session::connect(&mut endpoint, None, &Stop::default()).map_err(|failure| {
+        let failure = match failure.is(&[code::UNDEFINED_DATABASE]) {
+            true => failure.with_hint("create the database first: createdb NAME"),
+            false => failure,
+        };
+        failed(format!("cannot connect to {endpoint}"))(failure)
+    })?;
+    Ok((endpoint, client))
+}
+
+pub(super) fn failed(what: impl Into<String>) -> impl FnOnce(Failure) -> TargetError {
     let what = what.into();
     move |failure| TargetError::Database {
         what,
@@ -134,15 +147,7 @@ impl PostgresTarget {
     /// # Errors
     /// The address is malformed, or the server cannot be reached.
     pub fn open(address: &str) -> Result<Self, TargetError> {
-        let mut endpoint = Endpoint::from_url(address).map_err(failed("cannot use the address"))?;
-        let client =
-            session::connect(&mut endpoint, None, &Stop::default()).map_err(|failure| {
-                let failure = match failure.is(&[code::UNDEFINED_DATABASE]) {
-                    true => failure.with_hint("create the database first: createdb NAME"),
-                    false => failure,
-                };
-                failed(format!("cannot connect to {endpoint}"))(failure)
-            })?;
+        let (endpoint, client) = connect(address)?;
         Ok(Self {
             endpoint,
             transactions: Transactions::new(client),
@@ -259,6 +264,15 @@ impl Target for PostgresTarget {
         };
         let objects = begun.and_then(|()| setup::deleted(client, streams, options));
         let objects = objects.map_err(failed("cannot list the contents of the target"))?;
+        if let Some(setup) = self
+            .checked
+            .as_ref()
+            .filter(|setup| setup.plan == Plan::Refill)
+        {
+            let tables =
+                existing::table_ids(client, setup, streams.iter().map(|stream| &stream.meta))?;
+            existing::refuse_references(client, &tables)?;
+        }
         Ok((!objects.is_empty()).then(|| Deletion {
             target: self.endpoint.to_string(),
             objects,
@@ -310,8 +324,14 @@ impl Target for PostgresTarget {
                 rebuild.arrange(streams);
                 Ok(())
             }
-            Import::Fill(_) => Fill::arrange(&mut transactions.client, streams)
-                .map_err(failed("cannot list the foreign keys of the target")),
+            Import::Fill(fill) => {
+                Fill::arrange(&mut transactions.client, streams)
+                    .map_err(failed("cannot list the foreign keys of the target"))?;
+                fill.prepare(
+                    &mut transactions.client,
+                    &Vec::from_iter(streams.iter().map(|stream| &stream.meta)),
+                )
+            }
         })
     }
 
