@@ -18,6 +18,8 @@ use super::{
     ENGINE,
     address::{self, Endpoint, Parameters},
     failure::failed,
+    live::Live,
+    load::MysqlSession,
     restore::{MysqlTarget, schema::Schema},
     source::{self, MysqlSource},
     syntax,
@@ -27,6 +29,10 @@ use crate::{
     connector::{
         About, Connector, Dbms, Program, SchemaCheck, ScratchError, ScratchOptions, ScratchServer,
         Server,
+    },
+    load::{
+        dialect::Dialect,
+        session::{Session, SessionOptions},
     },
 };
 
@@ -110,6 +116,17 @@ impl Dbms for Mysql {
         source::rewrite::open(given, intent)
     }
 
+    fn open_session(
+        &self,
+        given: &OsStr,
+        options: SessionOptions,
+    ) -> Result<Box<dyn Session>, TargetError> {
+        Ok(Box::new(MysqlSession::open(
+            &given.to_string_lossy(),
+            options,
+        )?))
+    }
+
     fn locate(&self, given: &str) -> Result<Location, SourceError> {
         let cannot = || failed("cannot use the address");
         let mut parameters = Parameters::parse(given).map_err(cannot())?;
@@ -122,6 +139,10 @@ impl Dbms for Mysql {
 
     fn address_in(&self, value: &str) -> Option<String> {
         address::is_url(value).then(|| value.to_owned())
+    }
+
+    fn live_dialect(&self) -> Box<dyn Dialect> {
+        Box::new(Live::default())
     }
 
     fn schema_check(&self) -> Option<SchemaCheck> {

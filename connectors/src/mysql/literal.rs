@@ -31,7 +31,15 @@ impl<'a> Field<'a> {
 /// Adds the position of each field of a line to `fields`. Returns `None` unless all of them are constants, so a row that passes
 /// can run no code. Does not check that texts are UTF-8.
 pub(crate) fn split(prefix: &[u8], line: &[u8], fields: &mut Vec<Range<usize>>) -> Option<()> {
-    let row = line.strip_suffix(SUFFIX)?;
+    split_fields(prefix, line.strip_suffix(SUFFIX)?, fields)
+}
+
+/// Splits a row that lacks its [`SUFFIX`], as [`split`] does.
+pub(crate) fn split_fields(
+    prefix: &[u8],
+    row: &[u8],
+    fields: &mut Vec<Range<usize>>,
+) -> Option<()> {
     if row.strip_prefix(prefix)?.is_empty() {
         return Some(());
     }

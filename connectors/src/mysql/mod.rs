@@ -10,6 +10,8 @@ mod definition;
 pub(crate) mod failure;
 mod lexer;
 mod literal;
+mod live;
+mod load;
 mod name_case;
 mod object;
 mod old_collation;
@@ -36,6 +38,7 @@ pub fn decode_all(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
     client::packet::decode_all(input);
     address::decode_all(&text);
+    drop(live::types::allowed(&text, true));
     drop(catalog::grant::Grant::parse(&text));
     drop(catalog::languages::normalise(&text, "", "a"));
     drop(old_collation::OldCollation::default().write_out(&text));

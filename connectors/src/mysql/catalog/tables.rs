@@ -26,9 +26,9 @@ pub(crate) struct Table {
 }
 
 /// Collation of each text column, by its table and its name.
-pub(super) type Collations = HashMap<[String; 2], String>;
+pub(crate) type Collations = HashMap<[String; 2], String>;
 
-pub(super) fn collations(client: &mut Client) -> Result<Collations, Failure> {
+pub(crate) fn collations(client: &mut Client) -> Result<Collations, Failure> {
     let rows = client.rows(
         "SELECT TABLE_NAME, COLUMN_NAME, COLLATION_NAME FROM information_schema.COLUMNS \
          WHERE TABLE_SCHEMA = DATABASE() AND COLLATION_NAME IS NOT NULL",

@@ -31,7 +31,7 @@ const UNFIT: &str = "the value does not fit the column, or the row breaks a cons
 
 /// Rows that one statement inserts.
 #[derive(Debug, Default)]
-pub(super) struct Batch {
+pub(crate) struct Batch {
     sql: Vec<u8>,
     /// Values of the variables `@v0`, `@v1`, … of a row that is too long for a statement.
     values: Vec<Vec<u8>>,
@@ -74,10 +74,7 @@ impl Insert<'_> {
             table::names(&meta.columns)
         );
         let error_values = Vec::from_iter(meta.row_columns().enumerate().filter_map(error_value));
-        let (count, len_max) = (
-            meta.row_columns().count(),
-            BATCH_LEN.min(self.query_len_max),
-        );
+        let count = meta.row_columns().count();
         let (mut lines, mut fields) = (Lines::new(content, ROW_LEN_MAX), Vec::new());
         let (mut batch, mut report) = (Batch::default(), StreamReport::default());
         while lines.next().map_err(unreadable)? {
@@ -108,33 +105,19 @@ impl Insert<'_> {
             let row = joined
                 .as_deref()
                 .unwrap_or(&line[prefix.len()..line.len() - SUFFIX.len()]);
-            let is_full = batch.sql.len() + row.len() + 3 > len_max
-                || !batch.values.is_empty()
-                || batch.error_values >= ERROR_VALUES_MAX;
-            if is_full && !batch.rows.is_empty() {
+            if batch.is_full(row, self.query_len_max) {
                 sink(std::mem::take(&mut batch))?;
             }
             if batch.rows.is_empty() {
-                (batch.rows.start, batch.ignores_notes) = (report.rows, count < meta.columns.len());
-                batch.is_read_back = self.readback.is_some();
-                batch.sql.extend(start.bytes().chain(*b"("));
-            } else {
-                batch.sql.extend_from_slice(b",(");
+                batch = Batch {
+                    rows: report.rows..report.rows,
+                    is_read_back: self.readback.is_some(),
+                    ..Batch::new(&start, count < meta.columns.len())
+                };
             }
-            match &numbered {
-                _ if batch.sql.len() + row.len() < self.query_len_max => {
-                    batch.sql.extend_from_slice(row)
-                }
-                Some(fields) => batch.push_long(fields.iter().map(Vec::as_slice)),
-                None => batch.push_long(fields.iter().map(|field| &line[field.clone()])),
-            }
-            batch.sql.push(b')');
-            batch.error_values += error_values
-                .iter()
-                .filter(|(at, value)| line[fields[*at].clone()] == **value)
-                .count();
+            batch.push(row, self.query_len_max);
+            batch.expect_warnings(&error_values, line, &fields);
             report.rows += 1;
-            batch.rows.end = report.rows;
             lines.release();
         }
         if !batch.rows.is_empty() {
@@ -168,6 +151,51 @@ impl Insert<'_> {
 }
 
 impl Batch {
+    /// `start` is the statement up to `VALUES`.
+    pub(crate) fn new(start: &str, has_generated_columns: bool) -> Self {
+        Self {
+            sql: start.into(),
+            ignores_notes: has_generated_columns,
+            ..Self::default()
+        }
+    }
+
+    /// Returns true if a row needs a new batch.
+    pub(crate) fn is_full(&self, row: &[u8], query_len_max: usize) -> bool {
+        !self.rows.is_empty()
+            && (self.sql.len() + row.len() + 3 > BATCH_LEN.min(query_len_max)
+                || !self.values.is_empty()
+                || self.error_values >= ERROR_VALUES_MAX)
+    }
+
+    /// Adds well-formed fields with commas between them.
+    pub(crate) fn push(&mut self, row: &[u8], query_len_max: usize) {
+        self.sql
+            .extend_from_slice(if self.rows.is_empty() { b"(" } else { b",(" });
+        if self.sql.len() + row.len() < query_len_max {
+            self.sql.extend_from_slice(row);
+        } else {
+            let mut fields = Vec::new();
+            literal::split_fields(b"", row, &mut fields).expect("the fields are well-formed");
+            self.push_long(fields.into_iter().map(|field| &row[field]));
+        }
+        self.sql.push(b')');
+        self.rows.end += 1;
+    }
+
+    /// Counts the fields of a row that have the [`error_value`] of their column.
+    pub(crate) fn expect_warnings(
+        &mut self,
+        error_values: &[(usize, &[u8])],
+        line: &[u8],
+        fields: &[Range<usize>],
+    ) {
+        self.error_values += error_values
+            .iter()
+            .filter(|(at, value)| line[fields[*at].clone()] == **value)
+            .count();
+    }
+
     /// Returns true if the batch is a single row that takes much memory.
     pub(super) fn is_long(&self) -> bool {
         self.sql.len() > 4 * BATCH_LEN || !self.values.is_empty()
@@ -186,7 +214,7 @@ impl Batch {
         })
     }
 
-    fn try_run(&self, client: &mut Client) -> Result<(), Failure> {
+    pub(crate) fn try_run(&self, client: &mut Client) -> Result<(), Failure> {
         for (number, value) in self.values.iter().enumerate() {
             set_variable(client, number, value)?;
         }
@@ -256,7 +284,7 @@ fn set_variable(client: &mut Client, number: usize, value: &[u8]) -> Result<(), 
 }
 
 /// Returns the position of an enumeration, with the field of its error value.
-fn error_value((position, column): (usize, &Column)) -> Option<(usize, &'static [u8])> {
+pub(crate) fn error_value((position, column): (usize, &Column)) -> Option<(usize, &'static [u8])> {
     let field = if column.labels.iter().any(String::is_empty) {
         "0"
     } else {

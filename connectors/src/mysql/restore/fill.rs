@@ -14,12 +14,15 @@ use super::{
     rounding::Precision,
     triggers,
 };
-use crate::mysql::{
-    catalog::tables,
-    client::Client,
-    definition::Definition,
-    failure::{Failure, refused},
-    literal::quote,
+use crate::{
+    load::engine::column_names,
+    mysql::{
+        catalog::tables,
+        client::Client,
+        definition::Definition,
+        failure::{Failure, refused},
+        literal::quote,
+    },
 };
 
 /// Each column of the foreign keys from and to the current database.
@@ -40,20 +43,52 @@ pub(super) fn foreign_keys(client: &mut Client) -> Result<Keys, Failure> {
     Ok(keys)
 }
 
+/// Checks the foreign keys from and to the tables that `is_filled` selects by their database and their name.
+pub(crate) fn check_keys(
+    client: &mut Client,
+    is_filled: &dyn Fn(&str, &str) -> bool,
+) -> Result<(), Failure> {
+    for ([home, child, parent_home, parent, name], columns) in &foreign_keys(client)? {
+        if !is_filled(home, child) && !is_filled(parent_home, parent) {
+            continue;
+        }
+        let set = String::from_iter(
+            columns
+                .iter()
+                .map(|[own, _]| format!("c.{own} IS NOT NULL AND ")),
+        );
+        let equal = Vec::from_iter(
+            columns
+                .iter()
+                .map(|[own, other]| format!("c.{own} = p.{other}")),
+        )
+        .join(" AND ");
+        let [from, to] = [(home, child), (parent_home, parent)]
+            .map(|(home, name)| format!("{}.{}", quote(home), quote(name)));
+        let query = format!(
+            "SELECT 1 FROM {from} c WHERE {set} NOT EXISTS (SELECT 1 FROM {to} p WHERE {equal}) LIMIT 1 LOCK IN SHARE MODE"
+        );
+        if !client.raw_rows(&query)?.is_empty() {
+            let columns = column_names(child, columns.iter().map(|[own, _]| own.trim_matches('`')));
+            let message = format!(
+                "rows of {child} would refer to rows that {parent} lacks (foreign key {name} in {columns})"
+            );
+            return Err(Failure::new(
+                message,
+                "restore both tables together, or into an empty database",
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// Fails unless an existing table can take the rows of a stream.
 pub(super) fn check(import: &mut Import, meta: &StreamMeta) -> Result<Destination, TargetError> {
     let name = &meta.name;
     let cannot = || refused(format!("cannot load rows into table {name}"));
     let table = tables::definition(&mut import.client, name).map_err(cannot())?;
     let pairs = pairing::pairs(import, meta, &table)?;
-    if !table.has_transactions() {
-        let hint =
-            "change it with `ALTER TABLE … ENGINE=InnoDB`, or restore into an empty database";
-        return Err(cannot()(Failure::new(
-            "it has no transactions, so a failure would leave it half filled",
-            hint,
-        )));
-    }
+    require_transactions(&table).map_err(cannot())?;
     let destination = Destination {
         name: name.clone(),
         definition: table,
@@ -69,13 +104,28 @@ pub(super) fn check(import: &mut Import, meta: &StreamMeta) -> Result<Destinatio
     if import.options.existing != Existing::Replace {
         return Err(TargetError::TableNotEmpty(format!("table {name}")));
     }
-    let triggers = triggers::names(import, name, "EVENT_MANIPULATION = 'DELETE'");
-    match triggers.map_err(cannot())?.pop() {
-        None => Ok(destination),
-        Some([trigger]) => Err(cannot()(Failure::new(
+    refuse_delete_triggers(&mut import.client, &import.case.key(name)).map_err(cannot())?;
+    Ok(destination)
+}
+
+pub(crate) fn require_transactions(table: &Definition) -> Result<(), Failure> {
+    if table.has_transactions() {
+        return Ok(());
+    }
+    Err(Failure::new(
+        "it has no transactions, so a failure would leave it half filled",
+        "change it with `ALTER TABLE … ENGINE=InnoDB`, or restore into an empty database",
+    ))
+}
+
+/// Fails if emptying a table would fire a trigger. `table` is the key of its name.
+pub(crate) fn refuse_delete_triggers(client: &mut Client, table: &str) -> Result<(), Failure> {
+    match triggers::names(client, table, "EVENT_MANIPULATION = 'DELETE'")?.pop() {
+        None => Ok(()),
+        Some([trigger]) => Err(Failure::new(
             format!("emptying it would fire the trigger {trigger}, which can change other tables"),
             "drop the trigger for the import, or restore into an empty database",
-        ))),
+        )),
     }
 }
 
@@ -105,6 +155,8 @@ pub(super) struct Fill {
     /// Keys of the names of the filled tables.
     tables: BTreeSet<String>,
     pub(super) warnings: Vec<String>,
+    /// Triggers that the rows fire.
+    pub(super) triggers: BTreeSet<String>,
 }
 
 impl Fill {
@@ -134,6 +186,13 @@ impl Fill {
             let table = self.current.insert(check(import, meta)?);
             self.warnings
                 .extend(pairing::uncomputed(meta, &table.definition));
+            let fired = triggers::names(
+                &mut import.client,
+                &import.case.key(&meta.name),
+                "EVENT_MANIPULATION = 'INSERT'",
+            );
+            self.triggers
+                .extend(fired.map_err(cannot())?.into_iter().flatten());
             if import.options.existing == Existing::Replace {
                 let emptied = import
                     .client
@@ -169,39 +228,7 @@ impl Fill {
             import.case.is_same(database, &import.endpoint.database)
                 && self.tables.contains(&import.case.key(table))
         };
-        for ([home, child, parent_home, parent, name], columns) in
-            &foreign_keys(&mut import.client)?
-        {
-            if !is_filled(home, child) && !is_filled(parent_home, parent) {
-                continue;
-            }
-            let set = String::from_iter(
-                columns
-                    .iter()
-                    .map(|[own, _]| format!("c.{own} IS NOT NULL AND ")),
-            );
-            let equal = Vec::from_iter(
-                columns
-                    .iter()
-                    .map(|[own, other]| format!("c.{own} = p.{other}")),
-            )
-            .join(" AND ");
-            let [from, to] = [(home, child), (parent_home, parent)]
-                .map(|(home, name)| format!("{}.{}", quote(home), quote(name)));
-            let query = format!(
-                "SELECT 1 FROM {from} c WHERE {set} NOT EXISTS (SELECT 1 FROM {to} p WHERE {equal}) LIMIT 1 LOCK IN SHARE MODE"
-            );
-            if !import.client.raw_rows(&query)?.is_empty() {
-                let message = format!(
-                    "rows of {child} would refer to rows that {parent} lacks (foreign key {name})"
-                );
-                return Err(Failure::new(
-                    message,
-                    "restore both tables together, or into an empty database",
-                ));
-            }
-        }
-        Ok(())
+        check_keys(&mut import.client, &is_filled)
     }
 
     pub(super) fn commit(&self, import: &mut Import) -> Result<(), Failure> {

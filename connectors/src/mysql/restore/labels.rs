@@ -20,7 +20,7 @@ use crate::mysql::{
 
 /// Such columns of a table, by their position in a row.
 #[derive(Default)]
-pub(super) struct Labels(HashMap<usize, Numbering>);
+pub(crate) struct Labels(HashMap<usize, Numbering>);
 
 struct Numbering {
     is_set: bool,
@@ -31,7 +31,7 @@ struct Numbering {
 
 impl Labels {
     /// `columns` are those of the rows.
-    pub(super) fn new<'a>(table: &Definition, columns: impl Iterator<Item = &'a Column>) -> Self {
+    pub(crate) fn new<'a>(table: &Definition, columns: impl Iterator<Item = &'a Column>) -> Self {
         let declared = table.columns().into_iter();
         let types: HashMap<_, _> = declared
             .map(|c| (c.name.to_lowercase(), c.native_type))
@@ -53,7 +53,7 @@ impl Labels {
     }
 
     /// Returns the fields of a row in that form, or `None` if the table needs no change.
-    pub(super) fn replace(&self, line: &[u8], fields: &[Range<usize>]) -> Option<Vec<Vec<u8>>> {
+    pub(crate) fn replace(&self, line: &[u8], fields: &[Range<usize>]) -> Option<Vec<Vec<u8>>> {
         let replaced = |(at, field): (usize, &Range<usize>)| {
             let field = &line[field.clone()];
             let new = self.0.get(&at).and_then(|labels| labels.replace(field));

@@ -3,24 +3,24 @@
 //! DDL has no transactions. So an import builds new tables beside the target (`build`), and then swaps them in (`swap`). Only
 //! rows for tables that exist need no DDL, and load in a transaction (`fill`).
 
-mod batch;
+pub(super) mod batch;
 mod build;
 mod check_names;
 pub(super) mod comparisons;
 mod dialect;
 pub(super) mod equality;
-mod fill;
+pub(super) mod fill;
 mod generated_key;
-mod labels;
+pub(super) mod labels;
 mod loaders;
 mod old_code;
 mod pairing;
-mod readback;
+pub(super) mod readback;
 mod rehearsal;
 mod rounding;
 pub(crate) mod schema;
 mod semicolons;
-mod session;
+pub(super) mod session;
 mod stage;
 mod swap;
 mod tables;
@@ -51,9 +51,9 @@ use super::{
 use crate::{
     connector::{FILLING, without_jobs},
     fault::Fault,
+    load::engine::fired_triggers,
 };
 
-const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
 /// Privileges that building tables and swapping them needs. Without DROP, a failed import could not clean up.
 const BUILDING: [&str; 5] = ["SELECT", "INSERT", "CREATE", "ALTER", "DROP"];
 
@@ -113,20 +113,9 @@ impl Import {
 
 impl MysqlTarget {
     pub(crate) fn open(url: &str) -> Result<Self, TargetError> {
-        let mut endpoint = Endpoint::from_url(url).map_err(refused("cannot use the address"))?;
-        if SYSTEM_DATABASES.contains(&&*endpoint.database.to_lowercase()) {
-            let failure = Failure::new(
-                "this database belongs to the server",
-                "create another one with `CREATE DATABASE`",
-            );
-            return Err(refused(format!("cannot restore to {endpoint}"))(failure));
-        }
-        let cannot = || refused(format!("cannot connect to {endpoint}"));
-        let mut client = session::connect(&endpoint).map_err(cannot())?;
-        let rights = Rights::read(&mut client).map_err(cannot())?;
-        let case = NameCase::read(&mut client).map_err(cannot())?;
-        // All spellings of the database must have one lock and one stage.
-        endpoint.database = case.key(&endpoint.database);
+        let (endpoint, mut client, case) = session::open(url)?;
+        let rights =
+            Rights::read(&mut client).map_err(refused(format!("cannot connect to {endpoint}")))?;
         let import = Import {
             case,
             client,
@@ -367,6 +356,7 @@ impl Target for MysqlTarget {
         warnings.extend(without_jobs(self.import.options, FILLING));
         Ok(Conclusion {
             warnings,
+            cautions: fired_triggers(&fill.triggers).into_iter().collect(),
             ..Conclusion::default()
         })
     }

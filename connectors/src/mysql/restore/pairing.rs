@@ -22,7 +22,7 @@ pub(super) fn pairs(
     let name = &meta.name;
     let cannot = || refused(format!("cannot inspect table {name}"));
     let columns = columns(import, table).map_err(cannot())?;
-    let setters = triggers::setters(import, name).map_err(cannot())?;
+    let setters = triggers::setters(&mut import.client, &import.case.key(name)).map_err(cannot())?;
     let declared = import.schema.tables.get(name);
     let pair = |source: &Column| {
         let key = source.name.to_lowercase();

@@ -22,16 +22,16 @@ use crate::mysql::{
 };
 
 /// Column of a stream, with the existing column that takes its values.
-pub(super) struct Pair {
-    pub(super) source: Column,
-    pub(super) target: Column,
+pub(crate) struct Pair {
+    pub(crate) source: Column,
+    pub(crate) target: Column,
     /// True if spaces at the end mean nothing in the source.
-    pub(super) is_padded: bool,
+    pub(crate) is_padded: bool,
     /// Trigger that can set the column.
-    pub(super) trigger: Option<String>,
+    pub(crate) trigger: Option<String>,
 }
 
-pub(super) struct Readback {
+pub(crate) struct Readback {
     table: String,
     columns: Vec<Compared>,
 }
@@ -58,7 +58,7 @@ struct Digest {
 
 impl Readback {
     /// `pairs` are in the order of the fields of a row.
-    pub(super) fn new(table: &str, pairs: Vec<Pair>) -> Self {
+    pub(crate) fn new(table: &str, pairs: Vec<Pair>) -> Self {
         let compared = |(position, pair): (usize, Pair)| {
             let (source, target) = pair.kinds();
             let sent = Digest {
@@ -88,14 +88,14 @@ impl Readback {
     }
 
     /// Notes a row that is sent to the server.
-    pub(super) fn add(&mut self, line: &[u8], fields: &[Range<usize>]) {
+    pub(crate) fn add(&mut self, line: &[u8], fields: &[Range<usize>]) {
         for column in &mut self.columns {
             column.sent.add(&line[fields[column.position].clone()]);
         }
     }
 
     /// Fails if the table has other values than those that were sent. Returns warnings.
-    pub(super) fn compare(mut self, client: &mut Client) -> Result<Vec<String>, Failure> {
+    pub(crate) fn compare(mut self, client: &mut Client) -> Result<Vec<String>, Failure> {
         if self.columns.is_empty() {
             return Ok(Vec::new());
         }

@@ -1,10 +1,13 @@
 //! Connections of an import.
 
+use snapshot::target::TargetError;
+
 use crate::mysql::{
     address::Endpoint,
     catalog::staging_name,
     client::{Client, Stop},
-    failure::Failure,
+    failure::{Failure, refused},
+    name_case::NameCase,
     script::SETTINGS,
 };
 
@@ -20,7 +23,27 @@ const WISHES: [&str; 7] = [
     "max_error_count=1024",
 ];
 /// Time for which an import waits for another one. The server can still be working for one that was killed.
-const LOCK_TIMEOUT_SECONDS: u32 = 60;
+const LOCK_TIMEOUT_SECONDS: u64 = 60;
+
+const SYSTEM_DATABASES: [&str; 4] = ["mysql", "sys", "information_schema", "performance_schema"];
+
+/// Connects to a database that is to get rows.
+pub(in crate::mysql) fn open(url: &str) -> Result<(Endpoint, Client, NameCase), TargetError> {
+    let mut endpoint = Endpoint::from_url(url).map_err(refused("cannot use the address"))?;
+    if SYSTEM_DATABASES.contains(&&*endpoint.database.to_lowercase()) {
+        let failure = Failure::new(
+            "this database belongs to the server",
+            "create another one with `CREATE DATABASE`",
+        );
+        return Err(refused(format!("cannot restore to {endpoint}"))(failure));
+    }
+    let cannot = || refused(format!("cannot connect to {endpoint}"));
+    let mut client = connect(&endpoint).map_err(cannot())?;
+    let case = NameCase::read(&mut client).map_err(cannot())?;
+    // All spellings of the database must have one lock and one stage.
+    endpoint.database = case.key(&endpoint.database);
+    Ok((endpoint, client, case))
+}
 
 pub(super) fn connect(endpoint: &Endpoint) -> Result<Client, Failure> {
     let mut client = Client::connect(endpoint, &Stop::default())?;
@@ -38,10 +61,16 @@ pub(super) fn reset() -> String {
 
 /// Keeps other imports out of a database until the session ends.
 pub(super) fn lock(client: &mut Client, database: &str) -> Result<(), Failure> {
+    lock_within(client, database, LOCK_TIMEOUT_SECONDS)
+}
+
+pub(crate) fn lock_within(
+    client: &mut Client,
+    database: &str,
+    seconds: u64,
+) -> Result<(), Failure> {
     let name = staging_name(database);
-    match client.value(&format!(
-        "SELECT IFNULL(GET_LOCK('{name}', {LOCK_TIMEOUT_SECONDS}), 0)"
-    ))? {
+    match client.value(&format!("SELECT IFNULL(GET_LOCK('{name}', {seconds}), 0)"))? {
         1_u8 => Ok(()),
         _ => Err(Failure::new(
             "another import into this database is running",

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use tables::sql::{Cursor, Token};
 
-use super::Import;
 use crate::mysql::{
+    client::Client,
     failure::Failure,
     lexer::tokens,
     literal::{quote, string},
@@ -17,29 +17,29 @@ const PARAMETERS: &str = "SELECT ROUTINE_TYPE, SPECIFIC_NAME, PARAMETER_MODE FRO
 /// Tells for each parameter whether it returns a value. The key is true for a procedure, and has the name in lower case.
 type Outputs = HashMap<(bool, String), Vec<bool>>;
 
-/// Returns the names of the triggers of a table that meet a condition.
-pub(super) fn names(
-    import: &mut Import,
+/// Returns the names of the triggers of a table that meet a condition. `table` is the key of its name.
+pub(crate) fn names(
+    client: &mut Client,
     table: &str,
     condition: &str,
 ) -> Result<Vec<[String; 1]>, Failure> {
-    import.client.rows(&format!(
+    client.rows(&format!(
         "SELECT TRIGGER_NAME FROM information_schema.TRIGGERS \
          WHERE EVENT_OBJECT_SCHEMA = DATABASE() AND EVENT_OBJECT_TABLE = {} AND {condition}",
-        string(&import.case.key(table))
+        string(table)
     ))
 }
 
 /// Returns the triggers that can set a column of a new row, by the name of the column in lower case.
-pub(super) fn setters(
-    import: &mut Import,
+pub(crate) fn setters(
+    client: &mut Client,
     table: &str,
 ) -> Result<HashMap<String, String>, Failure> {
     let condition = "EVENT_MANIPULATION = 'INSERT' AND ACTION_TIMING = 'BEFORE'";
-    let triggers = names(import, table, condition)?;
+    let triggers = names(client, table, condition)?;
     let mut outputs = Outputs::new();
     if !triggers.is_empty() {
-        for [kind, name, mode] in import.client.rows(PARAMETERS)? {
+        for [kind, name, mode] in client.rows(PARAMETERS)? {
             let key = (kind == "PROCEDURE", name.to_lowercase());
             outputs.entry(key).or_default().push(mode != "IN");
         }
@@ -48,7 +48,7 @@ pub(super) fn setters(
     for [trigger] in triggers {
         // `information_schema` shows the texts of a body without their escapes.
         let show = format!("SHOW CREATE TRIGGER {}", quote(&trigger));
-        for [_, mode, mut sql] in import.client.rows(&show)? {
+        for [_, mode, mut sql] in client.rows(&show)? {
             if mode.contains("NO_BACKSLASH_ESCAPES") {
                 sql = sql.replace('\\', "\\\\");
             }

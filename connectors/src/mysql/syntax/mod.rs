@@ -5,7 +5,7 @@ mod codec;
 mod condition;
 mod decoder;
 mod sequences;
-mod types;
+pub(super) mod types;
 mod values;
 
 use std::{ops::Range, sync::Arc};

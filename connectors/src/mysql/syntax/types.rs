@@ -83,7 +83,7 @@ pub(super) fn of(column: &Column) -> Type {
     }
 }
 
-fn column_details(column: &Column) -> ColumnDetails {
+pub(crate) fn column_details(column: &Column) -> ColumnDetails {
     let (sql, kind) = (&*column.native_type, Kind::of(&column.native_type));
     let is_unsigned = sql.contains(" unsigned");
     let collation = column.collation.as_deref();
@@ -135,7 +135,7 @@ fn number(sql: &str, position: usize) -> usize {
     type_numbers::<u16>(sql)[position].map_or(0, usize::from)
 }
 
-fn integers(sql: &str) -> RangeInclusive<i128> {
+pub(crate) fn integers(sql: &str) -> RangeInclusive<i128> {
     let bits = match name(sql) {
         "year" => return 1901..=2155,
         "bit" => return 0..=(1 << number(sql, 0).clamp(1, 64)) - 1,
