@@ -11,6 +11,7 @@ use std::{
     borrow::Cow,
     cmp::Ordering,
     collections::BTreeSet,
+    path::Path,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
@@ -115,6 +116,16 @@ impl StandIns {
     /// Returns true if a stand-in has compared texts. Reading a whole table compares none.
     pub(crate) fn has_compared(&self) -> bool {
         self.has_compared.load(Relaxed)
+    }
+
+    /// Returns the warning for a database whose indexes were built with the stand-ins.
+    pub(crate) fn reindex_request(&self, path: &Path) -> String {
+        format!(
+            "the indexes of {} are not yet in the order of the collations of your application ({}): \
+             run `REINDEX` twice with these collations before you use the database, or queries can miss rows",
+            path.display(),
+            self.list()
+        )
     }
 
     /// Returns the names for a message.

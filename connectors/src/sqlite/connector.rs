@@ -18,9 +18,16 @@ use tables::{
 use crate::{
     SourceOptions,
     connector::{About, Connector, Dbms, Program, SchemaCheck, Server},
+    load::{
+        dialect::Dialect,
+        session::{Session, SessionOptions},
+    },
 };
 
-use super::{Encoding, PREFIX, path, restore::SqliteTarget, source::SqliteSource, syntax};
+use super::{
+    Encoding, PREFIX, live::Live, load::SqliteSession, path, restore::SqliteTarget,
+    source::SqliteSource, syntax,
+};
 
 pub(crate) struct Sqlite;
 
@@ -92,6 +99,14 @@ impl Dbms for Sqlite {
         SqliteSource::open(path(given.as_ref()), 0)?.into_writer(intent)
     }
 
+    fn open_session(
+        &self,
+        given: &OsStr,
+        options: SessionOptions,
+    ) -> Result<Box<dyn Session>, TargetError> {
+        Ok(Box::new(SqliteSession::open(path(given), options)?))
+    }
+
     fn locate(&self, given: &str) -> Result<Location, SourceError> {
         let path = path(given.as_ref());
         let path = parents::resolve(path).unwrap_or_else(|_| path.to_owned());
@@ -116,6 +131,10 @@ impl Dbms for Sqlite {
             None => rest.into(),
         };
         (!["", ":memory:"].contains(&&*path)).then(|| format!("sqlite:{path}"))
+    }
+
+    fn live_dialect(&self) -> Box<dyn Dialect> {
+        Box::new(Live)
     }
 
     fn schema_check(&self) -> Option<SchemaCheck> {

@@ -9,6 +9,8 @@ mod connection;
 mod connector;
 pub(crate) mod convert;
 pub mod literal;
+mod live;
+mod load;
 pub(crate) mod locks;
 pub mod real;
 pub mod restore;

@@ -56,12 +56,7 @@ impl DatabaseImport {
             return Ok(None);
         }
         self.has_asked_for_reindex = true;
-        Ok(Some(format!(
-            "the indexes of {} are not yet in the order of the collations of your application ({}): \
-             run `REINDEX` twice with these collations before you use the database, or queries can miss rows",
-            self.location.path().display(),
-            self.stand_ins.list()
-        )))
+        Ok(Some(self.stand_ins.reindex_request(self.location.path())))
     }
 
     fn has_index_in_doubt(&self, table: &str) -> rusqlite::Result<bool> {

@@ -33,7 +33,7 @@ pub(super) const CACHE_SIZE: u64 = 32 << 20;
 
 /// Location of the imported data.
 #[derive(Debug)]
-pub(super) enum DatabaseLocation {
+pub(crate) enum DatabaseLocation {
     /// A new file, which then replaces the file at the path.
     Staged {
         file: TempPath,
@@ -51,7 +51,7 @@ pub(super) enum DatabaseLocation {
 
 /// Kind of the file at a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ExistingFile {
+pub(crate) enum ExistingFile {
     Missing,
     EmptyFile,
     EmptyDatabase,
@@ -87,7 +87,7 @@ impl DatabaseLocation {
     }
 
     /// Determines the kind of the file at a path, and refuses it if the import must not use it.
-    fn check_existing(
+    pub(crate) fn check_existing(
         path: &Path,
         existing: Existing,
     ) -> Result<(PathBuf, ExistingFile), TargetError> {
@@ -273,7 +273,7 @@ impl ExistingFile {
 }
 
 /// Opens a database for loading, with triggers and foreign keys disabled.
-fn open(path: &Path) -> rusqlite::Result<FileConnection> {
+pub(crate) fn open(path: &Path) -> rusqlite::Result<FileConnection> {
     let connection = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     for off in [
         DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY,

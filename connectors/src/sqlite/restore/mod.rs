@@ -12,8 +12,9 @@ mod batch;
 mod collations;
 mod edits;
 mod error;
-mod location;
+pub(super) mod location;
 mod parked;
+mod refill;
 pub(crate) mod rows;
 mod schema;
 pub(crate) mod size;
@@ -28,11 +29,11 @@ use error::failed;
 use location::DatabaseLocation;
 use parked::ParkedRows;
 use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
+use refill::Refill;
 use rusqlite::Connection;
 use size::SizeLimits;
-use snapshot::{
-    disk::deletion::list_objects,
-    target::{Content, Existing, ImportOptions, SpaceNeeded, StreamReport, Target, TargetError},
+use snapshot::target::{
+    Conclusion, Content, Existing, ImportOptions, SpaceNeeded, StreamReport, Target, TargetError,
 };
 
 use crate::sqlite::{Encoding, collation::StandIns, connection::FileConnection};
@@ -42,6 +43,7 @@ use crate::sqlite::{Encoding, collation::StandIns, connection::FileConnection};
 pub struct SqliteTarget {
     path: PathBuf,
     import: Option<DatabaseImport>,
+    refill: Option<Refill>,
 }
 
 impl SqliteTarget {
@@ -51,6 +53,7 @@ impl SqliteTarget {
         Self {
             path: path.to_owned(),
             import: None,
+            refill: None,
         }
     }
 
@@ -113,17 +116,34 @@ impl Target for SqliteTarget {
         streams: &[&Stream],
         options: ImportOptions,
     ) -> Result<Option<Deletion>, TargetError> {
-        let deletion = location::deletion(&self.path)?;
-        if let (Some(deletion), true) = (&deletion, options.keeps_other_tables()) {
-            refuse_other_tables(deletion, streams)?;
+        if options.keeps_other_tables()
+            && let Some(refill) = Refill::plan(&self.path, streams)?
+        {
+            return Ok(refill.deletion(&self.path));
         }
-        Ok(deletion)
+        location::deletion(&self.path)
     }
 
     fn begin(&mut self, source: &SourceMeta, options: ImportOptions) -> Result<(), TargetError> {
         check_engine(source)?;
         let (location, connection) = DatabaseLocation::prepare(&self.path, options.existing)?;
         self.import = Some(DatabaseImport::new(location, connection, options)?);
+        Ok(())
+    }
+
+    fn arrange(&mut self, streams: &mut [&Stream]) -> Result<(), TargetError> {
+        let options = self.import()?.options;
+        if options.existing == Existing::Replace
+            && options.keeps_other_tables()
+            && let Some(mut refill) = Refill::plan(&self.path, streams)?
+        {
+            self.import = None;
+            let (location, connection) = DatabaseLocation::prepare(&self.path, Existing::Merge)?;
+            let import = DatabaseImport::new(location, connection, options)?;
+            refill.begin(&import.connection).map_err(import.failed())?;
+            self.import = Some(import);
+            self.refill = Some(refill);
+        }
         Ok(())
     }
 
@@ -139,6 +159,13 @@ impl Target for SqliteTarget {
             StreamKind::Tree => Err(TargetError::hostile(&meta.name, "it is a file tree")),
         };
         taken.map_err(|error| import.explain(error))
+    }
+
+    fn finish(&mut self) -> Result<Conclusion, TargetError> {
+        match self.refill.as_ref().zip(self.import.as_ref()) {
+            Some((refill, import)) => refill.finish(&import.connection, &self.path),
+            None => Ok(Conclusion::default()),
+        }
     }
 
     fn commit(mut self: Box<Self>) -> Result<(), TargetError> {
@@ -248,23 +275,6 @@ impl DatabaseImport {
         self.connection.close().map_err(failed)?;
         self.location.publish()
     }
-}
-
-/// Refuses to replace a database that contains more than the tables of `streams`: the whole file is replaced.
-fn refuse_other_tables(deletion: &Deletion, streams: &[&Stream]) -> Result<(), TargetError> {
-    let tables = streams.iter().filter(|s| s.meta.kind == StreamKind::Table);
-    let selected: BTreeSet<String> = tables
-        .map(|s| format!("table {}", s.meta.name.to_ascii_lowercase()))
-        .collect();
-    let is_other = |object: &&String| !selected.contains(&object.to_ascii_lowercase());
-    let others: Vec<String> = deletion.objects.iter().filter(is_other).cloned().collect();
-    if others.is_empty() {
-        return Ok(());
-    }
-    Err(TargetError::OtherTables {
-        database: deletion.target.clone(),
-        others: list_objects(&others),
-    })
 }
 
 fn check_engine(source: &SourceMeta) -> Result<(), TargetError> {

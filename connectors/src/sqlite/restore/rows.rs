@@ -263,7 +263,7 @@ impl RowReader {
     }
 }
 
-fn bind(
+pub(crate) fn bind(
     insert: &mut Statement<'_>,
     line: &[u8],
     values: &[Value],
