@@ -32,6 +32,7 @@ mod kubo_hostile;
 mod kubo_interop;
 mod library;
 mod life;
+mod loading;
 mod log;
 mod log_archive;
 mod log_hostile;
