@@ -46,7 +46,11 @@ pub(crate) fn definition(client: &mut Client, name: &str) -> Result<Definition, 
         .into_iter()
         .nth(1)
         .unwrap_or_default();
-    Definition::parse(&unwrapped(&as_utf8(&sql))).ok_or_else(|| unknown_syntax(&show))
+    let mut sql = unwrapped(&as_utf8(&sql));
+    if let Some(rest) = sql.strip_prefix("CREATE TEMPORARY ") {
+        sql = format!("CREATE {rest}");
+    }
+    Definition::parse(&sql).ok_or_else(|| unknown_syntax(&show))
 }
 
 impl Table {

@@ -11,4 +11,8 @@ mod write;
 mod write_expression;
 mod write_indexes;
 
+use tables::convert::layout::TargetDialect;
+
 pub(super) use self::{types::declared, values::Values, write::is_padded};
+
+pub(super) const DIALECT: &dyn TargetDialect = &write_expression::Dialect;

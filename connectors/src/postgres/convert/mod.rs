@@ -7,4 +7,8 @@ mod values;
 mod write;
 mod write_expression;
 
+use tables::convert::layout::TargetDialect;
+
 pub(crate) use values::Values;
+
+pub(super) const DIALECT: &dyn TargetDialect = &write_expression::Dialect;
