@@ -5,7 +5,7 @@ use super::{
     catalog::Reference,
     plan::Planned,
     shape::Shape,
-    state::{ColumnRecord, Digests, Record, State},
+    state::{Digests, Record, State},
     target::Target,
 };
 use crate::load::dialect::{Alteration, Found, Removal, list, unique_name};
@@ -127,15 +127,20 @@ impl<'a> Step<'a> {
     pub(super) fn announce(&self, shape: &Shape, record: &mut Record) {
         let columns = match self {
             Self::Keep => return,
-            Self::Create => Vec::from_iter(&shape.columns),
+            Self::Create => {
+                record.columns.clear();
+                Vec::from_iter(&shape.columns)
+            }
             Self::Alter(_, change) => [&change.added[..], &change.retyped].concat(),
         };
         record.digests = Digests::default();
-        record.columns.extend(
-            columns
-                .iter()
-                .map(|column| (column.name.clone(), ColumnRecord::default())),
-        );
+        for column in columns {
+            record
+                .columns
+                .entry(column.name.clone())
+                .or_default()
+                .written = None;
+        }
     }
 
     pub(super) fn apply(

@@ -61,8 +61,8 @@ pub(super) struct Digests {
 pub(super) struct ColumnRecord {
     /// Type as it was written, or `None` while it changes.
     pub(super) written: Option<String>,
-    /// Type as the engine has reported it afterwards.
-    pub(super) reported: String,
+    /// Type as the engine has reported it afterwards, or `None` while the column is new.
+    pub(super) reported: Option<String>,
 }
 
 impl State {
@@ -197,7 +197,8 @@ impl Record {
     /// Returns the type that was written for a column, unless somebody has changed it.
     pub(super) fn type_of(&self, found: &Found, name: &str) -> Option<&str> {
         let column = self.columns.get(name)?;
-        (found.column(name)?.sql == column.reported).then_some(column.written.as_deref()?)
+        (found.column(name)?.sql == *column.reported.as_ref()?)
+            .then_some(column.written.as_deref()?)
     }
 }
 

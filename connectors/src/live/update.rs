@@ -68,10 +68,20 @@ pub(super) fn write(
     };
     for (planned, step) in tables.iter().zip(&steps) {
         let record = state.tables.entry(planned.name.clone()).or_default();
+        // An interrupted run can have created the table.
+        let is_new = record
+            .columns
+            .values()
+            .all(|column| column.reported.is_none());
+        let change = if is_new {
+            Some(SchemaChange::Created)
+        } else {
+            step.change()
+        };
         let rows = Merge::new(&mut target, planned, record)?.write(&mut sources[planned.source]);
         report.add(
             &planned.name,
-            step.change(),
+            change,
             &rows.map_err(|error| error.in_table(&planned.name))?,
         );
         conclude(&target, planned, record);
@@ -155,7 +165,7 @@ fn conclude(target: &Target, planned: &Planned, record: &mut Record) {
         let reported = found.and_then(|found| found.column(&column.name));
         let types = ColumnRecord {
             written: Some(column.sql.clone()),
-            reported: reported.map(|found| found.sql.clone()).unwrap_or_default(),
+            reported: reported.map(|found| found.sql.clone()),
         };
         record.columns.insert(column.name.clone(), types);
     }
