@@ -43,6 +43,8 @@ pub struct Erasures {
     /// `None` if neither the home nor the options have a list.
     list: Option<ErasureList>,
     is_ignored: bool,
+    /// False if the command has no `--ignore-erasures`.
+    is_optional: bool,
     keys: KeyOptions,
 }
 
@@ -75,6 +77,7 @@ impl ErasureOptions {
         Ok(Erasures {
             list,
             is_ignored: self.ignore_erasures,
+            is_optional: true,
             keys: keys.clone(),
         })
     }
@@ -102,6 +105,12 @@ impl ErasureOptions {
 }
 
 impl Erasures {
+    /// Leaves out the note that offers `--ignore-erasures`.
+    pub(crate) fn mandatory(mut self) -> Self {
+        self.is_optional = false;
+        self
+    }
+
     /// Returns the streams that [`Erasures::apply`] may read, whether they are restored or not.
     pub(crate) fn needed_streams<'s>(
         &self,
@@ -243,7 +252,7 @@ impl Erasures {
         let rows: u64 = streams.map(|stream| snapshot.erased_rows(stream)).sum();
         session.log_entry.add_detail("erased", &rows.to_string());
         // The owner of the home did not make these erasures, and may not know of them.
-        if rows > 0 && !is_own {
+        if rows > 0 && !is_own && self.is_optional {
             session.note(format!(
                 "erasures leave out or overwrite {rows} {} of this snapshot; `--ignore-erasures` restores it unchanged",
                 if rows == 1 { "row" } else { "rows" }

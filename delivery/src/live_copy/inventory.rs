@@ -1,15 +1,18 @@
-//! The list of the files that a live copy has made in a folder. It is in that folder, so it is untrusted.
+//! The list of the files that a live copy has made in a folder. It is in that folder, so it is untrusted until its MAC is checked.
 //!
 //! Each record ends with a zero byte. The first is the [`Header`] as JSON, and the others are
 //! `file|unsure INPUT HASH SIZE PATH`, with hexadecimal numbers.
 
 use std::{
     collections::BTreeMap,
+    fmt,
     io::{self, BufRead, Read, Write},
 };
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use snapshot::home::Home;
+use zeroize::Zeroizing;
 
 pub const FILES_MAX: usize = 10_000_000;
 /// Maximum length of a name in bytes, as in most file systems.
@@ -37,7 +40,13 @@ pub struct Header {
     /// `None` while the files are not those of one delivery.
     pub as_of: Option<Timestamp>,
     pub erasures: String,
+    /// MAC of all the rest of the inventory, in hexadecimal.
+    #[serde(default)]
+    mac: String,
 }
+
+/// Secret by which a home recognises its own inventories of one plan.
+pub struct InventoryKey(Zeroizing<[u8; 32]>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry {
@@ -56,6 +65,41 @@ pub fn is_path(path: &[u8]) -> bool {
         && !path.starts_with(b".")
         && !path.contains(&0)
         && path.split(|byte| *byte == b'/').all(is_name)
+}
+
+impl InventoryKey {
+    #[must_use]
+    pub fn new(home: &Home, plan: &str) -> Self {
+        let domain = format!("souverain live copy inventory 1 {plan}");
+        let secret = home.node_key().derive_secret(domain.as_bytes());
+        Self(Zeroizing::new(secret.expect("node keys are Ed25519")))
+    }
+
+    /// Sets the MAC of an inventory.
+    pub fn authenticate(&self, inventory: &mut Inventory) {
+        inventory.header.mac.clear();
+        inventory.header.mac = self.mac(inventory).to_string();
+    }
+
+    /// Returns the inventory if it is unchanged since this key has authenticated it.
+    #[must_use]
+    pub fn verify(&self, mut inventory: Inventory) -> Option<Inventory> {
+        let claimed = blake3::Hash::from_hex(&inventory.header.mac).ok()?;
+        inventory.header.mac.clear();
+        (claimed == self.mac(&inventory)).then_some(inventory)
+    }
+
+    fn mac(&self, inventory: &Inventory) -> blake3::Hash {
+        let mut hasher = blake3::Hasher::new_keyed(&self.0);
+        inventory.write(&mut hasher).expect("hashing cannot fail");
+        hasher.finalize()
+    }
+}
+
+impl fmt::Debug for InventoryKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("InventoryKey").finish_non_exhaustive()
+    }
 }
 
 impl Header {

@@ -6,6 +6,7 @@ use std::{
     path::Path,
 };
 
+use clap::ValueEnum;
 use connectors::live;
 use delivery::{
     live_copy::{Command, LiveCopies, LiveCopy, Lock, Positions},
@@ -246,6 +247,12 @@ fn check_target(session: &Session, given: &str) -> Result<LiveCopy, Error> {
             .with_hint("write $HOME instead of `~`"));
     }
     let target = stored_name(given)?;
+    if !is_database && looks_like_file(given) {
+        return Err(Error::usage(
+            "the target of `--into` would be a folder with the name of a file",
+        )
+        .with_hint("write sqlite:PATH for a database, or end the name with / for a folder"));
+    }
     let home = parents::resolve(&session.home()?)?;
     if connectors::source_path(&target)
         .is_some_and(|path| path.starts_with(&home) || home.starts_with(&path))
@@ -268,6 +275,15 @@ fn check_target(session: &Session, given: &str) -> Result<LiveCopy, Error> {
         format: (!is_database).then(|| TableFormat::Parquet.name().to_owned()),
         ..LiveCopy::default()
     })
+}
+
+/// Returns true for a new path that ends like a database or a table.
+fn looks_like_file(given: &str) -> bool {
+    let ending = given.rsplit_once('.').map_or("", |(_, ending)| ending);
+    let is_known = ending.ends_with("db")
+        || ending.starts_with("sql")
+        || Format::from_str(ending, true).is_ok();
+    is_known && !Path::new(given).exists()
 }
 
 fn check_folder(path: &Path) -> Result<(), Error> {

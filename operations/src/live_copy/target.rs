@@ -111,8 +111,9 @@ impl<'a> Deliveries<'a> {
             blocks, snapshot, ..
         } = &*opened.seekable;
         let sources = PLANNER.select(snapshot, &Selection::default())?;
-        let erasures =
-            ErasureOptions::default().load(self.session, &mirrors::keys(self.subscription))?;
+        let erasures = ErasureOptions::default()
+            .load(self.session, &mirrors::keys(self.subscription))?
+            .mandatory();
         erasures.apply(self.session, &**blocks, snapshot, &sources).map_err(|error| {
             error.with_hint("the erasures cannot be applied; `souverain verify --all` finds damage, and `souverain subscribe --identity FILE --into TARGET` adds a key")
         })?;

@@ -192,21 +192,18 @@ impl<'a> Writer<'a> {
         } else {
             !had_erasures
         };
-        // A delivery that the target refuses must not keep erased persons in it.
-        if written.is_err()
-            && lacks_erasures
-            && let Some(previous) = previous
-        {
-            deliveries.session.stop_if_interrupted()?;
-            match self.write(previous, None, Outcome::Updated) {
-                Ok(report) => reports.push(report),
-                Err(_) => {
-                    return written
-                        .map_err(|error| error.within("it also lacks the newest erasures"));
-                }
-            }
+        if written.is_ok() || !lacks_erasures || held.is_none() {
+            return written;
         }
-        written
+        deliveries.session.stop_if_interrupted()?;
+        // A delivery that the target refuses must not keep erased persons in it.
+        if let Some(previous) = previous
+            && let Ok(report) = self.write(previous, None, Outcome::Updated)
+        {
+            reports.push(report);
+            return written;
+        }
+        written.map_err(|error| error.within("it lacks the newest erasures"))
     }
 }
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use connectors::live::Stamp;
-use delivery::live_copy::inventory::{Entry, FILES_MAX, Files, Inventory};
+use delivery::live_copy::inventory::{Entry, FILES_MAX, Files, Inventory, InventoryKey};
 use snapshot::disk::dirs::join;
 
 use super::{
@@ -28,6 +28,7 @@ pub(super) struct Change<'a> {
     pub(super) directory: &'a Directory,
     /// Our files that the delivery has too. Its unsure files are those that are aside.
     inventory: Inventory,
+    key: InventoryKey,
     /// Our files that the delivery has not named so far.
     unwanted: Files,
     /// Numbers of the files that are aside.
@@ -42,6 +43,7 @@ impl<'a> Change<'a> {
         session: &'a Session,
         directory: &'a Directory,
         mut inventory: Inventory,
+        key: InventoryKey,
         reads_all: bool,
     ) -> Result<Self, Error> {
         let mut unwanted = mem::take(&mut inventory.files);
@@ -56,6 +58,7 @@ impl<'a> Change<'a> {
             session,
             directory,
             inventory,
+            key,
             unwanted,
             numbers: BTreeMap::new(),
             reads_all,
@@ -126,6 +129,7 @@ impl<'a> Change<'a> {
     pub(super) fn commit(mut self, stamp: &Stamp, report: &mut Report) -> Result<(), Error> {
         let directory = self.directory;
         let stamp_path = STAMP.as_bytes();
+        self.spare_edited()?;
         self.numbers
             .keys()
             .try_for_each(|path| self.check_place(path))?;
@@ -175,6 +179,27 @@ impl<'a> Change<'a> {
         header.erasures.clone_from(&stamp.erasures);
         header.as_of = Some(stamp.as_of);
         self.save_inventory()
+    }
+
+    /// Gives up the unwanted files that are not as they were written. An inventory from a backup can name a newer file of the tenant.
+    fn spare_edited(&mut self) -> Result<(), Error> {
+        for (path, entry) in mem::take(&mut self.unwanted) {
+            self.session.stop_if_interrupted()?;
+            if self
+                .directory
+                .hash(&path)?
+                .is_none_or(|hash| hash == entry.hash)
+            {
+                self.unwanted.insert(path, entry);
+            } else {
+                let text = format!(
+                    "the delivery no longer has {}, which stays because it was edited; it gets no more erasures",
+                    self.directory.show(&path)
+                );
+                self.session.warn("live-copy-file-kept", text)?;
+            }
+        }
+        Ok(())
     }
 
     fn is_wanted(&self, path: &[u8]) -> bool {
@@ -240,7 +265,8 @@ impl<'a> Change<'a> {
             .try_for_each(|path| self.directory.sync(path))
     }
 
-    fn save_inventory(&self) -> Result<(), Error> {
+    fn save_inventory(&mut self) -> Result<(), Error> {
+        self.key.authenticate(&mut self.inventory);
         let aside = &aside(self.numbers.len());
         let mut out = BufWriter::new(self.directory.create(aside)?);
         let written = self.inventory.write(&mut out).and_then(|()| out.flush());

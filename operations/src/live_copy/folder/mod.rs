@@ -20,7 +20,7 @@ use std::{
 
 use clap::ValueEnum;
 use connectors::live::Stamp;
-use delivery::live_copy::inventory::{Header, Inventory};
+use delivery::live_copy::inventory::{Header, Inventory, InventoryKey};
 use serde_json::json;
 
 use self::{
@@ -69,7 +69,11 @@ pub(super) fn write(
         .map_err(Error::failed)?;
     let directory = &claim(target)?;
     let _lock = directory.lock(OWN.as_bytes())?;
-    let mut inventory = read_inventory(target, directory)?.unwrap_or_default();
+    let key = inventory_key(target);
+    let mut inventory = match read_inventory(target, directory)? {
+        Some(found) => key.verify(found).ok_or_else(|| not_authentic(directory))?,
+        None => Inventory::default(),
+    };
     subscription
         .origin()
         .clone_into(&mut inventory.header.subscription);
@@ -77,6 +81,7 @@ pub(super) fn write(
         session,
         directory,
         inventory,
+        key,
         report.outcome == Outcome::Repaired,
     )?;
     let contents = Contents {
@@ -108,7 +113,8 @@ pub(super) fn write(
 /// Reads each file, and reports those that are not as they were written.
 pub(super) fn verify(target: Target<'_>, report: &mut Report) -> Result<(), Error> {
     if let Some(directory) = Directory::open(&path(target))?
-        && let Some(inventory) = read_inventory(target, &directory)?
+        && let Some(found) = read_inventory(target, &directory)?
+        && let Some(inventory) = inventory_key(target).verify(found)
         && inventory.header.as_of.is_some()
     {
         for (path, entry) in &inventory.files {
@@ -151,6 +157,11 @@ fn claim(target: Target<'_>) -> Result<Directory, Error> {
     Ok(directory)
 }
 
+fn inventory_key(target: Target<'_>) -> InventoryKey {
+    InventoryKey::new(target.deliveries.home, target.plan_in_target())
+}
+
+/// Reads the inventory without checking its MAC.
 fn read_inventory(target: Target<'_>, directory: &Directory) -> Result<Option<Inventory>, Error> {
     let Some(file) = directory.read(INVENTORY.as_bytes())? else {
         return Ok(None);
@@ -167,6 +178,14 @@ fn check_owner(target: Target<'_>, header: &Header) -> Result<(), Error> {
     } else {
         Err(not_own(target))
     }
+}
+
+fn not_authentic(directory: &Directory) -> Error {
+    let path = directory.show(b"");
+    Error::failed(format!(
+        "the list of the files in {path} was edited, or written by another home"
+    ))
+    .with_hint("move that directory away, and `souverain sync` writes it anew")
 }
 
 fn not_own(target: Target<'_>) -> Error {

@@ -7,6 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use delivery::live_copy::inventory::{Inventory, InventoryKey};
+use snapshot::home::Home;
 use souverain_tests::program::{Random, of_type, tree};
 
 use super::{NOTES, following, run};
@@ -92,18 +94,38 @@ fn inventory_proves_whose_a_file_is() {
     fs::remove_file(acme.path(path)).expect("deletes");
     repair().failed(1, "nothing shows");
 
-    // A killed update had announced this file, and the tenant has made it.
-    acme.write(
-        path,
-        format!(
-            "{}unsure 0 0 4 app/mine\0",
-            inventory.replace("\0file ", "\0unsure ")
-        ),
-    );
+    // These lists claim a file of the tenant, and hide one of the delivery.
     acme.write("copy/nightly/app/mine", "mine");
+    let hash = blake3::hash(b"mine").to_string();
+    let records = inventory.split_inclusive('\0');
+    for edited in [
+        format!("{inventory}file 0 {hash:.32} 4 app/mine\0"),
+        records
+            .filter(|record| !record.contains("notes.csv"))
+            .collect(),
+    ] {
+        acme.write(path, edited);
+        run(&acme, "verify --live-copies").exited(3, "was edited");
+        repair().failed(1, "the list of the files");
+    }
+
+    // A killed update had announced this file, and the tenant has made it.
+    let text = inventory.replace("\0file ", "\0unsure ") + "unsure 0 0 4 app/mine\0";
+    let mut killed = Inventory::read(&mut text.as_bytes()).expect("parses");
+    InventoryKey::new(&Home::open(&acme.home()).expect("opens"), "nightly")
+        .authenticate(&mut killed);
+    killed
+        .write(&mut fs::File::create(acme.path(path)).expect("creates"))
+        .expect("writes");
     repair().succeeded();
     assert!(acme.path("copy/nightly/app/mine").exists() && acme.path("ticket").exists());
     assert_eq!(acme.read(path), inventory);
+
+    acme.write(NOTES, "mine");
+    run(&acme, "subscribe --into copy --format jsonl").succeeded();
+    run(&acme, "sync").exited(0, "stays because it was edited");
+    assert_eq!(acme.read(NOTES), "mine");
+    assert!(!acme.path("copy/nightly/app/tenants.csv").exists());
 }
 
 #[test]

@@ -57,6 +57,8 @@ fn wrong_targets_are_refused_before_the_ticket_is_used() {
         ("--into ticket", 1, "not a folder"),
         ("--into sqlite:ticket", 1, "cannot keep a live copy"),
         ("--into csv:notes.csv", 2, "neither a database nor a folder"),
+        ("--into copy.db", 2, "sqlite:PATH"),
+        ("--into copy.xlsx", 2, "the name of a file"),
         ("--into home/copy", 2, "in the home"),
         ("--into .", 2, "in the home"),
         ("--into sqlite:copy.db --format csv", 2, "with a folder"),
@@ -137,7 +139,12 @@ fn erasures_apply_while_a_delivery_waits_or_is_refused() {
         );
         synced
     };
-    erase("1@example.org").succeeded();
+    assert!(
+        !erase("1@example.org")
+            .succeeded()
+            .stderr
+            .contains("--ignore-erasures")
+    );
     // A home from a backup lacks this erasure.
     let list = acme.path("home/subjects/erasures.txt");
     fs::rename(&list, acme.path("away")).expect("moves");
@@ -164,6 +171,13 @@ fn erasures_apply_while_a_delivery_waits_or_is_refused() {
     assert!(
         !column(&acme, "email", "users").contains("3@example.org") && !acme.path(NOTES).exists()
     );
+
+    acme.sqlite(
+        "copy.db",
+        "CREATE TABLE mine (id REFERENCES users); INSERT INTO mine VALUES (4)",
+    );
+    service.ok("subject erase 4@example.org --yes --tenant tenants.id=1");
+    run(&acme, "sync").exited(1, "lacks the newest erasures");
 }
 
 #[test]
