@@ -11,7 +11,7 @@ use super::{
     KEY_SIZE_MAX,
     compare::{PART_SIZE, digest},
     failed,
-    uploader::{Body, with_uploader},
+    uploader::{Body, CONDITION, with_uploader},
 };
 use crate::files::{
     bucket::{Folder, attributes, pool},
@@ -44,11 +44,13 @@ pub(in crate::files::restore) fn with_writer(
 ) -> Result<(), TargetError> {
     with_uploader(folder, &mut BTreeSet::new(), |uploader| {
         work(&mut |key, entry, body| {
+            // Not every server knows conditional writes.
             if version(folder, key)
                 .map_err(|error| failed(folder, error))?
                 .is_none()
             {
-                let (headers, _) = attributes::decode(&entry.attributes.xattrs);
+                let (mut headers, _) = attributes::decode(&entry.attributes.xattrs);
+                headers.insert(CONDITION.to_owned(), b"*".into());
                 uploader.write(folder.full_key(key), headers, entry.size, body)?;
             }
             Ok(())

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::atomic::Ordering};
 
 use bytes::Bytes;
 use snapshot::{
-    objects::{Headers, ObjectError},
+    objects::{Failure, Headers, ObjectError},
     target::{StreamReport, TargetError},
 };
 
@@ -29,6 +29,8 @@ const PART_SIZE: u64 = 8 << 20;
 const PARTS_MAX: u64 = 10_000;
 /// Maximum size of an object in bytes.
 const OBJECT_SIZE_MAX: u64 = 5 << 40;
+/// Header whose value `*` lets an existing object stay.
+pub(super) const CONDITION: &str = "if-none-match";
 
 enum Job {
     Write(String, Headers, Bytes),
@@ -106,7 +108,10 @@ impl Job {
         match self {
             Self::Write(key, headers, data) => {
                 folder.changes.written.fetch_add(1, Ordering::Relaxed);
-                folder.store.write(&key, &headers, data).map(|()| None)
+                match folder.store.write(&key, &headers, data) {
+                    Err(error) if is_taken(&headers, &error) => Ok(None),
+                    written => written.map(|()| None),
+                }
             }
             Self::Part {
                 key,
@@ -248,7 +253,7 @@ impl Uploader<'_, '_> {
         let folder = self.folder;
         let upload = folder.store.begin_upload(key, headers);
         let upload = upload.map_err(|error| failed(folder, error))?;
-        let written = self.write_parts(key, &upload, size, body);
+        let written = self.write_parts(key, headers, &upload, size, body);
         if !matches!(written, Ok(true)) {
             // A part that arrives after the abort could stay.
             self.pool.discard();
@@ -262,6 +267,7 @@ impl Uploader<'_, '_> {
     fn write_parts(
         &mut self,
         key: &str,
+        headers: &Headers,
         upload: &str,
         size: u64,
         body: &mut Body<'_>,
@@ -294,6 +300,12 @@ impl Uploader<'_, '_> {
             let folder = self.folder;
             folder.changes.written.fetch_add(1, Ordering::Relaxed);
             let finished = folder.store.finish_upload(key, upload, &etags);
+            if finished
+                .as_ref()
+                .is_err_and(|error| is_taken(headers, error))
+            {
+                return Ok(false);
+            }
             finished.map_err(|error| failed(folder, error))?;
         }
         Ok(is_intact)
@@ -326,6 +338,11 @@ pub(in crate::files::restore) fn without_holes(
         write(bytes)
     })?;
     write_zeros(size - at, write).map(|()| is_intact)
+}
+
+/// Returns true if a write with [`CONDITION`] has found an object. That can be its own, after a lost answer.
+fn is_taken(headers: &Headers, error: &ObjectError) -> bool {
+    error.kind == Failure::Changed && headers.contains_key(CONDITION)
 }
 
 fn short_hash(path: &[u8]) -> [u8; 16] {

@@ -4,7 +4,12 @@
 
 mod read;
 
-use std::{ops::Range, sync::Mutex, time::Duration};
+use std::{
+    collections::HashMap,
+    ops::Range,
+    sync::{Mutex, MutexGuard},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode};
@@ -29,6 +34,8 @@ use crate::{
 
 /// Time to wait for the deletion of an incomplete upload.
 const ABORT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Header with which a write fails with [`Failure::Changed`] if the object exists.
+const CONDITION: &str = "if-none-match";
 
 /// Client for all keys of a bucket.
 #[derive(Debug)]
@@ -36,9 +43,11 @@ pub struct Objects {
     client: BucketClient,
     /// Key of the last large object that the server returned as stored only to a request that accepts its compression.
     compressed: Mutex<String>,
+    /// Value of [`CONDITION`] for each open upload that has one. S3 takes it only in the last request.
+    conditions: Mutex<HashMap<String, Vec<u8>>>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Request<'a> {
     method: Method,
     key: &'a str,
@@ -73,6 +82,7 @@ impl Objects {
         Ok(Self {
             client: BucketClient::new(&bucket, options, environment, meter)?,
             compressed: Mutex::default(),
+            conditions: Mutex::default(),
         })
     }
 
@@ -107,6 +117,23 @@ impl Objects {
             .await
     }
 
+    /// Repeats a request without its condition if the server does not implement that.
+    async fn send_as_supported(&self, mut request: Request<'_>) -> Result<Response<Bytes>, Cause> {
+        loop {
+            let answer = self.send(request.clone()).await;
+            let status = answer.as_ref().err().and_then(|error| Status::of(&**error));
+            if !status.is_some_and(|status| status.is_unsupported())
+                || request.headers.remove(CONDITION).is_none()
+            {
+                return answer;
+            }
+        }
+    }
+
+    fn conditions(&self) -> MutexGuard<'_, HashMap<String, Vec<u8>>> {
+        self.conditions.lock().expect("no panic while it is held")
+    }
+
     fn run<T>(
         &self,
         action: Action,
@@ -114,7 +141,7 @@ impl Objects {
         request: Request<'_>,
         parse: impl FnOnce(Response<Bytes>) -> Result<T, Cause>,
     ) -> Result<T, ObjectError> {
-        let answer = async { parse(self.send(request).await?) };
+        let answer = async { parse(self.send_as_supported(request).await?) };
         let name = printable(name);
         self.client.run(action, &name, answer).map_err(classify)
     }
@@ -156,7 +183,7 @@ impl ObjectStore for Objects {
     }
 
     fn begin_upload(&self, key: &str, headers: &Headers) -> Result<String, ObjectError> {
-        let request = Request {
+        let mut request = Request {
             method: Method::POST,
             key,
             query: &[("uploads", "")],
@@ -164,9 +191,13 @@ impl ObjectStore for Objects {
             creates: true,
             ..Request::default()
         };
-        self.run(WRITE, key, request, |answer| {
+        let condition = request.headers.remove(CONDITION);
+        let upload = self.run(WRITE, key, request, |answer| {
             Ok(quick_xml::de::from_reader::<_, Upload>(&answer.body()[..])?.upload_id)
-        })
+        })?;
+        self.conditions()
+            .extend(condition.map(|value| (upload.clone(), value)));
+        Ok(upload)
     }
 
     fn write_part(
@@ -198,10 +229,12 @@ impl ObjectStore for Objects {
             format!("<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>")
         };
         let parts: String = (1..).zip(parts).map(part).collect();
+        let condition = self.conditions().remove(upload);
         let request = Request {
             method: Method::POST,
             key,
             query: &[("uploadId", upload)],
+            headers: Headers::from_iter(condition.map(|value| (CONDITION.to_owned(), value))),
             body: format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>").into(),
             ..Request::default()
         };
@@ -215,6 +248,7 @@ impl ObjectStore for Objects {
     }
 
     fn abort_upload(&self, key: &str, upload: &str) -> bool {
+        self.conditions().remove(upload);
         let request = Request {
             method: Method::DELETE,
             key,
