@@ -232,6 +232,25 @@ fn forged_rows_reach_nothing_of_others() {
 }
 
 #[test]
+fn names_and_folders_without_a_pattern_need_a_decision() {
+    let [old, new] = Operator::both(Engine::Sqlite);
+    new.home.write("media/private/2027/plan.dwg", "secret");
+    for (note, refusal) in [
+        ("plan.dwg", "docs.note names \"private/2027/plan.dwg\""),
+        ("private/2027", "docs.note names \"private/2027/plan.dwg\""),
+        ("../keys", "look like paths"),
+        (r#"{"folder": "bolt"}"#, "look like paths"),
+        ("elsewhere.PDF", "look like paths"),
+    ] {
+        old.database
+            .execute(&format!("UPDATE docs SET note = '{note}'"));
+        old.hand_over(TENANT, &new);
+        new.assert_refuses(refusal);
+    }
+    new.migrate("acme.car --not-a-path docs.note").succeeded();
+}
+
+#[test]
 fn leftovers_and_links_in_the_target_go_to_no_tenant() {
     let [old, new] = Operator::both(Engine::Sqlite);
     old.hand_over(TENANT, &new);

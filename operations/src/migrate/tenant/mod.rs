@@ -130,7 +130,7 @@ pub(super) fn run(
         &erasures,
     )?;
     uploads.follow_rows(&mut stored, tenant)?;
-    wanted.distrust(uploads.rules())?;
+    wanted.distrust(uploads.rules(), options.tenant.not_a_path.clone())?;
 
     let mut records = Records::lock(
         session,

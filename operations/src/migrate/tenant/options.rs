@@ -25,6 +25,9 @@ pub struct MoveOptions {
     /// Add a pattern for the uploads of the target, such as '/srv/media/{id}/**'; can be repeated
     #[arg(long, value_name = "PATTERN", requires = "new_ids")]
     pub files: Vec<FilePattern>,
+    /// Accept values in this column that only look like paths, such as titles; can be repeated
+    #[arg(long, value_name = "TABLE.COLUMN", requires = "new_ids")]
+    pub not_a_path: Vec<String>,
     /// Run no triggers and no cascades
     #[arg(long, requires = "new_ids")]
     pub without_triggers: bool,

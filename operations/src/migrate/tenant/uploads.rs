@@ -236,7 +236,7 @@ impl<'a> Uploads<'a> {
             if !conflicts.is_empty() {
                 return Err(Error::failed(format!("the tenant would get files that are already in {}: {}", folder.place, examples(&conflicts)))
                     .with_code(ErrorCode::TargetExists)
-                    .with_hint("nothing was changed; give each column with paths a pattern in the map, and remove the files of deleted rows and tenants: docs/move-tenant.md"));
+                    .with_hint("nothing was changed; give each column with paths a pattern in the map, name the others with `--not-a-path`, and remove the files of deleted rows and tenants: docs/move-tenant.md"));
             }
             if let Some(path) = placement
                 .files

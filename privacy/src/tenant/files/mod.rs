@@ -12,7 +12,7 @@ mod neighbours;
 pub(super) mod places;
 mod propose;
 pub(super) mod row_pattern;
-mod sample;
+pub(super) mod sample;
 mod template;
 mod tree;
 

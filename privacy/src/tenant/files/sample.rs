@@ -227,6 +227,16 @@ impl SampledColumn {
     }
 }
 
+/// Returns true if a name ends in a word for an upload, for its path or for a folder.
+pub(in crate::tenant) fn suggests_paths(name: &str) -> bool {
+    let last = words(name).pop().unwrap_or_default();
+    let mut known = UPLOADS
+        .into_iter()
+        .chain(PLACES)
+        .chain(["dir", "directory", "folder"]);
+    last != "url" && known.any(|word| word == last)
+}
+
 /// Returns the words of `logo_images` or `logoImages` in lower case, without the `s` of a plural.
 fn words(name: &str) -> Vec<String> {
     let mut spaced = String::new();

@@ -66,6 +66,8 @@ pub struct Wanted {
     pub files: BTreeSet<String>,
     /// Folders of the target, if the tenant can have forged the snapshot.
     pub(super) folders: Option<Vec<UploadFolder>>,
+    /// Columns whose values only look like paths.
+    pub(super) not_paths: Vec<String>,
     /// Rules for the parts that the snapshot lacks.
     pub(super) left_out: Vec<String>,
     /// They include the records of [`snapshot::blanks`].
@@ -127,6 +129,7 @@ impl Wanted {
             lines: Vec::new(),
             files: BTreeSet::new(),
             folders: None,
+            not_paths: Vec::new(),
             has_large_objects,
             left_out,
             warnings,

@@ -3,6 +3,7 @@
 //! These rules come on top of those for new ids. They ask only the target's schema and its map.
 
 mod guards;
+mod mentions;
 mod patterns;
 mod receipt;
 mod uploads;
@@ -46,7 +47,12 @@ pub struct Joining {
 
 impl Wanted {
     /// Lets a plan with new ids take nothing in the snapshot on trust, and place the files in these folders.
-    pub fn distrust(&mut self, folders: Vec<UploadFolder>) -> Result<(), PrivacyError> {
+    /// The application finds no file through the columns in `not_paths`.
+    pub fn distrust(
+        &mut self,
+        folders: Vec<UploadFolder>,
+        not_paths: Vec<String>,
+    ) -> Result<(), PrivacyError> {
         if self.origin == Origin::Undo {
             return Err(refusal(
                 "the snapshot is that for an undo",
@@ -54,6 +60,7 @@ impl Wanted {
             ));
         }
         self.folders = Some(folders);
+        self.not_paths = not_paths;
         Ok(())
     }
 }

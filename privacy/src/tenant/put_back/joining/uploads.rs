@@ -2,13 +2,16 @@
 //!
 //! Paths of different tenants are compared in lower case, because a file system can ignore case.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::{
+    collections::{BTreeMap, BTreeSet, HashSet},
+    sync::Arc,
+};
 
 use snapshot::progress::Progress;
 use tables::{database::Database, rows::Value, schema::Schema};
 
 use super::{
-    inserted,
+    mentions::{self, Mentions},
     patterns::{Pattern, names, parse, visit_places},
 };
 use crate::{
@@ -17,23 +20,19 @@ use crate::{
     subset::Tenant,
     tenant::{
         files::{
-            field::{decode_url, texts},
             listing::Listing,
             places::{Place, Places},
             row_pattern::RowPattern,
         },
         put_back::{
             Plan, Wanted,
-            layout::{Layout, with_field},
+            layout::with_field,
             new_values::Moving,
             paths::{self, CONFLICT},
             refusal, refuse_any,
         },
     },
 };
-
-/// Maximum length of a text that counts as a path, in bytes.
-const PATH_LEN_MAX: usize = 4096;
 
 /// Directory or bucket with the files of all tenants of the target.
 #[derive(Clone, Debug)]
@@ -55,8 +54,7 @@ pub struct Placement {
     claims: Places<()>,
     /// Directories above these.
     directories: HashSet<String>,
-    /// Paths in values that no pattern describes, each with its column.
-    mentions: HashMap<String, String>,
+    mentions: Arc<Mentions>,
 }
 
 impl UploadFolder {
@@ -95,7 +93,7 @@ impl Placement {
             return Some(format!("{existing:?} exists"));
         }
         self.mentions
-            .get(&path)
+            .column_with_part(&path)
             .map(|column| format!("{column} names {existing:?}"))
     }
 }
@@ -114,6 +112,15 @@ impl Plan<'_> {
         };
         let patterns = self.patterns(folders, tenant, id)?;
         self.rewrite_paths(&patterns, id, rows);
+        let folder_names = Vec::from_iter(folders.iter().map(|folder| folder.name.as_str()));
+        let mentions = Arc::new(Mentions::collect(
+            self.layout(),
+            &patterns,
+            &folder_names,
+            &wanted.not_paths,
+            rows,
+        ));
+        mentions.refuse_suspects()?;
         let mut placements = Vec::new();
         for (at, folder) in folders.iter().enumerate() {
             let layout = self.layout();
@@ -146,7 +153,7 @@ impl Plan<'_> {
                     .flat_map(|path| above(path))
                     .map(str::to_owned)
                     .collect(),
-                mentions: mentions(layout, &patterns, &folder.name, rows),
+                mentions: Arc::clone(&mentions),
             };
             placement
                 .files
@@ -160,10 +167,10 @@ impl Plan<'_> {
                 &Vec::from_iter(left.filter_map(|old| {
                     Some(format!(
                         "{} names {old:?}",
-                        placement.mentions.get(&old.to_lowercase())?
+                        placement.mentions.column_with(&old.to_lowercase())?
                     ))
                 })),
-                "name these columns in the map, as in uploads = [\"/srv/media/{TABLE.COLUMN}\"], so that their values follow: docs/uploads.md",
+                mentions::HINT,
             )?;
             self.refuse_places_of_others(&own, &tenant.column, &placement, &paths)?;
             placements.push(placement);
@@ -365,66 +372,4 @@ fn rename(
 
 fn above(path: &str) -> impl Iterator<Item = &str> {
     path.match_indices('/').map(|(at, _)| &path[..at])
-}
-
-/// Returns the paths that values can name in a folder without any pattern, each with its column.
-fn mentions(
-    layout: &Layout,
-    patterns: &[Pattern<'_>],
-    folder: &str,
-    rows: &[Vec<Moving>],
-) -> HashMap<String, String> {
-    let mut found = HashMap::new();
-    for (at, group) in layout.groups.iter().enumerate() {
-        for column in (0..group.known).filter(|&column| !group.domains[column].is_number()) {
-            let fields = patterns
-                .iter()
-                .filter(|one| one.group == Some(at))
-                .flat_map(|one| one.new.fields.iter().zip(&one.columns));
-            let fields = Vec::from_iter(
-                fields
-                    .filter(|(_, own)| **own == column)
-                    .map(|(field, _)| field),
-            );
-            let values =
-                inserted(&rows[at]).filter_map(|row| layout.value(&row.new.record, column));
-            for (key, text) in values.flat_map(|value| texts(&value.text)) {
-                if text.len() <= PATH_LEN_MAX
-                    && text.contains(['/', '%'])
-                    && !fields
-                        .iter()
-                        .any(|field| field.describes(key.as_deref(), &text))
-                {
-                    for path in [decode_url(&text), text]
-                        .iter()
-                        .flat_map(|text| endings(text, folder))
-                    {
-                        found
-                            .entry(path)
-                            .or_insert_with(|| format!("{}.{}", group.name, group.columns[column]));
-                    }
-                }
-            }
-        }
-    }
-    found
-}
-
-/// Returns the paths with which a text ends. A bare name is only the title of a file, unless it follows that of the folder.
-fn endings(text: &str, folder: &str) -> Vec<String> {
-    /// Maximum number of names before a path.
-    const DEPTH_MAX: usize = 16;
-    let mut names = Vec::new();
-    for name in text.trim().split('/') {
-        match name {
-            "" | "." => {}
-            ".." => names.truncate(names.len().saturating_sub(1)),
-            _ => names.push(name),
-        }
-    }
-    let starts = (0..names.len().min(DEPTH_MAX))
-        .filter(|&at| at + 1 < names.len() || at == 0 || names[at - 1] == folder);
-    starts
-        .map(|at| names[at..].join("/").to_lowercase())
-        .collect()
 }

@@ -1,0 +1,163 @@
+//! Finds the values of a joining tenant that can lead to files, although no pattern describes them.
+
+use std::{collections::HashMap, iter};
+
+use tables::values::TypeKind;
+
+use super::{inserted, patterns::Pattern};
+use crate::{
+    PrivacyError,
+    tenant::{
+        files::{
+            field::{decode_url, is_url, texts},
+            sample::suggests_paths,
+        },
+        put_back::{layout::Layout, new_values::Moving, refuse_any},
+    },
+};
+
+/// Maximum length of a text that counts as a path, in bytes.
+const PATH_LEN_MAX: usize = 4096;
+/// Maximum number of names before a path in a text.
+const DEPTH_MAX: usize = 16;
+/// Minimum length in bytes of a word that does not equal the name of a file or folder by chance.
+const WORD_LEN_MIN: usize = 16;
+const SEPARATORS: [char; 2] = ['/', '\\'];
+/// Extensions of common uploads. Other words after a dot can be part of a host, or of the name of an event.
+const EXTENSIONS: [&str; 32] = [
+    "avif", "bak", "csv", "doc", "docx", "eml", "gif", "gz", "heic", "jpeg", "jpg", "json", "mov",
+    "mp3", "mp4", "ods", "odt", "pdf", "pem", "png", "pptx", "sql", "svg", "tif", "tiff", "txt",
+    "wav", "webp", "xls", "xlsx", "xml", "zip",
+];
+pub(super) const HINT: &str = "give each column with paths a pattern in the map, as in uploads = [\"/srv/media/{TABLE.COLUMN}\"]; \
+    if the application finds no file through a column, pass `--not-a-path TABLE.COLUMN`: docs/move-tenant.md";
+
+/// Texts without a pattern.
+#[derive(Debug, Default)]
+pub(super) struct Mentions {
+    /// Labels such as `docs.note`.
+    columns: Vec<String>,
+    /// Position in `columns` for each path, which is in lower case.
+    paths: HashMap<String, usize>,
+    /// An example from each column that looks like one with paths.
+    suspects: Vec<String>,
+}
+
+impl Mentions {
+    /// Reads all columns but the `exempt` ones. `folders` has the last names of the folders with uploads.
+    pub(super) fn collect(
+        layout: &Layout,
+        patterns: &[Pattern<'_>],
+        folders: &[&str],
+        exempt: &[String],
+        rows: &[Vec<Moving>],
+    ) -> Self {
+        let mut found = Self::default();
+        for (at, group) in layout.groups.iter().enumerate() {
+            for column in 0..group.known {
+                let name = &group.columns[column];
+                let domain = &group.domains[column];
+                let label = format!("{}.{name}", group.name);
+                if domain.is_number() || exempt.contains(&label) {
+                    continue;
+                }
+                let own = patterns
+                    .iter()
+                    .filter(|one| one.group == Some(at))
+                    .flat_map(|one| one.new.fields.iter().zip(&one.columns));
+                let fields = Vec::from_iter(
+                    own.filter(|(_, own)| **own == column)
+                        .map(|(field, _)| field),
+                );
+                let is_named = suggests_paths(name)
+                    && matches!(
+                        domain.kind,
+                        TypeKind::Text { .. } | TypeKind::Json | TypeKind::Array(_)
+                    );
+                let mut example = None;
+                for row in inserted(&rows[at]) {
+                    let Some(value) = layout.value(&row.new.record, column) else {
+                        continue;
+                    };
+                    // A placeholder is not the tenant's choice.
+                    let is_chosen = layout
+                        .value(&row.old, column)
+                        .is_some_and(|old| old.text == value.text);
+                    for (key, text) in texts(&value.text) {
+                        if !(1..=PATH_LEN_MAX).contains(&text.len())
+                            || fields
+                                .iter()
+                                .any(|field| field.describes(key.as_deref(), &text))
+                        {
+                            continue;
+                        }
+                        let spellings =
+                            [&text, &decode_url(&text)].map(|one| one.trim().to_lowercase());
+                        if example.is_none()
+                            && !is_url(&text)
+                            && (key.as_deref().map_or(is_named && is_chosen, suggests_paths)
+                                || spellings.iter().any(|one| looks_like_path(one)))
+                        {
+                            example = Some(format!("{label} names {text:?}"));
+                        }
+                        for path in spellings.iter().flat_map(|one| endings(one, folders)) {
+                            found.paths.entry(path).or_insert(found.columns.len());
+                        }
+                    }
+                }
+                found.suspects.extend(example);
+                found.columns.push(label);
+            }
+        }
+        found
+    }
+
+    /// Fails even if no known folder has the file, because the map can lack a folder, and the file can come later.
+    pub(super) fn refuse_suspects(&self) -> Result<(), PrivacyError> {
+        refuse_any(
+            "values without a pattern look like paths, and could lead to the files of others",
+            &self.suspects,
+            HINT,
+        )
+    }
+
+    /// Returns a column with this path, which is in lower case.
+    pub(super) fn column_with(&self, path: &str) -> Option<&str> {
+        Some(&self.columns[*self.paths.get(path)?])
+    }
+
+    /// Returns a column with consecutive names of this path, because the application can add the others.
+    pub(super) fn column_with_part(&self, path: &str) -> Option<&str> {
+        let tails = iter::successors(Some(path), |rest| Some(rest.split_once('/')?.1));
+        tails
+            .flat_map(|tail| iter::successors(Some(tail), |rest| Some(rest.rsplit_once('/')?.0)))
+            .find_map(|part| self.column_with(part))
+    }
+}
+
+fn looks_like_path(text: &str) -> bool {
+    text.split(SEPARATORS).any(|name| name == "..")
+        || text
+            .trim_end_matches(['/', '.'])
+            .rsplit_once('.')
+            .is_some_and(|(_, end)| EXTENSIONS.contains(&end))
+}
+
+/// Returns the paths with which a text ends. The last of several names counts alone only after that of a folder.
+fn endings(text: &str, folders: &[&str]) -> Vec<String> {
+    if text.len() < WORD_LEN_MIN && !text.contains(SEPARATORS) && !text.contains('.') {
+        return Vec::new();
+    }
+    let mut names = Vec::new();
+    for name in text.split(SEPARATORS) {
+        match name {
+            "" | "." => {}
+            ".." => names.truncate(names.len().saturating_sub(1)),
+            _ => names.push(name),
+        }
+    }
+    let is_folder = |name: &str| folders.iter().any(|folder| folder.to_lowercase() == name);
+    let starts = (0..names.len().min(DEPTH_MAX))
+        .filter(|&at| at + 1 < names.len() || at == 0 || is_folder(names[at - 1]));
+    starts.map(|at| names[at..].join("/")).collect()
+}
