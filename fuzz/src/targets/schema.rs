@@ -1,6 +1,6 @@
-//! The SQL of a source, as a conversion reads it and writes it for each engine.
+//! The SQL of a source, as a conversion reads it and writes it for each engine, and as a migration compares it.
 
-use connectors::{CONNECTORS, connector::Connector};
+use connectors::{CONNECTORS, connector::Connector, database::equivalence::differing_statements};
 use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
 use tables::{database::{Database, Description, LineVisitor, Scan}, convert::Blueprint};
@@ -11,6 +11,9 @@ pub(crate) fn run(input: &[u8]) {
         return;
     };
     for source in CONNECTORS {
+        if let Some(differing) = source.syntax().and_then(|syntax| differing_statements(syntax, [sql, sql])) {
+            assert!(differing.is_empty(), "{differing:?}");
+        }
         let Some(schema) = read(source, sql, "") else {
             continue;
         };
