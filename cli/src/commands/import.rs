@@ -141,7 +141,7 @@ fn print_preview(context: &Context, preview: &Preview) -> Result<(), Error> {
         let text = format!("would delete {}", Contents(deletion));
         context.ui.print_result("would_delete", &object, text)?;
     }
-    Ok(())
+    super::import_conversion::conclude(&preview.conversions)
 }
 
 pub(super) fn describe(stream: &Restored<'_>) -> String {

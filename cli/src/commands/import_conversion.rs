@@ -65,6 +65,15 @@ pub(super) fn print(context: &Context, report: &ConversionReport) -> Result<(), 
     })
 }
 
+/// Fails the dry run of a load that would be refused.
+pub(super) fn conclude(reports: &[ConversionReport]) -> Result<(), Error> {
+    if reports.iter().any(ConversionReport::is_load_refused) {
+        return Err(Error::failed("the import would be refused")
+            .with_hint("follow the warnings above, and repeat the dry run"));
+    }
+    Ok(())
+}
+
 fn print_meaning(context: &Context, report: &ConversionReport) -> Result<(), Error> {
     let source = &report.source;
     for item in &report.casts {

@@ -11,25 +11,13 @@ const ADDED_RANK: usize = usize::MAX;
 
 /// Makes a key of the hidden number, if other rows seem to refer to it.
 pub(crate) fn keep(description: &Description, table: &mut Table) {
-    let Some(name) = hidden_name(description, table) else {
-        return;
-    };
     let at = table.columns.len();
-    // Generated columns must stay at the end.
-    if at != table.stored().len() || !is_referred_to(description, table) {
+    if hidden_name(description, table).is_none()
+        || !is_referred_to(description, table)
+        || !add(description, table)
+    {
         return;
     }
-    table.parts[0].positions.push(0);
-    table.columns.push(Column {
-        required: true,
-        identity: Some(Identity {
-            next: 1,
-            step: 1,
-            is_always: false,
-            sql: String::new(),
-        }),
-        ..Column::new(name, TypeKind::BIGINT, ADDED_RANK)
-    });
     let key = Key {
         name: None,
         columns: vec![at],
@@ -43,12 +31,35 @@ pub(crate) fn keep(description: &Description, table: &mut Table) {
     }
 }
 
-pub(super) fn is_added(column: &Column) -> bool {
+/// Makes a last column of the hidden number. Returns false if that is impossible.
+pub(crate) fn add(description: &Description, table: &mut Table) -> bool {
+    let Some(name) = hidden_name(description, table) else {
+        return false;
+    };
+    // Generated columns must stay at the end.
+    if table.columns.len() != table.stored().len() {
+        return false;
+    }
+    table.parts[0].positions.push(0);
+    table.columns.push(Column {
+        required: true,
+        identity: Some(Identity {
+            next: 1,
+            step: 1,
+            is_always: false,
+            sql: String::new(),
+        }),
+        ..Column::new(name, TypeKind::BIGINT, ADDED_RANK)
+    });
+    true
+}
+
+pub(crate) fn is_added(column: &Column) -> bool {
     column.rank == ADDED_RANK
 }
 
 /// Returns true if the hidden number does not arrive, and an application may use it.
-pub(super) fn is_missed(description: &Description, table: &Table) -> bool {
+pub(crate) fn is_missed(description: &Description, table: &Table) -> bool {
     hidden_name(description, table).is_some()
         && (table.primary.is_none() || is_referred_to(description, table))
 }

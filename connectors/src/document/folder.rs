@@ -185,7 +185,7 @@ impl FolderSource {
             self.note_edit(&path, None)?;
         }
         let (forms, table) = (
-            table.forms,
+            table.forms.into_iter().chain(table.labels).collect(),
             TableDescription {
                 name: table.name,
                 columns: table.columns,

@@ -68,6 +68,8 @@ pub(super) struct Table {
     pub(super) hash: String,
     #[serde(default)]
     pub(super) forms: Forms,
+    #[serde(default)]
+    pub(super) labels: Forms,
 }
 
 /// Returns the description in a file, and the digest of the file.

@@ -37,6 +37,16 @@ pub struct Table {
     pub foreign: Vec<ForeignKey>,
     /// Partitions hold the rows. The engine chooses the one for each row.
     pub is_partitioned: bool,
+    /// Each row has a hidden number, which a session can read and write like a column.
+    pub has_row_numbers: bool,
+}
+
+/// Counter with a name of its own.
+#[derive(Clone, Debug)]
+pub struct Sequence {
+    pub name: TableName,
+    /// It advances with a column of numbers.
+    pub has_column: bool,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use snapshot::target::TargetError;
 use tables::values::Value;
 
-use super::catalog::{Catalog, Table};
+use super::catalog::{Catalog, Sequence, Table, TableName};
 
 /// Size in bytes at which a batch of rows is best passed on.
 pub const BATCH_SIZE: usize = 256 << 10;
@@ -71,6 +71,14 @@ pub trait Session {
 
     /// Records the next value of the source's counter for a column. Does nothing if the column has no counter.
     fn advance(&mut self, table: &Table, column: usize, next: i128);
+
+    /// Lists the sequences that [`Session::advance_sequence`] can move.
+    fn sequences(&mut self) -> Result<Vec<Sequence>, TargetError> {
+        Ok(Vec::new())
+    }
+
+    /// Records the next value of the source for one of [`Session::sequences`].
+    fn advance_sequence(&mut self, _name: &TableName, _next: i128) {}
 
     /// Checks all foreign keys from and to the prepared tables, and restores what [`Session::prepare`] has suspended.
     /// Their counters move past the largest values and to those of [`Session::advance`], and never back.

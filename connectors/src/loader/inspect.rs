@@ -50,6 +50,7 @@ impl Load {
         }
         self.remark_on_referring_rows(&mut *session, destination)?;
         session.prepare(&Vec::from_iter(self.pairs.iter().map(|pair| &pair.target)))?;
+        self.pair_sequences(session.sequences()?, &destination.catalog);
         self.remark_on_schema();
         Ok(())
     }

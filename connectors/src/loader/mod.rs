@@ -11,6 +11,7 @@ mod migrations;
 mod pairing;
 mod remarks;
 mod rows;
+mod sequences;
 mod target;
 
 use std::{
@@ -39,7 +40,7 @@ use crate::{
     conversion::{self, AppliedCast, CastRule, Loss, group::share, row_numbers, scan::Scanner},
     environment,
     load::{
-        catalog::{Accepts, Catalog},
+        catalog::{Accepts, Catalog, TableName},
         fit::{Conventions, Framework},
         session::{Mode, Session, SessionOptions},
     },
@@ -110,6 +111,8 @@ pub struct Load {
     pairs: Vec<TablePair>,
     /// Indexes in the schema of the tables that the target lacks.
     missing: Vec<usize>,
+    /// Sequences of the target that advance by their names, with their next values.
+    sequences: Vec<(TableName, i128)>,
     replaces_rows: bool,
     description: Description,
     address: Address,
@@ -205,6 +208,7 @@ impl Load {
 
             pairs: Vec::new(),
             missing: Vec::new(),
+            sequences: Vec::new(),
             replaces_rows: request.replaces_rows,
             description,
             address: destination.address.clone(),

@@ -9,10 +9,16 @@ use tables::{
 };
 
 use super::{Destination, Load};
-use crate::load::{
-    catalog::{self, Accepts, Catalog},
-    fit::{Origin, Texts},
+use crate::{
+    conversion::row_numbers,
+    load::{
+        catalog::{self, Accepts, Catalog},
+        fit::{Origin, Texts},
+    },
 };
+
+/// Forms in which names are compared, the strictest first.
+const FOLDS: [fn(&str) -> String; 3] = [str::to_owned, str::to_lowercase, snake_case];
 
 pub(super) struct TablePair {
     /// Index in [`Load::schema`].
@@ -25,6 +31,8 @@ pub(super) struct TablePair {
     pub(super) old_rows: u64,
     /// The engine of the target would take the two names for those of different tables.
     is_renamed: bool,
+    /// Number of columns of the target without its hidden row number.
+    declared: usize,
 }
 
 pub(super) struct ColumnPair {
@@ -50,6 +58,14 @@ impl Load {
                 .pairs
                 .iter()
                 .all(|pair| pair.missing.is_empty() && !pair.is_renamed)
+    }
+
+    /// Iterates over the tables of the target whose names only resemble those of the source.
+    pub fn namesakes(&self) -> impl Iterator<Item = String> {
+        self.pairs
+            .iter()
+            .filter(|pair| pair.is_renamed)
+            .map(|pair| pair.target.name.to_string())
     }
 
     /// Returns true if the engine of both source and target would have to convert the values of a column.
@@ -97,14 +113,23 @@ impl Load {
                 .iter()
                 .map(|table| target_names(catalog, table)),
         );
-        let found = match_names(&wanted, &offered, &mut destination.taken);
+        // A merge creates a table whose name is free.
+        let folds = if self.replaces_rows {
+            &FOLDS[..]
+        } else {
+            &FOLDS[..2]
+        };
+        let found = match_names(&wanted, &offered, folds, &mut destination.taken);
         for (source, target) in found.into_iter().enumerate() {
             if wanted[source].is_empty() {
                 continue;
             }
             let pair = target.map(|target| {
-                let own = &self.schema.tables[source];
                 let other = &catalog.tables[target];
+                if other.has_row_numbers && self.migration_columns(source).is_none() {
+                    row_numbers::add(&self.description, &mut self.schema.tables[source]);
+                }
+                let own = &self.schema.tables[source];
                 let has_name = wanted[source]
                     .iter()
                     .any(|name| offered[target].contains(name));
@@ -122,8 +147,9 @@ impl Load {
         }
     }
 
-    fn pair_columns(&self, source: usize, target: &catalog::Table, has_types: bool) -> TablePair {
+    fn pair_columns(&self, source: usize, existing: &catalog::Table, has_types: bool) -> TablePair {
         let table = &self.schema.tables[source];
+        let target = with_row_number(existing, table);
         let wanted = Vec::from_iter(
             table
                 .stored()
@@ -143,8 +169,9 @@ impl Load {
             missing: Vec::new(),
             old_rows: 0,
             is_renamed: false,
+            declared: existing.columns.len(),
         };
-        for (own, other) in match_names(&wanted, &offered, &mut HashSet::new())
+        for (own, other) in match_names(&wanted, &offered, &FOLDS, &mut HashSet::new())
             .into_iter()
             .enumerate()
         {
@@ -203,6 +230,13 @@ impl TablePair {
         &self.target.columns[column.target].accepts
     }
 
+    /// Returns true if a table still has the columns that were planned for.
+    pub(super) fn has_columns_of(&self, table: &catalog::Table) -> bool {
+        let [planned, present] = [&self.target.columns[..self.declared], &table.columns[..]]
+            .map(|columns| columns.iter().map(|column| (&column.name, &column.accepts)));
+        planned.eq(present)
+    }
+
     /// Returns true if a column refuses NULL, or would put the next value of its counter in its place.
     pub(super) fn needs_value(&self, column: &ColumnPair) -> bool {
         let target = &self.target.columns[column.target];
@@ -222,6 +256,40 @@ impl TablePair {
             .filter(|at| self.source_of(*at).is_none());
         further.map(|at| &self.target.columns[at])
     }
+}
+
+/// Returns a table with its hidden row number as a last column, if the source brings one.
+fn with_row_number(existing: &catalog::Table, source: &Table) -> catalog::Table {
+    let mut table = existing.clone();
+    let number = source
+        .columns
+        .last()
+        .filter(|column| existing.has_row_numbers && row_numbers::is_added(column));
+    table.columns.extend(number.map(|column| catalog::Column {
+        name: column.name.clone(),
+        accepts: Accepts {
+            kind: TypeKind::BIGINT,
+            sql: "INTEGER".to_owned(),
+            range: Some(i64::MIN.into()..=i64::MAX.into()),
+            ..Accepts::default()
+        },
+        ..catalog::Column::default()
+    }));
+    table
+}
+
+/// Writes `InvoiceLine` and `Invoice line` as `invoice_line`.
+fn snake_case(name: &str) -> String {
+    let mut words = String::new();
+    for letter in name.chars() {
+        if letter.is_uppercase()
+            && words.ends_with(|last: char| last.is_lowercase() || last.is_numeric())
+        {
+            words.push('_');
+        }
+        words.push(if letter == ' ' { '_' } else { letter });
+    }
+    words.to_lowercase()
 }
 
 /// Returns the names that a table can have in the target, the best first. A table without exported rows has none.
@@ -248,14 +316,15 @@ fn target_names(catalog: &Catalog, table: &catalog::Table) -> Vec<String> {
     names
 }
 
-/// Returns an index in `offered` for each of `wanted`, and adds it to `taken`. Names in another case count only after all exact ones.
+/// Returns an index in `offered` for each of `wanted`, and adds it to `taken`. Names in another form count only after all exact ones.
 fn match_names(
     wanted: &[Vec<String>],
     offered: &[Vec<String>],
+    folds: &[fn(&str) -> String],
     taken: &mut HashSet<usize>,
 ) -> Vec<Option<usize>> {
     let mut found = vec![None; wanted.len()];
-    for fold in [str::to_owned, str::to_lowercase] {
+    for fold in folds {
         let free = offered
             .iter()
             .enumerate()

@@ -8,9 +8,12 @@ use tables::{
 };
 
 use super::{Load, pairing::TablePair};
-use crate::load::{
-    catalog::{Accepts, Special},
-    fit::{Framework, Origin},
+use crate::{
+    conversion::row_numbers,
+    load::{
+        catalog::{Accepts, Special},
+        fit::{Framework, Origin},
+    },
 };
 
 /// Message about a load that needs no permission.
@@ -43,6 +46,12 @@ impl Load {
                     );
                     assumptions.entry(text).or_default().push(name);
                 }
+            }
+            if pair.target.has_row_numbers && row_numbers::is_missed(&self.description, table) {
+                assumptions
+                    .entry("rows get new hidden numbers")
+                    .or_default()
+                    .push(table.source_name.clone());
             }
             remarks.extend(self.uncomputed(pair).map(|name| {
                 Remark::Difference(format!(

@@ -141,10 +141,11 @@ impl Target for Loader {
             .iter()
             .map(|table| (&table.name, table))
             .collect();
-        for planned in self.targets() {
+        for pair in self.tables.iter().map(FilledTable::pair) {
+            let planned = &pair.target;
             if !present
                 .get(&planned.name)
-                .is_some_and(|table| has_same_columns(table, planned))
+                .is_some_and(|table| pair.has_columns_of(table))
             {
                 return Err(refusal(
                     planned,
@@ -255,6 +256,10 @@ impl Target for Loader {
         for table in &self.tables {
             conclusion.warnings.extend(table.finish(&mut **session)?);
         }
+        // Only plain files share a target, and they have no sequences.
+        for (name, next) in &self.tables[0].load.sequences {
+            session.advance_sequence(name, *next);
+        }
         let remarks = session.finish()?;
         conclusion.warnings.extend(remarks.warnings);
         self.tables[0]
@@ -267,16 +272,6 @@ impl Target for Loader {
     fn commit(self: Box<Self>) -> Result<(), TargetError> {
         self.session.map_or(Ok(()), Session::commit)
     }
-}
-
-fn has_same_columns(one: &Table, other: &Table) -> bool {
-    let [one, other] = [one, other].map(|table| {
-        table
-            .columns
-            .iter()
-            .map(|column| (&column.name, &column.accepts))
-    });
-    one.eq(other)
 }
 
 fn refusal(table: &Table, cause: String, remedy: &str) -> TargetError {

@@ -49,6 +49,7 @@ pub fn decode_all(input: &[u8]) {
     drop(client::scram::Challenge::parse(input));
     crate::wire::decode_certificate(input);
     address::parse_service_file(&text);
+    load::rows::write_array(&text, 0, &mut String::new());
     live::types::is_ordered(&text);
     if let Ok(given) = address::Parameters::parse(&text) {
         let url = given.public_url();

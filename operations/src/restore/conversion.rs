@@ -135,7 +135,7 @@ impl Conversions {
                 targets[0].check(first.source, reader.settings.import_options())
             {
                 self.all.extend(converted);
-                return Ok(());
+                return paired.warn_of_namesakes(reader.session);
             }
         }
         let loads = paired.plan(reader, examines)?.into_iter();

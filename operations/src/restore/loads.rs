@@ -71,6 +71,19 @@ impl Paired {
         self.loads.iter().all(|(_, load)| load.is_complete())
     }
 
+    /// Warns that new tables will stand beside existing ones with nearly the same names.
+    pub(super) fn warn_of_namesakes(&self, session: &Session) -> Result<(), Error> {
+        let names = Vec::from_iter(self.loads.iter().flat_map(|(_, load)| load.namesakes()));
+        if names.is_empty() {
+            return Ok(());
+        }
+        let text = format!(
+            "`--merge` creates tables beside these, whose names are spelled differently: {}; `--data-only` fills them instead",
+            names.join(", ")
+        );
+        session.caution("existing-schema", Printable(&text))
+    }
+
     /// Returns true if the tables are those of the source, in the same engine. A restore then copies the rows as they are, and also
     /// brings sequences and large objects.
     pub(super) fn is_for_restore(&self, reader: &TableReader<'_>) -> bool {

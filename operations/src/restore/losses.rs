@@ -44,7 +44,7 @@ pub(super) fn refuse(session: &Session, obstacles: &[Obstacle<'_>]) -> Result<()
     let has = |kind| losses.iter().any(|loss| loss.kind == kind);
     let can_be_allowed = obstacles.iter().all(|obstacle| obstacle.can_be_allowed);
     let remedy = if has(LossKind::MissingTable) {
-        "run the same migrations in the target as in the source, select tables with `--stream`"
+        "run the same migrations in the target as in the source, import these tables separately with `--merge --stream TABLE`"
     } else if has(LossKind::MissingColumn) {
         "run the same migrations in the target as in the source"
     } else if has(LossKind::WrongType) {

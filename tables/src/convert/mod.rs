@@ -54,6 +54,7 @@ pub struct Blueprint {
     pub tables: Vec<Table>,
     /// Objects of the source that have no neutral form.
     pub left_out: Vec<LeftOut>,
+    pub sequences: Vec<NamedSequence>,
     /// The source has tables in more than one namespace.
     pub has_namespaces: bool,
     /// Texts are ordered by their bytes, and only ASCII letters have a case. Otherwise a locale decides both.
@@ -141,6 +142,19 @@ pub struct Identity {
     /// The column refuses other values.
     pub is_always: bool,
     pub sql: String,
+}
+
+/// Counter that an application can call by its name.
+#[derive(Clone, Debug)]
+pub struct NamedSequence {
+    /// Name in the source, as [`Blueprint::left_out`] has it.
+    pub source_name: String,
+    /// Namespace, unless it is the default of the engine.
+    pub namespace: Option<String>,
+    pub name: String,
+    pub next: i128,
+    /// A column has it as its [`Identity`].
+    pub is_identity: bool,
 }
 
 /// Primary or unique key.

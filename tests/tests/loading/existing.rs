@@ -68,6 +68,8 @@ const POSTGRES_TO_MYSQL: &[Case] = &[
     ["timestamptz", "'1960-01-01'", "timestamp NULL", "NULL", "out-of-range"],
     ["interval", "'-2 days'", "time", "-48:00:00", ""],
     ["text", "'a😀'", "text CHARACTER SET utf8mb3", "a?", "missing-character"],
+    ["text[]", "'{a,c}'", "set('a','b','c')", "a,c", ""],
+    ["text[]", "'{a,a}'", "set('a','b','c')", "NULL", "wrong-type"],
     ["text", "'a '", "char(2)", "a", "padding"],
     ["json", "'[0.100000000000000001]'", "json", "[0.1]", "changed-json"],
 ];
@@ -273,7 +275,7 @@ fn plain_files_fill_tables_with_casts_or_stand_beside_them() {
         "CREATE TABLE a (id {id}, seen timestamp); CREATE TABLE b (a int REFERENCES a, body jsonb)",
     );
     import(&sandbox, &target, &["--merge", "--dry-run"])
-        .exited(0, "`--cast` can read a.seen as unix-s");
+        .exited(1, "`--cast` can read a.seen as unix-s");
     import(&sandbox, &target, &["--merge", "--cast", "seen=unix-s"]).succeeded();
     assert_eq!(
         target.query("SELECT seen, body, nextval('a_id_seq') FROM a, b"),
@@ -319,6 +321,75 @@ fn erased_persons_do_not_arrive_and_cause_no_loss() {
     assert_eq!(target.query("SELECT id, age FROM users"), "8|30");
 }
 
+#[test]
+fn sequences_without_a_column_advance_by_their_names() {
+    let sandbox = Sandbox::new();
+    let schema = r#"CREATE SEQUENCE "Free"; CREATE SEQUENCE ahead; CREATE SEQUENCE down INCREMENT -2; CREATE SEQUENCE codes;
+        CREATE TABLE t (id serial, code text DEFAULT 'N' || nextval('codes'));"#;
+    let calls = r#"SELECT nextval('"Free"'), nextval('ahead'), nextval('down'), nextval('codes')"#;
+    export(
+        &sandbox,
+        Engine::Postgres,
+        &format!("{schema} {calls}; INSERT INTO t DEFAULT VALUES; CREATE SEQUENCE gone"),
+    );
+    let target = Engine::Postgres.create(
+        &sandbox,
+        &format!("{schema} ALTER SEQUENCE ahead RESTART 9; CREATE SEQUENCE added"),
+    );
+    let warnings = import(&sandbox, &target, &["--data-only"])
+        .succeeded()
+        .stderr;
+    assert!(
+        warnings.contains("yourself: public.added\n")
+            && warnings.contains("public.gone")
+            && !warnings.contains("Free"),
+        "{warnings}"
+    );
+    assert_eq!(target.query(calls), "2|9|-3|3");
+}
+
+#[test]
+fn sqlite_keeps_hidden_rowids() {
+    let sandbox = Sandbox::new();
+    let schema = "CREATE TABLE authors (name text); CREATE TABLE books (author_id int);";
+    export(
+        &sandbox,
+        Engine::Sqlite,
+        &format!(
+            "{schema} INSERT INTO authors (rowid, name) VALUES (9, 'a'); INSERT INTO books (rowid, author_id) VALUES (5, 9)"
+        ),
+    );
+    let target = Engine::Sqlite.create(&sandbox, schema);
+    sandbox.ok(&["migrate", "latest", "--into", &url(&target), "--data-only"]);
+    assert_eq!(
+        target.query("SELECT authors.rowid, books.rowid FROM authors, books"),
+        "9|5"
+    );
+    let without = Engine::Sqlite.create(
+        &sandbox,
+        &schema.replace("text)", "text PRIMARY KEY) WITHOUT ROWID"),
+    );
+    import(&sandbox, &without, &["--data-only"]).failed(1, "authors.rowid");
+}
+
+#[test]
+fn names_are_paired_in_another_style() {
+    let sandbox = Sandbox::new();
+    sandbox.write("Album.csv", "AlbumId,En vente\n5,oui\n");
+    sandbox.ok(&["export", "csv:Album.csv"]);
+    let target =
+        Engine::Postgres.create(&sandbox, "CREATE TABLE album (album_id int, en_vente bool)");
+    import(&sandbox, &target, &["--merge", "--dry-run"])
+        .exited(0, "spelled differently: public.album");
+    import(
+        &sandbox,
+        &target,
+        &["--data-only", "--cast", "En vente=boolean"],
+    )
+    .succeeded();
+    assert_eq!(target.query("SELECT * FROM album"), "5|t");
+}
+
 fn export(sandbox: &Sandbox, engine: Engine, script: &str) {
     sandbox.ok(&["export", &url(&engine.create(sandbox, script))]);
 }
@@ -329,8 +400,9 @@ fn import(sandbox: &Sandbox, target: &Database, options: &[&str]) -> CommandOutp
 
 /// Returns the column, the kind and the example of each object of a type.
 fn dry_run(sandbox: &Sandbox, target: &Database, kind: &str) -> Vec<String> {
-    let output = import(sandbox, target, &["--data-only", "--dry-run", "--json"]).succeeded();
+    let output = import(sandbox, target, &["--data-only", "--dry-run", "--json"]);
     let objects = of_type(&output.objects(), kind);
+    output.exited((!objects.is_empty()).into(), "");
     Vec::from_iter(objects.iter().map(|object| {
         ["column", "kind", "example"]
             .map(|name| object[name].as_str().unwrap_or_default())

@@ -154,7 +154,16 @@ pub(super) fn set<'a>(
     value: Value<'a>,
     buffers: &'a mut Buffers,
 ) -> Option<Fitted<'a>> {
-    let text = value.text(&mut buffers.digits);
+    let text = if let Value::Json(array) = value {
+        let members: Vec<String> = serde_json::from_str(array).ok()?;
+        if !members.iter().all(|member| labels.contains(member)) {
+            return None;
+        }
+        buffers.input = members.join(",");
+        &*buffers.input
+    } else {
+        value.text(&mut buffers.digits)
+    };
     let out = &mut buffers.output;
     out.clear();
     for label in labels

@@ -71,6 +71,17 @@ enum Form {
 #[serde(into = "String", try_from = "String")]
 struct Runs(Vec<(u64, Form)>);
 
+impl ColumnForms {
+    /// Returns the member of a resource that has this note. Earlier releases refuse notes on labels among the others.
+    pub(super) fn member(&self) -> &'static str {
+        if self.cells == Ambiguity::Labels {
+            "labels"
+        } else {
+            "forms"
+        }
+    }
+}
+
 impl Ambiguity {
     /// For Parquet, the field must have its final type.
     fn of(field: &Field, format: TableFormat) -> Option<Self> {

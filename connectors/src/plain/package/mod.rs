@@ -147,8 +147,8 @@ impl Package {
             OWN: { "name": meta.name, "columns": meta.columns, "keys": meta.keys, "rows": table.rows, "format": self.format.name() },
         });
         resource[OWN]["hash"] = table.hash.as_str().into();
-        if !table.forms.is_empty() {
-            resource[OWN]["forms"] = json!(table.forms);
+        for (column, forms) in &table.forms {
+            resource[OWN][forms.member()][column] = json!(forms);
         }
         let names: Vec<_> = meta.row_columns().map(|column| &column.name).collect();
         // Validators take a JSON file without rows for a damaged one, because it has no names of columns.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use snapshot::source::SourceError;
 use tables::{
     convert::{
-        Blueprint, Identity, LeftOut, SchemaReader,
+        Blueprint, Identity, LeftOut, NamedSequence, SchemaReader,
         draft::{Draft, DraftName, Role},
         neutral::SourceDialect,
         statement::Statement,
@@ -75,7 +75,7 @@ impl SchemaReader for Reader {
             let comments = LeftOut::new("comments", "", NOT_CONVERTED, &script.comments.join("\n"));
             script.draft.left_out.push(comments);
         }
-        script.resolve_sequences();
+        let sequences = script.resolve_sequences();
         if description.has_large_objects {
             let reason = "they are in no table";
             (script.draft.left_out).push(LeftOut::new(LARGE_OBJECTS, "", reason, "").with_values());
@@ -83,7 +83,10 @@ impl SchemaReader for Reader {
         for table in &mut script.draft.tables {
             table.name.namespace.take_if(|name| name == "public");
         }
-        script.draft.assemble(&script.dialect, description)
+        Ok(Blueprint {
+            sequences,
+            ..script.draft.assemble(&script.dialect, description)?
+        })
     }
 }
 
@@ -309,8 +312,9 @@ impl Script {
             .find(|full| self.sequences.contains_key(full))
     }
 
-    /// Makes an identity of each column of integers that takes its values from a sequence.
-    fn resolve_sequences(&mut self) {
+    /// Makes an identity of each column of integers that takes its values from a sequence. Returns all sequences.
+    fn resolve_sequences(&mut self) -> Vec<NamedSequence> {
+        let mut all = Vec::new();
         let mut users = BTreeMap::<String, Vec<(usize, usize)>>::new();
         let tables = self.draft.tables.iter().enumerate();
         for (at, table) in tables.filter(|(_, table)| table.role == Role::Table) {
@@ -344,6 +348,13 @@ impl Script {
                 }
                 table.columns[position].identity = Some(identity);
             }
+            all.extend(name_in(name).map(|parts| NamedSequence {
+                source_name: name.clone(),
+                namespace: parts.namespace.filter(|namespace| namespace != "public"),
+                name: parts.own,
+                next: sequence.identity.next,
+                is_identity: !users.is_empty(),
+            }));
             let reason = match users.len() {
                 0 => "it is not the counter of a column",
                 1 => continue,
@@ -356,6 +367,7 @@ impl Script {
                 &sequence.identity.sql,
             ));
         }
+        all
     }
 }
 

@@ -3,7 +3,7 @@
 mod catalog;
 pub(super) mod clearing;
 pub(super) mod counters;
-mod rows;
+pub(super) mod rows;
 pub(super) mod suspension;
 
 use snapshot::target::TargetError;
@@ -21,7 +21,7 @@ use super::{
 use crate::{
     fault::Fault,
     load::{
-        catalog::{Catalog, Table},
+        catalog::{Catalog, Sequence, Table, TableName},
         engine::{FieldDecoder, NextValues, fired_triggers, skipped_triggers},
         session::{Batches, Encoder, Mode, Remarks, RowVisitor, Session, SessionOptions},
     },
@@ -39,6 +39,8 @@ pub(super) struct PostgresSession {
     prepared: Vec<u32>,
     suspension: Suspension,
     next: NextValues,
+    /// Sequences that move by their names, with their next values.
+    sequences: Vec<(TableName, i128)>,
     remarks: Remarks,
 }
 
@@ -52,6 +54,7 @@ impl PostgresSession {
             prepared: Vec::new(),
             suspension: Suspension::default(),
             next: NextValues::default(),
+            sequences: Vec::new(),
             remarks: Remarks::default(),
         })
     }
@@ -117,6 +120,11 @@ impl PostgresSession {
         // No rollback takes a sequence back, so they move after all checks.
         let warnings = counters::advance(client, &std::mem::take(&mut self.prepared), &self.next)?;
         self.remarks.warnings.extend(warnings);
+        for (name, next) in self.sequences.drain(..) {
+            self.remarks
+                .warnings
+                .extend(counters::advance_named(client, &name, next)?);
+        }
         self.suspension.restore(client)?;
         Ok(std::mem::take(&mut self.remarks))
     }
@@ -212,6 +220,14 @@ impl Session for PostgresSession {
 
     fn advance(&mut self, table: &Table, column: usize, next: i128) {
         self.next.set(table, column, next);
+    }
+
+    fn sequences(&mut self) -> Result<Vec<Sequence>, TargetError> {
+        counters::list(&mut self.client).map_err(failed("cannot list the sequences of the target"))
+    }
+
+    fn advance_sequence(&mut self, name: &TableName, next: i128) {
+        self.sequences.push((name.clone(), next));
     }
 
     fn finish(&mut self) -> Result<Remarks, TargetError> {

@@ -162,7 +162,7 @@ fn explain(failure: Failure, table: &Table, checks: &[Row]) -> Failure {
 }
 
 /// Appends JSON as an array, or as one of its elements. A string in place of the array has its text.
-fn write_array(json: &str, depth: usize, out: &mut String) -> Option<()> {
+pub(in crate::postgres) fn write_array(json: &str, depth: usize, out: &mut String) -> Option<()> {
     match json.as_bytes().first()? {
         b'[' if depth == DIMENSIONS_MAX => return None,
         b'[' => {

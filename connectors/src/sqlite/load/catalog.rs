@@ -25,6 +25,7 @@ pub(super) fn read(connection: &Connection) -> rusqlite::Result<Catalog> {
     for (name, is_strict) in names(connection, "table")? {
         let mut table = read_columns(connection, &name, is_strict)?;
         read_keys(connection, &mut table)?;
+        table.has_row_numbers = has_hidden_rowid(connection, &table);
         tables.push(table);
     }
     let parents = BTreeMap::from_iter(tables.iter().map(|table| {
@@ -159,6 +160,19 @@ fn read_keys(connection: &Connection, table: &mut Table) -> rusqlite::Result<()>
         }
     }
     Ok(())
+}
+
+/// Returns true if a table has a rowid, and no column is that or has one of its names.
+fn has_hidden_rowid(connection: &Connection, table: &Table) -> bool {
+    let hides = |column: &Column| {
+        column.has_counter
+            || matches!(
+                &*column.name.to_ascii_lowercase(),
+                "rowid" | "_rowid_" | "oid"
+            )
+    };
+    let query = format!("SELECT rowid FROM main.{}", quoted(&table.name.name));
+    !table.columns.iter().any(hides) && connection.prepare(&query).is_ok()
 }
 
 fn accepts(sql: String, is_strict: bool) -> Accepts {

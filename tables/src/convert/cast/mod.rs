@@ -149,8 +149,8 @@ fn unhex<'a>(digits: &str, bytes: &'a mut Vec<u8>) -> Option<Value<'a>> {
 
 fn flag(text: &str) -> Option<bool> {
     truth(text).or_else(|| match &*text.to_ascii_lowercase() {
-        "y" | "yes" | "on" => Some(true),
-        "n" | "no" | "off" => Some(false),
+        "y" | "yes" | "on" | "oui" | "vrai" | "ja" | "wahr" => Some(true),
+        "n" | "no" | "off" | "non" | "faux" | "nein" | "falsch" => Some(false),
         number => match Decimal::of_text(number)?.to_integer()? {
             bit @ (0 | 1) => Some(bit == 1),
             _ => None,
