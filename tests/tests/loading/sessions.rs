@@ -227,3 +227,17 @@ fn address(database: &Database) -> String {
 fn import(sandbox: &Sandbox, target: &Database, options: &[&str]) -> CommandOutput {
     sandbox.run(&[&["import", "latest", "--into", &address(target)], options].concat())
 }
+
+#[test]
+fn sequences_advance_from_and_into_mariadb() {
+    let schema = "CREATE SEQUENCE ids; CREATE TABLE t (id int PRIMARY KEY)";
+    for (from, into, call) in [
+        (Engine::Postgres, Engine::Mariadb, "SELECT nextval(ids)"),
+        (Engine::Mariadb, Engine::Postgres, "SELECT nextval('ids')"),
+    ] {
+        let sandbox = exported(from, &schema.replace("ids", "ids START WITH 40"));
+        let target = into.create(&sandbox, schema);
+        import(&sandbox, &target, &["--data-only"]).succeeded();
+        assert_eq!(target.query(call), "40");
+    }
+}

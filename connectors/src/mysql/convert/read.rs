@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use snapshot::source::SourceError;
 use tables::{
     convert::{
-        Blueprint, Identity, LeftOut, SchemaReader,
+        Blueprint, Identity, LeftOut, NamedSequence, SchemaReader,
         draft::{Constraint, Draft, DraftColumn, DraftName, DraftTable, Rule},
         neutral::SourceDialect,
         statement::Statement,
@@ -73,8 +73,9 @@ impl SchemaReader for Reader {
                 collations.extend(collation);
             }
         }
-        script.resolve_sequences();
+        let sequences = script.resolve_sequences();
         let mut schema = script.draft.assemble(&Dialect, description)?;
+        schema.sequences = sequences;
         for table in &mut schema.tables {
             refine(
                 table,
@@ -309,8 +310,9 @@ impl Script {
         Some(())
     }
 
-    /// Makes an identity of each column of integers that takes its values from a sequence.
-    fn resolve_sequences(&mut self) {
+    /// Makes an identity of each column of integers that takes its values from a sequence. Returns all sequences.
+    fn resolve_sequences(&mut self) -> Vec<NamedSequence> {
+        let mut all = Vec::new();
         for (name, identity) in &self.sequences {
             let (default, mut users) = (Some(format!("nextval({})", quote(name))), 0);
             for column in self
@@ -327,6 +329,13 @@ impl Script {
                     users += 1;
                 }
             }
+            all.push(NamedSequence {
+                source_name: name.clone(),
+                namespace: None,
+                name: name.clone(),
+                next: identity.next,
+                is_identity: users > 0,
+            });
             let reason = match users {
                 0 => "it is not the counter of a column",
                 1 => continue,
@@ -334,6 +343,7 @@ impl Script {
             };
             (self.draft.left_out).push(LeftOut::new("sequence", name, reason, &identity.sql));
         }
+        all
     }
 }
 

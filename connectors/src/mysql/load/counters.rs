@@ -2,7 +2,7 @@
 
 use super::MysqlSession;
 use crate::{
-    load::catalog::TableName,
+    load::catalog::{Sequence, TableName},
     mysql::{
         catalog::{Rights, tables::definition},
         definition::Definition,
@@ -11,7 +11,37 @@ use crate::{
     },
 };
 
+const SEQUENCES: &str = "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_TYPE = 'SEQUENCE' ORDER BY 1";
+const DEFAULTS: &str = "SELECT COLUMN_DEFAULT FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = DATABASE() AND COLUMN_DEFAULT LIKE 'nextval(%'";
+
 impl MysqlSession {
+    pub(super) fn list_sequences(&mut self) -> Result<Vec<Sequence>, Failure> {
+        let names = self.client.rows::<1>(SEQUENCES)?;
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let defaults = self.client.rows::<1>(DEFAULTS)?;
+        let used = Vec::from_iter(defaults.iter().filter_map(|[default]| sequence(default)));
+        Ok(Vec::from_iter(names.iter().map(|[name]| Sequence {
+            name: TableName::plain(name),
+            has_column: used.iter().any(|sql| sql.ends_with(&quote(name))),
+        })))
+    }
+
+    /// Returns a warning for each sequence without a column that the account cannot advance.
+    pub(super) fn advance_sequences(&mut self) -> Result<Vec<String>, Failure> {
+        let mut warnings = Vec::new();
+        for (name, next) in self.sequences.drain(..) {
+            if !self
+                .client
+                .attempt(&format!("DO SETVAL({}, {next}, 0)", quote(&name)))?
+            {
+                warnings.push(format!("sequence {name} was not advanced to {next}, so new rows can get ids that are in use: the account lacks the privilege"));
+            }
+        }
+        Ok(warnings)
+    }
+
     /// Returns a warning for each counter that the account cannot advance.
     pub(super) fn advance_counters(&mut self, table: &Definition) -> Result<Vec<String>, Failure> {
         let name = quote(&table.name);

@@ -25,7 +25,7 @@ use super::{
     syntax::SYNTAX,
 };
 use crate::load::{
-    catalog::{Catalog, Table},
+    catalog::{Catalog, Sequence, Table, TableName},
     engine::{FieldDecoder, FieldEncoder, NextValues},
     session::{Batches, Encoder, Mode, Remarks, RowVisitor, Session, SessionOptions},
 };
@@ -42,6 +42,8 @@ pub(super) struct MysqlSession {
     prepared: BTreeMap<String, Definition>,
     triggers: TriggerWatch,
     next: NextValues,
+    /// Sequences that move by their names, with their next values.
+    sequences: Vec<(String, i128)>,
     /// Statements that advance counters. They would commit the transaction.
     after_commit: Vec<String>,
 }
@@ -59,6 +61,7 @@ impl MysqlSession {
             prepared: BTreeMap::new(),
             triggers: TriggerWatch::default(),
             next: NextValues::default(),
+            sequences: Vec::new(),
             after_commit: Vec::new(),
         })
     }
@@ -118,6 +121,7 @@ impl MysqlSession {
         for table in tables.values() {
             remarks.warnings.extend(self.advance_counters(table)?);
         }
+        remarks.warnings.extend(self.advance_sequences()?);
         Ok(remarks)
     }
 }
@@ -230,6 +234,15 @@ impl Session for MysqlSession {
             column,
             range.map_or(next, |range| next.min(*range.end())),
         );
+    }
+
+    fn sequences(&mut self) -> Result<Vec<Sequence>, TargetError> {
+        self.list_sequences()
+            .map_err(refused("cannot list the sequences of the target"))
+    }
+
+    fn advance_sequence(&mut self, name: &TableName, next: i128) {
+        self.sequences.push((name.name.clone(), next));
     }
 
     fn finish(&mut self) -> Result<Remarks, TargetError> {
