@@ -65,9 +65,9 @@ pub(super) fn print(context: &Context, report: &ConversionReport) -> Result<(), 
     })
 }
 
-/// Fails the dry run of a load that would be refused.
+/// Fails the dry run of a load that no `--allow-loss` would let pass.
 pub(super) fn conclude(reports: &[ConversionReport]) -> Result<(), Error> {
-    if reports.iter().any(ConversionReport::is_load_refused) {
+    if reports.iter().any(|report| !report.refusals.is_empty()) {
         return Err(Error::failed("the import would be refused")
             .with_hint("follow the warnings above, and repeat the dry run"));
     }

@@ -89,12 +89,6 @@ impl ConversionReport {
         }
     }
 
-    /// Returns true if existing tables would not take the rows with the present options.
-    pub fn is_load_refused(&self) -> bool {
-        !self.loaded.is_empty()
-            && (!self.refusals.is_empty() || self.losses.iter().any(|loss| !loss.allowed))
-    }
-
     /// Returns the options for a shell without which the restore is refused, if there are any.
     pub fn missing_options(&self) -> Option<String> {
         options_for(&Vec::from_iter(
