@@ -84,7 +84,7 @@ fn describe_move(moved: &Moved) -> String {
     );
     let rows: u64 = moved.tables.iter().map(|table| table.inserted).sum();
     lines.push(format!(
-        "tenant {}: {verb} {rows}; files to add: {}",
+        "tenant {}: {verb} {rows}; new files: {}",
         Printable(&moved.tenant),
         moved.files
     ));

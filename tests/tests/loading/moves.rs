@@ -100,7 +100,7 @@ fn tenant_arrives_once_with_its_uploads_and_a_statement() {
         let before = new.state();
         let planned = new.migrate("acme.car --dry-run").succeeded().stdout;
         assert!(
-            planned.ends_with("tenant orgs.id=2: would insert 4; files to add: 3\n"),
+            planned.ends_with("tenant orgs.id=2: would insert 4; new files: 3\n"),
             "{planned}"
         );
         assert_eq!(new.state(), before);
