@@ -198,7 +198,11 @@ impl fmt::Debug for Conversion {
 }
 
 /// Removes the tables and partitions whose streams are not selected.
-pub(crate) fn select(schema: &mut Blueprint, description: &Description, is_selected: &dyn Fn(&str) -> bool) {
+pub(crate) fn select(
+    schema: &mut Blueprint,
+    description: &Description,
+    is_selected: &dyn Fn(&str) -> bool,
+) {
     if (description.tables.iter()).all(|table| is_selected(&table.name)) {
         return;
     }
