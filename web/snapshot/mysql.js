@@ -3,7 +3,7 @@
 /** @import { Column, Value } from './types.js' */
 /** @import { Codec } from './cells.js' */
 import { latin1 } from './bytes.js';
-import { ENCODED, TEXT, setCell, textOf } from './cells.js';
+import { ENCODED, NUMBER, TEXT, setCell, textOf } from './cells.js';
 import { ensure } from './errors.js';
 import { INVALID, QUOTE, insertSplitter } from './inserts.js';
 
@@ -24,7 +24,7 @@ CONVERTERS.set('timestamp', (text) => toIsoTime(text, '+00:00'));
 export function mysqlCodec(_before, columns) {
   const converters = columns.map(({ type }) => CONVERTERS.get(typeName(type)));
   return {
-    split: insertSplitter('`', (bytes, start, end, cells, column) => {
+    split: withErrorValues(columns, insertSplitter('`', (bytes, start, end, cells, column) => {
       let [at, isPlain] = [start + 1, !converters[column]];
       for (; at < end; at++) {
         if (bytes[at] !== QUOTE && bytes[at] !== BACKSLASH) continue;
@@ -35,7 +35,7 @@ export function mysqlCodec(_before, columns) {
       ensure(bytes[start] === QUOTE && at < end, INVALID);
       setCell(cells, column, isPlain ? TEXT : ENCODED, isPlain ? start + 1 : start, at);
       return at + 1;
-    }),
+    })),
     decode(cell, column) {
       if (cell[0] !== QUOTE) return { number: latin1(cell).replace(/^-0e0$/, '-0.0') };
       const escaped = textOf(cell.subarray(1));
@@ -43,6 +43,23 @@ export function mysqlCodec(_before, columns) {
       const text = unescapeText(escaped);
       return converters[column]?.(text) ?? text;
     },
+  };
+}
+
+/**
+ * Makes empty text of the error value of an enum, which a row has as the number 0.
+ * @param {Column[]} columns
+ * @param {Codec['split']} split
+ * @returns {Codec['split']}
+ */
+function withErrorValues(columns, split) {
+  const enums = columns.flatMap(({ type }, column) => (typeName(type) === 'enum' ? [column] : []));
+  return (bytes, start, end, cells) => {
+    split(bytes, start, end, cells);
+    for (const column of enums) {
+      const from = cells[3 * column + 1];
+      if (cells[3 * column] === NUMBER && bytes[from] === 0x30) setCell(cells, column, TEXT, from, from);
+    }
   };
 }
 
