@@ -1,4 +1,4 @@
-//! One source of a delivery, of whose tables an update reads as little as it can.
+//! Reads only those rows of a source that an update needs.
 
 use std::{collections::HashMap, ops::ControlFlow};
 

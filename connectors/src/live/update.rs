@@ -1,6 +1,6 @@
 //! Order of the steps of an update.
 //!
-//! One engine commits before and after each change of the schema. So all checks come first, the state announces each change,
+//! MySQL commits before and after each change of the schema. So all checks come first, the state announces each change,
 //! and no such change comes between the first row and the stamp.
 
 use super::{

@@ -45,7 +45,7 @@ pub struct Table {
 #[derive(Clone, Debug)]
 pub struct Sequence {
     pub name: TableName,
-    /// It advances with a column of numbers.
+    /// True if the sequence advances with a column of numbers.
     pub has_column: bool,
 }
 

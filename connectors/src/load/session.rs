@@ -1,4 +1,4 @@
-//! One transaction in an existing database, for imports into its tables and for live copies.
+//! Transaction in an existing database, for imports into its tables and for live copies.
 //!
 //! ```text
 //! catalog, execute ─▶ prepare ─▶ clear, insert, advance ─▶ finish ─▶ execute ─▶ commit

@@ -1,6 +1,6 @@
 //! The live copies and the command of a subscription, in `HOME/delivery/live/`.
 //!
-//! They have their own file and locks, so a slow target delays no delivery. Nothing that an operator sends becomes a setting.
+//! Live copies have their own file and locks, so a slow target delays no delivery. Nothing that an operator sends becomes a setting.
 
 mod health;
 pub mod inventory;
