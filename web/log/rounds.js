@@ -37,7 +37,7 @@ export async function findInRound(log, { rounds, proof, behind = false }) {
   ensure(isTrue, `round ${round.seq} has other entries or promises for this log`);
   ensure(isCurrent, `round ${round.seq} lacks entries that are more than a day older`);
   ensure(leaf?.outcome !== 'removed', `round ${round.seq} says that the tenant was removed`);
-  if (!leaf) return { state: 'waiting' };
+  if (!leaf) return { state: behind ? 'restored' : 'waiting' };
   const later = uncovered.filter((entry) => entry.action === 'deliver' && isOk(entry)).length;
   return { state: 'included', round: round.seq, time: round.time, later, key: joined.key, label: toHex(label) };
 }

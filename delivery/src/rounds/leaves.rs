@@ -67,6 +67,41 @@ impl RoundLog {
         Ok(leaves)
     }
 
+    /// Fails if a round lacks its changes, and no later one has skipped it.
+    pub fn check_all_leaves(&self) -> Result<(), DeliveryError> {
+        self.check_leaves_from(0)
+    }
+
+    /// Works like [`Self::check_all_leaves`], but trusts the cache for the rounds before its own.
+    pub fn check_newest_leaves(&self) -> Result<(), DeliveryError> {
+        self.check_leaves_from(self.cached_leaves().map_or(0, |leaves| leaves.seq))
+    }
+
+    fn check_leaves_from(&self, first: u64) -> Result<(), DeliveryError> {
+        let rounds = reading::rounds(&self.reader()?, first)?;
+        for round in reading::lineage(&rounds) {
+            if self.changes(round)?.is_none() {
+                return Err(self.report_loss(round));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the error for lost changes in the lineage, and makes the next round continue from the one before.
+    pub(super) fn report_loss(&self, round: &Round) -> DeliveryError {
+        if let Err(error) = self.lock().and_then(|_lock| self.forget_cache()) {
+            return error;
+        }
+        DeliveryError::not_allowed(
+            format!(
+                "the leaves of round {} are lost: {} is missing or damaged",
+                round.seq,
+                self.changes_file(round.seq).display()
+            ),
+            "restore the file from a backup; otherwise `souverain run PLAN` states all later deliveries again, and audits show the rounds between as lost",
+        )
+    }
+
     /// Makes the next round read all changes again, and so continue from the last one before a lost file.
     pub fn forget_cache(&self) -> Result<(), DeliveryError> {
         files::remove(&self.cache_file())

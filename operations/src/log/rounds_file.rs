@@ -75,7 +75,15 @@ pub(super) fn require_all_tenants(audit: &Audit) -> Result<(), Error> {
     let Some(first) = audit.unaccounted.first() else {
         return Ok(());
     };
-    Err(Error::failed(format!("the audit is incomplete: {first}")).with_hint("ask the operator whether a restore has lost a tenant; the periods of the other tenants are verified"))
+    let hint = if first.is_denied {
+        &format!(
+            "a restore or a stolen key has this effect too; if the number of tenants agrees with the contracts, pass `--accept-lost-rounds {}` to `log deliveries` or `log verify`",
+            first.round
+        )
+    } else {
+        "ask the operator whether a restore has lost a tenant; the periods of the other tenants are verified"
+    };
+    Err(Error::failed(format!("the audit is incomplete: {first}")).with_hint(hint))
 }
 
 pub(super) fn warn_of_dispute(session: &Session, replica: &Replica) -> Result<(), Error> {

@@ -49,11 +49,14 @@ pub(super) fn report(
     }
     let lost = lost_erasures::describe(hosted.tenants())
         .map(|text| Error::failed(text).with_hint(lost_erasures::HINT));
-    let hold = RoundLog::open(server)
-        .and_then(|log| log.map_or(Ok(None), |log| log.hold(hosted.tenants())));
+    let check = |log: RoundLog| match log.hold(hosted.tenants())? {
+        None => log.check_newest_leaves().map(|()| None),
+        hold => Ok(hold),
+    };
+    let hold = RoundLog::open(server).and_then(|log| log.map_or(Ok(None), check));
     let hold = match hold {
         Ok(Some(hold)) => hold,
-        other => return Ok(other.err().map(Error::from).or(lost)),
+        other => return Ok(lost.or(other.err().map(Error::from))),
     };
     on_event(Event::RoundsHeld(&hold.to_string()))?;
     Ok((hold == Hold::Behind).then(|| {

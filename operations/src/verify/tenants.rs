@@ -1,8 +1,11 @@
-//! `verify --all` in the home of a server: verifies the encrypted blocks of each tenant.
+//! `verify --all` in the home of a server: verifies the encrypted blocks of each tenant, and the leaves of the rounds.
 
 use std::collections::BTreeSet;
 
-use delivery::roster::{Cause, Tenant};
+use delivery::{
+    roster::{Cause, Tenant},
+    rounds::RoundLog,
+};
 use serde::Serialize;
 use snapshot::catalog;
 
@@ -137,7 +140,11 @@ impl Verifier<'_> {
             }
             result => result?,
         }
-        hosted.require_known()
+        hosted.require_known()?;
+        if let Some(rounds) = RoundLog::open(&session.home()?)? {
+            rounds.check_all_leaves()?;
+        }
+        Ok(())
     }
 }
 

@@ -41,7 +41,9 @@ impl Evidence {
                 .index_unverified(),
             None => newest.seq,
         };
-        let is_lost = seq < newest.seq || !rounds.changes_file(seq).exists();
+        let is_lost = seq < newest.seq
+            || !rounds.changes_file(seq).exists()
+            || (proof.is_none() && rounds.changes(&newest)?.is_none());
         let log = tlog::open_own(&tenant.home)?.ok_or(LogError::Missing)?;
         Ok(Self {
             proof: proof.map(|proof| BASE64.encode(&proof.encode())),

@@ -19,14 +19,14 @@ impl Life {
         );
     }
 
-    /// Uses the key of the first day.
+    /// Uses the key of the first day, and accepts the rounds that restores have lost.
     pub(super) fn audit(&self) -> CommandOutput {
         self.world.shell("rm -f all.car");
         self.world.ok(SERVER, "log bundle all.car --all-tenants");
         self.world.run(
             AUDITOR,
             &format!(
-                "log deliveries all.car --vkey {}",
+                "log deliveries all.car --accept-lost-rounds 9999 --vkey {}",
                 self.world.sandbox.read("rounds.key")
             ),
         )

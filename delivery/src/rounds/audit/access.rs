@@ -9,7 +9,6 @@ use protocol::log::entry::UnverifiedEntry;
 use serde::{Deserialize, Serialize};
 use snapshot::keys::RecipientSet;
 
-use super::writer::report_loss;
 use crate::{
     DeliveryError, files,
     format::{
@@ -64,7 +63,7 @@ pub(crate) fn answer(server: Option<&Path>, request: &[u8]) -> Result<Answer, De
         if let Some(changes) = log.changes(&round)? {
             reply.part = Some(encrypted_part(&changes, &query)?.into());
         } else if reading::lineage(&reading::rounds(&reader, round.seq)?).contains(&&round) {
-            let error = report_loss(&log, &round);
+            let error = log.report_loss(&round);
             tracing::warn!(%error, "cannot answer an auditor");
         }
     }

@@ -24,11 +24,19 @@ pub struct Unaccounted {
     pub round: u64,
     /// Label of that tenant, unless the leaves are lost.
     pub label: Option<String>,
+    /// True if the entry of the round denies that, which only its leaves could prove.
+    pub is_denied: bool,
 }
 
 impl fmt::Display for Unaccounted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let round = self.round;
+        if self.is_denied {
+            return write!(
+                f,
+                "round {round} is lost or revoked, so only the operator says that it had no further tenant"
+            );
+        }
         match &self.label {
             Some(label) => write!(f, "round {round} had the tenant {label:.16}")?,
             None => write!(f, "round {round} may have had a tenant")?,
@@ -51,6 +59,7 @@ pub(super) fn unaccounted(
     let mut found = Vec::from_iter(dropped.map(|(label, round)| Unaccounted {
         round: *round,
         label: Some(label.to_string()),
+        is_denied: false,
     }));
     let mut closed = Vec::from_iter(
         rounds
@@ -79,6 +88,7 @@ pub(super) fn unaccounted(
                 found.push(Unaccounted {
                     round: round.seq,
                     label: None,
+                    is_denied: false,
                 });
             }
         }

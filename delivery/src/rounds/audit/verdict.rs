@@ -13,7 +13,7 @@ use super::{
     census::{self, Unaccounted},
     fetch,
     ledger::{EventKind, ItemKind, Ledger, Track},
-    writer::{no_rounds, report_loss},
+    writer::no_rounds,
 };
 use crate::{
     DeliveryError, History,
@@ -36,6 +36,8 @@ pub struct Audit {
     pub names: BTreeMap<Label, String>,
     /// Rounds because of which the audit is incomplete.
     pub unaccounted: Vec<Unaccounted>,
+    /// Lost and revoked rounds, whose roots the audit could not check.
+    unchecked: Vec<u64>,
     calendar: Calendar,
     ledger: Ledger,
 }
@@ -67,7 +69,7 @@ impl Audit {
             trusted,
             own.as_ref().map(OwnPolicy::policy),
             |round| log.changes(round),
-            |round| report_loss(log, round),
+            |round| log.report_loss(round),
         )?;
         Ok(Self {
             names: log.names(),
@@ -101,8 +103,28 @@ impl Audit {
         Self {
             names: BTreeMap::new(),
             unaccounted: census::unaccounted(&ledger, rounds, revoked),
+            unchecked: revoked
+                .iter()
+                .map(|round| round.seq)
+                .chain(ledger.skipped.lost.iter().copied())
+                .collect(),
             calendar: Calendar::new(rounds, &ledger.skipped.lost, witnesses),
             ledger,
+        }
+    }
+
+    /// Makes the audit incomplete if a round after `accepted` is lost or revoked. Its commitment to its labels could be false.
+    pub fn doubt_rounds_after(&mut self, accepted: Option<u64>) {
+        let last = self.unchecked.iter().max().copied();
+        if let Some(round) = last
+            && last > accepted
+            && self.unaccounted.is_empty()
+        {
+            self.unaccounted.push(Unaccounted {
+                round,
+                label: None,
+                is_denied: true,
+            });
         }
     }
 

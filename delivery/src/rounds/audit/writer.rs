@@ -16,7 +16,7 @@ use crate::{
     DeliveryError,
     format::{
         audit::{Head, PART_LEN, Section, Transcript},
-        round::{Label, Round},
+        round::Label,
     },
     rounds::{RoundLog, reading},
 };
@@ -76,7 +76,7 @@ pub fn write_bundle(
         let changes = match log.changes(round)? {
             Some(changes) => changes,
             None if skipped.contains(&round.seq) => continue,
-            None => return Err(report_loss(log, round)),
+            None => return Err(log.report_loss(round)),
         };
         let mut parts = changes.chunks(PART_LEN).peekable();
         while let Some(part) = parts.next() {
@@ -95,21 +95,6 @@ pub fn write_bundle(
     output.write(&Section::Signature(signature.to_vec().into()).encode())?;
     output.car.finish().map_err(BundleFileError::Write)?;
     Ok(size)
-}
-
-/// Returns the error for lost changes in the lineage, and makes the next round continue from the one before.
-pub(super) fn report_loss(log: &RoundLog, round: &Round) -> DeliveryError {
-    if let Err(error) = log.lock().and_then(|_lock| log.forget_cache()) {
-        return error;
-    }
-    DeliveryError::not_allowed(
-        format!(
-            "the leaves of round {} are lost: {} is missing or damaged",
-            round.seq,
-            log.changes_file(round.seq).display()
-        ),
-        "restore the file from a backup; otherwise `souverain run PLAN` states all later deliveries again, and audits show the rounds between as lost",
-    )
 }
 
 pub(super) fn no_rounds() -> DeliveryError {

@@ -47,6 +47,9 @@ pub struct Options {
     /// Take the log as complete until this time, such as 2027-01-31T12:00Z or `now` [default: as far as it is known to be]
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<Timestamp>,
+    /// In an audit of all tenants, take the operator's word for the lost and revoked rounds up to this one
+    #[arg(long, value_name = "ROUND")]
+    pub accept_lost_rounds: Option<u64>,
     /// Also write the result to this new file, as one page
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
@@ -136,7 +139,7 @@ impl Options {
         Requirements {
             vkey: self.vkey.clone(),
             policy: self.policy.clone(),
-            tree: false,
+            ..Requirements::default()
         }
     }
 

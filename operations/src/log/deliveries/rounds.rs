@@ -262,7 +262,11 @@ impl Options {
     fn read_rounds_file(&self, session: &Session, path: &Path) -> Result<AllTenants, Error> {
         let vkey = self.requirements().key(session)?;
         let policy = self.requirements().read_policy()?;
-        let RoundsFile { log, audit, held } = RoundsFile::verify(
+        let RoundsFile {
+            log,
+            mut audit,
+            held,
+        } = RoundsFile::verify(
             session,
             path,
             TrustedKeys {
@@ -270,6 +274,7 @@ impl Options {
                 policy: policy.as_ref(),
             },
         )?;
+        audit.doubt_rounds_after(self.accept_lost_rounds);
         Ok(AllTenants {
             operator: log.head.operator,
             origin: log.vkey.name().to_owned(),
@@ -303,7 +308,11 @@ impl Options {
                 Audit::of_server(log, policy.as_ref())?,
                 operator_name(&home)?,
             ),
-            None => (Audit::of_follower(&replica, policy.as_ref())?, None),
+            None => {
+                let mut audit = Audit::of_follower(&replica, policy.as_ref())?;
+                audit.doubt_rounds_after(self.accept_lost_rounds);
+                (audit, None)
+            }
         };
         warn_of_rounds(session, audit.summary())?;
         warn_of_dispute(session, &replica)?;

@@ -207,7 +207,12 @@ fn verify_rounds_file(
         vkey: vkey.as_ref(),
         policy: policy.as_ref(),
     };
-    let RoundsFile { log, audit, held } = RoundsFile::verify(session, path, trust)?;
+    let RoundsFile {
+        log,
+        mut audit,
+        held,
+    } = RoundsFile::verify(session, path, trust)?;
+    audit.doubt_rounds_after(requirements.accept_lost_rounds);
     require_all_tenants(&audit)?;
     let size = log.checkpoint.checkpoint().size();
     let vouched = vkey.is_some() || held.is_known;

@@ -22,6 +22,9 @@ pub struct Requirements {
     /// Verify only the tree of a log, its signed checkpoint, and the entries that change its keys; this is faster
     #[arg(long)]
     pub tree: bool,
+    /// In an audit of all tenants, take the operator's word for the lost and revoked rounds up to this one
+    #[arg(long, value_name = "ROUND")]
+    pub accept_lost_rounds: Option<u64>,
 }
 
 impl Requirements {

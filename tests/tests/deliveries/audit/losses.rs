@@ -63,7 +63,10 @@ fn skipped_night_stays_witnessed_wherever_its_leaves_are() {
     ok(&operator, "log bundle all.car --all-tenants");
     let line = "deliveries all.car --policy policy --json";
     assert_eq!(
-        witnessed(offline(&operator, line))[..3],
+        witnessed(offline(
+            &operator,
+            &format!("{line} --accept-lost-rounds 2")
+        ))[..3],
         [true, false, true]
     );
     let in_home = format!("--home {} log {line}", auditor.home().display());
@@ -93,13 +96,14 @@ fn audit_is_incomplete_only_if_a_lost_or_revoked_round_had_a_further_tenant() {
     enrol(&operator, "dell", 4);
     ok(&operator, "run nightly");
     ok(&operator, "log bundle honest.car --all-tenants");
-    offline(&operator, "deliveries honest.car").exited(0, "round 2 are lost");
+    offline(&operator, "deliveries honest.car --accept-lost-rounds 2")
+        .exited(0, "round 2 are lost");
 
     let file = lose(&operator, 3);
     ok(&operator, "tenant remove dell --yes --tenants tenants");
     ok(&operator, "log bundle all.car --all-tenants");
     let text = "incomplete: round 3 may have had a tenant";
-    offline(&operator, "verify all.car").exited(1, text);
+    offline(&operator, "verify all.car --accept-lost-rounds 9").exited(1, text);
     offline(&operator, "deliveries all.car --html all.html").exited(1, text);
     assert!(operator.read("all.html").contains("<h1>INCOMPLETE"));
     fs::write(rounds(&operator).changes_file(3), file).expect("writes");
@@ -117,5 +121,29 @@ fn promise_holds_after_a_recovery_has_revoked_its_entry() {
     ok(&operator, "run nightly");
     for leaf in rounds(&operator).leaves().expect("reads").by_label.values() {
         assert_eq!(leaf.summary.max_age_s(), Some(26 * 3600));
+    }
+}
+
+#[test]
+fn server_fails_its_checks_until_a_round_has_skipped_damaged_leaves() {
+    let operator = operator();
+    ok(&operator, "run nightly");
+    ok(&operator, "run nightly");
+    for (seq, commands) in [
+        (1, ["verify --all", "status"]),
+        (3, ["status", "verify --all"]),
+    ] {
+        let file = rounds(&operator).changes_file(seq);
+        fs::write(&file, "rot").expect("writes");
+        ok(&operator, "verify --all");
+        fs::write(&file, "rot").expect("writes");
+        fs::remove_dir_all(operator.path("tenants/.rounds")).expect("removes");
+        for command in commands {
+            run(&operator, command).exited(1, &format!("round {seq} are lost"));
+        }
+        ok(&operator, "run nightly");
+        for command in commands {
+            ok(&operator, command);
+        }
     }
 }

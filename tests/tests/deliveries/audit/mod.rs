@@ -165,7 +165,15 @@ fn false_rounds_and_altered_bundles_fail_and_lost_leaves_are_shown() {
         &operator,
         "log bundle all.car --all-tenants --disclose names",
     );
-    let output = offline(&operator, "deliveries all.car").exited(0, "rounds 2 to 4 are lost");
+    for command in [
+        "verify all.car",
+        "deliveries all.car",
+        "deliveries all.car --accept-lost-rounds 3",
+    ] {
+        offline(&operator, command).exited(1, "--accept-lost-rounds 4");
+    }
+    let output = offline(&operator, "deliveries all.car --accept-lost-rounds 4")
+        .exited(0, "rounds 2 to 4 are lost");
     assert!(
         output
             .stdout
