@@ -87,6 +87,14 @@ impl Catalog {
         self.tables.contains_key(&(self.fold)(name))
     }
 
+    /// Returns the names of all tables with the mark of a live copy.
+    pub(super) fn marked(&self) -> impl Iterator<Item = &str> {
+        self.tables
+            .values()
+            .filter(|table| table.is_marked)
+            .map(|table| &*table.name)
+    }
+
     /// Returns a table if a live copy has created it.
     pub(super) fn own(&self, name: &str) -> Option<&Found> {
         self.tables

@@ -18,6 +18,7 @@ mod schema;
 mod shape;
 mod source;
 mod state;
+mod strays;
 mod target;
 mod update;
 

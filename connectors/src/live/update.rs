@@ -9,6 +9,7 @@ use super::{
     plan::{Depth, Plan, Planned},
     schema::{self, Step},
     state::{ColumnRecord, Record, State},
+    strays,
     target::Target,
 };
 use crate::load::session::Mode;
@@ -26,8 +27,9 @@ pub(super) fn write(
         tables,
         dropped,
         mut losses,
-        notes,
+        mut notes,
     } = Plan::new(copy, &target, &state, new, depth)?;
+    notes.extend(strays::describe(&target.catalog, &state));
     for loss in &mut losses {
         loss.allowed = (copy.allows)(loss);
     }
@@ -115,7 +117,10 @@ pub(super) fn compare(copy: &LiveCopy<'_>, held: Delivery<'_>) -> Result<Report,
     let mut target = Target::open(copy.target, Mode::Live)?;
     let state = State::read(&mut target, copy)?;
     let mut plan = Plan::new(copy, &target, &state, held, Depth::Everything)?;
-    let mut report = Report::default();
+    let mut report = Report {
+        notes: strays::describe(&target.catalog, &state),
+        ..Report::default()
+    };
     for planned in &plan.tables {
         let change = Step::find(&target, &state, planned)?.change();
         let mut rows = TableReport::default();

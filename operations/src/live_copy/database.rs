@@ -47,19 +47,12 @@ pub(super) fn write(
             Printable(&format!("{loss}; {}", loss.kind.effect())),
         )?;
     }
-    for note in &written.notes {
-        session.caution("live-copy", Printable(note))?;
-    }
-    add_tables(written, report);
-    Ok(())
+    pass_on(target, written, report)
 }
 
 pub(super) fn verify(target: Target<'_>, held: &Opened, report: &mut Report) -> Result<(), Error> {
-    add_tables(
-        with_copy(target, |copy| copy.verify(delivery(held)))?,
-        report,
-    );
-    Ok(())
+    let found = with_copy(target, |copy| copy.verify(delivery(held)))?;
+    pass_on(target, found, report)
 }
 
 fn with_copy<T>(
@@ -147,7 +140,13 @@ fn delivery(opened: &Opened) -> live::Delivery<'_> {
     }
 }
 
-fn add_tables(found: live::Report, report: &mut Report) {
+fn pass_on(target: Target<'_>, found: live::Report, report: &mut Report) -> Result<(), Error> {
+    for note in &found.notes {
+        target
+            .deliveries
+            .session
+            .caution("live-copy", Printable(note))?;
+    }
     for one in found.tables {
         report.add(Difference::Table {
             table: one.table,
@@ -157,4 +156,5 @@ fn add_tables(found: live::Report, report: &mut Report) {
             schema_differs: one.schema.is_some(),
         });
     }
+    Ok(())
 }

@@ -288,3 +288,17 @@ fn server_raises_one_alert_for_a_failing_copy() {
     });
     assert_eq!(acme.read("alerts").matches("delivery_missed").count(), 1);
 }
+
+#[test]
+fn renamed_table_is_named_until_it_is_dropped() {
+    let (service, acme) = following("--into sqlite:copy.db", |_| ());
+    acme.sqlite("copy.db", "ALTER TABLE notes RENAME TO mine");
+    service.deliver();
+    for command in ["sync", "verify --live-copies"] {
+        run(&acme, command).exited(0, "table mine is a renamed or copied live table");
+    }
+    assert_eq!(column(&acme, "text", "notes"), "anvil axe");
+    acme.sqlite("copy.db", "DROP TABLE mine");
+    let verified = run(&acme, "verify --live-copies").succeeded();
+    assert!(!verified.stderr.contains("no erasures"));
+}
