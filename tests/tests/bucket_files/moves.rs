@@ -17,7 +17,18 @@ fn repeat_completes_a_move_and_replaces_no_object() {
     lab.put("new/1/a", "theirs");
     lab.ok("export sqlite:old.db --tenant tenants.id=1 --files @/old/{id}/**");
     let migrate = "migrate latest --into sqlite:new.db --new-ids --tenant tenants.id=1 --files @/new/{id}/** --trust-snapshot";
-    lab.proxy.refuse(&["PUT "], 403, "AccessDenied");
+    lab.proxy.answer(|request, forward| {
+        if request.headers().contains_key("if-none-match") {
+            return error(501, "NotImplemented");
+        }
+        forward()
+    });
+    lab.run(migrate).failed(1, "--uploads-paused");
+    assert_eq!(
+        lab.home.sqlite("new.db", "SELECT id FROM tenants").trim(),
+        "1"
+    );
+    lab.proxy.refuse(&["PUT ", "/new/2/"], 403, "AccessDenied");
     lab.run(migrate)
         .failed(1, "the same command completes the move");
     lab.proxy.forward_all();

@@ -234,11 +234,33 @@ fn forged_rows_reach_nothing_of_others() {
 #[test]
 fn names_and_folders_without_a_pattern_need_a_decision() {
     let [old, new] = Operator::both(Engine::Sqlite);
-    new.home.write("media/private/2027/plan.dwg", "secret");
+    for path in [
+        "private/2027/plan.dwg",
+        "orgs/1/c d.dwg",
+        "scans/no00815.tif",
+    ] {
+        new.home.write(&format!("media/{path}"), "secret");
+    }
     for (note, refusal) in [
         ("plan.dwg", "docs.note names \"private/2027/plan.dwg\""),
         ("private/2027", "docs.note names \"private/2027/plan.dwg\""),
         ("../keys", "look like paths"),
+        ("see ![x](../keys) here", "look like paths"),
+        (
+            "<img src=\"/media/orgs/1/c%20d.dwg?v=1\">",
+            "docs.note names \"orgs/1/c d.dwg\"",
+        ),
+        (
+            "It is in private/2027/plan.dwg, I think",
+            "docs.note names \"private/2027/plan.dwg\"",
+        ),
+        ("Bolt", "docs.note names \"sites/bolt\""),
+        ("plan", "docs.note could name \"private/2027/plan.dwg\""),
+        ("815", "docs.note could name \"scans/no00815.tif\""),
+        (
+            r#"{"n": 815}"#,
+            "docs.note could name \"scans/no00815.tif\"",
+        ),
         (r#"{"folder": "bolt"}"#, "look like paths"),
         ("elsewhere.PDF", "look like paths"),
     ] {

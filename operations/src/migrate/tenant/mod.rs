@@ -219,6 +219,7 @@ impl Move<'_> {
             std::mem::take(&mut joining.placements),
             &options.conversion.allow_loss,
         )?;
+        self.require_safe_writes(&files)?;
         drop(step);
         let replaced = joining.replaced().join(", ");
         plan.warnings.extend(
@@ -278,6 +279,13 @@ impl Move<'_> {
         Ok(Some(record))
     }
 
+    fn require_safe_writes(&self, files: &Paths) -> Result<(), Error> {
+        if self.options.dry_run || self.options.tenant.uploads_paused {
+            return Ok(());
+        }
+        self.uploads.require_safe_writes(files)
+    }
+
     /// Takes up a move whose rows are in the database. Returns `None` after a dry run.
     fn resume(
         &self,
@@ -288,6 +296,7 @@ impl Move<'_> {
         if record.root != self.snapshot.root.to_string() {
             return Err(records.refusal(&record, "this is another snapshot of it"));
         }
+        self.require_safe_writes(&record.files)?;
         let moved = self.moved(&record.receipt.tenant, Vec::new(), &record.files);
         self.session.caution(
             "already-moved",

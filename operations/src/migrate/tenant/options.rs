@@ -28,6 +28,9 @@ pub struct MoveOptions {
     /// Accept values in this column that only look like paths, such as titles; can be repeated
     #[arg(long, value_name = "TABLE.COLUMN", requires = "new_ids")]
     pub not_a_path: Vec<String>,
+    /// Confirm that the tenant cannot upload during the move; needed for a bucket without conditional writes
+    #[arg(long, requires = "new_ids")]
+    pub uploads_paused: bool,
     /// Run no triggers and no cascades
     #[arg(long, requires = "new_ids")]
     pub without_triggers: bool,

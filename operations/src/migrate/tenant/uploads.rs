@@ -284,6 +284,29 @@ impl<'a> Uploads<'a> {
         Ok(paths)
     }
 
+    /// Fails if a write to one of these paths could replace a simultaneous upload.
+    pub(super) fn require_safe_writes(&self, paths: &Paths) -> Result<(), Error> {
+        let files = self
+            .trees
+            .iter()
+            .flat_map(|tree| tree.content.files.values());
+        let size = files.map(|file| file.size).max().unwrap_or(0);
+        for folder in self
+            .folders
+            .iter()
+            .filter(|folder| paths.contains_key(&folder.place))
+        {
+            if !folder.storage.keeps_existing(size)? {
+                let text = format!(
+                    "the provider of {} has no conditional writes, so the move could replace a new upload",
+                    folder.place
+                );
+                return Err(Error::failed(text).with_hint("nothing was changed; keep the tenant from uploading until the move is complete, and pass `--uploads-paused`"));
+            }
+        }
+        Ok(())
+    }
+
     /// Adds the files that are missing, reads all back, and describes them in the statement.
     pub(super) fn write(&self, paths: &Paths, migration: &mut Migration) -> Result<(), Error> {
         if let Some(place) = paths.keys().find(|place| {

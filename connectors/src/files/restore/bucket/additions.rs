@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use snapshot::{
-    objects::{Failure, ObjectError, Version},
+    objects::{Failure, Headers, ObjectError, Version},
     target::TargetError,
 };
 
@@ -11,11 +11,11 @@ use super::{
     KEY_SIZE_MAX,
     compare::{PART_SIZE, digest},
     failed,
-    uploader::{Body, CONDITION, with_uploader},
+    uploader::{self, Body, CONDITION, with_uploader},
 };
 use crate::files::{
     bucket::{Folder, attributes, pool},
-    restore::reader::Entry,
+    restore::reader::{DataSink, Entry},
 };
 
 /// Function that writes a file to a new path, unless that exists.
@@ -57,6 +57,33 @@ pub(in crate::files::restore) fn with_writer(
         })?;
         uploader.wait(&mut Vec::new())
     })
+}
+
+/// Returns true if the server refuses to replace an object with one of up to `size` bytes. Tries that with an object of its own.
+pub(in crate::files::restore) fn keeps_existing(
+    folder: &Folder,
+    size: u64,
+) -> Result<bool, TargetError> {
+    let name = format!(".souverain-probe-{:016x}", fastrand::u64(..));
+    let key = folder.full_key(&name);
+    let failed = |error| failed(folder, error);
+    let mut headers = Headers::default();
+    folder
+        .store
+        .write(&key, &headers, "first".into())
+        .map_err(failed)?;
+    headers.insert(CONDITION.to_owned(), b"*".into());
+    let found = with_uploader(folder, &mut BTreeSet::new(), |uploader| {
+        let one_byte = &mut |sink: &mut DataSink<'_>| sink(0, b"2").map(|()| true);
+        if size > uploader::PART_SIZE {
+            uploader.write_large(&key, &headers, 1, one_byte)?;
+        }
+        uploader.write(key.clone(), headers, 1, one_byte)?;
+        uploader.wait(&mut Vec::new())?;
+        version(folder, &name).map_err(failed)
+    });
+    folder.store.delete(&key).map_err(failed)?;
+    Ok(found?.is_some_and(|found| found.size > 1))
 }
 
 /// Returns the size and the hash of each object that exists.

@@ -24,7 +24,7 @@ use crate::files::{
 };
 
 /// Size in bytes of the parts of an upload, and of the largest object without parts. S3 needs at least 5 MiB.
-const PART_SIZE: u64 = 8 << 20;
+pub(super) const PART_SIZE: u64 = 8 << 20;
 /// Maximum number of parts, as in S3.
 const PARTS_MAX: u64 = 10_000;
 /// Maximum size of an object in bytes.
@@ -241,7 +241,7 @@ impl Uploader<'_, '_> {
         Ok(is_intact)
     }
 
-    fn write_large(
+    pub(super) fn write_large(
         &mut self,
         key: &str,
         headers: &Headers,

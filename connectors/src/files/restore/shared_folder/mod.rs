@@ -147,6 +147,14 @@ impl SharedFolder {
         })
     }
 
+    /// Returns false if [`Self::add`] could replace a file that appears meanwhile. `size` is that of the largest new file.
+    pub fn keeps_existing(&self, size: u64) -> Result<bool, TargetError> {
+        match &self.0 {
+            Storage::Disk(_) => Ok(true),
+            Storage::Bucket(folder) => additions::keeps_existing(folder, size),
+        }
+    }
+
     /// Writes each file of a tar to its new `paths`, except to those that exist. Each appears whole, and is durable on return.
     pub fn add(
         &self,

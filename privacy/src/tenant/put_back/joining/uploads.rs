@@ -54,6 +54,8 @@ pub struct Placement {
     claims: Places<()>,
     /// Directories above these.
     directories: HashSet<String>,
+    /// All that the patterns give to the rows and tenants that the target has.
+    of_others: Places<()>,
     mentions: Arc<Mentions>,
 }
 
@@ -92,9 +94,17 @@ impl Placement {
         if self.claims.covers(&path) || self.directories.contains(&path) {
             return Some(format!("{existing:?} exists"));
         }
-        self.mentions
-            .column_with_part(&path)
-            .map(|column| format!("{column} names {existing:?}"))
+        if let Some(column) = self.mentions.column_with_part(&path) {
+            return Some(format!("{column} names {existing:?}"));
+        }
+        // The map does not say how the application finds such a file, so any value could lead to it.
+        let column = self
+            .mentions
+            .column_with_any_word(&path)
+            .filter(|_| !self.of_others.covers(&path))?;
+        Some(format!(
+            "{column} could name {existing:?}, which no pattern explains"
+        ))
     }
 }
 
@@ -153,6 +163,7 @@ impl Plan<'_> {
                     .flat_map(|path| above(path))
                     .map(str::to_owned)
                     .collect(),
+                of_others: Places::new(Vec::new()),
                 mentions: Arc::clone(&mentions),
             };
             placement
@@ -172,7 +183,8 @@ impl Plan<'_> {
                 })),
                 mentions::HINT,
             )?;
-            self.refuse_places_of_others(&own, &tenant.column, &placement, &paths)?;
+            placement.of_others =
+                self.places_of_others(&own, &tenant.column, &placement, &paths)?;
             placements.push(placement);
         }
         Ok(placements)
@@ -276,13 +288,13 @@ impl Plan<'_> {
     }
 
     /// Fails if the patterns give one of the tenant's `paths` to a row or an id of the target too, even before it has a file.
-    fn refuse_places_of_others(
+    fn places_of_others(
         &mut self,
         patterns: &[&Pattern<'_>],
         tenant_column: &str,
         placement: &Placement,
         paths: &HashSet<String>,
-    ) -> Result<(), PrivacyError> {
+    ) -> Result<Places<()>, PrivacyError> {
         let layout = &self.reader.layout;
         let directories = placement
             .directories
@@ -296,6 +308,8 @@ impl Plan<'_> {
         );
         let mut input = Input::new(Box::new(&mut *self.database), &self.reader.progress);
         let mut cases = BTreeSet::new();
+        let mut named = BTreeSet::new();
+        let mut places = BTreeMap::new();
         for pattern in patterns {
             let of_others = if let Some(end) = pattern.id_end {
                 let tenants = layout.tenants.map(|at| &layout.groups[at]);
@@ -327,6 +341,11 @@ impl Plan<'_> {
                         place.text()
                     ));
                 }
+                let path = place.text();
+                let column = chosen_name(&path, pattern)
+                    .and_then(|name| placement.mentions.column_with_word(name));
+                named.extend(column.map(|column| format!("{column} names {path:?}")));
+                places.extend(place.is_inside().then_some((place, ())));
             };
             if let Some(of_others) = &of_others {
                 visit_places(&mut input, &layout.schema, of_others, &mut check)?;
@@ -336,8 +355,27 @@ impl Plan<'_> {
             CONFLICT,
             &Vec::from_iter(cases),
             "the tenant must change these values in the application, and bring a new delivery",
-        )
+        )?;
+        refuse_any(
+            "values without a pattern name the files of others",
+            &Vec::from_iter(named),
+            mentions::HINT,
+        )?;
+        Ok(Places::new(Vec::from_iter(places)))
     }
+}
+
+/// Returns the last name in a path that comes from a row. A number is a key, for which the rules of references hold.
+fn chosen_name<'p>(path: &'p str, pattern: &Pattern<'_>) -> Option<&'p str> {
+    let is_fixed = |name: &str| {
+        pattern
+            .text
+            .split('/')
+            .any(|own| own.eq_ignore_ascii_case(name))
+    };
+    path.rsplit('/')
+        .find(|name| !is_fixed(name))
+        .filter(|name| !mentions::is_number(name))
 }
 
 /// Returns the old path for each new one.
