@@ -23,13 +23,19 @@ impl Life {
     pub(super) fn audit(&self) -> CommandOutput {
         self.world.shell("rm -f all.car");
         self.world.ok(SERVER, "log bundle all.car --all-tenants");
-        self.world.run(
-            AUDITOR,
-            &format!(
-                "log deliveries all.car --accept-lost-rounds 9999 --vkey {}",
-                self.world.sandbox.read("rounds.key")
-            ),
-        )
+        let command = format!(
+            "log deliveries all.car --vkey {}",
+            self.world.sandbox.read("rounds.key").trim()
+        );
+        let output = self.world.run(AUDITOR, &command);
+        let hinted = output
+            .stderr
+            .split('`')
+            .find(|text| text.starts_with("--accept-lost-rounds"));
+        match hinted {
+            Some(option) => self.world.run(AUDITOR, &format!("{command} {option}")),
+            None => output,
+        }
     }
 
     pub(super) fn lose_server(&mut self) {

@@ -254,6 +254,10 @@ fn names_and_folders_without_a_pattern_need_a_decision() {
             "It is in private/2027/plan.dwg, I think",
             "docs.note names \"private/2027/plan.dwg\"",
         ),
+        (
+            "see orgs/1/c d.dwg now",
+            "docs.note names \"orgs/1/c d.dwg\"",
+        ),
         ("Bolt", "docs.note names \"sites/bolt\""),
         ("plan", "docs.note could name \"private/2027/plan.dwg\""),
         ("815", "docs.note could name \"scans/no00815.tif\""),

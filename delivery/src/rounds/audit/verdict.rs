@@ -113,11 +113,12 @@ impl Audit {
         }
     }
 
-    /// Makes the audit incomplete if a round after `accepted` is lost or revoked. Its commitment to its labels could be false.
-    pub fn doubt_rounds_after(&mut self, accepted: Option<u64>) {
+    /// Makes the audit incomplete unless `accepted` is the last lost or revoked round, whose commitment to its labels could be false.
+    /// A higher number does not count, because it would accept future losses.
+    pub fn doubt_lost_rounds(&mut self, accepted: Option<u64>) {
         let last = self.unchecked.iter().max().copied();
         if let Some(round) = last
-            && last > accepted
+            && last != accepted
             && self.unaccounted.is_empty()
         {
             self.unaccounted.push(Unaccounted {

@@ -274,7 +274,7 @@ impl Options {
                 policy: policy.as_ref(),
             },
         )?;
-        audit.doubt_rounds_after(self.accept_lost_rounds);
+        audit.doubt_lost_rounds(self.accept_lost_rounds);
         Ok(AllTenants {
             operator: log.head.operator,
             origin: log.vkey.name().to_owned(),
@@ -310,7 +310,7 @@ impl Options {
             ),
             None => {
                 let mut audit = Audit::of_follower(&replica, policy.as_ref())?;
-                audit.doubt_rounds_after(self.accept_lost_rounds);
+                audit.doubt_lost_rounds(self.accept_lost_rounds);
                 (audit, None)
             }
         };

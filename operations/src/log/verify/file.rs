@@ -212,7 +212,7 @@ fn verify_rounds_file(
         mut audit,
         held,
     } = RoundsFile::verify(session, path, trust)?;
-    audit.doubt_rounds_after(requirements.accept_lost_rounds);
+    audit.doubt_lost_rounds(requirements.accept_lost_rounds);
     require_all_tenants(&audit)?;
     let size = log.checkpoint.checkpoint().size();
     let vouched = vkey.is_some() || held.is_known;

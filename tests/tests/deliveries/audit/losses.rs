@@ -103,7 +103,7 @@ fn audit_is_incomplete_only_if_a_lost_or_revoked_round_had_a_further_tenant() {
     ok(&operator, "tenant remove dell --yes --tenants tenants");
     ok(&operator, "log bundle all.car --all-tenants");
     let text = "incomplete: round 3 may have had a tenant";
-    offline(&operator, "verify all.car --accept-lost-rounds 9").exited(1, text);
+    offline(&operator, "verify all.car --accept-lost-rounds 3").exited(1, text);
     offline(&operator, "deliveries all.car --html all.html").exited(1, text);
     assert!(operator.read("all.html").contains("<h1>INCOMPLETE"));
     fs::write(rounds(&operator).changes_file(3), file).expect("writes");

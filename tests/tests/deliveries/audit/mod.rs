@@ -169,6 +169,7 @@ fn false_rounds_and_altered_bundles_fail_and_lost_leaves_are_shown() {
         "verify all.car",
         "deliveries all.car",
         "deliveries all.car --accept-lost-rounds 3",
+        "deliveries all.car --accept-lost-rounds 99",
     ] {
         offline(&operator, command).exited(1, "--accept-lost-rounds 4");
     }

@@ -182,7 +182,13 @@ impl Mentions {
 
     /// Returns a column with consecutive names of this path, because the application can add the others.
     pub(super) fn column_with_part(&self, path: &str) -> Option<&str> {
-        let tails = iter::successors(Some(path), |rest| Some(rest.split_once('/')?.1));
+        // Inside a longer text, a path with spaces falls apart at them.
+        let starts = iter::once(path).chain(
+            path.split(' ')
+                .filter(|part| part.contains('/') && *part != path),
+        );
+        let tails = starts
+            .flat_map(|start| iter::successors(Some(start), |rest| Some(rest.split_once('/')?.1)));
         tails
             .flat_map(|tail| iter::successors(Some(tail), |rest| Some(rest.rsplit_once('/')?.0)))
             .find_map(|part| self.column_with(part))
