@@ -1,8 +1,8 @@
 // Verifies a bundle by section 10 of docs/log.md.
 
-import { KeyHistory, checkWitnesses, isSignedBy, leafHash, verifyFork, verifyInclusion } from '../../serve/console/verifier.js';
-import { Cid, VerifyError, bigEndian, ensure, equal, join, sha256 } from '../../serve/console/verifier/bytes.js';
-import { LOG, makeKey, parseCheckpoint, parseEntry, parseFork, parseKey, parsePolicy } from '../../serve/console/verifier/formats.js';
+import { KeyHistory, checkWitnesses, isSignedBy, leafHash, verifyFork, verifyInclusion } from '../common/verifier.js';
+import { Cid, VerifyError, bigEndian, ensure, equal, join, sha256 } from '../common/verifier/bytes.js';
+import { LOG, makeKey, parseCheckpoint, parseEntry, parseFork, parseKey, parsePolicy } from '../common/verifier/formats.js';
 import { decodeBundle } from './decode.js';
 import { installFallbacks } from './fallbacks.js';
 import { verifyReceipt } from './history.js';

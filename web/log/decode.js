@@ -1,6 +1,6 @@
 // Decodes the CAR file of a bundle. It checks the hashes of the blocks, but no signatures and no proofs.
 
-import { Cid, VerifyError, decodeCbor, ensure, equal, sha256, toHex } from '../../serve/console/verifier/bytes.js';
+import { Cid, VerifyError, decodeCbor, ensure, equal, sha256, toHex } from '../common/verifier/bytes.js';
 
 /**
  * @typedef {{ cid: Uint8Array, bytes: Uint8Array }} Block

@@ -1,7 +1,7 @@
 // Computes what a leaf must say about the log of a tenant, by sections 3 and 4 of docs/round-format.md.
 
 import { sha256 } from '@noble/hashes/sha2.js';
-import { ensure, equal, join } from '../../serve/console/verifier/bytes.js';
+import { ensure, equal, join } from '../common/verifier/bytes.js';
 import { inlined, isOk, multihash, planOf, readPromise } from './history.js';
 
 /** @import { Entry } from './types.js' */

@@ -3,7 +3,7 @@
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { bytesToNumberLE, concatBytes, equalBytes } from '@noble/curves/utils.js';
 import { sha256, sha512 } from '@noble/hashes/sha2.js';
-import { fallbacks } from '../../serve/console/verifier/bytes.js';
+import { fallbacks } from '../common/verifier/bytes.js';
 
 const { Point } = ed25519;
 

@@ -2,8 +2,8 @@
 
 import { sha256 } from '@noble/hashes/sha2.js';
 import { base32, base58 } from '@scure/base';
-import { verifySignature } from '../../serve/console/verifier.js';
-import { Cid, bigEndian, equal, join, toHex } from '../../serve/console/verifier/bytes.js';
+import { verifySignature } from '../common/verifier.js';
+import { Cid, bigEndian, equal, join, toHex } from '../common/verifier/bytes.js';
 import { editorText } from '../snapshot/text.js';
 
 /**

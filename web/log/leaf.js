@@ -1,8 +1,8 @@
 // Verifies the proof of a leaf, by section 7 of docs/round-format.md.
 
-import { isSignedBy, leafHash, treeRoot, verifyInclusion } from '../../serve/console/verifier.js';
-import { bigEndian, decodeCbor, ensure, equal, join, sha256, toHex } from '../../serve/console/verifier/bytes.js';
-import { LOG, parseEntry, parseKey, parseProof } from '../../serve/console/verifier/formats.js';
+import { isSignedBy, leafHash, treeRoot, verifyInclusion } from '../common/verifier.js';
+import { bigEndian, decodeCbor, ensure, equal, join, sha256, toHex } from '../common/verifier/bytes.js';
+import { LOG, parseEntry, parseKey, parseProof } from '../common/verifier/formats.js';
 import { hasLaterVersion, isHashes, isText, mapOf } from './decode.js';
 import { summarize, uint64 } from './facts.js';
 import { inlined } from './history.js';

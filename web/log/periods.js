@@ -1,6 +1,6 @@
 // Compares the deliveries of a log with its promises, by the section "Periods" of docs/delivery-protocol.md.
 
-import { join, toHex } from '../../serve/console/verifier/bytes.js';
+import { join, toHex } from '../common/verifier/bytes.js';
 import { readHistory } from './history.js';
 
 /**

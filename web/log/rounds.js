@@ -1,7 +1,7 @@
 // Finds the log of a tenant in a round, by section 9 of docs/round-format.md.
 
-import { VerifyError, ensure, equal, toHex, toText } from '../../serve/console/verifier/bytes.js';
-import { LOG, parseKey } from '../../serve/console/verifier/formats.js';
+import { VerifyError, ensure, equal, toHex, toText } from '../common/verifier/bytes.js';
+import { LOG, parseKey } from '../common/verifier/formats.js';
 import { inlined, isOk } from './history.js';
 import { labelOf, openLeaf, rootOfRound, statesLog } from './leaf.js';
 

@@ -1,6 +1,6 @@
 // Checks that the log of the tenant is in the newest round, and shows the result.
 
-import { fromBase64 } from '../../serve/console/verifier/bytes.js';
+import { fromBase64 } from '../common/verifier/bytes.js';
 import { element, fill, status } from '../common/dom.js';
 import { ENTRIES_MAX } from '../log/decode.js';
 import { VerifyError, findInRound, verifyBundle } from '../log/index.js';

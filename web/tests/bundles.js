@@ -1,7 +1,7 @@
 // Takes bundles apart and joins them, so that tests can forge one whose blocks match their CIDs.
 
 import { createHash } from 'node:crypto';
-import { Cid } from '../../serve/console/verifier/bytes.js';
+import { Cid } from '../common/verifier/bytes.js';
 import { vector } from './support.js';
 
 const sha256 = (...parts) => createHash('sha256').update(Buffer.concat(parts)).digest();

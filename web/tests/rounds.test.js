@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { decodeCbor, toHex } from '../../serve/console/verifier/bytes.js';
+import { decodeCbor, toHex } from '../common/verifier/bytes.js';
 import { factOf, summarize } from '../log/facts.js';
 import { VerifyError, findInRound, verifyBundle } from '../log/index.js';
 import { labelOf, openLeaf, statesLog } from '../log/leaf.js';

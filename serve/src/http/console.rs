@@ -3,13 +3,15 @@
 use axum::{Router, http::header, routing::get};
 
 macro_rules! files {
-    ($($name:literal)*) => { &[$(($name, include_str!(concat!("../../console/", $name)))),*] };
+    ($folder:literal: $($name:literal)*) => {
+        &[$((concat!("/", $folder, "/", $name), include_str!(concat!("../../../web/", $folder, "/", $name)))),*]
+    };
 }
 
-const FILES: &[(&str, &str)] = files! {
+const CONSOLE: &[(&str, &str)] = files! { "console":
     "console.css" "icon.svg" "index.html"
-    "actions.js" "api.js" "catalogue.js" "components.js" "dom.js" "download.js" "forms.js" "jobs.js" "main.js" "text.js"
-    "verifier.js" "view.js"
+    "actions.js" "api.js" "catalogue.js" "components.js" "download.js" "forms.js" "jobs.js" "main.js" "text.js"
+    "patch.js" "view.js"
     "catalogue/deliveries.js" "catalogue/frame.js" "catalogue/plans.js" "catalogue/requests.js" "catalogue/runs.js"
     "catalogue/tenants.js"
     "deliveries/decisions.js" "deliveries/remedies.js" "deliveries/setup.js" "deliveries/states.js" "deliveries/table.js"
@@ -19,22 +21,34 @@ const FILES: &[(&str, &str)] = files! {
     "screens/access.js" "screens/audit.js" "screens/deliveries.js" "screens/incidents.js" "screens/log.js" "screens/overview.js"
     "screens/plan.js" "screens/requests.js" "screens/runs.js" "screens/snapshots.js" "screens/tenants.js"
     "tenants/dialogs.js" "tenants/holders.js"
-    "verifier/bytes.js" "verifier/formats.js"
+};
+const COMMON: &[(&str, &str)] = files! { "common":
+    "verifier.js" "verifier/bytes.js" "verifier/formats.js"
 };
 
 pub(crate) fn routes() -> Router {
-    FILES
-        .iter()
-        .fold(Router::new(), |router, &(name, content)| {
-            let media_type = match name.rsplit('.').next() {
-                Some("html") => "text/html; charset=utf-8",
-                Some("css") => "text/css; charset=utf-8",
-                Some("svg") => "image/svg+xml",
-                _ => "text/javascript; charset=utf-8",
-            };
-            router.route(
-                &format!("/{}", name.trim_end_matches("index.html")),
-                get(async move || ([(header::CONTENT_TYPE, media_type)], content)),
-            )
-        })
+    let mut router = Router::new();
+    for &(path, content) in CONSOLE.iter().chain(COMMON) {
+        let media_type = match path.rsplit('.').next() {
+            Some("html") => "text/html; charset=utf-8",
+            Some("css") => "text/css; charset=utf-8",
+            Some("svg") => "image/svg+xml",
+            _ => "text/javascript; charset=utf-8",
+        };
+        let file = get(async move || ([(header::CONTENT_TYPE, media_type)], content));
+        for route in routes_of(path) {
+            router = router.route(route, file.clone());
+        }
+    }
+    router
+}
+
+fn routes_of(path: &str) -> Vec<&str> {
+    match path {
+        "/console/index.html" => vec!["/"],
+        "/console/icon.svg" => vec!["/icon.svg"],
+        // Pages of users load the verifier from the root.
+        _ if path.starts_with("/common/verifier") => vec![path, path.trim_start_matches("/common")],
+        _ => vec![path],
+    }
 }

@@ -31,7 +31,7 @@ fn modules_of_the_reader_pass_their_tests_in_node() {
 fn server_has_the_pages_that_a_build_in_another_folder_gives() {
     let host = Host::new(&[], "");
     host.shell(&format!(
-        "mkdir -p other/serve && cp -R '{PROJECT}/serve/console' other/serve && cp -R '{PROJECT}/web' other && rm other/web/dist/*.html"
+        "mkdir other && cp -R '{PROJECT}/web' other && rm other/web/dist/*.html"
     ));
     succeed(&mut child::command(host.path("other/web/build")));
     for name in ["reader", "portal"] {
