@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, afterEach, before } from 'node:test';
@@ -31,6 +31,8 @@ export function setUp(prepare) {
     symlinkSync(realpathSync(process.env.SOUVERAIN), path('souverain'));
     browser = await launch();
     await shell('souverain init && souverain reader reader.html');
+    // READER names a page that the program does not have yet.
+    if (process.env.READER) copyFileSync(process.env.READER, path('reader.html'));
     await prepare();
   });
   afterEach(async () => {

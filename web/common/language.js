@@ -4,6 +4,22 @@
 
 const UNITS = { en: ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'], fr: ['o', 'Kio', 'Mio', 'Gio', 'Tio', 'Pio'] };
 const LOCALES = { en: 'en-GB', fr: 'fr-FR' };
+/** @type {Map<string, any>} */
+const formatters = new Map();
+
+/**
+ * Returns a formatter of `Intl`. Creating one for each cell would make long tables slow.
+ * @template {'DateTimeFormat' | 'NumberFormat' | 'PluralRules'} Kind
+ * @param {Language} language
+ * @param {Kind} kind
+ * @param {object} [options]
+ * @returns {InstanceType<typeof Intl[Kind]>}
+ */
+export function formatter(language, kind, options) {
+  const key = JSON.stringify([language, kind, options]);
+  if (!formatters.has(key)) formatters.set(key, new Intl[kind](LOCALES[language], options));
+  return formatters.get(key);
+}
 
 /**
  * Returns the first supported language among tags such as `fr-CA`, or English.
@@ -22,7 +38,7 @@ export function chooseLanguage(tags) {
  */
 export function formatSentence(language, sentence, values = {}) {
   const [singular, plural = singular] = sentence.split('|');
-  const chosen = new Intl.PluralRules(language).select(Number(values.count)) === 'one' ? singular : plural;
+  const chosen = formatter(language, 'PluralRules').select(Number(values.count)) === 'one' ? singular : plural;
   // French puts a space before some marks, at which no line may break.
   const spaced = language === 'fr' ? chosen.replace(/ (?=[:;?»%])|(?<=«) /g, '\u00a0') : chosen;
   return spaced.replace(/\{(\w+)\}/g, (_, name) => {
@@ -35,7 +51,7 @@ export function formatSentence(language, sentence, values = {}) {
  * @param {Language} language
  * @param {number} number
  */
-export const formatNumber = (language, number) => number.toLocaleString(LOCALES[language]);
+export const formatNumber = (language, number) => formatter(language, 'NumberFormat').format(number);
 
 /**
  * Returns a size as on the command line, such as `41.8 GiB`.
@@ -57,5 +73,5 @@ export function formatSize(language, bytes) {
  */
 export function formatTime(language, time, dateStyle = 'medium') {
   const date = new Date(time);
-  return Number.isNaN(date.getTime()) ? String(time) : date.toLocaleString(LOCALES[language], { dateStyle, timeStyle: 'short' });
+  return Number.isNaN(date.getTime()) ? String(time) : formatter(language, 'DateTimeFormat', { dateStyle, timeStyle: 'short' }).format(date);
 }

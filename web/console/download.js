@@ -1,5 +1,6 @@
 // Downloads a snapshot, and saves it or hands it to the reader.
 
+import { download as saveAs } from '../common/dom.js';
 import { openDialog } from './actions.js';
 import { may, noAnswer, path, read, refusal, send } from './api.js';
 import { errorWithHint } from './components.js';
@@ -18,8 +19,6 @@ const PIECE_BYTES = 16 << 20;
 /** Number of attempts in a row that may bring no new data, and the pause after each. */
 const [ATTEMPTS_MAX, RETRY_MS] = [4, 1000];
 const REDRAW_MS = 200;
-/** Time after which the browser has read a file that it was asked to save. */
-const SAVED_MS = 600_000;
 
 /** @param {Snapshot} snapshot */
 export const fileName = ({ cid }) => `${shortCid(cid)}.car`;
@@ -36,11 +35,7 @@ export function download(snapshot) {
 export const saveFile = async (target, name) => save(await fetchFile(target, name));
 
 /** @param {File} file */
-function save(file) {
-  const link = Object.assign(document.createElement('a'), { download: file.name, href: URL.createObjectURL(file) });
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), SAVED_MS);
-}
+const save = (file) => saveAs(file, file.name);
 
 /** Opens the reader in a new tab. Browsers allow that only during a click. @param {Snapshot} snapshot */
 export function openInReader(snapshot) {

@@ -1,8 +1,7 @@
 // Translates texts, and formats numbers for the language of the page.
 
+import { formatter } from '../common/language.js';
 import { FRENCH } from './catalogue.js';
-
-const formats = new Map();
 
 export const language = () => document.documentElement.lang;
 
@@ -39,9 +38,4 @@ export const shortTime = (time) => format('DateTimeFormat', { dateStyle: 'short'
 export const day = (time) => format('DateTimeFormat', { dateStyle: 'medium', timeZone: 'UTC' }).format(new Date(time));
 export const shortCid = (cid) => String(cid).slice(7, 15);
 
-/** Returns a formatter of `Intl`. Creating one for each cell would make long tables slow. */
-function format(kind, options) {
-  const key = JSON.stringify([language(), kind, options]);
-  if (!formats.has(key)) formats.set(key, new Intl[kind](language() === 'fr' ? 'fr' : 'en-GB', options));
-  return formats.get(key);
-}
+const format = (kind, options) => formatter(language(), kind, options);

@@ -23,7 +23,7 @@ const CONSOLE: &[(&str, &str)] = files! { "console":
     "tenants/dialogs.js" "tenants/holders.js"
 };
 const COMMON: &[(&str, &str)] = files! { "common":
-    "verifier.js" "verifier/bytes.js" "verifier/formats.js"
+    "dom.js" "language.js" "theme.css" "verifier.js" "verifier/bytes.js" "verifier/formats.js"
 };
 
 pub(crate) fn routes() -> Router {
