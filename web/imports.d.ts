@@ -5,6 +5,11 @@ declare module '*?worker' {
   export default script;
 }
 
+declare module '*?packed' {
+  const files: [name: string, deflatedBase64: string][];
+  export default files;
+}
+
 declare module '*.wasm' {
   const bytes: Uint8Array<ArrayBuffer>;
   export default bytes;
