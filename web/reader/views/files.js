@@ -2,12 +2,14 @@
 
 import { element, fill } from '../../common/dom.js';
 import { shownName } from '../../save/names.js';
+import { isFile } from '../../viewer/finder.js';
 import { inEachLanguage, say, size, time } from '../text.js';
 import { Chooser } from './chooser.js';
 import { Pager } from './pager.js';
 import { button, part, watch } from './parts.js';
 
 /** @import { Entry } from '../../snapshot/types.js' */
+/** @import { Viewer } from '../../viewer/viewer.js' */
 /** @import { Session } from '../session.js' */
 /** @import { Page } from '../types.js' */
 /** @import { Saves } from './saves.js' */
@@ -15,8 +17,9 @@ import { button, part, watch } from './parts.js';
 /**
  * @param {Session} session
  * @param {Saves} saves
+ * @param {Viewer} viewer
  */
-export function filesView(session, saves) {
+export function filesView(session, saves, viewer) {
   let folder = '';
   const title = element('h3', { tabindex: -1 });
   const chooser = new Chooser('findTree', () => enter(''));
@@ -26,6 +29,7 @@ export function filesView(session, saves) {
       enter(path);
       title.focus();
     },
+    open: (/** @type {Entry} */ entry) => viewer.showFile({ index: index(), entry }),
     save: (/** @type {Entry} */ entry) => saves.start({ what: 'file', index: index(), entry }),
   };
   /** @type {Pager<Page<Entry> & {folder: string}>} */
@@ -62,9 +66,9 @@ export function filesView(session, saves) {
 
 /**
  * @param {Page<Entry> & {folder: string}} page
- * @param {{enter: (path: string) => void, save: (entry: Entry) => void}} actions
+ * @param {{enter: (path: string) => void, open: (entry: Entry) => void, save: (entry: Entry) => void}} actions
  */
-function entriesView({ lines, folder }, { enter, save }) {
+function entriesView({ lines, folder }, { enter, open, save }) {
   const head = element('tr', {},
     element('th', {}, say('name')),
     element('th', { class: 'num' }, say('size')),
@@ -74,9 +78,10 @@ function entriesView({ lines, folder }, { enter, save }) {
     const { kind, path } = entry;
     const name = shownName(folder ? path.slice(folder.length + 1) : path);
     const special = kind === 'symlink' || kind === 'fifo';
-    const saveable = kind === 'file' || kind === 'hardlink';
+    const saveable = isFile(entry);
+    const label = saveable ? button(name, () => open(entry), { class: 'link' }) : name;
     return element('tr', {},
-      element('td', {}, kind === 'directory' ? button(`${name}/`, () => enter(path), { class: 'link' }) : name),
+      element('td', {}, kind === 'directory' ? button(`${name}/`, () => enter(path), { class: 'link' }) : label),
       element('td', { class: 'num' }, kind === 'file' && size(entry.size), special && element('i', { class: 'quiet' }, say(kind))),
       element('td', { class: 'num wide quiet' }, time(entry.mtime * 1000)),
       element('td', { class: 'act' }, saveable && button(say('save'), () => save(entry), { 'aria-label': say('saveNamed', { name }) })));
