@@ -1,8 +1,9 @@
-// Writes a ZIP file as a stream, without compression. It uses ZIP64 only where a size, a position or a count needs it.
+// Writes a ZIP file as a stream. It uses ZIP64 only where a size, a position or a count needs it.
 
 /** @import { Bytes } from '../snapshot/types.js' */
 import { concat, utf8 } from '../snapshot/bytes.js';
 import { crc32 } from './crc32.js';
+import { deflate } from './deflate.js';
 import { Output } from './output.js';
 
 export const PATH_SIZE_MAX = 0xffff;
@@ -12,6 +13,7 @@ const U16_MAX = 0xffff;
 const U32_MAX = 0xffffffff;
 const UTF8_FLAG = 0x800;
 const DESCRIPTOR_FLAG = 8;
+const DEFLATE_METHOD = 8;
 const [DOS_TIME_MIN, DOS_TIME_MAX] = [+new Date(1980, 0, 1), +new Date(2107, 11, 31)];
 const MADE_ON_UNIX = 0x300;
 const [VERSION, VERSION_ZIP64] = [20, 45];
@@ -21,7 +23,7 @@ const [VERSION, VERSION_ZIP64] = [20, 45];
  * @property {string} path with a final `/` for a folder
  * @property {number} mtime seconds since 1970
  * @property {boolean} [executable]
- * @typedef {{ crc: number, size: number, offset: number, streamed: boolean }} Stored
+ * @typedef {{ crc: number, size: number, offset: number, streamed: boolean, compressedSize?: number }} Stored
  */
 
 export class ZipWriter {
@@ -53,9 +55,7 @@ export class ZipWriter {
   async *stream(entry, chunks, sizeMax) {
     const stored = { crc: 0, size: 0, offset: this.#offset, streamed: true };
     this.#write(localHeader(entry, stored, sizeMax >= U32_MAX));
-    for await (const chunk of chunks) {
-      stored.crc = crc32(chunk, stored.crc);
-      stored.size += chunk.length;
+    for await (const chunk of measured(chunks, stored)) {
       if (chunk.length < UNBUFFERED_SIZE_MIN) {
         this.#write(chunk);
         if (this.#output.isFull) yield this.#output.take();
@@ -67,6 +67,24 @@ export class ZipWriter {
     }
     const width = Math.max(sizeMax, stored.size) >= U32_MAX ? 8 : 4;
     this.#write(pack([4, 0x08074b50], [4, stored.crc], [width, stored.size], [width, stored.size]));
+    this.#register(entry, stored);
+  }
+
+  /**
+   * Adds a file of less than 4 GiB, compressed.
+   * @param {ZipEntry} entry
+   * @param {AsyncIterable<Bytes> | Iterable<Bytes>} chunks
+   */
+  async *compress(entry, chunks) {
+    const stored = { crc: 0, size: 0, compressedSize: 0, offset: this.#offset, streamed: true };
+    this.#write(localHeader(entry, stored, false));
+    for await (const chunk of deflate(measured(chunks, stored))) {
+      stored.compressedSize += chunk.length;
+      this.#write(chunk);
+      if (this.#output.isFull) yield this.#output.take();
+    }
+    if (Math.max(stored.size, stored.compressedSize) >= U32_MAX) throw new RangeError(`${entry.path} is larger than 4 GiB`);
+    this.#write(pack([4, 0x08074b50], [4, stored.crc], [4, stored.compressedSize], [4, stored.size]));
     this.#register(entry, stored);
   }
 
@@ -100,6 +118,19 @@ export class ZipWriter {
   }
 }
 
+/**
+ * Adds each chunk to the size and the checksum of a file.
+ * @param {AsyncIterable<Bytes> | Iterable<Bytes>} chunks
+ * @param {Stored} stored
+ */
+async function* measured(chunks, stored) {
+  for await (const chunk of chunks) {
+    stored.crc = crc32(chunk, stored.crc);
+    stored.size += chunk.length;
+    yield chunk;
+  }
+}
+
 /** @type {(entry: ZipEntry, stored: Stored, zip64: boolean) => Bytes} */
 function localHeader(entry, stored, zip64) {
   const [name, extra] = [utf8(entry.path), extraFields(entry, zip64 ? [0, 0] : [])];
@@ -127,9 +158,11 @@ function centralHeader(entry, stored) {
 }
 
 /** @type {(entry: ZipEntry, stored: Stored, zip64: boolean) => [number, number][]} */
-function commonFields({ mtime }, { crc, size, streamed }, zip64) {
+function commonFields({ mtime }, { crc, size, streamed, compressedSize }, zip64) {
+  const version = zip64 ? VERSION_ZIP64 : VERSION;
+  const method = compressedSize === undefined ? 0 : DEFLATE_METHOD;
   const flags = UTF8_FLAG + (streamed ? DESCRIPTOR_FLAG : 0);
-  return [[2, zip64 ? VERSION_ZIP64 : VERSION], [2, flags], [2, 0], [4, dosTime(mtime)], [4, crc], [4, size], [4, size]];
+  return [[2, version], [2, flags], [2, method], [4, dosTime(mtime)], [4, crc], [4, compressedSize ?? size], [4, size]];
 }
 
 /** @type {(entry: ZipEntry, large: number[]) => Bytes} */
