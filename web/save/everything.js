@@ -1,46 +1,23 @@
 // A whole snapshot as a ZIP file: a folder for each source, with its files, or with its schema and a CSV file for each table.
 
 /** @import { Bytes, Damage, Entry, SaveOptions, Snapshot, Stream, Table, Tree, ZipOptions } from '../snapshot/types.js' */
+/** @import { Output } from './output.js' */
+/** @import { Word } from './words.js' */
 import { concat, utf8 } from '../snapshot/bytes.js';
 import { TABLE_ENGINES } from '../snapshot/engines.js';
 import { report } from '../snapshot/errors.js';
+import { readLegend } from '../snapshot/legend.js';
 import { writeCsvLine } from './csv.js';
 import { Folder } from './names.js';
-import { Output } from './output.js';
-import { csvChunks, exactChunks } from './tables.js';
+import { cautions, lackingNotes } from './notes.js';
+import { beginCsv, csvChunks, exactChunks } from './tables.js';
+import { wordsOf } from './words.js';
 import { PATH_SIZE_MAX, ZipWriter } from './zip.js';
 
 /** A smaller file is read before its header is written, so that a damaged one can be left out. */
 const SMALL_FILE_SIZE = 1 << 20;
 /** CSV doubles quotes, and spells bytes with two digits. */
 const CSV_GROWTH_MAX = 4;
-
-const NOTES = {
-  en: {
-    header: ['name', 'note', 'detail'],
-    renamed: 'It has another name here, because its name does not work on all computers.',
-    symlink: 'It is a symbolic link, and is left out.',
-    fifo: 'It is a named pipe, and is left out.',
-    long: 'Its path is too long for a ZIP file, so it is left out.',
-    damaged: 'It is damaged in the snapshot, so it is incomplete or left out.',
-    withheld: 'It is left out, because the erasures could not be applied to it.',
-    'erasures-none': 'No list of erasures was applied, so the tables may have persons who were erased after the export.',
-    'erasures-doubtful': 'A list of erasures was applied to the tables, but some data of erased persons may remain. Files are unchanged.',
-    'erasures-applied': 'A list of erasures was applied to the tables. Files are unchanged.',
-  },
-  fr: {
-    header: ['nom', 'remarque', 'détail'],
-    renamed: 'Cet élément a un autre nom ici, car son nom ne convient pas à tous les ordinateurs.',
-    symlink: 'Cet élément est un lien symbolique ; il est omis.',
-    fifo: 'Cet élément est un tube nommé ; il est omis.',
-    long: 'Le chemin de cet élément est trop long pour un fichier ZIP ; il est omis.',
-    damaged: 'Cet élément est endommagé dans l’instantané ; il est incomplet ou omis.',
-    withheld: 'Cet élément est omis, car les effacements n’ont pas pu lui être appliqués.',
-    'erasures-none': 'Aucune liste des effacements n’a été appliquée : les tables peuvent contenir des personnes effacées après l’export.',
-    'erasures-doubtful': 'Une liste des effacements a été appliquée aux tables, mais des données de personnes effacées peuvent subsister. Les fichiers sont inchangés.',
-    'erasures-applied': 'Une liste des effacements a été appliquée aux tables. Les fichiers sont inchangés.',
-  },
-};
 
 /**
  * @param {Snapshot} snapshot
@@ -53,7 +30,8 @@ export async function* zipChunks(snapshot, options) {
 
 class Archive {
   #zip = new ZipWriter();
-  #notes = new Output();
+  /** @type {Output | undefined} */
+  #notes;
   #lastNote = '';
   #done = 0;
   #total = 0;
@@ -75,11 +53,11 @@ class Archive {
 
   async *chunks() {
     const top = new Folder();
-    if (this.#options.erasures && this.#tables.size) this.#note('*', `erasures-${this.#options.erasures}`);
+    for (const note of await cautions(this.#snapshot, this.#options)) this.#writeNote('*', note);
     const steps = this.#snapshot.manifest.sources.flatMap((_, source) => this.#plan(source, top));
     this.#total = steps.reduce((sum, { streams }) => sum + sizeOf(streams), 0);
     for (const { write } of steps) yield* write();
-    if (this.#notes.length) yield* this.#zip.add({ path: top.file('NOTES.csv'), mtime: this.#mtime }, this.#notes.take());
+    if (this.#notes) yield* this.#zip.add({ path: top.file('NOTES.csv'), mtime: this.#mtime }, this.#notes.take());
     yield* this.#zip.finish();
   }
 
@@ -127,7 +105,12 @@ class Archive {
   async *#table(table, folder) {
     const path = this.#renamed(folder.path, `${table.name}.csv`, folder.file(`${table.name}.csv`));
     const sizeMax = CSV_GROWTH_MAX * table.stream.bytes + (table.stream.rows ?? 0) * table.columns.length;
-    yield* this.#file(path, csvChunks(table, this.#reading(path)), sizeMax);
+    const lacking = (await readLegend(this.#snapshot)).tables.get(table.stream.number)?.lacking ?? [];
+    for (const note of lackingNotes({ label: table.name, lacking }, this.#options)) {
+      this.#writeNote(path, note);
+      this.#options.onNote?.(note);
+    }
+    yield* this.#file(path, csvChunks(table, { ...this.#reading(path), language: this.#options.language }), sizeMax);
     this.#finished(table.stream);
   }
 
@@ -225,18 +208,24 @@ class Archive {
 
   /**
    * @param {string} name
-   * @param {Exclude<keyof NOTES['en'], 'header'>} note
+   * @param {Word} note
    * @param {string} [detail]
    */
-  #note(name, note, detail = '') {
-    const texts = NOTES[this.#options.language ?? 'en'];
+  #note(name, note, detail) {
     if (this.#lastNote === `${note} ${name}`) return;
     this.#lastNote = `${note} ${name}`;
-    if (!this.#notes.length) {
-      this.#notes.text('\uFEFF');
-      writeCsvLine(this.#notes, texts.header);
-    }
-    writeCsvLine(this.#notes, [name, texts[note], detail]);
+    this.#writeNote(name, wordsOf(this.#options)(note), detail);
+  }
+
+  /**
+   * @param {string} name
+   * @param {string} sentence
+   * @param {string} [detail]
+   */
+  #writeNote(name, sentence, detail = '') {
+    const say = wordsOf(this.#options);
+    this.#notes ??= beginCsv([say('name'), say('note'), say('detail')], this.#options);
+    writeCsvLine(this.#notes, [name, sentence, detail], this.#options.language);
   }
 }
 

@@ -1,6 +1,6 @@
 // Tables as CSV, as JSON, and as their exact streams. All apply the changes of erasures.
 
-/** @import { Bytes, SaveOptions, Snapshot, Table, Value } from '../snapshot/types.js' */
+/** @import { Bytes, Row, SaveOptions, Snapshot, Table, Value, ZipOptions } from '../snapshot/types.js' */
 import { SQL_ENGINES } from '../snapshot/engines.js';
 import { valueText } from '../snapshot/values.js';
 import { writeCsvLine, writeCsvRow } from './csv.js';
@@ -9,17 +9,63 @@ import { Output } from './output.js';
 const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/;
 
 /**
- * Begins with a byte order mark, without which Excel does not read UTF-8.
+ * Returns an output with a byte order mark, without which Excel does not read UTF-8.
+ * @param {string[]} headers
+ * @param {ZipOptions} options
+ */
+export function beginCsv(headers, { language }) {
+  const output = new Output();
+  output.text('\uFEFF');
+  writeCsvLine(output, headers, language);
+  return output;
+}
+
+/**
+ * @param {string[]} headers
+ * @param {AsyncIterable<Row[]>} batches
+ * @param {ZipOptions} options
+ */
+export async function* csvOfRows(headers, batches, options) {
+  const output = beginCsv(headers, options);
+  for await (const rows of batches) {
+    for (const row of rows) {
+      writeCsvLine(output, headers.map((_, i) => row[i] ?? null), options.language);
+      if (output.isFull) yield output.take();
+    }
+  }
+  yield output.take();
+}
+
+/**
+ * @param {{ name: string }[]} columns
+ * @param {AsyncIterable<Row[]>} batches
+ */
+export async function* jsonOfRows(columns, batches) {
+  const output = new Output();
+  const objectOf = objectWriter(columns);
+  let separator = '\n';
+  output.text('[');
+  for await (const rows of batches) {
+    for (const row of rows) {
+      output.text(separator + objectOf(row));
+      separator = ',\n';
+      if (output.isFull) yield output.take();
+    }
+  }
+  output.text('\n]\n');
+  yield output.take();
+}
+
+/**
  * @param {Table} table
- * @param {SaveOptions} options
+ * @param {ZipOptions} options
  */
 export async function* csvChunks(table, options) {
-  const [cells, output] = [await table.cells(options), new Output()];
-  output.text('\uFEFF');
-  writeCsvLine(output, table.columns.map(({ name }) => name));
+  const cells = await table.cells(options);
+  const output = beginCsv(table.columns.map(({ name }) => name), options);
   yield* rowChunks(table, options, output, (bytes, start, end) => {
     cells.load(bytes, start, end);
-    writeCsvRow(output, cells);
+    writeCsvRow(output, cells, options.language);
   });
   yield output.take();
 }
@@ -30,14 +76,14 @@ export async function* csvChunks(table, options) {
  */
 export async function* jsonChunks(table, options) {
   const [cells, output] = [await table.cells(options), new Output()];
-  const names = table.columns.map(({ name }) => `${JSON.stringify(name)}:`);
+  const objectOf = objectWriter(table.columns);
   // Rows of plain files are JSON already, and tell an absent member from null.
   const isJson = !SQL_ENGINES.has(table.source.engine);
   let separator = '\n';
   output.text('[');
   yield* rowChunks(table, options, output, (bytes, start, end) => {
     cells.load(bytes, start, end);
-    output.text(isJson ? separator : `${separator}{${cells.row().map((value, i) => names[i] + jsonOf(value)).join(',')}}`);
+    output.text(isJson ? separator : separator + objectOf(cells.row()));
     if (isJson) output.write(bytes.subarray(start, end));
     separator = ',\n';
   });
@@ -78,6 +124,12 @@ async function* rowChunks(table, options, output, write) {
     return true;
   });
   while (!(await scan.next()).done) if (output.isFull) yield output.take();
+}
+
+/** @type {(columns: { name: string }[]) => (row: Row) => string} */
+function objectWriter(columns) {
+  const names = columns.map(({ name }) => `${JSON.stringify(name)}:`);
+  return (row) => `{${row.map((value, i) => names[i] + jsonOf(value)).join(',')}}`;
 }
 
 /** @param {Value} value */
