@@ -1,5 +1,9 @@
 // For each code of a `Problem`: the sentence in English and in French, and the next step in both languages.
 
+import { OPENING_PROBLEMS } from './words/opening.js';
+import { TABLE_PROBLEMS } from './words/tables.js';
+import { VIEWER_PROBLEMS } from './words/viewer.js';
+
 const AGAIN = ['Download or copy it again. If that does not help, ask your provider for a new copy.', 'Téléchargez-le ou copiez-le de nouveau. Sinon, demandez une nouvelle copie à votre fournisseur.'];
 const NEWER = ['Get a newer reader from your provider, or use the program souverain.', 'Demandez un lecteur plus récent à votre fournisseur, ou utilisez le programme souverain.'];
 const YOUR_KEY = ['Choose the file that you saved when you made your key. It contains “AGE-SECRET-KEY”.', 'Choisissez le fichier enregistré à la création de votre clé. Il contient « AGE-SECRET-KEY ».'];
@@ -10,9 +14,12 @@ const ASK_WHY = ['Keep the files, and ask your provider to explain this.', 'Cons
 
 /** @type {Record<string, [string, string, string[]]>} */
 export const PROBLEMS = {
+  ...OPENING_PROBLEMS,
+  ...TABLE_PROBLEMS,
+  ...VIEWER_PROBLEMS,
   'not-a-snapshot': ['This is not a snapshot.', 'Ce n’est pas un instantané.', [
-    'Choose the file whose name ends in .car, or the folder that contains manifest.age.',
-    'Choisissez le fichier dont le nom se termine par .car, ou le dossier qui contient manifest.age.',
+    'Choose the file whose name ends in .car or .zip, or the folder that contains manifest.age.',
+    'Choisissez le fichier dont le nom se termine par .car ou .zip, ou le dossier qui contient manifest.age.',
   ]],
   truncated: ['The file of the snapshot is incomplete: its end is missing.', 'Le fichier de l’instantané est incomplet : il en manque la fin.', AGAIN],
   changed: ['The snapshot is damaged: a part of it was changed after the export.', 'L’instantané est endommagé : une partie a été modifiée après l’export.', AGAIN],
@@ -25,7 +32,8 @@ export const PROBLEMS = {
     'Si le fichier a été déplacé ou son disque débranché, remettez-le, puis choisissez-le de nouveau.',
   ]],
   'dropped-folder': ['The page cannot take a folder that is dropped.', 'La page ne peut pas recevoir un dossier déposé.', [
-    'Choose it under “Open a folder or a gateway”.', 'Choisissez-le sous « Ouvrir un dossier ou une passerelle ».',
+    'Drop all its files instead, or choose it under “Open a folder or a gateway”.',
+    'Déposez plutôt tous ses fichiers, ou choisissez-le sous « Ouvrir un dossier ou une passerelle ».',
   ]],
 
   'wrong-key': ['This is the wrong key: it does not open this snapshot.', 'Ce n’est pas la bonne clé : elle n’ouvre pas cet instantané.', [
@@ -60,6 +68,9 @@ export const PROBLEMS = {
     'Check the CID, or try another gateway.', 'Vérifiez le CID, ou essayez une autre passerelle.',
   ]],
 
+  'sheet-too-wide': ['A table needs more than the 16,384 columns of a sheet.', 'Une table dépasse les 16 384 colonnes d’une feuille.', [
+    'CSV and JSON have no such limit.', 'Le CSV et le JSON n’ont pas cette limite.',
+  ]],
   'disk-full': ['Your disk is full.', 'Votre disque est plein.', [
     'Free some space or choose another disk, and save again.', 'Libérez de la place ou choisissez un autre disque, puis recommencez.',
   ]],

@@ -1,26 +1,91 @@
 // The messages between the page and its worker.
 
-import type { Language } from '../common/language.js';
 import type { Warning } from '../erasures/types.js';
 import type { ListStatus, Report, Signer } from '../log/types.js';
-import type { Cursor, Damage, Entry, FolderFile, Manifest, Place } from '../snapshot/types.js';
+import type { Cursor, Damage, Entry, Manifest, Place, Snapshot } from '../snapshot/types.js';
 
-export type Location = { file: File } | { folder: FolderFile[] } | { gateway: string; cid: string };
+/** A file of the user, as the worker gets it. Only a file from a folder has `/` in its path. */
+export interface Lent {
+  id: number;
+  path: string;
+  size: number;
+  file: Blob;
+}
+
+export type FileKind = 'zip' | 'car' | 'bundle' | 'logKey' | 'erasures' | 'key' | 'capsule' | 'other';
+
+/** One choice of the user. */
+export type Location = { files: Lent[] } | { gateway: string; cid: string };
 
 export interface Inputs {
-  source?: Location;
-  /** The chosen snapshot of a copy that has several. */
+  sources?: Location[];
+  /** The deliveries that the user has chosen to see, and to compare with. */
   root?: string;
-  keyFile?: File;
+  otherRoot?: string;
+  keyFiles?: Lent[];
   passphrase?: string;
-  capsule?: File;
-  erasures?: File;
+  capsules?: Lent[];
+  /** Lists beside those in the sources. */
+  erasures?: Lent[];
   ignoreErasures?: boolean;
-  bundle?: File;
+  /** A log and its key in place of those in the sources. */
+  bundle?: Lent;
   logKey?: string;
 }
 
-export type Located = Pick<Place, 'kind' | 'snapshots' | 'truncated'>;
+export type ListChoice = Pick<Inputs, 'erasures' | 'ignoreErasures'>;
+
+/** `unchecked`: a log cannot be read. */
+export type ListCheck = ListStatus | 'unchecked';
+
+/** The problem of one file among several. */
+export interface Fault {
+  name: string;
+  code: string;
+  message: string;
+}
+
+export interface Delivery {
+  root: string;
+  /** The name of its file or folder. */
+  name: string;
+  since?: string;
+}
+
+/** A delivery in the worker. `choice` is larger if the user has chosen it later. */
+export interface Held extends Delivery {
+  place: Place;
+  choice: number;
+}
+
+export interface Tried extends Held {
+  snapshot?: Snapshot;
+  problem?: import('./calls.js').Problem;
+}
+
+export interface Located {
+  deliveries: (Delivery & Pick<Place, 'kind' | 'truncated'>)[];
+  faults: Fault[];
+  /** The paths of the lists of erasures, and of the logs. */
+  lists: string[];
+  bundles: string[];
+  hasLogKey: boolean;
+  /** True if several files have the same delivery, and no other. */
+  isRepeated: boolean;
+}
+
+export interface Unlocked extends Summary {
+  otherRoot?: string;
+  /** Newest first. */
+  deliveries: Delivery[];
+  unopened: Fault[];
+}
+
+export interface Other {
+  summary: Summary;
+  erased: Erased;
+  isOlder: boolean;
+}
 
 /** A table or a file tree. `index` is its position among those of its kind. */
 export interface Item {
@@ -53,7 +118,8 @@ export interface Proof {
   origin: string;
   signer: Signer;
   report: Report;
-  list: ListStatus;
+  /** The log key, if it came with the delivery and not from the user. */
+  enclosedKey?: string;
 }
 
 export interface Query {
@@ -76,7 +142,10 @@ export interface RowPage extends Page<Cell[]> {
 
 /** With `partial`, damaged parts are left out. */
 export type SaveRequest = { partial?: boolean } & (
-  | { what: 'everything'; exact?: boolean; language: Language; erasures: import('../snapshot/types.js').ZipOptions['erasures'] }
-  | { what: 'table'; index: number; format: 'csv' | 'json' }
+  | { what: 'everything'; exact?: boolean }
+  | { what: 'workbook' }
+  | { what: 'changes' }
+  | { what: 'bytes'; name: string; bytes: Uint8Array }
+  | { what: 'rows'; question: import('../query/types.js').Question; format: 'xlsx' | 'csv' | 'json' }
   | { what: 'file'; index: number; entry: Entry }
 );

@@ -1,7 +1,20 @@
 // The sentences of the page, in English and French. `singular|plural` depends on `count`.
 
+import { CHANGE_WORDS } from '../changes/words.js';
+import { OPENING_WORDS } from './words/opening.js';
+import { TABLE_WORDS } from './words/tables.js';
+import { SAVE_WORDS } from './words/saves.js';
+import { VIEWER_WORDS } from './words/viewer.js';
+import { MASKING_WORDS } from './words/masking.js';
+
 /** @satisfies {Record<string, [string, string]>} */
 export const WORDS = {
+  ...CHANGE_WORDS,
+  ...MASKING_WORDS,
+  ...OPENING_WORDS,
+  ...TABLE_WORDS,
+  ...SAVE_WORDS,
+  ...VIEWER_WORDS,
   title: ['Souverain reader', 'Lecteur Souverain'],
   reader: ['reader', 'lecteur'],
   otherLanguage: ['Français', 'English'],
@@ -16,8 +29,8 @@ export const WORDS = {
 
   start: ['Open your data', 'Ouvrez vos données'],
   startNote: [
-    'Choose your snapshot and your key, or drop them here. This page works offline, and your key never leaves it.',
-    'Choisissez votre instantané et votre clé, ou déposez-les ici. Cette page fonctionne hors ligne, et votre clé n’en sort jamais.',
+    'Choose your download and your key, or drop them here. This page works offline, and your key never leaves it.',
+    'Choisissez votre téléchargement et votre clé, ou déposez-les ici. Cette page fonctionne hors ligne, et votre clé n’en sort jamais.',
   ],
   'needs-snapshot': ['Now choose your snapshot.', 'Choisissez maintenant votre instantané.'],
   'needs-key': ['Now choose your key.', 'Choisissez maintenant votre clé.'],
@@ -35,7 +48,10 @@ export const WORDS = {
   snapshot: ['Snapshot', 'Instantané'],
   snapshotNote: ['Your data on one day, encrypted', 'Vos données d’un jour, chiffrées'],
   snapshotFile: ['Snapshot file', 'Fichier de l’instantané'],
-  snapshotHint: ['Its name ends in .car', 'Son nom se termine par .car'],
+  snapshotHint: [
+    'Your download (.zip or .car), or all its unpacked files. You can choose two downloads and your key at once.',
+    'Votre téléchargement (.zip ou .car), ou tous ses fichiers décompressés. Vous pouvez en choisir deux, et votre clé, à la fois.',
+  ],
   otherPlaces: ['Open a folder or a gateway', 'Ouvrir un dossier ou une passerelle'],
   folder: ['Folder of a snapshot, or copy on a disk', 'Dossier d’un instantané, ou copie sur un disque'],
   folderHint: ['Your browser may say “upload”, but nothing is sent', 'Le navigateur peut parler d’« importer », mais rien n’est envoyé'],

@@ -15,6 +15,10 @@ export type ErrorCode =
   | 'unknown-version'
   | 'unsupported' // The engine or the encoding is unknown, or a limit of this reader is exceeded.
   | 'unreadable' // The browser cannot read the file any more.
+  | 'zip-truncated'
+  | 'zip-changed'
+  | 'zip-unsupported' // The user must unpack the ZIP file.
+  | 'too-many-files'
   | 'needs-capsule' // The snapshot is erasable.
   | 'needs-passphrase' // The snapshot or the key file has a passphrase.
   | 'wrong-passphrase'
@@ -49,7 +53,28 @@ export interface SegmentOrder {
 /** A file of a folder. `path` has `/` between names, and can begin with any folders. */
 export interface FolderFile {
   path: string;
-  file: Blob;
+  file: Ranges;
+}
+
+/** The part of a `Blob` that the reader uses. */
+export interface Ranges {
+  size: number;
+  slice(start: number, end: number): { arrayBuffer(): Promise<ArrayBuffer> };
+}
+
+export interface ZipMember extends FolderFile {
+  crc: number;
+}
+
+/** An entry of the central directory of a ZIP file. `offset` is that of its local header. */
+export interface ZipEntry {
+  name: Uint8Array;
+  flags: number;
+  method: number;
+  crc: number;
+  size: number;
+  packedSize: number;
+  offset: number;
 }
 
 export interface Stanza {
@@ -182,14 +207,14 @@ export interface Table {
   name: string;
   /** The columns that have a value in a row. */
   columns: Column[];
-  /** Returns up to `limit` (100) rows, or fewer if they are large. With `search`, only those whose values match it: see `matcher`. */
-  page(options?: Options & { cursor?: Cursor; limit?: number; search?: string }): Promise<Page>;
+  /** Returns up to `limit` (100) rows, or fewer if they are large. */
+  page(options?: Options & { cursor?: Cursor; limit?: number }): Promise<Page>;
   /** Yields all rows in batches. Throws at damage, unless `onDamage` is given. */
   rows(options?: Options & { onDamage?: (damage: Damage) => void }): AsyncGenerator<Row[]>;
   /** Returns a parser for the lines of `scan`. */
   cells(options?: TableScan): Promise<Cells>;
   /** Passes each line and the position of its LF to `visit`, and yields after each extent. Returns the line for which `visit` returns false. */
-  scan(options: TableScan, visit: (bytes: Bytes, start: number, end: number) => boolean): AsyncGenerator<void, Cursor | null>;
+  scan(options: TableScan, visit: (bytes: Bytes, start: number, end: number, at: Cursor) => boolean): AsyncGenerator<void, Cursor | null>;
 }
 
 export interface TableScan extends SaveOptions {
@@ -244,6 +269,8 @@ export interface Snapshot {
   manifest: Manifest;
   tables: Table[];
   trees: Tree[];
+  /** True if each block costs a request to a gateway. */
+  isRemote: boolean;
   /** Set by the caller. They apply to all rows that are shown or saved. */
   changes: Changes;
   /** Set by the caller: the numbers of the sources that `saveEverything` leaves out. */
@@ -271,6 +298,12 @@ export interface ZipOptions extends SaveOptions {
   exact?: boolean;
   /** Adds a note that says whether the tables may still have erased persons. */
   erasures?: 'none' | 'doubtful' | 'applied';
-  /** The language of the notes on renamed and omitted files. */
+  /** Sentences on what the export lacks, for the notes. */
+  remarks?: string[];
+  /** Gets each sentence on the file that the page should show too. */
+  onNote?: (note: string) => void;
+  /** Gets a sentence for each limit that the file may meet, before a row is read. */
+  onForecast?: (note: string) => void;
+  /** The language of the notes, and of the separators in CSV. */
   language?: 'en' | 'fr';
 }
