@@ -32,8 +32,11 @@ export function matcher(search) {
   };
 }
 
-/** @param {string} text */
-function fold(text) {
+/**
+ * Returns a text in lower case and without accents.
+ * @param {string} text
+ */
+export function fold(text) {
   const lower = text.toLowerCase();
   if (!/[^ -~]/.test(lower)) return lower;
   const bare = lower.normalize('NFKD').replace(/[\u0300-\u036f]/g, '').normalize();
