@@ -13,6 +13,7 @@ import { unpack } from './zstd.js';
 /** At most 45 MiB. A stream of a later export jumps between the segments of earlier ones. */
 const CACHED_SEGMENTS = 48;
 const CACHED_LISTS = 8;
+const CHECKED_SEGMENTS_MAX = 10_000;
 
 export class Objects {
   #place;
@@ -22,6 +23,8 @@ export class Objects {
   #segments = new Cache(CACHED_SEGMENTS);
   /** @type {Cache<Extent[]>} */
   #lists = new Cache(CACHED_LISTS);
+  /** @type {Set<string>} the segments whose hash was right. The CID, which each read checks, fixes their content. */
+  #checked = new Set();
   /** @type {ExportOrder | undefined} */
   #order;
 
@@ -50,9 +53,11 @@ export class Objects {
 
   /** @param {Segment} segment */
   segment(segment) {
-    return this.#segments.load(`${segment.cid} ${segment.length} ${segment.hash}`, async () => {
+    const key = `${segment.cid} ${segment.length} ${segment.hash}`;
+    return this.#segments.load(key, async () => {
       const content = await this.#open(segment);
-      ensure(hex(blake3(content)) === segment.hash, 'a segment has a wrong hash');
+      ensure(this.#checked.has(key) || hex(blake3(content)) === segment.hash, 'a segment has a wrong hash');
+      if (this.#checked.size < CHECKED_SEGMENTS_MAX) this.#checked.add(key);
       return content;
     });
   }

@@ -3,14 +3,12 @@
 /** @import { Bytes, Changes, Cursor, Damage, Row, Source, Stream, Table, TableScan } from './types.js' */
 /** @import { Codec } from './cells.js' */
 /** @import { Objects } from './objects.js' */
-import { LF, concat, latin1 } from './bytes.js';
+import { LF, concat, latin1, viewOf } from './bytes.js';
 import { Cells } from './cells.js';
 import { SQL_ENGINES, TABLE_ENGINES } from './engines.js';
 import { ReadError, ensure, report } from './errors.js';
 import { jsonCodec } from './json-rows.js';
 import { StreamReader } from './stream.js';
-import { matcher } from './text.js';
-import { valueText } from './values.js';
 
 const ROW_SIZE_MAX = 200 << 20;
 const PAGE_SIZE_MAX = 16 << 20;
@@ -37,28 +35,25 @@ export class TableReader {
   }
 
   /** @type {Table['page']} */
-  async page({ cursor, limit = 100, search = '', ...options } = {}) {
+  async page({ cursor, limit = 100, ...options } = {}) {
     /** @type {Damage[]} */
     const damage = [];
     /** @type {Row[]} */
     const rows = [];
     const onDamage = (/** @type {Damage} */ found) => void (damage.some(({ message }) => message === found.message) || damage.push(found));
-    const matches = matcher(search);
     let size = 0;
     const cells = await this.cells({ ...options, onDamage });
-    const scan = this.scan({ ...options, cursor, onDamage, readAhead: Boolean(search) }, (bytes, start, end) => {
+    const scan = this.scan({ ...options, cursor, onDamage, readAhead: false }, (bytes, start, end) => {
       if (rows.length >= limit || size > PAGE_SIZE_MAX) return false;
       cells.load(bytes, start, end);
-      const row = cells.row();
-      if (search && !matches(row.map((value) => valueText(value) ?? '').join(' '))) return true;
-      rows.push(row);
+      rows.push(cells.row());
       size += end - start;
       return true;
     });
     let step = await scan.next();
     while (!step.done) step = await scan.next();
     // A page of nothing but damage would look like an empty table.
-    if (!cursor && !search && !rows.length && damage.length) throw new ReadError(damage[0].code, damage[0].message, this.name);
+    if (!cursor && !rows.length && damage.length) throw new ReadError(damage[0].code, damage[0].message, this.name);
     return { rows, next: step.value, damage };
   }
 
@@ -163,7 +158,8 @@ class Lines {
    */
   add(piece) {
     let start = 0;
-    for (let end; (end = piece.indexOf(LF, start)) >= 0; start = end + 1) {
+    const view = viewOf(piece);
+    for (let end; (end = lineEnd(view, start, piece.length)) >= 0; start = end + 1) {
       const length = this.#partsSize + end + 1 - start;
       if (this.#partsSize > 0 || this.#dropping) {
         if (!this.#dropping && !this.#visit(concat([...this.#parts, piece.subarray(0, end + 1)]), 0, length - 1)) return false;
@@ -191,10 +187,25 @@ class Lines {
     const { changes, visit, onError } = this.#handlers;
     const changed = /** @type {Bytes | null | undefined} */ (changes?.get(this.row));
     try {
-      return changed === null || (changed ? visit(changed, 0, changed.length - 1) : visit(bytes, start, end));
+      return changed === null || (changed ? visit(changed, 0, changed.length - 1, this) : visit(bytes, start, end, this));
     } catch (error) {
       onError(error);
       return true;
     }
   }
+}
+
+/**
+ * Returns the position of the next LF, or -1. It tests four bytes at a time, while `indexOf` tests one.
+ * @type {(view: DataView, start: number, end: number) => number}
+ */
+function lineEnd(view, start, end) {
+  let at = start;
+  for (; at + 4 <= end; at += 4) {
+    const word = view.getInt32(at, true) ^ 0x0a0a0a0a;
+    const hasZeroByte = (word - 0x01010101) & ~word & 0x80808080;
+    if (hasZeroByte) break;
+  }
+  for (; at < end; at++) if (view.getUint8(at) === LF) return at;
+  return -1;
 }
