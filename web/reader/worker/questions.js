@@ -1,0 +1,33 @@
+// Answers the questions of the page about the tables of the shown snapshot.
+
+import { answer, catalogOf, cellValue, facets, lineAt, related, search, tableInfo } from '../../query/index.js';
+import { current } from './opening.js';
+
+/** @import { Catalog } from '../../query/types.js' */
+/** @import { Context } from '../calls.js' */
+
+export const questions = {
+  /**
+   * @param {string | null} language
+   * @param {Context} context
+   */
+  async catalog(language, { signal }) {
+    const { tables } = await catalogOf(current().snapshot, { signal, language: language ?? undefined });
+    return tables.map(tableInfo);
+  },
+  answer: withCatalog(answer),
+  facets: withCatalog(facets),
+  line: withCatalog(lineAt),
+  related: withCatalog(related),
+  search: withCatalog(search),
+  cell: withCatalog(cellValue),
+};
+
+/**
+ * @template Request, Result
+ * @param {(catalog: Catalog, request: Request, context: Context) => Promise<Result>} ask
+ * @returns {(request: Request, context: Context) => Promise<Result>}
+ */
+function withCatalog(ask) {
+  return async (request, context) => ask(await catalogOf(current().snapshot, context), request, context);
+}
