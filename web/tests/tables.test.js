@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { saveEverything, saveTable } from '../save/downloads.js';
+import { askAbout } from './questions.js';
 import { Scratch, bytesOf, collect, tableOf, textOf } from './support.js';
 
 const scratch = new Scratch();
@@ -61,25 +62,26 @@ test('pages have each row once', async () => {
 });
 
 test('a search looks at values, in any letter case and Unicode form', async () => {
-  const table = tableOf(snapshot, 'many');
-  const first = await table.page({ search: 'e\u0301LISE 1999', limit: 6 });
-  const second = await table.page({ search: 'élise 1999', cursor: first.next });
-  assert.deepEqual([ids(first.rows), ids(second.rows), second.next], [[1999, 19990, 19991, 19992, 19993, 19994], [19995, 19996, 19997, 19998, 19999], null]);
-  assert.deepEqual((await table.page({ search: 'INSERT' })).rows, []);
+  const many = await askAbout(snapshot, 'many');
+  for (const search of ['e\u0301LISE 1999', 'élise 1999']) {
+    assert.deepEqual(await many.ids({ search }, 6), [1999, 19990, 19991, 19992, 19993, 19994, 19995, 19996, 19997, 19998, 19999]);
+  }
+  assert.deepEqual(await many.ids({ search: 'INSERT' }), []);
 });
 
 test('a search ignores accents, and finds its words in different columns', async () => {
   scratch.sqlite('names.db', `CREATE TABLE names (id INTEGER PRIMARY KEY, first, last, street);
     INSERT INTO names VALUES (1, 'Luís', 'Gonçalves', 'Große Straße'), (2, 'Luis', 'Rojas', 'rue de l’Œuvre'), (3, 'İpek', NULL, 'a' || char(10) || 'b')`);
-  const table = tableOf(await scratch.export('names.car', 'sqlite:names.db'), 'names');
+  const table = await askAbout(await scratch.export('names.car', 'sqlite:names.db'), 'names');
   const expected = {
     goncalves: [1], 'Luís Gonçalves': [1], ' gonc  luis ': [1], LUÍS: [1, 2], STRASSE: [1], "l'oeuvre": [2], 'b ipek': [3], 'rojas gonçalves': [], 'ojas uis': [],
   };
-  for (const [search, found] of Object.entries(expected)) assert.deepEqual(ids((await table.page({ search })).rows), found, search);
+  for (const [search, found] of Object.entries(expected)) assert.deepEqual(await table.ids({ search }), found, search);
 });
 
 test('a signal stops a search and a verification', async () => {
-  for (const start of [(options) => tableOf(snapshot, 'many').page({ search: 'nobody', ...options }), snapshot.verify]) {
+  const many = await askAbout(snapshot, 'many');
+  for (const start of [(options) => many.ask({ search: 'nobody' }, {}, options), snapshot.verify]) {
     const controller = new AbortController();
     await assert.rejects(start({ signal: controller.signal, onProgress: () => controller.abort() }), { name: 'AbortError' });
   }
@@ -93,7 +95,7 @@ test('changes apply to pages, searches and all downloads', async (t) => {
   t.after(() => Object.assign(snapshot, { changes: new Map(), withheld: new Set() }));
   const { rows } = await table.page({ cursor: (await table.page({ limit: 14999 })).next, limit: 3 });
   assert.deepEqual(rows.map((row) => row[1]), ['Élise 15000', 'erased', 'Élise 15003']);
-  assert.deepEqual((await table.page({ search: 'Élise 15001' })).rows, []);
+  assert.deepEqual(await (await askAbout(snapshot, 'many')).ids({ search: 'Élise 15001' }), []);
   assert.equal((await collect(table.rows())).flat().length, 19999);
   for (const download of [saveTable(table, 'csv'), saveTable(table, 'json'), saveEverything(snapshot, { exact: true })]) {
     const text = await textOf(download);
