@@ -4,7 +4,7 @@
 // Instead, this module searches windows of the file for the bytes of a CID. The usual orders of blocks say which window to try first. In
 // any other order, the search spreads over the whole file. A match is only a candidate until its hash is checked.
 
-/** @import { Bytes, SegmentOrder } from './types.js' */
+/** @import { Bytes, Ranges, SegmentOrder } from './types.js' */
 /** @import { CarHeader } from './car.js' */
 import { readVarint } from './bytes.js';
 import { readRange, sections, truncated } from './car.js';
@@ -38,7 +38,7 @@ export class CarSearch {
   truncated = false;
 
   /**
-   * @param {Blob} blob
+   * @param {Ranges} blob
    * @param {CarHeader} header
    */
   constructor(blob, header) {

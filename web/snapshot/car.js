@@ -1,6 +1,6 @@
 // The header and the sections of CAR files (docs/format.md, section 11).
 
-/** @import { Bytes } from './types.js' */
+/** @import { Bytes, Ranges } from './types.js' */
 import { concat, equal, readVarint, startsWith, utf8, varint, viewOf } from './bytes.js';
 import { BLOCK_SIZE_MAX, CID_SIZE, changedBlock, checked, cidText, isCidAt, missingBlock } from './cid.js';
 import { ReadError } from './errors.js';
@@ -20,7 +20,7 @@ const V2_HEADER_END = 51;
 
 /**
  * Reads the headers of all blocks. For large files, `CarSearch` is faster.
- * @param {Blob} blob
+ * @param {Ranges} blob
  */
 export async function indexCar(blob) {
   const { roots, start, end } = await readHeader(blob);
@@ -37,7 +37,7 @@ export async function indexCar(blob) {
 
 /**
  * Returns a block after checking it.
- * @param {Blob} blob
+ * @param {Ranges} blob
  * @param {string} cid
  * @param {{ offset: number, length: number }} [range]
  */
@@ -49,7 +49,7 @@ export async function readBlock(blob, cid, range) {
 }
 
 /**
- * @param {Blob} blob
+ * @param {Ranges} blob
  * @param {number} start
  * @param {number} end
  * @returns {Promise<Bytes>}
@@ -58,6 +58,7 @@ export async function readRange(blob, start, end) {
   try {
     return new Uint8Array(await blob.slice(start, end).arrayBuffer());
   } catch (error) {
+    if (error instanceof ReadError) throw error;
     throw new ReadError('unreadable', `cannot read the file: ${error instanceof Error ? error.message : error}`);
   }
 }
@@ -65,7 +66,7 @@ export async function readRange(blob, start, end) {
 export const truncated = () => new ReadError('truncated', 'the file ends too early');
 
 /**
- * @param {Blob} blob
+ * @param {Ranges} blob
  * @returns {Promise<CarHeader>}
  */
 export async function readHeader(blob) {
@@ -91,7 +92,7 @@ export async function readHeader(blob) {
 
 /**
  * Yields the sections of a range, and throws if the last one is cut off.
- * @param {Blob} blob
+ * @param {Ranges} blob
  * @param {number} start the beginning of a section
  * @param {number} end
  * @returns {AsyncGenerator<Section>}

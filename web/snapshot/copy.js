@@ -1,6 +1,6 @@
 // The copies that a node keeps in a directory (docs/holders.md).
 
-/** @import { FolderFile, Place } from './types.js' */
+/** @import { FolderFile, Place, Ranges } from './types.js' */
 /** @import { Section } from './car.js' */
 import { fromUtf8, viewOf } from './bytes.js';
 import { readBlock, readHeader, readRange, sectionSize, sections } from './car.js';
@@ -18,7 +18,7 @@ const PARALLEL_READS = 8;
 
 /**
  * @typedef {{ root: string, since?: string, follows: unknown[], packs: [string, number][] }} CopyRecord
- * @typedef {{ file: Blob, blocks?: number }} Pack
+ * @typedef {{ file: Ranges, blocks?: number }} Pack
  */
 
 /**
@@ -79,7 +79,7 @@ function newestFirst(records) {
 }
 
 class PackIndex {
-  /** @type {Map<string, { file: Blob, offset: number, length: number }[]>} */
+  /** @type {Map<string, { file: Ranges, offset: number, length: number }[]>} */
   #places = new Map();
   #packs;
   /** @type {Promise<void> | undefined} */

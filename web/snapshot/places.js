@@ -1,6 +1,6 @@
 // The places from which the reader takes blocks.
 
-/** @import { Bytes, FolderFile, Place } from './types.js' */
+/** @import { Bytes, FolderFile, Place, Ranges } from './types.js' */
 import { latin1 } from './bytes.js';
 import { CarSearch } from './car-search.js';
 import { readBlock, readHeader, readRange, truncated } from './car.js';
@@ -15,7 +15,7 @@ const OBJECT_PATH = new RegExp(`^s/[a-z2-7]{2}/(${RAW_CID})$`);
 const ABSENT = `bafkrei${'a'.repeat(52)}`;
 
 /**
- * @param {Blob} blob
+ * @param {Ranges} blob
  * @returns {Promise<Place>}
  */
 export async function openCar(blob) {
@@ -48,7 +48,7 @@ export async function openFolder(files) {
   if (!complete.length) throw new ReadError('not-a-snapshot', 'the folder has neither a snapshot nor copies of snapshots');
   /** @type {Map<string, Bytes>} */
   const built = new Map();
-  /** @type {Map<string, Blob>} */
+  /** @type {Map<string, Ranges>} */
   const objects = new Map();
   const snapshots = [];
   for (const prefix of complete.sort()) {
@@ -100,7 +100,7 @@ async function rootOfStream(search) {
  * Computes the directory of a snapshot from the names and sizes of its objects, and adds these to `objects`.
  * @param {FolderFile[]} files
  * @param {Builder} builder
- * @param {Map<string, Blob>} objects
+ * @param {Map<string, Ranges>} objects
  */
 async function buildRoot(files, builder, objects) {
   const links = [];

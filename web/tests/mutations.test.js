@@ -8,7 +8,7 @@ import { Output } from '../save/output.js';
 import { decrypt } from '../snapshot/age.js';
 import { concat, utf8 } from '../snapshot/bytes.js';
 import { parseCapsule } from '../snapshot/capsule.js';
-import { indexCar } from '../snapshot/car.js';
+import { indexCar, readRange } from '../snapshot/car.js';
 import { Cells } from '../snapshot/cells.js';
 import { parseRecord } from '../snapshot/copy.js';
 import { ReadError, ensure } from '../snapshot/errors.js';
@@ -22,6 +22,7 @@ import { postgresCodec } from '../snapshot/postgres.js';
 import { sqliteCodec } from '../snapshot/sqlite.js';
 import { sshIdentity } from '../snapshot/ssh.js';
 import { readMember } from '../snapshot/tar.js';
+import { readZip } from '../snapshot/unzip.js';
 import { unpack } from '../snapshot/zstd.js';
 import { Scratch, openBytes, seeded, vector } from './support.js';
 
@@ -52,7 +53,16 @@ async function walkArchive(tar) {
   for (let at = 0; at < 2048; ) at += (await readMember({ bytes }, at)).entry.length;
 }
 
+scratch.write('deflated', 'text '.repeat(20));
+scratch.write('stored', 'text');
+scratch.run('zip', ['-qX', '-fz', 'wide.zip', 'deflated', 'stored']);
+
+async function readMembers(zip) {
+  for (const { file } of await readZip(new Blob([zip]))) assert.equal((await readRange(file, 0, file.size)).length, file.size);
+}
+
 const targets = {
+  ZIP: [scratch.read('wide.zip'), readMembers, 500],
   CAR: [vector('snapshot/snapshot.car'), async (bytes) => (await openBytes(bytes, keys)).verify(), 30],
   'CAR sections': [vector('snapshot/snapshot.car').subarray(0, 120), (bytes) => indexCar(new Blob([bytes])), 300],
   node: [await car.block(car.roots[0]), parseNode],
