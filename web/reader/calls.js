@@ -1,6 +1,6 @@
 // Calls between threads, with progress and cancellation.
 
-/** @typedef {{signal: AbortSignal, onProgress: (done: number, total: number) => void}} Context */
+/** @typedef {{signal: AbortSignal, onProgress: (done: number, total: number) => void, onPartial?: (value: any) => void}} Context */
 /** @typedef {Record<string, (request: any, context: Context) => unknown>} Operations */
 /** @typedef {Pick<MessagePort, 'postMessage' | 'onmessage'>} Port */
 
@@ -48,8 +48,9 @@ export function answerCalls(port, operations) {
       reported = performance.now();
       port.postMessage({ id, progress: [done, total] });
     };
+    const onPartial = (/** @type {unknown} */ partial) => port.postMessage({ id, partial });
     try {
-      const result = await operations[name](request, { signal: controller.signal, onProgress });
+      const result = await operations[name](request, { signal: controller.signal, onProgress, onPartial });
       port.postMessage({ id, result }, result instanceof ArrayBuffer ? [result] : []);
     } catch (error) {
       const { code, message } = toProblem(error);
@@ -83,7 +84,7 @@ export class Caller {
    * @param {Partial<Context> & {transfer?: Transferable[]}} options
    * @returns {Promise<Awaited<ReturnType<Remote[Name]>>>}
    */
-  call(name, request, { signal, onProgress, transfer = [] } = {}) {
+  call(name, request, { signal, onProgress, onPartial, transfer = [] } = {}) {
     if (signal?.aborted) return Promise.reject(new Problem('cancelled'));
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
@@ -92,7 +93,8 @@ export class Caller {
         this.#waiting.get(id)?.({ problem: { code: 'cancelled' } });
       };
       signal?.addEventListener('abort', cancel);
-      this.#waiting.set(id, ({ progress, problem, result }) => {
+      this.#waiting.set(id, ({ progress, partial, problem, result }) => {
+        if (partial !== undefined) return onPartial?.(partial);
         if (progress) return onProgress?.(progress[0], progress[1]);
         this.#waiting.delete(id);
         signal?.removeEventListener('abort', cancel);
