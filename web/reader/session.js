@@ -1,12 +1,13 @@
-// The state of the page, and the steps from the user's inputs to an open snapshot.
+// The state of the page, and the steps from the user's inputs to one or two open deliveries.
 
 import { Problem, toProblem } from './calls.js';
+import { sortFiles } from './recognise.js';
 
 /** @import { Context } from './calls.js' */
 /** @import { SnapshotWorker } from './isolation.js' */
 /** @import { Word } from './text.js' */
 /** @import { Verification } from '../snapshot/types.js' */
-/** @import { Erased, Inputs, Located, Proof, Summary } from './types.js' */
+/** @import { Erased, Inputs, Lent, ListCheck, Located, Other, Proof, Summary, Unlocked } from './types.js' */
 
 /** Larger snapshots, and those at a gateway, are checked as they are read, and in full only on request. */
 const AUTOMATIC_CHECK_BYTES_MAX = 128 << 20;
@@ -54,6 +55,11 @@ export class Step {
     this.events.dispatchEvent(new Event('change'));
   }
 
+  /** @param {(context: Context) => Promise<Result>} work */
+  startOnce(work) {
+    if (!this.started) this.start(work);
+  }
+
   reset() {
     this.#controller.abort();
     this.#controller = new AbortController();
@@ -75,7 +81,7 @@ export class Session extends EventTarget {
   place = new Step('stepPlace', this);
   /** @type {Step<boolean>} */
   keys = new Step('stepKeys', this);
-  /** @type {Step<Summary>} */
+  /** @type {Step<Unlocked>} */
   unlock = new Step('stepUnlock', this);
   /** @type {Step<Erased>} */
   erasures = new Step('stepErasures', this);
@@ -83,6 +89,16 @@ export class Session extends EventTarget {
   check = new Step('stepCheck', this);
   /** @type {Step<Proof>} */
   proof = new Step('checkingSignature', this);
+  /** @type {Step<ListCheck>} */
+  lists = new Step('checkingSignature', this);
+  /** The delivery with which the shown one is compared. @type {Step<Other>} */
+  other = new Step('stepOther', this);
+  /** @type {Step<Verification>} */
+  otherCheck = new Step('stepCheck', this);
+  /** @type {Step<Proof>} */
+  otherProof = new Step('checkingSignature', this);
+  /** Sorts the files of one choice after the other. */
+  #sorting = Promise.resolve();
   /** Damage that showing or saving has met. @type {Problem | undefined} */
   #metDamage;
   /** Problem of the last drop. @type {Problem | undefined} */
@@ -96,12 +112,22 @@ export class Session extends EventTarget {
   }
 
   get root() {
-    return this.inputs.root ?? this.place.result?.snapshots[0].root;
+    return this.inputs.root ?? this.unlock.result?.root;
+  }
+
+  get otherRoot() {
+    const { otherRoot } = this.inputs;
+    return otherRoot && otherRoot !== this.root ? otherRoot : this.unlock.result?.otherRoot;
   }
 
   /** The first sign of damage in the snapshot. */
   get damage() {
-    return this.place.result?.truncated ? TRUNCATED : this.check.result?.damage[0] ?? this.#metDamage;
+    const root = this.root ?? this.place.result?.deliveries.at(-1)?.root;
+    return this.delivery(root)?.truncated ? TRUNCATED : this.check.result?.damage[0] ?? this.#metDamage;
+  }
+
+  get otherDamage() {
+    return this.delivery(this.otherRoot)?.truncated ? TRUNCATED : this.otherCheck.result?.damage[0];
   }
 
   /** True once the erasures are applied, or if there are none. */
@@ -109,16 +135,67 @@ export class Session extends EventTarget {
     return this.erasures.result !== undefined && !this.erasures.result.refusal;
   }
 
-  /** Whether the tables may still have erased persons. */
+  /** True once two deliveries are open, and the erasures are applied to both. */
+  get mayCompare() {
+    return this.other.result !== undefined && !this.other.result.erased.refusal;
+  }
+
+  get comparedSummaries() {
+    const shown = this.unlock.result;
+    const other = this.other.result;
+    if (!shown || !other || !this.mayCompare) return undefined;
+    return other.isOlder ? { older: other.summary, newer: shown } : { older: shown, newer: other.summary };
+  }
+
+  /** The paths of all lists of erasures. */
+  get listNames() {
+    return [...this.place.result?.lists ?? [], ...(this.inputs.erasures ?? []).map(({ path }) => path)];
+  }
+
+  /** The reason why the newest list of erasures may be absent. */
+  get listDoubt() {
+    const status = this.lists.problem ? 'unchecked' : this.lists.result;
+    return status === 'none' || status === 'newest' ? undefined : status;
+  }
+
+  /** Tells whether the tables of either delivery may still have erased persons. */
   get erasureState() {
-    if (!this.inputs.erasures || this.inputs.ignoreErasures) return 'none';
-    const list = this.proof.result?.list;
-    return this.erasures.result?.warnings.length || list === 'older' || list === 'unknown' ? 'doubtful' : 'applied';
+    if (!this.listNames.length || this.inputs.ignoreErasures) return 'none';
+    // A file that cannot be read may have a newer list.
+    const doubts = [this.erasures.result?.warnings, this.other.result?.erased.warnings, this.place.result?.faults];
+    return this.listDoubt || doubts.some((list) => list?.length) ? 'doubtful' : 'applied';
   }
 
   /** Steps that must end before data is shown. */
   get opening() {
     return [this.place, this.keys, this.unlock, this.erasures];
+  }
+
+  /** @param {string | undefined} root */
+  delivery(root) {
+    return this.place.result?.deliveries.find((delivery) => delivery.root === root);
+  }
+
+  /**
+   * Takes any files, and keeps the earlier ones.
+   * @param {Lent[]} files
+   */
+  add(files) {
+    return this.#sort(files, (found) => {
+      if (!Object.keys(found).length) throw new Problem('unknown-file');
+      if (found.sources && !this.place.problem) found.sources.unshift(...this.inputs.sources ?? []);
+      for (const name of /** @type {const} */ (['keyFiles', 'capsules', 'erasures'])) found[name]?.unshift(...this.inputs[name] ?? []);
+      return found;
+    });
+  }
+
+  /**
+   * Takes any files in place of the earlier ones of their kinds.
+   * @param {Lent[]} files
+   * @param {Inputs} fallback the inputs if no file is recognised, so that the problem names what the user meant
+   */
+  choose(files, fallback) {
+    return this.#sort(files, (found) => (Object.keys(found).length ? found : fallback));
   }
 
   /**
@@ -128,21 +205,29 @@ export class Session extends EventTarget {
   give(inputs) {
     /** @param {(keyof Inputs)[]} names */
     const has = (...names) => names.some((name) => name in inputs);
-    if (has('source')) this.inputs.root = undefined;
-    if (has('source', 'root')) this.inputs.capsule = undefined;
-    if (has('source', 'root', 'erasures')) this.inputs.ignoreErasures = false;
+    if (has('sources')) this.inputs.root = undefined;
+    if (has('sources', 'root')) this.inputs.otherRoot = undefined;
+    if (has('sources', 'root', 'erasures', 'keyFiles')) this.inputs.ignoreErasures = false;
     Object.assign(this.inputs, inputs);
     this.refusal = undefined;
-    const reopens = has('source', 'root', 'keyFile', 'passphrase', 'capsule');
-    if (has('source')) this.place.reset();
-    if (has('keyFile', 'passphrase') || this.keys.problem?.code === 'cancelled') this.keys.reset();
+    const reopens = has('sources', 'root', 'keyFiles', 'passphrase', 'capsules');
+    const erases = reopens || has('erasures', 'ignoreErasures');
+    const proves = reopens || has('bundle', 'logKey');
+    if (has('sources')) this.place.reset();
+    if (has('keyFiles', 'passphrase') || this.keys.problem?.code === 'cancelled') this.keys.reset();
     if (reopens) {
       this.unlock.reset();
       this.check.reset();
       this.#metDamage = undefined;
     }
-    if (reopens || has('erasures', 'ignoreErasures')) this.erasures.reset();
-    if (reopens || has('erasures', 'bundle', 'logKey')) this.proof.reset();
+    if (erases) this.erasures.reset();
+    if (erases || has('bundle')) this.lists.reset();
+    if (erases || has('otherRoot')) {
+      this.other.reset();
+      this.otherCheck.reset();
+    }
+    if (proves) this.proof.reset();
+    if (proves || has('otherRoot')) this.otherProof.reset();
     this.#announce();
   }
 
@@ -169,20 +254,58 @@ export class Session extends EventTarget {
     this.dispatchEvent(new Event('change'));
   }
 
+  /**
+   * @param {Lent[]} files
+   * @param {(found: Inputs) => Inputs} complete
+   */
+  #sort(files, complete) {
+    const take = async () => this.give(complete(await sortFiles(files)));
+    this.#sorting = this.#sorting.then(take).catch((error) => this.refuse(toProblem(error)));
+    return this.#sorting;
+  }
+
   /** Starts each step that has all it needs. */
   #advance() {
-    const { worker, root, inputs: { source, keyFile, passphrase, capsule, erasures, ignoreErasures, bundle, logKey } } = this;
-    if (source && !this.place.started) this.place.start((context) => worker.call('locate', source, context));
-    if (!this.keys.started) this.keys.start((context) => worker.call('useKeys', { keyFile, passphrase }, context));
-    if (!root || !this.place.result || this.keys.result === undefined) return;
-    if (!this.unlock.started) this.unlock.start((context) => worker.call('unlock', { root, capsule }, context));
+    const { worker, inputs: { sources, keyFiles, passphrase, root, capsules, erasures, ignoreErasures, bundle } } = this;
+    if (sources) this.place.startOnce((context) => worker.call('locate', sources, context));
+    this.keys.startOnce((context) => worker.call('useKeys', { keyFiles, passphrase }, context));
+    if (!this.place.result || this.keys.result === undefined) return;
+    this.unlock.startOnce((context) => worker.call('unlock', { root, capsules }, context));
     if (!this.unlock.result) return;
-    if (!this.erasures.started) this.erasures.start((context) => worker.call('erase', ignoreErasures ? undefined : erasures, context));
-    if (bundle && logKey && !this.proof.started) this.proof.start((context) => worker.call('prove', { root, bundle, logKey, erasures }, context));
-    const small = this.unlock.result.bytes <= AUTOMATIC_CHECK_BYTES_MAX && this.place.result.kind !== 'gateway';
-    if (small && this.erasures.result && !this.check.started) this.check.start((context) => worker.call('check', null, context));
+    // The page must know of a missing list before it shows or saves a row.
+    this.lists.startOnce((context) => worker.call('checkLists', { bundle, erasures }, context));
+    if (this.lists.running) return;
+    this.#prove(this.proof, this.unlock.result);
+    this.erasures.startOnce((context) => worker.call('erase', { erasures, ignoreErasures }, context));
+    if (this.erasures.result && this.#isSmall(this.unlock.result)) this.check.startOnce((context) => worker.call('check', null, context));
+    if (this.maySaveTables && this.otherRoot) this.#advanceOther();
+  }
+
+  #advanceOther() {
+    const { worker, other, otherRoot: root, inputs: { capsules } } = this;
+    other.startOnce((context) => worker.call('openOther', { root, capsules }, context));
+    if (!other.result || !this.mayCompare) return;
+    const { summary } = other.result;
+    this.#prove(this.otherProof, summary);
+    if (!this.check.running && this.#isSmall(summary)) this.otherCheck.startOnce((context) => worker.call('checkOther', null, context));
+  }
+
+  /**
+   * @param {Step<Proof>} step
+   * @param {Summary} summary
+   */
+  #prove(step, { root }) {
+    const { bundle, logKey } = this.inputs;
+    const hasBundle = bundle || this.place.result?.bundles.length;
+    const hasKey = logKey || this.place.result?.hasLogKey;
+    if (hasBundle && hasKey) step.startOnce((context) => this.worker.call('prove', { root, bundle, logKey }, context));
+  }
+
+  /** @param {Summary} summary */
+  #isSmall({ root, bytes }) {
+    return bytes <= AUTOMATIC_CHECK_BYTES_MAX && this.delivery(root)?.kind !== 'gateway';
   }
 }
 
 /** @param {string} code */
-export const isDamage = (code) => ['truncated', 'changed', 'missing', 'malformed'].includes(code);
+export const isDamage = (code) => ['truncated', 'changed', 'missing', 'malformed', 'zip-changed'].includes(code);

@@ -4,10 +4,15 @@ import zstd from '../../node_modules/@bokuweb/zstd-wasm/dist/web/zstd.wasm';
 import { newKey } from '../../snapshot/new-key.js';
 import { loadZstd } from '../../snapshot/zstd.js';
 import { answerCalls } from '../calls.js';
-import { connectGateway, current, locate, unlock, useKeys } from './opening.js';
-import { entries, rows } from './pages.js';
-import { erase, prove } from './proofs.js';
+import { findChanges, pageOfChanges } from './changes.js';
+import { entries, namedFiles, readFile, searchFiles } from './files.js';
+import { connectLender } from '../lending.js';
+import { useKeys } from './keyring.js';
+import { checkOther, current, erase, openOther, unlock } from './opening.js';
+import { checkLists, prove } from './proofs.js';
+import { questions } from './questions.js';
 import { endSave, nextChunk, startSave } from './saving.js';
+import { connectGateway, locate } from './sources.js';
 
 /** @import { Context } from '../calls.js' */
 
@@ -19,13 +24,22 @@ export const operations = {
   },
   newKey: () => newKey(),
   check: (/** @type {null} */ _, /** @type {Context} */ context) => current().snapshot.verify(context),
+  connectLender,
   locate,
   useKeys,
   unlock,
   erase,
+  openOther,
+  checkOther,
   prove,
-  rows,
+  checkLists,
+  ...questions,
   entries,
+  namedFiles,
+  searchFiles,
+  readFile,
+  findChanges,
+  pageOfChanges,
   startSave,
   nextChunk,
   endSave,

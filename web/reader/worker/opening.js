@@ -1,118 +1,194 @@
-// Finds a snapshot and opens it. The page cancels a step before it repeats it, so a cancelled step must keep nothing.
+// Opens the delivery that is shown, and the one that is compared with it.
+//
+// The page cancels a step before it repeats it, so a cancelled step must keep nothing.
 
-import { joinKeys, KEY_FILE_SIZE_MAX, passphraseKeys, readKeyFile } from '../../snapshot/keys.js';
-import { openCar, openFolder, openGateway } from '../../snapshot/places.js';
-import { inspect, openSnapshot } from '../../snapshot/snapshot.js';
-import { Caller, Problem, toProblem } from '../calls.js';
+import { Problem, toProblem } from '../calls.js';
+import { applyLists } from './erasing.js';
+import { allKeys, openDelivery } from './keyring.js';
+import { allDeliveries } from './sources.js';
 
-/** @import { Keys, Place, Snapshot, Table, Tree } from '../../snapshot/types.js' */
+/** @import { Keys, Snapshot, Table, Tree } from '../../snapshot/types.js' */
 /** @import { Context } from '../calls.js' */
-/** @import { Item, Located, Location, Summary } from '../types.js' */
+/** @import { Held, Inputs, Item, ListChoice, Other, Summary, Tried, Unlocked } from '../types.js' */
 
-/** @type {Caller<typeof import('./gateway.js').operations>} */
-let gatewayWorker;
-/** @type {Place} */
-let place;
-/** @type {{fromFile?: Keys, passphrase?: string}} */
-let secrets = {};
-/** @type {{snapshot: Snapshot, keys: Keys} | undefined} */
+/** A copy on a disk knows the order of its snapshots, so only the newest need to be opened. */
+const TRIED_OF_COPY = 2;
+
+/**
+ * `lists` is set once they are applied to `snapshot`, and `other` once they are applied to that too.
+ * @type {{snapshot: Snapshot, keys: Keys, lists?: ListChoice, other?: Snapshot} | undefined}
+ */
 let opened;
+/** Deliveries that stay open when the user enters the passphrase of another one. @type {Tried[]} */
+let kept = [];
 
-/** @param {MessagePort} port */
-export function connectGateway(port) {
-  gatewayWorker = new Caller(port);
-}
-
-/** Returns the open snapshot, and the keys of the user. */
+/** Returns the shown snapshot, and the keys of the user. */
 export function current() {
   if (!opened) throw new Problem('cancelled');
   return opened;
 }
 
-/**
- * @param {Location} source
- * @param {Context} context
- * @returns {Promise<Located>}
- */
-export async function locate(source, { signal }) {
-  const found = await ('file' in source ? openCar(source.file) : 'folder' in source ? openFolder(source.folder) : atGateway(source));
-  signal.throwIfAborted();
-  if (!found.snapshots.length) throw new Problem('not-a-snapshot');
-  place = found;
-  return { kind: place.kind, snapshots: place.snapshots, truncated: place.truncated };
+/** Returns both open snapshots. The same erasures are applied to them. */
+export function compared() {
+  const { snapshot, other } = current();
+  if (!other) throw new Problem('cancelled');
+  return isOlder(other, snapshot) ? { older: other, newer: snapshot } : { older: snapshot, newer: other };
 }
 
 /**
- * Returns true if there is a key or a passphrase.
- * @param {{keyFile?: File, passphrase?: string}} request
+ * Opens the delivery with this root, or else the newest one that the keys open.
+ * @param {Pick<Inputs, 'root' | 'capsules'>} request
  * @param {Context} context
+ * @returns {Promise<Unlocked>}
  */
-export async function useKeys({ keyFile, passphrase }, { signal }) {
-  const fromFile = keyFile && await readKeyFile(await readSmall(keyFile, 'not-a-key'), passphrase || undefined);
-  signal.throwIfAborted();
-  secrets = { fromFile, passphrase };
-  return Boolean(fromFile || passphrase);
+export async function unlock({ root, capsules }, context) {
+  opened = undefined;
+  const all = await tryAll({ root, capsules }, context);
+  const chosen = all.find((delivery) => delivery.root === root) ?? chooseShown(all);
+  if (!chosen.snapshot) throw chosen.problem;
+  const other = chooseOther(all, chosen);
+  const summary = await summarize(chosen.snapshot);
+  context.signal.throwIfAborted();
+  opened = { snapshot: chosen.snapshot, keys: allKeys() };
+  kept = other ? [chosen, other] : [chosen];
+  return {
+    ...summary,
+    otherRoot: other?.root,
+    deliveries: all.map(({ root, name, since, snapshot }) => ({ root, name, since: since ?? snapshot?.manifest.created })),
+    unopened: all.flatMap(({ name, problem }) => (problem ? [{ name, code: problem.code, message: problem.message }] : [])),
+  };
 }
 
 /**
- * @param {{root: string, capsule?: File}} request
+ * Applies the lists of erasures to the shown delivery, in place of any earlier ones.
+ * @param {ListChoice} lists
  * @param {Context} context
+ */
+export async function erase(lists, context) {
+  const state = current();
+  state.lists = state.other = undefined;
+  const erased = await applyLists(state.snapshot, lists, context);
+  context.signal.throwIfAborted();
+  if (!erased.refusal) state.lists = lists;
+  return erased;
+}
+
+/**
+ * Opens a second delivery, and applies the erasures of the shown one.
+ * @param {Pick<Inputs, 'root' | 'capsules'>} request
+ * @param {Context} context
+ * @returns {Promise<Other>}
+ */
+export async function openOther({ root, capsules }, context) {
+  const state = current();
+  const { lists } = state;
+  const delivery = allDeliveries().find((held) => held.root === root);
+  state.other = undefined;
+  if (!delivery || !lists) throw new Problem('cancelled');
+  const snapshot = await open(delivery, capsules);
+  const summary = await summarize(snapshot);
+  const erased = await applyLists(snapshot, lists, context);
+  context.signal.throwIfAborted();
+  if (!erased.refusal) state.other = snapshot;
+  return { summary, erased, isOlder: isOlder(snapshot, state.snapshot) };
+}
+
+/**
+ * Checks all blocks of the second delivery.
+ * @param {null} _
+ * @param {Context} context
+ */
+export function checkOther(_, context) {
+  const { other } = current();
+  if (!other) throw new Problem('cancelled');
+  return other.verify(context);
+}
+
+/**
+ * @param {Held} delivery
+ * @param {Inputs['capsules']} capsules
+ */
+async function open(delivery, capsules = []) {
+  const known = kept.find(({ root, place }) => root === delivery.root && place === delivery.place);
+  return known?.snapshot ?? openDelivery(delivery, capsules);
+}
+
+/**
+ * Returns the deliveries, the newest first. Those without a date come last.
+ * @param {Pick<Inputs, 'root' | 'capsules'>} request
+ * @param {Context} context
+ */
+async function tryAll({ root, capsules }, { signal, onProgress }) {
+  /** @type {Tried[]} */
+  const all = allDeliveries();
+  for (const [done, delivery] of all.entries()) {
+    const isRecent = delivery.place.snapshots.slice(0, TRIED_OF_COPY).some((recent) => recent.root === delivery.root);
+    if (delivery.since && !isRecent && delivery.root !== root) continue;
+    try {
+      delivery.snapshot = await open(delivery, capsules);
+    } catch (error) {
+      delivery.problem = toProblem(error);
+    }
+    signal.throwIfAborted();
+    onProgress(done + 1, all.length);
+  }
+  if (all.every(({ place, since }) => since && place === all[0].place)) return all;
+  const rank = (/** @type {Tried} */ { snapshot, since = '' }) => (snapshot ? momentOf(snapshot) : since);
+  return all.sort((left, right) => Number(rank(left) < rank(right)) - Number(rank(left) > rank(right)));
+}
+
+/**
+ * Returns the newest delivery of the data that the user has chosen last.
+ * @param {Tried[]} all
+ */
+function chooseShown(all) {
+  const lastFirst = [...all].sort((left, right) => right.choice - left.choice);
+  const last = lastFirst.find(({ snapshot }) => snapshot);
+  if (!last) return lastFirst.find(({ problem }) => problem) ?? all[0];
+  return all.find((delivery) => haveSameData(delivery, last)) ?? last;
+}
+
+/**
+ * Prefers the previous delivery of the same data, and then the next one.
+ * @param {Tried[]} all
+ * @param {Tried} shown
+ */
+function chooseOther(all, shown) {
+  const position = all.indexOf(shown);
+  const others = [...all.slice(position + 1), ...all.slice(0, position).reverse()];
+  const isUntried = (/** @type {Tried} */ { snapshot, problem }) => !snapshot && !problem;
+  return others.find((other) => isUntried(other) || haveSameData(other, shown)) ?? others.at(0);
+}
+
+/**
+ * Returns true if both deliveries are open, and share the name of a table or of a file tree.
+ * @param {Tried} left
+ * @param {Tried} right
+ */
+function haveSameData({ snapshot: left }, { snapshot: right }) {
+  if (!left || !right) return false;
+  const names = new Set([...left.tables, ...left.trees].map(({ name }) => name));
+  return [...right.tables, ...right.trees].some(({ name }) => names.has(name));
+}
+
+/**
+ * Returns a text that sorts by the time of the export. Within a second, the session decides, which is a UUIDv7.
+ * @param {Snapshot} snapshot
+ */
+const momentOf = ({ manifest }) => `${manifest.created} ${manifest.session}`;
+
+/** @type {(snapshot: Snapshot, than: Snapshot) => boolean} */
+const isOlder = (snapshot, than) => momentOf(snapshot) < momentOf(than);
+
+/**
+ * @param {Snapshot} snapshot
  * @returns {Promise<Summary>}
  */
-export async function unlock({ root, capsule }, { signal }) {
-  opened = undefined;
-  const { fromFile, passphrase } = secrets;
-  const { needs } = await inspect(place, root);
-  const keys = joinKeys(...(fromFile ? [fromFile] : []), ...(passphrase && needs !== 'key' ? [passphraseKeys(passphrase)] : []));
-  if (!fromFile && !keys.hasPassphrase) throw new Problem(needs === 'passphrase' ? 'needs-passphrase' : 'needs-key');
-  const snapshot = await (capsule ? openWithCapsule(root, capsule, keys) : openSnapshot(place, root, keys));
-  signal.throwIfAborted();
-  opened = { snapshot, keys };
+async function summarize(snapshot) {
+  const { root } = snapshot;
   const { created, program, tags, sources, streams } = snapshot.manifest;
   const bytes = streams.reduce((sum, stream) => sum + stream.bytes, 0);
   return { root, created, program, tags, sources, bytes, tables: snapshot.tables.map(toItem), trees: snapshot.trees.map(toItem) };
-}
-
-/**
- * @param {string} root
- * @param {File} capsule
- * @param {Keys} keys
- */
-async function openWithCapsule(root, capsule, keys) {
-  try {
-    return await openSnapshot(place, root, joinKeys(keys, await readKeyFile(await readSmall(capsule, 'not-a-key'), undefined, keys)));
-  } catch (error) {
-    const { code, message } = toProblem(error);
-    throw /-key$|^needs-capsule$/.test(code) ? new Problem('wrong-capsule', message) : error;
-  }
-}
-
-/**
- * Takes the address of the gateway, or a whole link to the snapshot.
- * @param {{gateway: string, cid: string}} source
- */
-async function atGateway(source) {
-  const text = source.gateway.includes('://') ? source.gateway : `https://${source.gateway}`;
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (!url || !/^https?:$/.test(url.protocol) || url.username || url.password) throw new Problem('bad-gateway');
-  const [path, linked = ''] = url.pathname.replace(/\/+$/, '').split(/\/ipfs(?:\/|$)/);
-  const root = source.cid || linked;
-  if (!/^bafybei[a-z2-7]{52}$/.test(root)) throw new Problem('bad-cid');
-  return openGateway(root, async (cid) => {
-    const block = await gatewayWorker.call('block', { gateway: url.origin + path, cid });
-    if (!block && cid === root) throw new Problem('not-at-gateway');
-    return block && new Uint8Array(block);
-  });
-}
-
-/**
- * Reads a whole file, unless it is too large to be what the user takes it for.
- * @param {File} file
- * @param {string} code the problem of a file that is too large
- */
-export async function readSmall(file, code, bytesMax = KEY_FILE_SIZE_MAX) {
-  if (file.size > bytesMax) throw new Problem(code, `the file has more than ${bytesMax} bytes`);
-  return new Uint8Array(await file.arrayBuffer());
 }
 
 /**

@@ -1,0 +1,83 @@
+// Applies all lists of erasures to a snapshot, whichever delivery they came with.
+
+import { applyErasures, parseErasures } from '../../erasures/index.js';
+import { LIST_SIZE_MAX } from '../../erasures/list.js';
+import { decrypt } from '../../snapshot/age.js';
+import { cidBytes } from '../../snapshot/cid.js';
+import { toProblem } from '../calls.js';
+import { borrow } from '../lending.js';
+import { allKeys, readSmall } from './keyring.js';
+import { allContents } from './sources.js';
+
+/** @import { Input } from '../../erasures/types.js' */
+/** @import { Keys, Snapshot } from '../../snapshot/types.js' */
+/** @import { Context } from '../calls.js' */
+/** @import { Erased, Lent, ListChoice } from '../types.js' */
+
+const DAMAGED = ['bad-list', 'zip-changed'];
+
+/**
+ * Replaces the changes of a snapshot, unless it returns a refusal.
+ * @param {Snapshot} snapshot
+ * @param {ListChoice} choice
+ * @param {Context} context
+ * @returns {Promise<Erased>}
+ */
+export async function applyLists(snapshot, { erasures, ignoreErasures }, context) {
+  try {
+    const entries = ignoreErasures ? [] : (await readLists(erasures)).flatMap((list) => list.entries);
+    const { changes, deleted, overwritten, warnings, refusals } = await applyErasures(entries, toInput(snapshot, allKeys(), context));
+    context.signal.throwIfAborted();
+    if (refusals.length) return refused(refusals[0].code, refusals[0].text);
+    snapshot.changes = changes;
+    const counts = snapshot.tables.map(({ stream }) => [...changes.get(stream.number)?.values() ?? []].filter((line) => !line).length);
+    return { changed: deleted + overwritten, deleted: new Map(counts.entries()), warnings };
+  } catch (error) {
+    const { code, message } = toProblem(error);
+    if (DAMAGED.includes(code)) return refused('bad-list', message);
+    if (code === 'later-version' || code === 'unsupported') return refused(code, message);
+    throw error;
+  }
+}
+
+/**
+ * Throws if a list is damaged, unless the user has chosen other lists since.
+ * @param {Lent[]} given the lists that came without a delivery
+ */
+export async function readLists(given = []) {
+  const enclosed = allContents().flatMap(({ choice, lists }) => lists.map(({ file }) => ({ choice, file })));
+  const all = [...enclosed, ...given.map((lent) => ({ choice: given[given.length - 1].id, file: borrow(lent) }))];
+  const lists = [];
+  for (const { choice, file } of all) {
+    try {
+      const bytes = await readSmall(file, 'bad-list', LIST_SIZE_MAX);
+      lists.push({ bytes, entries: parseErasures(bytes) });
+    } catch (error) {
+      const isReplaced = all.some((list) => list.choice > choice);
+      if (!isReplaced || !DAMAGED.includes(toProblem(error).code)) throw error;
+    }
+  }
+  return lists;
+}
+
+/** @type {(code: string, message: string) => Erased} */
+const refused = (code, message) => ({ changed: 0, deleted: new Map(), warnings: [], refusal: { code: `erasures-${code}`, message } });
+
+/**
+ * @param {Snapshot} snapshot
+ * @param {Keys} keys
+ * @param {Context} context
+ * @returns {Input}
+ */
+function toInput(snapshot, keys, { signal }) {
+  const { manifest } = snapshot;
+  return {
+    root: cidBytes(snapshot.root),
+    version: manifest.version,
+    snapshot: manifest,
+    sources: manifest.sources,
+    streams: manifest.streams,
+    read: (stream) => snapshot.read(manifest.streams[stream], { signal }),
+    decrypt: (file) => decrypt(file, keys.identities),
+  };
+}
