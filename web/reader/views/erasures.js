@@ -12,13 +12,14 @@ export function erasuresView(session) {
   const file = fileField(session, {
     label: 'erasuresFile',
     hint: 'erasuresHint',
-    chosen: () => session.inputs.erasures?.name,
-    take: ([erasures]) => session.give({ erasures }),
+    multiple: true,
+    chosen: () => session.listNames.join(', ') || undefined,
+    take: (erasures) => session.give({ erasures }),
   });
   const doubts = element('div');
   watch(session, () => {
     const warnings = session.erasures.result?.warnings ?? [];
-    fill(doubts, warnings.length > 0 && notesView(warnings.map(describe)));
+    fill(doubts, warnings.length > 0 && notesView(warnings.map(describeDoubt)));
   }, () => [session.erasures.result]);
   return part('erasures', note('erasuresNote'), doubts, file);
 }
@@ -27,22 +28,21 @@ export function erasuresView(session) {
  * Returns the lines about erasures for the top of the page.
  * @param {Session} session
  */
-export function erasureNotes({ inputs, erasures: { result }, proof }) {
+export function erasureNotes({ inputs, erasures: { result }, listNames, listDoubt }) {
   if (!result || result.refusal) return [];
   if (inputs.ignoreErasures) return [element('p', {}, status('warn', say('erasuresIgnored')))];
-  const list = proof.result?.list;
-  const effect = inputs.erasures
+  const effect = listNames.length
     ? [status('ok', result.changed ? say('erasedRows', { count: result.changed }) : say('erasedNothing'))]
     : [status('none', say('noErasures')), ' ', jump('addErasures', 'erasures')];
   return [
     element('p', {}, effect),
     result.warnings.length > 0 && element('p', {}, status('warn', say('erasureDoubts')), ' ', jump('seeWhy', 'erasures')),
-    (list === 'missing' || list === 'older' || list === 'unknown') && element('p', {}, status('warn', say(`list-${list}`))),
+    listDoubt && element('p', {}, status('warn', say(`list-${listDoubt}`))),
   ];
 }
 
 /** @param {Warning} warning */
-function describe({ code, table, column, rows }) {
+export function describeDoubt({ code, table, column, rows }) {
   if (column) return say('doubtColumn', { column });
   if (table && rows) return say('doubtRows', { table, count: rows });
   if (table) return say('doubtTable', { table });

@@ -2,9 +2,12 @@
 
 import { copyable, download, element, fill } from '../../common/dom.js';
 import { lasting, say } from '../text.js';
+import { namesOf } from './deliveries.js';
 import { button, fileField, form, note, part, showDialog, textField, watch } from './parts.js';
 
 /** @import { Session } from '../session.js' */
+
+export { otherDeliveryView } from './deliveries.js';
 
 const KEY_FILE_NAME = 'identity.txt';
 
@@ -16,23 +19,24 @@ export function inputsView(session) {
 
 /** @param {Session} session */
 function snapshotPart(session) {
-  const { inputs } = session;
+  const files = () => session.inputs.sources?.flatMap((source) => ('files' in source ? source.files : [])) ?? [];
   const file = fileField(session, {
     label: 'snapshotFile',
     hint: 'snapshotHint',
-    chosen: () => (inputs.source && 'file' in inputs.source ? inputs.source.file.name : undefined),
-    take: ([file]) => session.give({ source: { file } }),
+    multiple: true,
+    chosen: () => namesOf(files().filter(({ path }) => !path.includes('/'))),
+    take: (files) => session.choose(files, { sources: [{ files }] }),
   });
   const folder = fileField(session, {
     label: 'folder',
     hint: 'folderHint',
     folder: true,
-    chosen: () => (inputs.source && 'folder' in inputs.source ? inputs.source.folder[0].path.split('/')[0] : undefined),
-    take: (files) => session.give({ source: { folder: files.map((file) => ({ path: file.webkitRelativePath || file.name, file })) } }),
+    chosen: () => namesOf(files().filter(({ path }) => path.includes('/'))),
+    take: (files) => session.give({ sources: [{ files }] }),
   });
   const gateway = textField('gateway', { type: 'url', placeholder: 'https://' });
   const cid = textField('cid', { class: 'mono', placeholder: 'bafybei…' });
-  const submit = () => session.give({ source: { gateway: gateway.input.value.trim(), cid: cid.input.value.trim() } });
+  const submit = () => session.give({ sources: [{ gateway: gateway.input.value.trim(), cid: cid.input.value.trim() }] });
   const remote = form(submit, 'stack', gateway.node, cid.node, element('p', {}, element('button', {}, lasting('fetch'))), note('gatewayNote'));
   const others = element('details', {}, element('summary', {}, lasting('otherPlaces')), element('div', { class: 'stack' }, folder, remote));
   return part('snapshot', note('snapshotNote'), file, others);
@@ -41,15 +45,27 @@ function snapshotPart(session) {
 /** @param {Session} session */
 function keyPart(session) {
   const { inputs } = session;
-  const file = fileField(session, { label: 'keyFile', hint: 'keyHint', chosen: () => inputs.keyFile?.name, take: ([keyFile]) => session.give({ keyFile }) });
-  const capsule = fileField(session, { label: 'capsule', hint: 'capsuleHint', chosen: () => inputs.capsule?.name, take: ([capsule]) => session.give({ capsule }) });
+  const file = fileField(session, {
+    label: 'keyFile',
+    hint: 'keyHint',
+    multiple: true,
+    chosen: () => namesOf(inputs.keyFiles),
+    take: (keyFiles) => session.choose(keyFiles, { keyFiles }),
+  });
+  const capsule = fileField(session, {
+    label: 'capsule',
+    hint: 'capsuleHint',
+    multiple: true,
+    chosen: () => namesOf(inputs.capsules),
+    take: (capsules) => session.give({ capsules }),
+  });
   const passphrase = textField('passphrase', { type: 'password' });
   const problem = () => (session.keys.problem ?? session.unlock.problem)?.code;
   watch(session, () => {
-    capsule.hidden = problem() !== 'needs-capsule' && !inputs.capsule;
+    capsule.hidden = problem() !== 'needs-capsule' && !inputs.capsules;
     if (problem()?.endsWith('-passphrase')) passphrase.input.focus();
     if (session.unlock.result) passphrase.input.value = '';
-  }, () => [problem(), inputs.capsule, session.unlock.result]);
+  }, () => [problem(), inputs.capsules, session.unlock.result]);
   const submit = () => session.give({ passphrase: passphrase.input.value });
   return part('key', note('keyNote'), file, capsule, form(submit, 'inline', passphrase.node, element('button', {}, lasting('open'))));
 }

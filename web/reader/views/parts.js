@@ -1,6 +1,7 @@
 // Components that several views use.
 
 import { element, fill } from '../../common/dom.js';
+import { lendFile } from '../lending.js';
 import { explain, inEachLanguage, lasting, say } from '../text.js';
 
 /** @import { Attributes, Child } from '../../common/dom.js' */
@@ -53,7 +54,14 @@ export const note = (word) => element('p', { class: 'quiet' }, lasting(word));
  * @param {Word} title
  */
 export function jump(label, title) {
-  return button(say(label), () => /** @type {HTMLElement | null} */ (document.querySelector(`#${title} h2`))?.focus(), { class: 'link' });
+  return button(say(label), () => showSection(title), { class: 'link' });
+}
+
+/** @param {Word} title */
+export function showSection(title) {
+  const section = document.getElementById(title);
+  section?.scrollIntoView();
+  section?.querySelector('h2')?.focus({ preventScroll: true });
 }
 
 /**
@@ -81,14 +89,15 @@ export function notesView(lines, total = lines.length) {
 /**
  * Returns an input for files. The native control covers the box, whose words follow the page's language and not the browser's.
  * @param {Session} session
- * @param {{label: Word, hint: Word, folder?: boolean, chosen: () => string | undefined, take: (files: File[]) => void}} field
+ * @param {{label: Word, hint: Word, folder?: boolean, multiple?: boolean, chosen: () => string | undefined,
+ *   take: (files: import('../types.js').Lent[]) => void}} field
  */
-export function fileField(session, { label, hint, folder, chosen, take }) {
-  const input = element('input', { type: 'file', id: label, webkitdirectory: folder, 'aria-describedby': `${label}-name`, onchange() {
+export function fileField(session, { label, hint, folder, multiple, chosen, take }) {
+  const input = element('input', { type: 'file', id: label, multiple, webkitdirectory: folder, 'aria-describedby': `${label}-name`, onchange() {
     const files = [...input.files ?? []];
     // An empty input reports the same file again, which the user may have repaired.
     input.value = '';
-    if (files.length) take(files);
+    if (files.length) take(files.map(lendFile));
   } });
   const name = element('span', { id: `${label}-name` });
   watch(session, () => {
@@ -144,6 +153,7 @@ export function showDialog(title, ...content) {
   dialog.addEventListener('close', () => dialog.remove());
   document.body.append(dialog);
   dialog.showModal();
+  return dialog;
 }
 
 /** A step with its bar and its button to cancel. Screen readers hear the step, and not the percents. */

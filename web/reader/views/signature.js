@@ -2,7 +2,7 @@
 
 import { element, fill, status } from '../../common/dom.js';
 import { toProblem } from '../calls.js';
-import { readLogKey } from '../dropped.js';
+import { readLogKey } from '../recognise.js';
 import { lasting, say, time } from '../text.js';
 import { button, fileField, form, note, part, problemView, textField, watch } from './parts.js';
 
@@ -23,7 +23,7 @@ export function signatureView(session) {
   const bundle = fileField(session, {
     label: 'bundle',
     hint: 'bundleHint',
-    chosen: () => inputs.bundle?.name,
+    chosen: () => inputs.bundle?.path ?? (session.place.result?.bundles.join(', ') || undefined),
     take: ([bundle]) => session.give({ bundle, logKey: logKey() }),
   });
   const [result, until, report] = [element('div', { role: 'status' }), element('p'), element('div', { class: 'stack' })];
@@ -52,8 +52,8 @@ function savedKeyField(session) {
     label: 'savedLogKey',
     hint: 'savedLogKeyHint',
     chosen: () => (last.logKey === session.inputs.logKey ? last.name : undefined),
-    async take([file]) {
-      last = await readLogKey(file).then((logKey) => ({ name: file.name, logKey }), (error) => ({ problem: toProblem(error) }));
+    async take([{ path, file }]) {
+      last = await readLogKey(file).then((logKey) => ({ name: path, logKey }), (error) => ({ problem: toProblem(error) }));
       session.give({ logKey: last.logKey });
     },
   });
@@ -69,10 +69,11 @@ function savedKeyField(session) {
 function signerView({ proof: { result, problem, running } }) {
   if (problem) return problemView(problem);
   if (!result) return running ? status('running', say('checkingSignature')) : status('none', say('noSignature'));
-  const { signer, origin } = result;
+  const { signer, origin, enclosedKey } = result;
   if (signer.status !== 'signed') return problemView({ code: `log-${signer.status}` });
   const sentence = say('signed', { time: time(signer.time), entry: signer.entry });
-  return [status('ok', sentence), element('p', { class: 'mono' }, origin), element('p', { class: 'quiet' }, say('signedNote'))];
+  const caveat = say(enclosedKey ? 'enclosedKeyNote' : 'signedNote');
+  return [status('ok', sentence), element('p', { class: 'mono' }, enclosedKey ?? origin), element('p', { class: 'quiet' }, caveat)];
 }
 
 /** @param {Report} report */

@@ -1,7 +1,9 @@
 // The top of the page: what to do next, or what is proven.
 
 import { element, fill, status } from '../../common/dom.js';
-import { currentLanguage, lasting, longTime, say, time } from '../text.js';
+import { isMasked } from '../../snapshot/omissions.js';
+import { lasting, longTime, say } from '../text.js';
+import { faultsView, shownChoice } from './deliveries.js';
 import { erasureNotes } from './erasures.js';
 import { sourceRemarks } from './omissions.js';
 import { button, jump, notesView, problemView, Progress, watch } from './parts.js';
@@ -19,10 +21,9 @@ export function verdictView(session, saves) {
   const [title, sentence] = [element('h1', { tabindex: -1 }), element('p', { class: 'proven', role: 'status' })];
   const [alert, notes] = [element('div', { class: 'stack', role: 'alert' }), element('div', { class: 'stack remarks' })];
   const check = button(lasting('checkAll'), () => session.checkAll());
-  const save = button(lasting('saveAll'), () => saves.start({ what: 'everything', language: currentLanguage(), erasures: session.erasureState }), { class: 'main' });
   const progress = new Progress();
   const showProgress = () => {
-    const step = [...session.opening, session.check].find(({ running }) => running);
+    const step = [...session.opening, session.lists, session.check].find(({ running }) => running);
     if (step) progress.show(say(step.label), () => step.cancel(), step.progress);
     else progress.hide();
   };
@@ -33,15 +34,15 @@ export function verdictView(session, saves) {
     title.textContent = heading;
     if (sentence.textContent !== line) sentence.textContent = line;
     check.hidden = !summary || session.check.running || session.check.result !== undefined;
-    save.hidden = !summary;
-    save.disabled = !session.maySaveTables;
     showProgress();
   });
-  watch(session, () => fill(alert, alertView(session)), () => [problemOf(session), session.check.result?.damaged || 0, session.erasures.result?.refusal]);
-  watch(session, () => fill(notes, remarks(session)), () => [session.unlock.result, session.erasures.result, session.proof.result, session.proof.problem]);
+  const { place, unlock, erasures, proof } = session;
+  const alerted = () => [problemOf(session), session.check.result?.damaged || 0, erasures.result?.refusal, place.result, unlock.result];
+  watch(session, () => fill(alert, alertView(session), faultsView(session)), alerted);
+  watch(session, () => fill(notes, remarks(session)), () => [unlock.result, erasures.result, proof.result, proof.problem, session.listDoubt]);
   watch(session, () => session.unlock.result && title.focus(), () => [session.unlock.result]);
-  const top = element('div', { class: 'top' }, element('div', {}, title, sentence), element('div', { class: 'row' }, check, save));
-  return element('div', { class: 'verdict stack' }, top, snapshotChoice(session), alert, notes, progress.node);
+  const top = element('div', { class: 'top' }, element('div', {}, title, sentence), element('div', { class: 'row' }, check, saves.allButtons()));
+  return element('div', { class: 'verdict stack' }, top, shownChoice(session), alert, notes, progress.node);
 }
 
 /**
@@ -49,12 +50,12 @@ export function verdictView(session, saves) {
  * @returns {Word}
  */
 function nextStep(session) {
-  const { source, keyFile, passphrase } = session.inputs;
+  const { sources, keyFiles, passphrase } = session.inputs;
   if (problemOf(session)) return 'notOpen';
   const need = (session.keys.problem ?? session.unlock.problem)?.code;
   if (need === 'needs-key' || need === 'needs-passphrase' || need === 'needs-capsule') return need;
-  if (source) return 'opening';
-  return keyFile || passphrase ? 'needs-snapshot' : 'start';
+  if (sources) return 'opening';
+  return keyFiles || passphrase ? 'needs-snapshot' : 'start';
 }
 
 /**
@@ -99,28 +100,11 @@ function remarks(session) {
   const { warnings: { length: count }, withheld } = sourceRemarks(summary.sources);
   const unsigned = proof.problem || (proof.result && proof.result.signer.status !== 'signed');
   return [
+    isMasked(summary.sources) && element('p', {}, status('warn', say('isMasked')), ' ', say('maskedNote')),
     unsigned && element('p', {}, status('bad', say('notSigned')), ' ', jump('seeWhy', 'signature')),
+    !unsigned && proof.result?.enclosedKey && element('p', {}, status('none', say('enclosedKey')), ' ', jump('useOwnKey', 'signature')),
     count > 0 && element('p', {}, status('warn', say('hasWarnings', { count })), ' ', jump('showWarnings', 'warnings')),
     withheld.length > 0 && element('p', {}, say('hasWithheld'), ' ', jump('showWithheld', 'withheld')),
     ...erasureNotes(session),
   ];
-}
-
-/**
- * Returns the choice among the snapshots of a copy.
- * @param {Session} session
- */
-function snapshotChoice(session) {
-  const select = element('select', { id: 'whichSnapshot' });
-  select.addEventListener('change', () => session.give({ root: select.value }));
-  const field = element('div', { class: 'field' }, element('label', { for: select.id }, lasting('whichSnapshot')), select);
-  watch(session, () => {
-    const snapshots = session.place.result?.snapshots ?? [];
-    field.hidden = snapshots.length < 2;
-    fill(select, snapshots.map(({ root, since }) => {
-      const name = root.slice('bafybei'.length).slice(0, 8);
-      return element('option', { value: root, selected: root === session.root }, since ? `${time(since)} · ${name}` : name);
-    }));
-  }, () => [session.place.result]);
-  return field;
 }
