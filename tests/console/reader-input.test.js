@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { KEY, path, PHONE, Reader, setUp, shell } from './reader-page.js';
+import { DESKTOP, KEY, path, PHONE, Reader, setUp, shell } from './reader-page.js';
 
 const MARKUP = '<img src=x onerror=alert(1)>';
 
@@ -52,6 +52,32 @@ test('a wrong key and a changed file get their sentences in French', async () =>
   await reader.checkAccessibility();
 });
 
+test('a download that is cut off, or needs another key, is named beside the one that opens', async () => {
+  await shell(`zip -q -0 good.zip good.car; head -c 9000 good.zip > cut.zip; mkdir unpacked; export SOUVERAIN_HOME=new; souverain init
+    souverain export sqlite:app.sqlite --car unpacked/delivery.car; zip -qr newer.zip unpacked`);
+  const reader = await Reader.start(PHONE);
+  await reader.page.setInputFiles('#snapshotFile', ['cut.zip', KEY, 'newer.zip', 'good.zip'].map(path));
+  await reader.verdict('est intact.');
+  await reader.alert(/cut\.zipLe téléchargement est incomplet.*unpackedCe n’est pas la bonne clé.*peut-être plus récent/);
+  await reader.checkAccessibility();
+  await reader.choose('Un autre téléchargement, ou une ancienne clé', 'new/identity.txt');
+  await reader.page.locator('#otherFile:focus ~ .chosen', { hasText: 'good.car' }).waitFor();
+});
+
+test('a dropped folder opens where the browser lists it', async () => {
+  await shell('mkdir -p dropped/week; cp good.car dropped/week');
+  // Chromium lists no folder for a page from the disk. The test answers all requests itself.
+  const host = 'https://reader.example';
+  const reader = await Reader.start(DESKTOP, { host, url: 'about:blank' });
+  await reader.page.route(`${host}/`, (route) => route.fulfill({ path: path('reader.html') }));
+  await reader.page.goto(host);
+  await reader.verdict('Open your data');
+  const tools = await reader.page.context().newCDPSession(reader.page);
+  const data = { items: [], files: ['dropped', KEY].map(path), dragOperationsMask: 1 };
+  for (const type of ['dragEnter', 'dragOver', 'drop']) await tools.send('Input.dispatchDragEvent', { type, x: 700, y: 100, data });
+  await reader.verdict('is intact.');
+});
+
 test('a changed file saves only what is intact, and says so in its name', async () => {
   const reader = await Reader.start();
   const downloads = [];
@@ -70,7 +96,8 @@ test('a changed file saves only what is intact, and says so in its name', async 
 
 test('names and values stay text', async () => {
   const reader = await Reader.open('good.car');
-  await Promise.all([reader.cell('<script>alert(1)</script>'), reader.cell(MARKUP), reader.button(MARKUP).waitFor(), reader.sees('<b>column'), reader.sees('binary, 2')]);
+  await Promise.all([reader.cell('<script>alert(1)</script>'), reader.cell(MARKUP), reader.button(MARKUP).nth(1).waitFor()]);
+  await Promise.all([reader.sees('<b>column'), reader.sees('binary, 2')]);
   assert.equal(await reader.page.locator('main :is(img, script, b)').count(), 0);
   assert.match((await reader.save('Save as CSV')).text, /'=1\+1/);
   await reader.button('Show all').click();
