@@ -109,7 +109,7 @@ story('a snapshot opens in the reader, and downloads as a file that restores', a
   await user.page.locator('dialog').waitFor({ state: 'detached' });
   await reader.getByLabel(user.language === 'fr' ? 'Fichier de clé' : 'Key file', { exact: true }).setInputFiles(`${server.folder}/identity.txt`);
   await reader.getByRole('button', { name: HOSTILE }).first().click();
-  await reader.getByRole('cell', { name: 'chair' }).waitFor();
+  await reader.getByRole('cell', { name: 'chair', exact: true }).waitFor();
   await reader.close();
 
   const { name, path } = await user.download(() => user.press('Download'));

@@ -80,7 +80,9 @@ export class Reader {
   sees = (text) => this.page.getByText(text).filter({ visible: true }).first().waitFor();
   alert = (hasText) => this.page.getByRole('alert').filter({ hasText }).waitFor();
   cell = (name) => this.page.getByRole('cell', { name, exact: true }).first().waitFor();
-  rows = () => this.page.locator('.rows tbody tr').evaluateAll((rows) => rows.map((row) => [...row.cells].map((cell) => cell.textContent)));
+  rows = () => this.page.locator('.rows tbody tr').evaluateAll((rows) => {
+    return rows.map((row) => [...row.querySelectorAll('td:not(.opener)')].map((cell) => cell.textContent));
+  });
 
   async submit(label, text) {
     await this.field(label).fill(text);

@@ -15,7 +15,9 @@ INSERT INTO customers VALUES
   (3, 'Amira Haddad', 'amira@example.org', 'Lyon', '2023-01-19', 'Orders for two offices'),
   (4, 'Tomás Ribeiro', 'tomas@example.org', 'Porto', '2024-05-27', NULL),
   (5, 'Ingrid Dahl', 'ingrid@example.org', 'Bergen', '2025-09-08', 'Delivery on Tuesdays');
-CREATE TABLE invoices AS SELECT value AS id, value * 12.5 AS amount FROM generate_series(1, 386);
+CREATE TABLE invoices (id INTEGER PRIMARY KEY, customer INTEGER REFERENCES customers, issued DATE, status TEXT, amount NUMERIC(10, 2));
+INSERT INTO invoices SELECT value, value % 5 + 1, date('2024-12-01', value || ' days'), iif(value > 360, 'unpaid', 'paid'), value * 12.5
+  FROM generate_series(1, 386);
 CREATE TABLE orders (id INTEGER PRIMARY KEY, item TEXT);
 INSERT INTO orders SELECT value, 'item ' || value FROM generate_series(1, 4210);
 CREATE TABLE products AS SELECT value AS id FROM generate_series(1, 58);`;
@@ -92,8 +94,11 @@ test('the picture in the docs is current', async () => {
   await reader.verdict('Now choose your snapshot.');
   await reader.choose('Snapshot file', 'shop.car');
   await Promise.all([reader.verdict('is intact.'), reader.cell('Köln'), reader.cell('price-list.txt')]);
+  for (const name of ['Show the row Amira Haddad', 'invoices 77', 'unpaid 5']) await reader.button(name).press('Enter');
+  await reader.page.locator('.facets [aria-pressed="true"]').blur();
   // The time, and the number of directory blocks, differ for each export.
   await reader.page.evaluate(() => {
+    scrollTo(0, 0);
     const [title, sentence] = document.querySelectorAll('h1, .proven');
     title.textContent = title.textContent.replace(/\d.*\d/, '2 January 2026 at 03:15');
     sentence.textContent = sentence.textContent.replace(/\d+/, '42');
@@ -104,6 +109,8 @@ test('the picture in the docs is current', async () => {
   writeFileSync(process.env.BLESS ? file : 'reader.png', picture);
   assert.ok(changedCells(picture, readFileSync(file)) <= CHANGED_CELLS_MAX, `reader.png differs from ${file}`);
 
+  await reader.button('customers').click();
+  await reader.cell('Köln');
   await reader.button('Français').click();
   await Promise.all([reader.verdict('est intact.'), reader.cell('vide'), reader.button('Enregistrer price-list.txt').waitFor()]);
   assert.equal(await reader.page.getAttribute('html', 'lang'), 'fr');
@@ -128,7 +135,7 @@ test('the ZIP says whether erasures were applied', async () => {
   await reader.sees('Erasures leave out or overwrite 1 row');
   assert.match(await saved(), /A list of erasures was applied to the tables\..*email\n2,bob@example.org$/s);
 
-  await reader.drop('shop.car', KEY);
+  await reader.field('Snapshot file').setInputFiles(['shop.car', KEY].map(path));
   await reader.sees('Some data of erased persons may remain.');
   assert.match(await saved(), /but some data of erased persons may remain/);
 });
@@ -213,6 +220,8 @@ test('many tables and files are listed in parts, and can be searched', async () 
     mkdir -p many/a/b; (cd many/a/b; touch $(seq -f 'file-%03g' 120)); souverain export sqlite:many.sqlite many --exclude-table t001 --car many.car`);
   const reader = await Reader.open('many.car');
   await Promise.all([reader.cell('77'), reader.sees('Leaves out: table t001')]);
+  assert.equal(await reader.button('t002').count(), 0);
+  await reader.button('248 empty tables').click();
   assert.equal(await reader.button('t249').count(), 0);
   await reader.button('Show more').click();
   await reader.button('t249').waitFor();

@@ -161,7 +161,7 @@ for (const tenant of TENANTS) {
       await page.getByLabel(say('Snapshot file', 'Fichier de l’instantané'), { exact: true }).setInputFiles(tenant.delivery);
       await page.getByLabel(say('Key file', 'Fichier de clé'), { exact: true }).setInputFiles(tenant.key);
       await page.getByRole('button', { name: /^(public\.)?orders$/ }).click();
-      await page.getByRole('cell', { name: tenant.own }).waitFor();
+      await page.getByRole('cell', { name: tenant.own, exact: true }).waitFor();
       assert.equal(await page.getByText(tenant.foreign).count(), 0);
     }, { offline: true });
   });

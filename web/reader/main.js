@@ -1,15 +1,19 @@
 // The reader: opens a snapshot in a browser, without a server.
 
 import { element, fill } from '../common/dom.js';
+import { Viewer } from '../viewer/viewer.js';
 import { Problem } from './calls.js';
 import { acceptDrops, acceptHandOver } from './dropped.js';
 import { startIsolatedWorker } from './isolation.js';
 import { Session } from './session.js';
+import { Explorer } from './tables/explorer.js';
 import { currentLanguage, inEachLanguage, lasting, say, setLanguage } from './text.js';
 import { aboutView } from './views/about.js';
+import { changesView } from './views/changes.js';
 import { erasuresView } from './views/erasures.js';
 import { filesView } from './views/files.js';
 import { inputsView } from './views/inputs.js';
+import { navigationView } from './views/navigation.js';
 import { button, problemView, watch } from './views/parts.js';
 import { Saves } from './views/saves.js';
 import { signatureView } from './views/signature.js';
@@ -29,7 +33,16 @@ function otherLanguage() {
 function show(session) {
   const saves = new Saves(session);
   const inputs = inputsView(session);
-  const contents = element('div', {}, tablesView(session, saves), filesView(session, saves), erasuresView(session), signatureView(session), aboutView(session, saves));
+  const viewer = new Viewer(session, saves);
+  const explorer = new Explorer(session, viewer);
+  const contents = element('div', {},
+    tablesView(explorer, saves),
+    changesView(session, saves),
+    filesView(session, saves, viewer),
+    erasuresView(session),
+    signatureView(session),
+    aboutView(session, saves));
+  contents.prepend(navigationView(explorer, contents));
   watch(session, () => {
     const open = session.unlock.result !== undefined;
     inputs.hidden = open;

@@ -1,85 +1,77 @@
-// The tables of a snapshot, and the rows of one.
+// The section of the tables: their list, and one screen with rows, one row, or the matches of a search.
 
-import { element, fill } from '../../common/dom.js';
-import { inEachLanguage, lasting, say, size } from '../text.js';
+import { RowScreen } from '../tables/row.js';
+import { RowsScreen } from '../tables/rows.js';
+import { SearchScreen } from '../tables/search.js';
+import { currentLanguage, lasting } from '../text.js';
 import { Chooser } from './chooser.js';
-import { Pager } from './pager.js';
-import { button, part, showDialog, watch } from './parts.js';
+import { button, part, watch } from './parts.js';
 
-/** @import { Session } from '../session.js' */
-/** @import { Cell, Item, RowPage } from '../types.js' */
+/** @import { TableInfo } from '../../query/types.js' */
+/** @import { Explorer } from '../tables/explorer.js' */
+/** @import { Choice } from './chooser.js' */
 /** @import { Saves } from './saves.js' */
 
-const CELL_LENGTH_MAX = 120;
+/** A longer list folds its empty tables away. */
+const SHORT_LIST_MAX = 12;
 
 /**
- * @param {Session} session
+ * @param {Explorer} explorer
  * @param {Saves} saves
  */
-export function tablesView(session, saves) {
-  const title = element('h3');
-  const chooser = new Chooser('findTable', () => {
-    drawTitle();
-    pager.restart();
-  });
-  const index = () => chooser.chosen?.index ?? 0;
-  /** @type {Pager<RowPage>} */
-  const pager = new Pager(session, {
-    label: 'searchRows',
-    empty: 'noRows',
-    read: (query, context) => session.worker.call('rows', { ...query, index: index() }, context),
-    draw: rowsView,
-  });
-  const drawTitle = () => {
-    const table = chooser.chosen;
-    fill(title, table && [element('bdi', {}, table.name), ' ', element('span', { class: 'quiet' }, say('rowCount', { count: table.rows ?? 0 }))]);
+export function tablesView(explorer, saves) {
+  const { session, trail } = explorer;
+  const screens = { rows: new RowsScreen(explorer, saves), row: new RowScreen(explorer), search: new SearchScreen(explorer) };
+  /** @type {Chooser} */
+  const chooser = new Chooser('findTable', () => explorer.go({ kind: 'rows', question: { table: chooser.chosen?.index ?? 0 } }));
+  const back = button(lasting('goBack'), () => history.back(), { class: 'back' });
+  const section = part('tables', chooser.node, ...explorer.loader.nodes, back, ...Object.values(screens).map(({ node }) => node));
+  const showPlace = () => {
+    const { place } = trail;
+    for (const [kind, screen] of Object.entries(screens)) {
+      screen.node.hidden = kind !== place?.kind;
+      if (screen.node.hidden) screen.clear();
+    }
+    back.hidden = !trail.canGoBack;
+    chooser.node.hidden = !place;
+    if (!place) return;
+    section.dataset.screen = place.kind;
+    screens[place.kind].title.before(back);
+    chooser.mark(place.kind === 'search' ? undefined : place.question.table);
+    if (place.kind === 'rows') screens.rows.show(place);
+    if (place.kind === 'row') screens.row.show(place);
+    if (place.kind === 'search') screens.search.show(place);
   };
-  const tools = element('div', { class: 'row' }, pager.search, ...(/** @type {const} */ ([['csv', 'saveCsv'], ['json', 'saveJson']])).map(
-    ([format, label]) => button(lasting(label), () => saves.start({ what: 'table', index: index(), format })),
-  ));
-  const section = part('tables', chooser.node, element('div', { class: 'top' }, title, tools), pager.node);
-  /** @type {unknown} */
-  let shown = null;
-  watch(session, () => {
-    if (shown === session.erasures.result) return;
-    shown = session.erasures.result;
-    chooser.setItems(visibleTables(session));
-    section.hidden = !chooser.chosen;
-    drawTitle();
-    if (chooser.chosen) pager.restart();
-    else pager.clear();
-  });
-  inEachLanguage(() => [chooser.draw(), drawTitle(), pager.draw()]);
+  explorer.addEventListener('tables', () => chooser.setItems(choices(explorer.tables)));
+  explorer.addEventListener('place', showPlace);
+  explorer.addEventListener('arrival', () => trail.place && arrive(screens[trail.place.kind]));
+  watch(session, () => (section.hidden = !explorer.hasTables));
+  showPlace();
   return section;
 }
 
 /**
- * Returns the tables with their numbers of rows after the erasures.
- * @param {Session} session
- * @returns {Item[]}
+ * Moves the focus to a screen, and scrolls unless its title is well in sight.
+ * @param {{title: HTMLElement, node: HTMLElement}} screen
  */
-function visibleTables({ unlock: { result: summary }, erasures: { result: erased } }) {
-  if (!summary || !erased || erased.refusal) return [];
-  return summary.tables.map((table) => ({ ...table, rows: (table.rows ?? 0) - (erased.deleted.get(table.index) ?? 0) }));
-}
-
-/** @param {RowPage} page */
-function rowsView({ columns, lines }) {
-  const classes = columns.map(({ numeric }) => numeric && 'num');
-  const head = element('tr', {}, columns.map(({ name }, at) => element(name.trim() ? 'th' : 'td', { class: classes[at] }, name)));
-  const rows = lines.map((cells) => element('tr', {}, cells.map((cell, at) => element('td', { class: classes[at] }, cellView(cell, columns[at].name)))));
-  const table = element('table', {}, element('thead', {}, head), element('tbody', {}, rows));
-  return element('div', { class: 'rows', role: 'region', tabindex: 0, 'aria-label': say('rowsRegion') }, table);
+function arrive({ title, node }) {
+  const { top } = node.getBoundingClientRect();
+  const covered = document.querySelector('.sections')?.clientHeight ?? 0;
+  if (top < covered || top > innerHeight * 0.4) node.scrollIntoView();
+  title.focus({ preventScroll: true });
 }
 
 /**
- * @param {Cell} cell
- * @param {string} column
+ * Returns the tables by source and label.
+ * @param {TableInfo[]} tables
  */
-function cellView(cell, column) {
-  if (cell === null) return element('i', { class: 'quiet' }, say('null'));
-  if ('bytes' in cell) return element('i', { class: 'quiet' }, say('binary', { size: size(cell.bytes) }));
-  if (cell.text.length <= CELL_LENGTH_MAX) return cell.text;
-  const showAll = () => showDialog(column, element('p', { class: 'value', tabindex: 0 }, cell.text), cell.cut && element('p', { class: 'quiet' }, say('valueCut')));
-  return [`${cell.text.slice(0, CELL_LENGTH_MAX)}… `, button(say('wholeValue'), showAll, { class: 'link' })];
+function choices(tables) {
+  const { compare } = new Intl.Collator(currentLanguage(), { numeric: true });
+  return tables.map(({ index, label, name, source, rows, bytes, isHidden }) => {
+    /** @type {Choice} */
+    const choice = { index, name: label, alias: name, source, rows, bytes };
+    if (isHidden) choice.fold = 'internalTables';
+    else if (!rows && tables.length > SHORT_LIST_MAX) choice.fold = 'emptyTables';
+    return choice;
+  }).sort((a, b) => compare(a.source, b.source) || compare(a.name, b.name));
 }
