@@ -21,6 +21,7 @@ use crate::{
     Error, ErrorCode, Session, car_part, history,
     input::{KeyOptions, SnapshotRef},
     output_file::OutputFile,
+    portal_zip,
     session::{refuse_log, resolve_and_hold},
     text::Size,
 };
@@ -211,6 +212,7 @@ fn import_files(
     files: &[PathBuf],
     on_snapshot: &mut dyn FnMut(&Cid) -> Result<(), Error>,
 ) -> Result<(), Error> {
+    files.iter().try_for_each(|file| portal_zip::refuse(file))?;
     let inputs = files.iter().map(|file| Ok((file, open(file)?)));
     let inputs: Vec<_> = inputs.collect::<Result<_, Error>>()?;
     let store = session.open_store_and_log("car import", Action::CAR_IMPORT)?;

@@ -20,6 +20,7 @@ use snapshot::{
 use crate::{
     Error, ErrorCode, Session,
     input::{KeyOptions, Located, SnapshotInput},
+    portal_zip,
     settings::{InvalidOption, conflict, text},
     text::Printable,
 };
@@ -177,6 +178,28 @@ impl Erasures {
         self.apply_to(session, blocks, snapshot, &[source], "are restored too")
     }
 
+    /// Does the same as [`Erasures::apply`] for two compared snapshots. The list in either download applies to both.
+    pub(crate) fn apply_to_both(
+        mut self,
+        session: &Session,
+        blocks: [&dyn Blocks; 2],
+        snapshots: &[OpenSnapshot; 2],
+    ) -> Result<(), Error> {
+        // A comparison shows no values, so a missing list needs no warning.
+        let list = self.list.get_or_insert_default();
+        for side in blocks {
+            list.merge(beside(side)?.unwrap_or_default());
+        }
+        for (side, snapshot) in blocks.into_iter().zip(snapshots) {
+            let all = &snapshot.manifest.sources;
+            let sources: Vec<_> = (0..all.len())
+                .filter(|&source| may_have_erasures(&all[source].engine))
+                .collect();
+            self.apply_to(session, side, snapshot, &sources, "are counted too")?;
+        }
+        Ok(())
+    }
+
     /// Fails if a person was erased since these erasures were loaded with `options`.
     pub(crate) fn refuse_newer(
         &self,
@@ -218,6 +241,9 @@ impl Erasures {
             .as_ref()
             .is_some_and(|home| home.peer_id().to_string() == snapshot.manifest.snapshot.node);
         let mut all = self.list.clone();
+        if let Some(more) = beside(blocks)? {
+            all.get_or_insert_default().merge(more);
+        }
         if !is_own
             && let Some(more) = session.erasures_at_holders(&snapshot.manifest.snapshot.node)?
         {
@@ -334,14 +360,22 @@ fn databases(planned: &[PlannedSource<'_>]) -> Vec<usize> {
         .collect()
 }
 
-/// Reads a list from a file, or from a snapshot or CAR file that contains only this file.
+/// Returns the erasures of the download that the blocks are in, if they are in one.
+fn beside(blocks: &dyn Blocks) -> Result<Option<ErasureList>, Error> {
+    blocks.file().map_or(Ok(None), portal_zip::erasures)
+}
+
+/// Reads a list from a file, from a download of the portal, or from a snapshot or CAR file that contains only this file.
 pub fn read_list(
     session: &Session,
     input: &SnapshotInput,
     keys: &KeyOptions,
 ) -> Result<ErasureList, Error> {
     let bytes = match session.locate(input)? {
-        Located::File(path) => read_unless_car(path)?,
+        Located::File(path) => match portal_zip::erasures(path)? {
+            Some(list) => return Ok(list),
+            None => read_unless_car(path)?,
+        },
         Located::Snapshot(_) => None,
     };
     let bytes = match bytes {

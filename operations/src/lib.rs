@@ -85,6 +85,7 @@ pub mod pin;
 pub mod place;
 pub mod plan;
 mod plans_file;
+mod portal_zip;
 pub mod preview;
 mod privacy_files;
 pub mod prune;

@@ -34,7 +34,7 @@ use crate::{
     erasures::ErasureOptions,
     export::{DetectedDialect, DialectOptions, EncryptionOptions, RowOptions},
     input::KeyOptions,
-    privacy_files,
+    portal_zip, privacy_files,
     settings::{InvalidOption, conflict, required, text},
     text::Printable,
 };
@@ -267,7 +267,10 @@ impl Options {
                 f(database, trees)
             },
         );
-        let is_other_file = !is_open && Path::new(&self.input).exists() && !text.ends_with(".car");
+        let is_other_file = !is_open
+            && Path::new(&self.input).exists()
+            && !text.ends_with(".car")
+            && !portal_zip::is_zip(Path::new(&self.input));
         result.map_err(|error| {
             if is_other_file {
                 error.with_hint("name a database with its prefix, such as sqlite:PATH or csv:PATH")

@@ -341,6 +341,15 @@ impl From<Cid> for SnapshotInput {
     }
 }
 
+impl From<SnapshotRef> for SnapshotInput {
+    fn from(snapshot: SnapshotRef) -> Self {
+        Self {
+            path: snapshot.to_string().into(),
+            snapshot: Some(snapshot),
+        }
+    }
+}
+
 impl FromStr for SnapshotInput {
     type Err = SnapshotInputError;
 

@@ -13,17 +13,14 @@ use std::{
 use cid::Cid;
 use connectors::document::{Edits, FileSource, FolderSource, PACKAGE};
 use protocol::block::raw_cid;
-use snapshot::{
-    blocks::{Blocks, CarFile},
-    location,
-    open::OpenSnapshot,
-};
+use snapshot::{blocks::Blocks, location, open::OpenSnapshot};
 
 use super::Options;
 use crate::{
     Error, Session,
     input::{KeyOptions, Located, SnapshotInput},
     place::{Place, PlaceOptions},
+    portal_zip,
     session::HeldBlocks,
     settings::conflict,
     temporary_snapshot::{TemporaryBlocks, encrypt},
@@ -122,8 +119,8 @@ pub(crate) fn hold(session: &Session, options: &Options) -> Result<(HeldBlocks, 
                 .filter(|folder| !folder.as_os_str().is_empty());
             return read_folder(session, folder.unwrap_or(Path::new(".")), edits);
         }
-        Some(path) if is_car(path) => {
-            let car = CarFile::open(path)?;
+        Some(path) if is_car(path) || portal_zip::is_zip(path) => {
+            let car = portal_zip::open_car(path)?;
             let root = car.root();
             HeldBlocks::new(car, root)
         }

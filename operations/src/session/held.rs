@@ -4,7 +4,7 @@ use cid::Cid;
 use holders::holding::Account;
 use protocol::block::UnverifiedBlock;
 use snapshot::{
-    blocks::{Blocks, BlocksError, CarFile},
+    blocks::{Blocks, BlocksError},
     catalog, location,
 };
 use store::{InUse, Store};
@@ -13,6 +13,7 @@ use super::Session;
 use crate::{
     Error, ErrorCode,
     input::{KeyOptions, Located, SnapshotInput, SnapshotRef},
+    portal_zip,
 };
 
 impl Session {
@@ -66,7 +67,7 @@ impl Session {
                 Err(error.with_hint("`souverain list` lists the snapshots in this home"))
             }
             Located::File(path) => {
-                let car = CarFile::open(path)?;
+                let car = portal_zip::open_car(path)?;
                 let root = car.root();
                 Ok(HeldBlocks::new(car, root))
             }

@@ -26,6 +26,7 @@ use crate::{
         verify::{Requirements, Verdict},
     },
     place::PlaceOptions,
+    portal_zip,
     repair::Repaired,
     settings::{InvalidOption, conflict, required, text},
     text::snapshots,
@@ -298,7 +299,10 @@ impl Verifier<'_> {
     fn verify_path(&self, input: &SnapshotInput, path: &Path) -> Result<(), Error> {
         let session = self.session;
         match FileKind::of(path)? {
-            FileKind::Car => self.verify_blocks(input),
+            FileKind::Car => {
+                portal_zip::check_other_members(path)?;
+                self.verify_blocks(input)
+            }
             FileKind::SnapshotFolder => {
                 let folder = SnapshotFolder::open(path)?;
                 let root = folder.root();

@@ -7,7 +7,7 @@ use std::{
     collections::HashMap,
     fmt::Debug,
     fs::File,
-    io::{self, BufReader},
+    io::{self, BufReader, Read, Seek, SeekFrom},
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::atomic::AtomicBool,
@@ -125,6 +125,11 @@ impl CarFile {
     /// Opens a CAR file and indexes its blocks without verifying them. In a truncated file, the index ends at the
     /// incomplete section, and later blocks count as missing.
     pub fn open(path: &Path) -> Result<Self, BlocksError> {
+        Self::open_part(path, 0, u64::MAX)
+    }
+
+    /// Opens a CAR file that is `size` bytes from `start` on in another file.
+    pub fn open_part(path: &Path, start: u64, size: u64) -> Result<Self, BlocksError> {
         let io = |cause| BlocksError::Io {
             path: path.to_owned(),
             cause,
@@ -133,8 +138,11 @@ impl CarFile {
             path: path.to_owned(),
             cause,
         };
-        let file = File::open(path).map_err(io)?;
-        let reader = BufReader::with_capacity(1 << 20, file.try_clone().map_err(io)?);
+        let mut file = File::open(path).map_err(io)?;
+        if start > 0 {
+            file.seek(SeekFrom::Start(start)).map_err(io)?;
+        }
+        let reader = BufReader::with_capacity(1 << 20, file.try_clone().map_err(io)?.take(size));
         let mut reader = Reader::new(reader).map_err(car)?;
         let mut positions = HashMap::new();
         loop {
@@ -143,7 +151,7 @@ impl CarFile {
                     let len = u32::try_from(block.bytes.len()).expect("sections are below 4 GiB");
                     positions.insert(
                         block.cid.hash().to_bytes(),
-                        (reader.offset() - u64::from(len), len),
+                        (start + reader.offset() - u64::from(len), len),
                     );
                 }
                 Ok(None) | Err(CarError::CutOff { .. }) => break,

@@ -29,6 +29,7 @@ use crate::{
         known_logs::{is_known, known_log},
         rounds_file::{RoundsFile, require_all_tenants},
     },
+    portal_zip,
     text::Printable,
 };
 
@@ -50,6 +51,7 @@ pub(crate) fn verify_path(
     if requirements.tree {
         return Err(Error::usage("`--tree` is for whole logs, not for files"));
     }
+    portal_zip::refuse(path)?;
     if RoundsFile::is_at(path) {
         return verify_rounds_file(session, path, requirements);
     }

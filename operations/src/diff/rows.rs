@@ -1,0 +1,239 @@
+//! Counts the rows that differ, without erased persons and without the placeholders of withheld values.
+
+use std::{
+    collections::{BTreeSet, HashMap, hash_map::Entry},
+    ops::ControlFlow,
+};
+
+use connectors::database::StoredDatabase;
+use protocol::manifest::Stream;
+use snapshot::{
+    blanks,
+    blocks::Blocks,
+    diff::{RowDiff, Table, diff_rows},
+    omission::{self, Omission, OmissionKind},
+    open::OpenSnapshot,
+};
+use tables::{
+    database::{Database, Scan},
+    rows::{MalformedRow, RowCodec},
+    schema::Schema,
+};
+
+use crate::{Error, Session, text::Printable};
+
+/// Maximum number of rows of each version whose hashes are in memory. Larger tables are read several times.
+const HASHES_MAX: u64 = 1 << 21;
+/// Minimum length of a text that passes for a random placeholder.
+const RANDOM_LEN_MIN: usize = 16;
+
+pub(super) struct RowCounter<'a> {
+    session: &'a Session,
+    blocks: &'a dyn Blocks,
+    snapshots: &'a [OpenSnapshot; 2],
+    /// Open databases, by side and source.
+    databases: HashMap<(usize, u32), StoredDatabase<'a>>,
+    schemas: HashMap<(usize, u32), Option<Schema>>,
+}
+
+/// Columns with placeholders. Those for tokens are new in each export, so that an old delivery opens no copy of a later one.
+#[derive(Default)]
+struct Withheld {
+    in_all_rows: BTreeSet<String>,
+    in_some_rows: BTreeSet<String>,
+}
+
+impl<'a> RowCounter<'a> {
+    pub(super) fn new(
+        session: &'a Session,
+        blocks: &'a dyn Blocks,
+        snapshots: &'a [OpenSnapshot; 2],
+    ) -> Self {
+        Self {
+            session,
+            blocks,
+            snapshots,
+            databases: HashMap::new(),
+            schemas: HashMap::new(),
+        }
+    }
+
+    pub(super) fn count(&mut self, streams: [&Stream; 2]) -> Result<RowDiff, Error> {
+        let snapshots = self.snapshots;
+        let tables = [0, 1].map(|side| Table {
+            snapshot: &snapshots[side],
+            stream: streams[side],
+        });
+        let mut withheld = Withheld::default();
+        for (side, stream) in streams.into_iter().enumerate() {
+            self.find_withheld(side, stream, &mut withheld)?;
+        }
+        let names: Vec<_> = withheld
+            .in_all_rows
+            .union(&withheld.in_some_rows)
+            .map(String::as_str)
+            .collect();
+        if !names.is_empty() {
+            let columns = format!("{} ({})", streams[0].meta.name, names.join(", "));
+            self.session.note(format!(
+                "placeholders are not compared in {}",
+                Printable(&columns)
+            ));
+        } else if tables
+            .iter()
+            .all(|table| table.snapshot.erased_rows(table.stream) == 0)
+        {
+            return Ok(diff_rows(self.blocks, tables, &self.session.progress)?);
+        }
+        let rows = streams.iter().filter_map(|stream| stream.meta.rows).max();
+        let passes = rows.unwrap_or_default() / HASHES_MAX + 1;
+        let mut diff = RowDiff::default();
+        for pass in 0..passes {
+            let mut balances: HashMap<u64, i64> = HashMap::new();
+            for (side, step) in [(0, -1), (1, 1)] {
+                self.hash_rows(side, streams[side], &withheld, |hash| {
+                    if hash % passes == pass {
+                        *balances.entry(hash).or_default() += step;
+                    }
+                })?;
+            }
+            for balance in balances.into_values() {
+                diff.added += balance.max(0).unsigned_abs();
+                diff.removed += balance.min(0).unsigned_abs();
+            }
+        }
+        Ok(diff)
+    }
+
+    fn database(&mut self, side: usize, source: u32) -> Result<&mut StoredDatabase<'a>, Error> {
+        Ok(match self.databases.entry((side, source)) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => entry.insert(StoredDatabase::open(
+                self.blocks,
+                &self.snapshots[side],
+                source as usize,
+                &self.session.progress,
+            )?),
+        })
+    }
+
+    /// Returns the name that records of omissions have for a table. All its partitions have the same.
+    fn recorded_name(&mut self, side: usize, stream: &Stream) -> Result<String, Error> {
+        let meta = &stream.meta;
+        let schema = match self.schemas.remove(&(side, meta.source)) {
+            Some(known) => known,
+            None => Schema::read(self.database(side, meta.source)?.description()).ok(),
+        };
+        let schema = self.schemas.entry((side, meta.source)).or_insert(schema);
+        let table = schema
+            .iter()
+            .flat_map(|schema| &schema.tables)
+            .find(|table| table.description.name == meta.name);
+        Ok(table
+            .map_or(meta.name.as_str(), tables::schema::Table::name)
+            .to_owned())
+    }
+
+    fn find_withheld(
+        &mut self,
+        side: usize,
+        stream: &Stream,
+        found: &mut Withheld,
+    ) -> Result<(), Error> {
+        let warnings = &self.snapshots[side].manifest.sources[stream.meta.source as usize].warnings;
+        if !warnings.iter().any(omission::is_record) {
+            return Ok(());
+        }
+        let name = self.recorded_name(side, stream)?;
+        let prefix = format!("{name}.");
+        for warning in warnings {
+            let blanked =
+                blanks::column_of(warning).and_then(|column| column.strip_prefix(&prefix));
+            found.in_some_rows.extend(blanked.map(str::to_owned));
+            let Some(omission) = Omission::parse(warning).filter(|omission| omission.name == name)
+            else {
+                continue;
+            };
+            match omission.kind {
+                OmissionKind::Columns => found.in_all_rows.extend(omission.items),
+                OmissionKind::ColumnsOfOthers => found.in_some_rows.extend(omission.items),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn hash_rows(
+        &mut self,
+        side: usize,
+        stream: &Stream,
+        withheld: &Withheld,
+        mut visit: impl FnMut(u64),
+    ) -> Result<(), Error> {
+        let meta = &stream.meta;
+        let malformed =
+            || Error::unverified(format!("a row of {} is malformed", Printable(&meta.name)));
+        let database = self.database(side, meta.source)?;
+        let description = database.description();
+        let index = description
+            .tables
+            .iter()
+            .position(|table| table.name == meta.name)
+            .ok_or_else(malformed)?;
+        let table = &description.tables[index];
+        let codec = RowCodec::new(description.syntax, table);
+        let names: Vec<_> = table
+            .row_columns()
+            .map(|column| column.name.clone())
+            .collect();
+        let mut outcome = Ok(());
+        database.read_rows(Scan::all(index), &mut |line| {
+            outcome = withheld.hash(&codec, &names, line).map(&mut visit);
+            if outcome.is_ok() {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
+        })?;
+        self.session.stop_if_interrupted()?;
+        outcome.map_err(|_| malformed())
+    }
+}
+
+impl Withheld {
+    /// Returns the hash of a row, in which all placeholders are equal.
+    fn hash(&self, codec: &RowCodec, names: &[String], line: &[u8]) -> Result<u64, MalformedRow> {
+        let mut fields = Vec::with_capacity(names.len());
+        codec.split(line, &mut fields)?;
+        let mut hasher = blake3::Hasher::new();
+        for (name, range) in names.iter().zip(fields) {
+            let field = &line[range];
+            let is_placeholder = self.in_all_rows.contains(name)
+                || (self.in_some_rows.contains(name)
+                    && codec
+                        .decode(field)?
+                        .is_some_and(|value| looks_made_up(&value.text)));
+            if is_placeholder {
+                hasher.update(&usize::MAX.to_le_bytes());
+            } else {
+                hasher.update(&field.len().to_le_bytes()).update(field);
+            }
+        }
+        let mut start = [0; 8];
+        hasher.finalize_xof().fill(&mut start);
+        Ok(u64::from_le_bytes(start))
+    }
+}
+
+/// Returns true if a text has the form of a random or numbered placeholder. `web/changes/withheld.js` has the same rule.
+fn looks_made_up(text: &str) -> bool {
+    let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f' | b'-');
+    match text.strip_prefix('~') {
+        Some(number) => number.bytes().all(is_digit),
+        None => {
+            text.len() >= RANDOM_LEN_MIN
+                && text.bytes().all(is_digit)
+                && text.bytes().any(|byte| byte.is_ascii_lowercase())
+        }
+    }
+}
