@@ -1,0 +1,59 @@
+// Reads from a manifest what the provider has left out, which must not look like a change.
+
+import { parseOmission } from '../snapshot/omissions.js';
+
+/** @import { Source } from '../snapshot/types.js' */
+
+const MADE_UP = /^(?:~[0-9a-f-]*|(?=[0-9-]*[a-f])[0-9a-f-]{16,})$/;
+/** Rules of a selection that follow from the data. */
+const DERIVED_RULE = /^(?:paths that are not in list|a tenant with blanks)/;
+
+/**
+ * Returns true if a text has the form of a random or numbered placeholder. `souverain diff` has the same rule.
+ * @param {string} text
+ */
+export const looksMadeUp = (text) => MADE_UP.test(text);
+
+/** The omissions of one source. */
+export class Withheld {
+  #omissions;
+
+  /** @param {Source} [source] */
+  constructor(source) {
+    this.#omissions = (source?.warnings ?? []).flatMap((warning) => parseOmission(warning) ?? []);
+    const { only = [], without = [] } = source?.selection ?? {};
+    this.tenant = only.find((rule) => rule.startsWith('tenant '));
+    const rules = [only, without].map((all) => all.filter((rule) => rule !== this.tenant && !DERIVED_RULE.test(rule)).sort());
+    this.selection = JSON.stringify(rules);
+    this.choosesTables = rules.flat().some((rule) => !rule.startsWith('other rows'));
+  }
+
+  /** @param {string} table */
+  lacksAllRows(table) {
+    return this.#omissions.some(({ kind, name, items }) => {
+      return kind === 'tables' ? items.includes(table) : kind === 'undecided' && name === table && items.length === 0;
+    });
+  }
+
+  /**
+   * Returns the rows in which a column has placeholders.
+   * @param {string} table
+   * @param {string} column
+   * @returns {'all' | 'some' | undefined}
+   */
+  placeholders(table, column) {
+    const kinds = this.#omissions.filter(({ name, items }) => name === table && items.includes(column)).map(({ kind }) => kind);
+    if (kinds.includes('columns')) return 'all';
+    const isBlanked = this.#omissions.some(({ kind, items }) => kind === 'secrets' && items[0] === `${table}.${column}`);
+    return isBlanked || kinds.includes('columns-of-others') ? 'some' : undefined;
+  }
+
+  /**
+   * Returns a text that is equal for two deliveries if they leave out the same of a table or of a source of files.
+   * @param {string} part
+   */
+  gaps(part) {
+    const own = this.#omissions.filter(({ kind, name }) => name === part && kind !== 'columns');
+    return JSON.stringify([own, this.#omissions.some(({ kind, items }) => kind === 'ownerless-rows' && items.includes(part))]);
+  }
+}
