@@ -147,6 +147,7 @@ impl Target for FolderTarget {
         if let Some((fields, forms)) = described {
             import.package.add_table(Table {
                 meta: meta.clone(),
+                generated: import.source.generated.of(meta),
                 file: name,
                 rows: report.rows,
                 fields,

@@ -9,6 +9,7 @@ mod fields;
 mod folder;
 pub(crate) mod forms;
 mod formula;
+mod generated;
 mod hashing;
 mod long_value;
 pub(crate) mod package;
@@ -20,5 +21,6 @@ mod workbook;
 
 pub use self::parquet::ParquetReader;
 pub use folder::{FolderTarget, only_table};
+pub use generated::{GeneratedColumns, SCHEMA_SIZE_MAX};
 pub use table::TableTarget;
 pub use workbook::Workbook;

@@ -6,16 +6,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind, StreamMeta};
+use protocol::manifest::{SourceMeta, Stream, StreamKind, StreamMeta};
 use snapshot::target::{
     Conclusion, Content, Deletion, ImportOptions, StreamReport, TableFormat, Target, TargetError,
 };
-use tables::rows::{RowSyntax, TableDescription, TypedRows, decode::RowError};
+use tables::{
+    rows::{RowSyntax, TableDescription, TypedRows, decode::RowError},
+    schema::GeneratedColumn,
+};
 
 use super::{
     fields::{Examiner, Field, NoRows},
     forms::{Forms, Recorder},
     formula,
+    generated::{GeneratedColumns, SCHEMA_SIZE_MAX},
     parquet::{self, ParquetRows},
     rows::{RowWriter, TextRows},
     tally::Tally,
@@ -43,7 +47,8 @@ pub(super) struct TableSource {
     /// Workbook that takes all tables, if that is the format.
     workbook: Option<Workbook>,
     formulas: Tally,
-    engine: Engine,
+    meta: SourceMeta,
+    pub(super) generated: GeneratedColumns,
     /// Fields of the tables that have been examined, and are still to be written, by name.
     examined: HashMap<String, Vec<Field>>,
     cautions: Vec<String>,
@@ -78,7 +83,8 @@ impl TableSource {
             has_types: connector.about().has_types,
             workbook: (format == TableFormat::Xlsx).then(Workbook::default),
             formulas: Tally::default(),
-            engine: source.engine.clone(),
+            meta: source.clone(),
+            generated: GeneratedColumns::default(),
             examined: HashMap::new(),
             cautions: Vec::new(),
         })
@@ -93,12 +99,17 @@ impl TableSource {
         path: &Path,
     ) -> Result<u64, TargetError> {
         let (mut is_first, mut copied) = (meta.kind == StreamKind::Before, 0);
+        let mut before = Vec::new();
         loop {
             let sql = content
                 .fill_buf()
                 .map_err(TargetError::unreadable(&meta.name))?;
             if sql.is_empty() {
+                self.find_generated(&before);
                 return Ok(copied);
+            }
+            if meta.kind == StreamKind::Before && before.len() <= SCHEMA_SIZE_MAX {
+                before.extend_from_slice(sql);
             }
             if std::mem::take(&mut is_first) {
                 self.syntax = self.syntax.for_schema(sql);
@@ -107,6 +118,27 @@ impl TableSource {
             let len = sql.len();
             content.consume(len);
             copied += len as u64;
+        }
+    }
+
+    fn find_generated(&mut self, before: &[u8]) {
+        if before.is_empty() {
+            return;
+        }
+        match GeneratedColumns::read(&self.meta, before) {
+            Some(generated) => self.generated = generated,
+            None => self.cautions.push(format!(
+                "cannot read the schema of {}, so its files may lack generated columns",
+                self.meta.name
+            )),
+        }
+    }
+
+    fn note_generated(&mut self, table: &str, columns: &[GeneratedColumn]) {
+        self.cautions
+            .extend(GeneratedColumn::remark(table, columns));
+        if let Some(workbook) = &mut self.workbook {
+            workbook.note_generated(table, columns);
         }
     }
 
@@ -123,7 +155,11 @@ impl TableSource {
         let (syntax, skip_damaged) = (self.syntax, self.skip_damaged);
         let examined = self.examined.remove(&table.name);
         let is_examined = examined.is_some();
-        let connector = registry::of(&self.engine)?;
+        let generated = self.generated.of(table);
+        if !is_examined {
+            self.note_generated(&table.name, &generated);
+        }
+        let connector = registry::of(&self.meta.engine)?;
         let mut fields = examined.unwrap_or_else(|| Field::all(connector, table));
         let is_predictable = output == Output::File && fields.iter().all(Field::is_predictable);
         let is_final = self.format != TableFormat::Parquet || is_examined || is_predictable;
@@ -159,7 +195,7 @@ impl TableSource {
             return Ok((report, Some((fields, forms(recorder)))));
         }
         let (report, is_written) = if is_final {
-            let rows = ParquetRows::new(table, &mut fields, out);
+            let rows = ParquetRows::new(table, &generated, &mut fields, out);
             let mut rows = rows.map_err(TargetError::unwritable(path))?;
             (copy(&mut rows)?, rows.is_exact())
         } else {

@@ -124,6 +124,7 @@ impl Options {
                 "check the spelling and the maps; if you hold no data, tell the person, and run `souverain subject requests close ID`",
             ));
         }
+        warn_of_cautions(session, &data.cautions());
         if self.format == Format::Xlsx {
             warn_of_cautions(session, &data.make_workbooks::<Xlsx>()?);
         }

@@ -12,6 +12,7 @@ mod constants;
 mod constraint;
 mod editor;
 mod fragment;
+mod generated;
 mod limits;
 mod lookup;
 mod manifest;
@@ -37,6 +38,7 @@ pub use self::{
     constraint::{Constraint, ConstraintKind, Index},
     editor::Editor,
     fragment::Fragment,
+    generated::GeneratedColumn,
     lookup::UnknownName,
     mentions::{Mentions, Word},
     partitions::{Attachment, Bound, End, ListedValue, Partitions},

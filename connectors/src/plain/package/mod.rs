@@ -14,6 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use snapshot::target::TableFormat;
 use tables::file_names::PACKAGE;
+use tables::schema::GeneratedColumn;
 
 use super::{fields::Field, forms::Forms};
 
@@ -49,6 +50,7 @@ struct Script {
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) meta: StreamMeta,
+    pub(super) generated: Vec<GeneratedColumn>,
     pub(super) file: String,
     pub(super) rows: u64,
     pub(super) fields: Vec<Field>,
@@ -147,6 +149,10 @@ impl Package {
             OWN: { "name": meta.name, "columns": meta.columns, "keys": meta.keys, "rows": table.rows, "format": self.format.name() },
         });
         resource[OWN]["hash"] = table.hash.as_str().into();
+        if let Some(remark) = GeneratedColumn::remark(&meta.name, &table.generated) {
+            resource["description"] = remark.into();
+            resource[OWN]["generated"] = json!(table.generated);
+        }
         for (column, forms) in &table.forms {
             resource[OWN][forms.member()][column] = json!(forms);
         }

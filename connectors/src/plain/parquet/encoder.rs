@@ -10,11 +10,13 @@ use parquet::{
     basic::Compression,
     errors::{ParquetError, Result},
     file::{
+        metadata::KeyValue,
         properties::{EnabledStatistics, WriterProperties},
         writer::SerializedFileWriter,
     },
     schema::types::Type,
 };
+use tables::schema::GeneratedColumn;
 
 use super::column::Column;
 
@@ -34,13 +36,19 @@ impl Encoder {
     pub(super) fn start<'a>(
         names: impl Iterator<Item = &'a str>,
         columns: &[Column],
+        generated: &[GeneratedColumn],
     ) -> io::Result<Self> {
         let fields = names
             .zip(columns)
             .map(|(name, column)| column.declare(name).map(Arc::new));
         let schema = Type::group_type_builder("schema").with_fields(fields.collect::<Result<_>>()?);
+        let lacking = KeyValue::new(
+            "souverain.generated".to_owned(),
+            serde_json::to_string(generated)?,
+        );
         // Indexes of pages would stay in memory until the end of the file.
         let properties = WriterProperties::builder()
+            .set_key_value_metadata((!generated.is_empty()).then(|| vec![lacking]))
             .set_compression(Compression::SNAPPY)
             .set_dictionary_page_size_limit(DICTIONARY_SIZE_MAX)
             .set_statistics_enabled(EnabledStatistics::Chunk)

@@ -10,6 +10,7 @@ mod reader;
 use std::io::{self, Write};
 
 use protocol::manifest::StreamMeta;
+use tables::schema::GeneratedColumn;
 use tables::values::Value;
 
 pub use self::reader::ParquetReader;
@@ -44,13 +45,14 @@ pub(super) struct ParquetRows<'a> {
 impl<'a> ParquetRows<'a> {
     pub(super) fn new(
         table: &StreamMeta,
+        generated: &[GeneratedColumn],
         fields: &'a mut Vec<Field>,
         out: &'a mut dyn Write,
     ) -> io::Result<Self> {
         let group: Vec<_> = fields.iter().map(Column::new).collect();
         let names = table.row_columns().map(|column| column.name.as_str());
         Ok(Self {
-            encoder: Some(Encoder::start(names, &group)?),
+            encoder: Some(Encoder::start(names, &group, generated)?),
             fields,
             out,
             group,

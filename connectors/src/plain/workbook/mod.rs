@@ -19,7 +19,10 @@ use archive::Archive;
 pub(super) use column::Column;
 use names::SheetNames;
 pub(super) use sheets::Sheets;
-use tables::rows::{self, ValueKind};
+use tables::{
+    rows::{self, ValueKind},
+    schema::GeneratedColumn,
+};
 
 use super::{
     encode::Value,
@@ -40,6 +43,8 @@ pub struct Workbook {
     sheets: Vec<Sheet>,
     /// Values that need several cells.
     long_values: Tally,
+    /// Rows of the sheet that lists the generated columns.
+    generated: Vec<Vec<Option<rows::Value<'static>>>>,
 }
 
 #[derive(Debug)]
@@ -78,6 +83,11 @@ impl Workbook {
         Ok(self.sheets[first].name.clone())
     }
 
+    pub(super) fn note_generated(&mut self, table: &str, columns: &[GeneratedColumn]) {
+        self.generated
+            .extend(columns.iter().map(|column| column.sheet_row(table)));
+    }
+
     /// Completes the workbook. Returns remarks for the user about tables and values that did not fit as they are.
     ///
     /// # Errors
@@ -106,6 +116,15 @@ impl Workbook {
             let index = self.add_index(out)?;
             let remark = |change| format!("{change}; the sheet \"{index}\" lists all sheets");
             remarks.extend(changes.iter().map(remark));
+        }
+        let generated = std::mem::take(&mut self.generated);
+        if !generated.is_empty() {
+            self.add_table(
+                GeneratedColumn::SHEET,
+                GeneratedColumn::SHEET_COLUMNS.into_iter(),
+                &generated,
+                out,
+            )?;
         }
         parts::write_last(&mut self.archive, &self.sheets, out)?;
         self.archive.finish(out)?;

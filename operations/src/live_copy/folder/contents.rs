@@ -1,12 +1,17 @@
 //! Turns the trees and tables of a delivery into files.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
-    io::{BufWriter, Write},
+    io::{BufWriter, Read, Write},
     sync::Arc,
 };
 
-use connectors::{PLANNER, plain::TableTarget, tree::ArchivedFile};
+use connectors::{
+    PLANNER,
+    plain::{GeneratedColumns, SCHEMA_SIZE_MAX, TableTarget},
+    tree::ArchivedFile,
+};
 use delivery::live_copy::inventory::{NAME_LEN_MAX, is_path};
 use protocol::{
     manifest::{Stream, StreamKind},
@@ -16,9 +21,9 @@ use rustix::io::Errno;
 use snapshot::{
     import::{self, PlannedSource, Selection},
     seeking::{SeekableIndex, SeekableSnapshot, SeekableStream},
-    target::{ImportOptions, TableFormat},
+    target::{ImportOptions, TableFormat, TargetError},
 };
-use tables::file_names::file_name;
+use tables::{file_names::file_name, schema::GeneratedColumn};
 
 use super::{STAMP, change::Change, directory::digest};
 use crate::{Error, Session, hard_links, restore::warn_of_cautions, text::Printable};
@@ -28,10 +33,60 @@ const PART_LEN: u32 = 1 << 20;
 /// Number of characters that stay of a name that is too long.
 const SHORT_NAME_LEN: usize = 48;
 
+/// Generated columns by the names of their source and their table.
+type Generated = BTreeMap<String, BTreeMap<String, Vec<GeneratedColumn>>>;
+
 pub(super) struct Contents<'a> {
     pub(super) session: &'a Session,
     pub(super) delivery: &'a Arc<SeekableSnapshot>,
     pub(super) format: TableFormat,
+    pub(super) generated: Generated,
+}
+
+pub(super) fn find_generated(
+    session: &Session,
+    delivery: &SeekableSnapshot,
+) -> Result<Generated, Error> {
+    let SeekableSnapshot {
+        blocks, snapshot, ..
+    } = delivery;
+    let mut found = Generated::new();
+    for part in PLANNER.select(snapshot, &Selection::default())? {
+        let Some(&schema) = part
+            .streams
+            .iter()
+            .find(|stream| stream.meta.kind == StreamKind::Before)
+        else {
+            continue;
+        };
+        let mut sql = Vec::new();
+        import::read(
+            &**blocks,
+            snapshot,
+            schema.into(),
+            &session.progress.uncounted(),
+            |content| {
+                let read = Read::take(content, SCHEMA_SIZE_MAX as u64 + 1).read_to_end(&mut sql);
+                read.map_err(TargetError::unreadable(&schema.meta.name))
+            },
+        )?;
+        // Writing the tables warns of a malformed schema.
+        let generated = GeneratedColumns::read(part.source, &sql).unwrap_or_default();
+        for table in part
+            .streams
+            .iter()
+            .filter(|stream| stream.meta.kind == StreamKind::Table)
+        {
+            let columns = generated.of(&table.meta);
+            if !columns.is_empty() {
+                found
+                    .entry(part.source.name.clone())
+                    .or_default()
+                    .insert(table.meta.name.clone(), columns);
+            }
+        }
+    }
+    Ok(found)
 }
 
 /// Returns the name of a table's file, or without a format that of a directory. Different names stay different.
@@ -95,7 +150,13 @@ impl Contents<'_> {
             safe_name(name, Some(self.format))
         );
         let described = Vec::from_iter(tables.iter().map(|table| snapshot.restored_meta(table)));
-        let described = serde_json::to_vec(&described).expect("plain structures serialize");
+        let mut described = serde_json::to_vec(&described).expect("plain structures serialize");
+        // These formats contain the formulas.
+        if self.format.is_binary()
+            && let Some(generated) = self.generated.get(&part.source.name)
+        {
+            described.extend(serde_json::to_vec(generated).expect("plain structures serialize"));
+        }
         let shown = change.directory.show(path.as_bytes());
         change.add(path.as_bytes(), digest(&blake3::hash(&described)), |file| {
             let selection = Selection {

@@ -88,6 +88,7 @@ pub(super) fn write(
         session,
         delivery: &opened.seekable,
         format: format.into(),
+        generated: contents::find_generated(session, &opened.seekable)?,
     };
     let left_out = contents.add_to(&mut change)?;
     let facts = json!({
@@ -97,6 +98,7 @@ pub(super) fn write(
         "as_of": stamp.as_of,
         "erasures": stamp.erasures,
         "left_out": left_out,
+        "generated": contents.generated,
     });
     let text = format!("{facts:#}\n");
     change.add(

@@ -211,6 +211,7 @@ impl Options {
         if !data.is_known {
             return Err(Cause::PersonNotFound.error());
         }
+        warn_of_cautions(session, &data.cautions());
         if *xlsx {
             warn_of_cautions(session, &data.make_workbooks::<Xlsx>()?);
         }

@@ -14,7 +14,7 @@ use snapshot::{progress::Progress, target::TableFormat};
 use tables::{
     file_names::file_name,
     rows::{Value, ValueKind, memory},
-    schema::Table,
+    schema::{GeneratedColumn, Table},
     values::{Type, TypeKind},
 };
 
@@ -83,6 +83,9 @@ struct TableData {
     /// Columns from whose values secrets were removed.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     redacted: BTreeSet<String>,
+    /// Columns that the database computes, whose values are left out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    generated: Vec<GeneratedColumn>,
     #[serde(skip)]
     rows: Vec<Vec<Option<Value<'static>>>>,
 }
@@ -172,6 +175,15 @@ impl PersonalData {
         columns.collect()
     }
 
+    /// Returns a remark for each table that lacks generated columns.
+    #[must_use]
+    pub fn cautions(&self) -> Vec<String> {
+        self.tables
+            .iter()
+            .filter_map(|table| GeneratedColumn::remark(&table.table, &table.generated))
+            .collect()
+    }
+
     /// Iterates over the database, the name and the number of rows of each table.
     pub fn counts(&self) -> impl Iterator<Item = (&str, &str, usize)> {
         self.tables
@@ -250,6 +262,12 @@ impl PersonalData {
                     rows,
                     withheld: secrets.columns.iter().map(name).collect(),
                     redacted: redacted.collect(),
+                    generated: match self.scope {
+                        Scope::All => search
+                            .schema
+                            .generated_columns(&table.description.name, &table.description.columns),
+                        Scope::Provided => Vec::new(),
+                    },
                     ..TableData::new(database, table, rule, &columns)
                 }),
             }
@@ -268,6 +286,12 @@ impl PersonalData {
             ("fields.json".to_owned(), fields),
         ];
         files.extend(self.spreadsheet_files());
+        if let Some(text) = page::incompleteness(self, language) {
+            files.push((
+                "INCOMPLETE.txt".to_owned(),
+                format!("{text}\n").into_bytes(),
+            ));
+        }
         files
     }
 
@@ -315,6 +339,7 @@ impl TableData {
             fields: columns.iter().map(field).collect(),
             withheld: Vec::new(),
             redacted: BTreeSet::new(),
+            generated: Vec::new(),
             rows: Vec::new(),
         }
     }

@@ -3,6 +3,7 @@
 use std::fmt::{self, Write};
 
 use snapshot::clock;
+use tables::schema::GeneratedColumn;
 
 use super::{PersonalData, Scope, TableData};
 
@@ -39,10 +40,12 @@ struct Texts {
     /// Sentence about the other files: with CSV files, and with workbooks.
     files: [&'static str; 2],
     empty: &'static str,
+    incomplete: &'static str,
     purpose: &'static str,
     retention: &'static str,
     withheld: &'static str,
     redacted: &'static str,
+    generated: &'static str,
     attachments: &'static str,
     rows: &'static str,
     fields: &'static str,
@@ -64,10 +67,12 @@ const ENGLISH: Texts = Texts {
         "Programs can read the same data in data.json, and spreadsheets in the xlsx files. The file fields.json describes the fields.",
     ],
     empty: "There is no such data.",
+    incomplete: "This copy may be incomplete: some of your data could not be collected automatically. Your request stays open. Contact us for the rest.",
     purpose: "Purpose:",
     retention: "Kept even after an erasure, on this ground:",
     withheld: "Secrets that are left out for your security:",
     redacted: "Fields from which secrets were removed for your security:",
+    generated: "Calculated fields that are left out, with their formulas:",
     attachments: "Your files",
     rows: "Records",
     fields: "Fields",
@@ -89,10 +94,12 @@ const FRENCH: Texts = Texts {
         "Un logiciel peut lire les mêmes données dans data.json, et un tableur dans les fichiers xlsx. Le fichier fields.json décrit les champs.",
     ],
     empty: "Il n’existe aucune donnée de ce type.",
+    incomplete: "Cette copie est peut-être incomplète\u{a0}: certaines données n’ont pas pu être collectées automatiquement. Votre demande reste ouverte. Contactez-nous pour obtenir le reste.",
     purpose: "Finalité\u{a0}:",
     retention: "Données conservées même après un effacement, pour ce motif\u{a0}:",
     withheld: "Secrets omis pour votre sécurité\u{a0}:",
     redacted: "Champs dont les secrets ont été retirés pour votre sécurité\u{a0}:",
+    generated: "Champs calculés omis, avec leur formule\u{a0}:",
     attachments: "Vos fichiers",
     rows: "Enregistrements",
     fields: "Champs",
@@ -103,11 +110,23 @@ const FRENCH: Texts = Texts {
              traitement. Vous pouvez aussi adresser une réclamation à une autorité de contrôle, en France la CNIL.",
 };
 
-pub(super) fn render(data: &PersonalData, language: Language) -> String {
-    let texts = match language {
+fn texts_in(language: Language) -> &'static Texts {
+    match language {
         Language::English => &ENGLISH,
         Language::French => &FRENCH,
-    };
+    }
+}
+
+/// Returns a sentence if the export may lack data. The causes are for the operator only.
+pub(super) fn incompleteness(data: &PersonalData, language: Language) -> Option<&'static str> {
+    (!data.gaps.is_empty()).then_some(texts_in(language).incomplete)
+}
+
+pub(super) fn render(data: &PersonalData, language: Language) -> String {
+    let texts = texts_in(language);
+    let warning = incompleteness(data, language)
+        .map(|text| format!("<p><strong>{text}</strong></p>\n"))
+        .unwrap_or_default();
     let Texts {
         code,
         title,
@@ -127,7 +146,7 @@ pub(super) fn render(data: &PersonalData, language: Language) -> String {
          <meta name=\"viewport\" content=\"width=device-width,initial-scale=1\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
          <title>{title}</title>\n<style>{STYLE}</style>\n</head>\n<body>\n<main>\n<h1>{title}</h1>\n\
-         <p>{scope} {date} {today}.</p>\n<p>{}</p>\n",
+         {warning}<p>{scope} {date} {today}.</p>\n<p>{}</p>\n",
         if data.tables.is_empty() {
             texts.empty
         } else {
@@ -164,11 +183,17 @@ fn section(out: &mut String, table: &TableData, texts: &Texts) -> fmt::Result {
         .iter()
         .cloned()
         .reduce(|all, name| format!("{all}, {name}"));
+    let generated = table
+        .generated
+        .iter()
+        .map(GeneratedColumn::equation)
+        .reduce(|all, one| format!("{all}; {one}"));
     for (label, text) in [
         (texts.purpose, &table.purpose),
         (texts.retention, &table.retention),
         (texts.withheld, &withheld),
         (texts.redacted, &redacted),
+        (texts.generated, &generated),
     ] {
         if let Some(text) = text {
             writeln!(out, "<p>{label} {}</p>", Escaped(text))?;

@@ -5,6 +5,7 @@ use std::{borrow::Cow, io, path::Path};
 use tables::{
     csv::{put_csv, put_quoted_csv},
     rows::Value,
+    schema::GeneratedColumn,
 };
 
 use super::{PersonalData, TableData};
@@ -40,7 +41,14 @@ fn write_workbook(
     tables: &mut [TableData],
     file: &str,
 ) -> io::Result<(Vec<u8>, Vec<String>)> {
+    let mut generated = Vec::new();
     for table in tables {
+        generated.extend(
+            table
+                .generated
+                .iter()
+                .map(|column| column.sheet_row(&table.table)),
+        );
         let columns = table
             .fields
             .iter()
@@ -48,6 +56,13 @@ fn write_workbook(
         table.sheet =
             Some(workbook.add_table(&table.table, &Vec::from_iter(columns), &table.rows)?);
         table.file = file.to_owned();
+    }
+    if !generated.is_empty() {
+        workbook.add_table(
+            GeneratedColumn::SHEET,
+            &GeneratedColumn::SHEET_COLUMNS,
+            &generated,
+        )?;
     }
     workbook.finish()
 }

@@ -84,6 +84,18 @@ fn only_changed_files_are_written_and_foreign_ones_stay() {
 }
 
 #[test]
+fn folder_names_the_generated_columns_that_it_lacks() {
+    let (_service, acme) = following("--into copy --format csv", |service| {
+        let sql = "CREATE TABLE bills (tenant_id INT REFERENCES tenants, net, due AS (net + 1))";
+        service.operator.sqlite("app.db", sql);
+    });
+    assert!(
+        acme.read("copy/nightly/delivery.json")
+            .contains(r#""formula": "net + 1""#)
+    );
+}
+
+#[test]
 fn inventory_proves_whose_a_file_is() {
     let (_service, acme) = following("--into copy --format csv", |_| ());
     let path = "copy/nightly/.souverain/files";
