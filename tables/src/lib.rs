@@ -9,6 +9,7 @@ pub mod expression;
 pub mod file_names;
 pub mod in_memory;
 pub mod json;
+pub mod legend;
 pub mod pattern;
 pub mod rows;
 pub mod schema;

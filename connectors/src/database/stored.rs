@@ -73,6 +73,7 @@ impl<'a> StoredDatabase<'a> {
         }
         let Description { syntax, before, .. } = &mut database.description;
         *syntax = syntax.for_schema(before.as_bytes());
+        tables::legend::remove(*syntax, before);
         database.description.complete_from_sql();
         Ok(database)
     }

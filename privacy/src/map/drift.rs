@@ -151,6 +151,7 @@ impl Map {
             !drift.gone.contains(table_of(name)) && schema.columns_named(name).is_empty()
         });
         drift.gone.extend(columns);
+        drift.gone.extend(self.unused_labels(schema));
         // A table without a line of `[owners]` waits for a decision anyway.
         let is_listed = |old: &&String| {
             self.is_lenient

@@ -3,6 +3,7 @@
 mod check;
 mod declared;
 mod drift;
+mod labels;
 mod lines;
 mod links;
 mod owners;
@@ -25,10 +26,12 @@ pub(crate) use self::personal::Treatment;
 pub use self::places::Places;
 pub(crate) use self::{
     drift::Drift,
+    labels::Labelled,
     links::NO_TABLE,
     reference::{Key, Reference, ReferenceKind, has_values},
 };
 pub use self::{
+    labels::LabelLine,
     links::{Foreign, LinkLine},
     owners::{Missing, Owner, OwnerLine},
 };
@@ -88,6 +91,9 @@ pub struct Map {
     /// Patterns for the files of tenants.
     #[serde(skip_serializing)]
     pub uploads: Vec<String>,
+    /// Names for the reader, by `TABLE`, `TABLE.COLUMN` or `TABLE.COLUMN=VALUE`.
+    #[serde(skip_serializing)]
+    pub labels: Option<BTreeMap<String, LabelLine>>,
     /// A migration must not stop the command: missing names give a note, and undecided tables are withheld.
     #[serde(skip)]
     pub is_lenient: bool,
@@ -175,6 +181,9 @@ impl Map {
         self.open.extend(other.open);
         if let Some(owners) = other.owners {
             self.owners.get_or_insert_default().extend(owners);
+        }
+        if let Some(labels) = other.labels {
+            self.labels.get_or_insert_default().extend(labels);
         }
         self.links.extend(other.links);
         self.withhold.extend(other.withhold);

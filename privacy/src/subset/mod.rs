@@ -10,6 +10,7 @@ pub(crate) mod graph;
 mod guests;
 mod homonyms;
 pub(crate) mod keys;
+mod legend;
 pub(crate) mod mentioned;
 pub(crate) mod namesakes;
 pub(crate) mod objections;

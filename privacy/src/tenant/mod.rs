@@ -106,7 +106,13 @@ impl<'a> TenantSource<'a> {
         let blanks = Blanks::new(&mut input, &schema, &model, &request.map, &mut subset)?;
         concealment.remove_keys(&mut schema);
         let edits = [schema.common_edits(), concealment.edits].concat();
-        let scripts = schema.edited(edits);
+        let mut scripts = schema.edited(edits);
+        if let Err(error) = subset
+            .legend(&schema, &request.map)
+            .insert(schema.syntax, &mut scripts[0])
+        {
+            subset.cautions.push(error.to_string());
+        }
         schema.forget_sql();
         // The export of a delivery lacks what the delivery lacked.
         let earlier = input
@@ -441,6 +447,11 @@ impl Source for TenantSource<'_> {
         {
             selection.only.insert(BLANKS_RULE.to_owned());
         }
+        let masking = earlier
+            .only
+            .iter()
+            .filter(|rule| rule.starts_with("masked rows"));
+        selection.only.extend(masking.cloned());
         Ok(SourceMeta {
             selection,
             warnings: self.records(),

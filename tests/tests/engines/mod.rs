@@ -4,6 +4,7 @@ mod anonymize;
 mod conditions;
 mod convert;
 mod drill;
+mod labels;
 mod merge;
 mod plain;
 mod put_back;

@@ -13,7 +13,7 @@ use crate::{
     toml_file::from_toml,
 };
 
-const LATER_KEYS: [&str; 4] = ["owners", "links", "withhold", "uploads"];
+const LATER_KEYS: [&str; 5] = ["owners", "links", "withhold", "uploads", "labels"];
 /// Start of a line that older releases would refuse, and the comment in its place.
 const LATER_RULE: &str = "\npersonal-without = ";
 const HIDDEN_RULE: &str = "\n#+ personal-without = ";

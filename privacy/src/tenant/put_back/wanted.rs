@@ -271,7 +271,7 @@ impl Origin {
     fn of(database: &Description, request: &Request) -> Result<Self, PrivacyError> {
         let selection = &database.source.selection;
         let has_rule = |start| selection.only.iter().any(|rule| rule.starts_with(start));
-        // The export of a tenant from a masked copy shows its origin only in the records of the home.
+        // An older export of a tenant from a masked copy shows its origin only in the records of the home.
         if has_rule("masked rows")
             || memchr::memmem::find(&database.identity, b"masked copy ").is_some()
         {
@@ -311,6 +311,7 @@ impl Class {
 /// Returns the entries of the map of a live database that an older or partial schema has. Excludes virtual tables.
 pub(super) fn fitted(map: &Map, schema: &Schema) -> Map {
     let mut map = map.clone();
+    map.labels = None;
     for tables in [&mut map.shared, &mut map.exclude, &mut map.framework] {
         tables.retain(|name| !schema.matching(name).is_empty());
     }
