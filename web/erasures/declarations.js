@@ -33,6 +33,10 @@ export class Declarations {
   schemas = new Set();
   /** @type {{ schema: string, sql: string }[]} functions that triggers call */
   triggerFunctions = [];
+  /** @type {Map<string, string>} */
+  tableComments = new Map();
+  /** @type {Map<string, Map<string, string>>} */
+  columnComments = new Map();
   /** @type {Map<string, string[]>} */
   #inherits = new Map();
   /** @type {Map<string, string>} */
@@ -54,6 +58,7 @@ export class Declarations {
       else if (cursor.take('CREATE TYPE')) this.#type(cursor);
       else if (cursor.take('CREATE SCHEMA')) this.schemas.add(cursor.name());
       else if (cursor.take('CREATE FUNCTION')) this.#function(cursor, sql);
+      else if (cursor.take('COMMENT ON TABLE') || cursor.take('COMMENT ON COLUMN')) this.#commentOn(cursor);
       else if (cursor.take('INSERT INTO') && cursor.name().includes('sqlite_') && cursor.find('VALUES')) {
         this.virtualTables.add(cursor.group()[2]?.text);
       }
@@ -75,9 +80,37 @@ export class Declarations {
    * @param {string} table
    */
   constraintsOf(table) {
+    return this.withAncestors(table).flatMap((name) => this.constraints.get(name) ?? []);
+  }
+
+  /**
+   * Returns a name, followed by those of all tables from which it inherits.
+   * @param {string} table
+   */
+  withAncestors(table) {
     const names = new Set(this.withPartitioned(table));
     for (const known of names) this.#inherits.get(known)?.forEach((parent) => names.add(parent));
-    return [...names].flatMap((name) => this.constraints.get(name) ?? []);
+    return [...names];
+  }
+
+  /** @param {Cursor} cursor */
+  #commentOn(cursor) {
+    const table = cursor.name();
+    const column = cursor.take('.') ? cursor.next()?.text : undefined;
+    this.#comment(cursor, 'IS', table, column);
+  }
+
+  /**
+   * @param {Cursor} cursor
+   * @param {string} words those before the text
+   * @param {string} table
+   * @param {string} [column]
+   */
+  #comment(cursor, words, table, column) {
+    const token = cursor.find(words) ? cursor.next() : undefined;
+    if (token?.kind !== 'literal') return;
+    if (column === undefined) this.tableComments.set(table, token.text);
+    else entry(this.columnComments, table, () => new Map()).set(column, token.text);
   }
 
   /**
@@ -91,8 +124,10 @@ export class Declarations {
       if (engine.hasInlineIndexes && item[0].kind === 'word' && this.#inlineIndex(table, item)) continue;
       const isColumn = !TABLE_CONSTRAINTS.some((word) => is(item[0], word));
       if (isColumn) entry(this.columns, table, () => new Map()).set(item[0].text, item.slice(1));
+      if (isColumn && engine.hasInlineIndexes) this.#comment(new Cursor(item), 'COMMENT', table, item[0].text);
       this.#checks(table, new Cursor(item.slice(Number(isColumn))));
     }
+    this.#comment(new Cursor(cursor.rest), 'COMMENT =', table);
     if (cursor.take('INHERITS')) {
       this.#inherits.set(table, new Cursor(cursor.group()).items().map((item) => new Cursor(item).name()));
     } else if (cursor.find('PARTITION BY') && (cursor.take('LIST') || cursor.take('RANGE'))) {

@@ -32,3 +32,9 @@ export function parseOmission(warning) {
     return undefined;
   }
 }
+
+/**
+ * Returns true if rules have replaced values of a source.
+ * @param {import('./types.js').Source[]} sources
+ */
+export const isMasked = (sources) => sources.some(({ selection }) => selection?.only?.some((rule) => rule.startsWith('masked rows (')));

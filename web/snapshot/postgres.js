@@ -31,7 +31,7 @@ const LABELS = new Map(
  * @returns {Codec}
  */
 export function postgresCodec(before, columns) {
-  const encoding = /client_encoding ?= ?'(\w+)'/.exec(before)?.[1].toUpperCase() ?? 'UTF8';
+  const encoding = encodingOf(before);
   const converted = /^SET souverain\.source_encoding/m.test(before);
   const toText = decoderOf(encoding);
   const converters = columns.map(({ type }) => converterOf(type));
@@ -56,6 +56,19 @@ export function postgresCodec(before, columns) {
     },
   };
 }
+
+/**
+ * Decodes SQL that can be in the encoding of its database.
+ * @param {Bytes} script
+ */
+export function postgresScript(script) {
+  const lenient = new TextDecoder().decode(script);
+  const exact = decoderOf(encodingOf(lenient))(script);
+  return typeof exact === 'string' ? exact : lenient;
+}
+
+/** @param {string} before */
+const encodingOf = (before) => /client_encoding ?= ?'(\w+)'/.exec(before)?.[1].toUpperCase() ?? 'UTF8';
 
 /** @param {string} number */
 const toNumber = (number) => ({ number });

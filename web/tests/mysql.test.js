@@ -4,10 +4,14 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { saveEverything, saveTable } from '../save/downloads.js';
 import { Cells } from '../snapshot/cells.js';
+import { readLegend } from '../snapshot/legend.js';
 import { mysqlCodec } from '../snapshot/mysql.js';
 import { ALICE, Service, summary } from './erasing.js';
 import { MYSQL_SERVERS } from './mysql.js';
-import { Scratch, bytesOf, tableOf, textOf } from './support.js';
+import { assertSameValues, mysqlScript } from './random-values.js';
+import { askAbout } from './questions.js';
+import { Scratch, bytesOf, textOf } from './support.js';
+import { assertLikeProgram } from './workbooks.js';
 
 const KINDS = String.raw`SET sql_mode = 'ALLOW_INVALID_DATES,ANSI_QUOTES', time_zone = '+02:00';
   CREATE TABLE numbers (id bigint unsigned, amount decimal(65, 30), ratio double, small float, ok boolean, flag bit, bits bit(64), y year,
@@ -51,13 +55,34 @@ for (const server of MYSQL_SERVERS) {
         assert.equal(await textOf(saveTable(table, format)), scratch.souverain('dump', 'kinds.car', table.name, '--format', format));
       }
     }
-    assert.equal((await tableOf(snapshot, 'texts').page({ search: `goncalves "it's"` })).rows.length, 1);
+    assert.equal((await (await askAbout(snapshot, 'texts')).ask({ search: `goncalves "it's"` })).count, 1);
     assert.deepEqual((await snapshot.verify()).damage, []);
+    await assertLikeProgram(scratch, { car: 'kinds.car', snapshot, tables: ['numbers', 'times'] });
     scratch.write('all.zip', await bytesOf(saveEverything(snapshot, { exact: true }).chunks));
     scratch.run('python3', ['-m', 'zipfile', '--extract', 'all.zip', '.']);
     server.execute(copy, scratch.read(`${snapshot.manifest.sources[0].name}/${snapshot.manifest.streams[0].file}`));
     const rows = ({ tables }) => Promise.all(tables.map((table) => table.page()));
     assert.deepEqual(await rows(await scratch.export('copy.car', copy)), await rows(snapshot));
+  });
+
+  test(`random values of ${server.name} are those of the program, and comments are labels`, async () => {
+    const url = server.create();
+    server.execute(url, `${mysqlScript(server.name === 'MariaDB')} ALTER TABLE t COMMENT 'Reçus', ADD due int AS (c1 + 1) COMMENT 'Dû'`);
+    const [{ label, columns, lacking }] = (await readLegend(await assertSameValues(new Scratch(), url))).tables.values();
+    assert.deepEqual([label, columns.get('due').label], [{ '': 'Reçus' }, { '': 'Dû' }]);
+    assert.match(lacking[0].formula, /`c1` \+ 1/);
+  });
+
+  test(`questions know the types and the collations of ${server.name}`, async () => {
+    const url = server.create();
+    server.execute(url, `CREATE TABLE shops (code varchar(9) PRIMARY KEY, name text); INSERT INTO shops VALUES ('ab', 'Lyon');
+      CREATE TABLE bills (id int PRIMARY KEY, shop varchar(9), price float, amount bigint unsigned, paid bool, at datetime, note text,
+        FOREIGN KEY (shop) REFERENCES shops (code));
+      INSERT INTO bills VALUES (1, 'AB', 0.1, ~0, true, '2026-03-03 10:00', ''), (2, NULL, 0.2, 1, false, NULL, 'a')`);
+    const { ids, sums } = await askAbout(await new Scratch().export('bills.car', url), 'bills');
+    assert.deepEqual(await sums(), { price: '0.3', amount: '18446744073709551616' });
+    const filters = [['shop', 'is', 'Lyon'], ['price', 'is', '0,1'], ['paid', 'is', 'oui'], ['at', 'is', '3/3/26'], ['note', 'empty']];
+    for (const filter of filters) assert.deepEqual(await ids({ where: [filter] }), [1], String(filter));
   });
 
   test(`overwrites the types of ${server.name}, also in partitions`, async () => {

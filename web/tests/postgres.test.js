@@ -1,8 +1,15 @@
 import assert from 'node:assert/strict';
 import { chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { after, test } from 'node:test';
+import { catalogOf } from '../query/index.js';
+import { saveAllTables } from '../save/answers.js';
 import { saveTable } from '../save/downloads.js';
+import { readLegend } from '../snapshot/legend.js';
+import { assertSameValues, postgresScript } from './random-values.js';
+import { askAbout } from './questions.js';
+import { findings } from './comparing.js';
 import { Scratch, tableOf, textOf } from './support.js';
+import { assertLikeProgram, readWorkbook } from './workbooks.js';
 
 const scratch = new Scratch();
 const version = Math.max(...readdirSync('/usr/lib/postgresql').map(Number));
@@ -37,6 +44,35 @@ test('the CSV and JSON of all kinds of values are those of the program', async (
   }
   assert.deepEqual((await tableOf(snapshot, 'public.bare').page()).rows, [[]]);
   assert.deepEqual((await snapshot.verify()).damage, []);
+  await assertLikeProgram(scratch, { car: 'kinds.car', snapshot, tables: ['kinds'] });
+});
+
+test('random values are those of the program', async () => {
+  psql('postgres', 'CREATE DATABASE random');
+  psql('random', postgresScript());
+  await assertSameValues(scratch, url('random'));
+});
+
+test('a partition has the comments and the generated columns of its table', async () => {
+  psql('postgres', `CREATE TABLE "Bills" (net int, due int GENERATED ALWAYS AS (net + 1) STORED) PARTITION BY LIST (net);
+    CREATE TABLE rest PARTITION OF "Bills" DEFAULT;
+    COMMENT ON TABLE "Bills" IS 'Reçus'; COMMENT ON COLUMN "Bills".net IS 'It''s before tax.'`);
+  const snapshot = await scratch.export('bills.car', url('postgres'));
+  assert.deepEqual((await readLegend(snapshot)).tables.get(tableOf(snapshot, 'public.rest').stream.number), {
+    label: { '': 'Reçus' },
+    columns: new Map([['net', { description: "It's before tax." }]]),
+    lacking: [{ name: 'due', formula: '(net + 1)' }],
+    links: [],
+  });
+});
+
+test('partitions are one sheet, with the labels of their table', async () => {
+  psql('postgres', `CREATE TABLE sales (year int, net numeric(8, 2)) PARTITION BY LIST (year);
+    CREATE TABLE sales_a PARTITION OF sales FOR VALUES IN (2025);
+    CREATE TABLE sales_b (net numeric(8, 2), year int); ALTER TABLE sales ATTACH PARTITION sales_b DEFAULT;
+    COMMENT ON TABLE sales IS 'Ventes'; COMMENT ON COLUMN sales.net IS 'Montant'; INSERT INTO sales VALUES (2025, 1.5), (2026, 2)`);
+  const { Ventes } = await readWorkbook(scratch, saveAllTables(await catalogOf(await scratch.export('sales.car', url('postgres')))));
+  assert.deepEqual(Ventes.rows, [['year', 'Montant'], [[2025, ''], [1.5, '0.00']], [[2026, ''], [2, '0.00']]]);
 });
 
 const encodings = [
@@ -54,3 +90,41 @@ for (const [encoding, schema, values, expected] of encodings) {
     assert.deepEqual((await (await scratch.export(`${name}.car`, url(name))).tables[0].page()).rows.flat(), expected);
   });
 }
+
+test('questions take the partitions of a table as one, whatever the order of their columns', async () => {
+  psql('postgres', 'CREATE DATABASE questions');
+  psql('questions', String.raw`CREATE DOMAIN euros AS numeric(30, 2);
+    CREATE TABLE "Bills" (id int PRIMARY KEY, code text, total euros, fee money, at timestamptz, ok bool, scan bytea)
+      PARTITION BY RANGE (id);
+    CREATE TABLE early PARTITION OF "Bills" FOR VALUES FROM (0) TO (10);
+    CREATE TABLE late (scan bytea, ok bool, at timestamptz, fee money, total euros, code text, id int NOT NULL);
+    ALTER TABLE "Bills" ATTACH PARTITION late DEFAULT;
+    COMMENT ON COLUMN "Bills".total IS 'Amount due';
+    INSERT INTO "Bills" VALUES (1, 'A', 12345678901234567890.01, 1000, '2026-03-31 23:59+00', true, '\x00ff'),
+      (2, '', 'NaN', -0.5, 'infinity', false, NULL), (11, 'B', 12345678901234567890, NULL, '2026-03-01 BC', false, NULL);
+    CREATE TABLE lines (id int, bill int REFERENCES "Bills"); INSERT INTO lines VALUES (1, 11), (2, 1);`);
+  const snapshot = await scratch.export('questions.car', url('questions'));
+  const { catalog, table, ask, ids, sums } = await askAbout(snapshot, 'Bills');
+  assert.deepEqual([catalog.tables.length, table.rows, table.key, table.referrers.length], [2, 3, [0], 1]);
+  assert.deepEqual([table.columns[2].label, (await ask()).lines[0].cells[6]], ['Amount due', { bytes: 2 }]);
+  assert.deepEqual(await sums(), { total: '24691357802469135780.01', fee: '999.50' });
+  assert.deepEqual(await ids({}, 1), [1, 2, 11]);
+  assert.deepEqual([await ids({ sort: 'total' }, 1), await ids({ sort: '-at' }, 1)], [[11, 1, 2], [2, 1, 11]]);
+  assert.deepEqual([await ids({ where: [['at', 'is', '03/2026']] }), await ids({ where: [['ok', 'is', 'no']] })], [[1], [2, 11]]);
+  assert.deepEqual((await (await askAbout(snapshot, 'lines')).ask()).lines.map(({ links }) => links[0].name), ['B', 'A']);
+});
+
+test('a row that moves to another partition is one changed row', async () => {
+  psql('postgres', 'CREATE DATABASE moves');
+  psql('moves', `CREATE TABLE orders (id int NOT NULL, status text) PARTITION BY LIST (status);
+    CREATE TABLE due PARTITION OF orders (PRIMARY KEY (id)) FOR VALUES IN ('due');
+    CREATE TABLE rest (status text, id int PRIMARY KEY);
+    ALTER TABLE orders ATTACH PARTITION rest DEFAULT;
+    INSERT INTO orders VALUES (1, 'due'), (2, 'due'), (3, 'lost')`);
+  const older = await scratch.export('moves-0.car', url('moves'));
+  psql('moves', `DELETE FROM rest;
+    CREATE TABLE lost PARTITION OF orders (PRIMARY KEY (id)) FOR VALUES IN ('lost');
+    INSERT INTO orders VALUES (3, 'lost');
+    UPDATE orders SET status = 'paid' WHERE id = 1`);
+  assert.deepEqual(await findings(older, await scratch.export('moves-1.car', url('moves'))), { orders: [1, 0, 0] });
+});
