@@ -13,6 +13,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use crate::error::{Refusal, Result, at};
 
 const SCHEMA: &str = include_str!("schema.sql");
+const ADDITIONS: &str = include_str!("schema_additions.sql");
 /// Size in bytes of a file that is deleted when the disk is full, so that the server can still store and send an alert.
 const RESERVE_SIZE: u64 = 4 << 20;
 /// Maximum time to wait for another process that writes.
@@ -81,6 +82,7 @@ impl Database {
                 ));
             }
         }
+        writer.execute_batch(ADDITIONS)?;
         Ok(Self {
             reader: Mutex::new(connect()?),
             writer: Mutex::new(writer),

@@ -346,6 +346,24 @@ fn finish(service: &Service, mut job: Job) {
     );
     tracing::info!(tenant = job.tenant, job = job.id, state = ?job.state, error, stderr = Some(stderr.trim()).filter(|text| !text.is_empty()), "a job has ended");
     job.finished = (job.state != JobState::Waiting).then(Time::now);
+    // This needs the name of the person, and must be stored before anybody sees the result.
+    let account = service.report(
+        "name an erased account",
+        subjects::accounts::erased_by(service, &job),
+    );
+    if let Some(hash) = account.flatten() {
+        let record = || {
+            service
+                .database
+                .write(|tables| subjects::accounts::record(tables, &job.tenant, &hash))
+        };
+        while service
+            .report("record an erased account", record())
+            .is_none()
+        {
+            thread::sleep(TICK * 10);
+        }
+    }
     service.report(
         "forget the person of a job",
         subjects::case::settle(service, &job),

@@ -20,7 +20,13 @@ pub(super) const REUSE_SECRET: &str = "secret.key";
 /// Options of an export that name files with settings.
 const FILE_OPTIONS: [&str; 3] = ["map", "exclude-from", "files-from"];
 /// The server finds its snapshots and incidents again, and its jobs have ended with the machine.
-const SERVICE_TABLES: [&str; 3] = ["tokens", "tasks", "usage"];
+const SERVICE_TABLES: [&str; 5] = [
+    "tokens",
+    "tasks",
+    "usage",
+    "erased_accounts",
+    "account_links",
+];
 
 /// Returns true if a file or directory of a home belongs to the state. The operator can keep other things in a home, so only known
 /// names count at its top.
@@ -103,6 +109,10 @@ pub(super) fn service_rows(server: &Path) -> Result<Vec<Row>, DeliveryError> {
         let connection = sql_rows::open(&path)?;
         let mut rows = vec![sql_rows::schema(&connection)?];
         for table in SERVICE_TABLES {
+            // The server adds newer tables when it starts.
+            if !connection.table_exists(None, table)? {
+                continue;
+            }
             rows.extend(sql_rows::select(
                 &connection,
                 table,

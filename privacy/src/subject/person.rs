@@ -87,7 +87,8 @@ impl Who {
     }
 
     /// Returns `TABLE.COLUMN`, or `None` for the value of an identity column.
-    pub(super) fn column(&self) -> Option<&str> {
+    #[must_use]
+    pub fn column(&self) -> Option<&str> {
         self.column.as_deref()
     }
 

@@ -28,7 +28,9 @@ use crate::{
         person::{Coverage, PersonLanguage, TableFormat},
     },
     subjects::{
-        self, Submission, holder,
+        self, Submission,
+        accounts::{self, ErasedAccounts},
+        holder,
         name::Person,
         register::{self, SubjectRequest, SubjectRight},
         target,
@@ -49,6 +51,7 @@ pub(super) fn routes() -> OpenApiRouter {
     OpenApiRouter::with_openapi(Items::openapi())
         .routes(routes!(export_person))
         .routes(routes!(erase_person))
+        .routes(routes!(read_erased_accounts))
         .routes(routes!(list_requests, add_request))
         .routes(routes!(close_request))
         .routes(routes!(extend_request))
@@ -132,6 +135,13 @@ struct RequestFilter {
     open: Option<bool>,
 }
 
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct AccountFilter {
+    /// Limits the list to the accounts after the one with this `number`.
+    after: Option<u64>,
+}
+
 /// Exports the data of a person.
 ///
 /// Needs the scope `subject`. The link gives a ZIP file when the job is done, the status 409 before, and 410 after its end.
@@ -204,6 +214,26 @@ async fn erase_person(
         subjects::erase(service, submission(caller, request, &body.who)?)
     });
     Ok((StatusCode::ACCEPTED, job.await?))
+}
+
+/// Lists hashes of the rows by which erasures have named their persons, so that an application can end their sessions.
+///
+/// Needs the scope `subject`. A token sees the erasures of the tokens with the same tenant, or likewise without one.
+#[utoipa::path(
+    get, path = "/erased-accounts", tag = "requests",
+    params(AccountFilter),
+    responses((status = 200, description = "Accounts", body = ErasedAccounts)),
+)]
+async fn read_erased_accounts(
+    caller: Caller,
+    Query(filter): Query<AccountFilter>,
+) -> Result<Json<ErasedAccounts>> {
+    caller.token.require(Scope::Subject)?;
+    caller
+        .run(move |caller, service| {
+            accounts::list(service, &caller.token, filter.after.unwrap_or(0))
+        })
+        .await
 }
 
 /// Lists the requests of persons, newest first.

@@ -15,8 +15,18 @@ use crate::{
 };
 
 /// Names of all parameters of queries. A misspelt filter must not return the items of all tenants.
-const PARAMETERS: [&str; 9] = [
-    "language", "cursor", "limit", "open", "search", "sort", "state", "task", "tenant",
+const PARAMETERS: [&str; 11] = [
+    "after",
+    "cursor",
+    "language",
+    "limit",
+    "older_than",
+    "open",
+    "search",
+    "sort",
+    "state",
+    "task",
+    "tenant",
 ];
 
 pub(crate) struct Path<T>(pub(crate) T);

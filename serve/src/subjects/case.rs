@@ -163,7 +163,7 @@ fn delete_unneeded(service: &Service, job: Uuid, is_complete: bool) -> Result<()
     }
 }
 
-fn node_secret(service: &Service) -> Result<Zeroizing<[u8; 32]>> {
+pub(super) fn node_secret(service: &Service) -> Result<Zeroizing<[u8; 32]>> {
     let home = Home::open(&service.tenants.own_home)?;
     let secret = home
         .node_key()

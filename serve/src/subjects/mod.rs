@@ -1,5 +1,6 @@
 //! Accepts the requests of persons, and starts the jobs that answer them. `docs/api-requests.md` describes them.
 
+pub(crate) mod accounts;
 pub(crate) mod case;
 pub(crate) mod holder;
 pub(crate) mod name;

@@ -29,7 +29,7 @@ pub(crate) struct PersonIdentifier {
 }
 
 /// The only row that has a value in a column.
-#[derive(Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct PersonRow {
     table: String,

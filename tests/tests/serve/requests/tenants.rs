@@ -22,6 +22,7 @@ fn admin_of_a_tenant_neither_has_nor_gives_the_scopes_of_an_application() {
     let admin = host.token("north", "admin");
     for call in [
         "GET requests",
+        "GET erased-accounts",
         "POST requests {'kind':'access','who':'a'}",
         "POST requests/exports {'who':'a'}",
         "POST requests/erasures {'who':'a'}",
