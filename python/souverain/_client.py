@@ -20,7 +20,7 @@ class Client(Operations):
     """Client of one server, with a method for each operation of the API. Threads can share it.
 
     `url` and `token` default to the variables SOUVERAIN_URL and SOUVERAIN_TOKEN. `timeout` is the longest silence of the
-    server, in seconds. A request that is safe to repeat is repeated up to `retries` times.
+    server, in seconds. A request that is safe to repeat is repeated up to `retries` times. Without a token, each call fails.
     """
 
     def __init__(
@@ -32,10 +32,9 @@ class Client(Operations):
         retries: int = 3,
         ssl_context: ssl.SSLContext | None = None,
     ) -> None:
-        if token is None and "SOUVERAIN_TOKEN" not in os.environ:
-            raise ValueError("the client needs a token: pass it, or set SOUVERAIN_TOKEN; `souverain token create` prints one")
+        token = os.environ.get("SOUVERAIN_TOKEN") if token is None else token
         url = os.environ.get("SOUVERAIN_URL", DEFAULT_URL) if url is None else url
-        self._transport = Transport(url, os.environ["SOUVERAIN_TOKEN"] if token is None else token, timeout, retries, ssl_context)
+        self._transport = Transport(url, token or None, timeout, retries, ssl_context)
 
     def __repr__(self) -> str:
         return f"Client({self._transport.url!r})"

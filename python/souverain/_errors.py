@@ -28,6 +28,10 @@ class Error(Exception):
         return self.detail + (f" (status {self.status})" if self.status else "") + (f"; {self.hint}" if self.hint else "")
 
 
+class MissingToken(Error, ValueError):
+    """Call of a client that has no token."""
+
+
 class Unreachable(Error):
     """Failure of the connection. The server may have executed the request all the same."""
 

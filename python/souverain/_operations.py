@@ -24,6 +24,19 @@ class Operations:
         target = path("/api/v1/channels/{}/test", name)
         return cast("schemas.Channel", self._transport.call("POST", target, key=new_key(idempotency_key)))
 
+    def create_download_link(self, body: schemas.NewDownloadLink, *, idempotency_key: str | None = None) -> schemas.PortalLink:
+        """Makes a link for a reminder mail, which saves the newest delivery of a tenant. Needs the scope `portal`. The link works for
+        one whole download, for at most 7 days, and opens no session. The status is 409 if the tenant has no delivery."""
+        target = path("/api/v1/download-links")
+        return cast("schemas.PortalLink", self._transport.call("POST", target, body, key=new_key(idempotency_key)))
+
+    def read_erased_accounts(self, *, after: int | None = None) -> schemas.ErasedAccounts:
+        """Lists hashes of the rows by which erasures have named their persons, so that an application can end their sessions. Needs the
+        scope `subject`. A token sees the erasures of the tokens with the same tenant, or likewise without one."""
+        target = path("/api/v1/erased-accounts")
+        target = with_query(target, {"after": after})
+        return cast("schemas.ErasedAccounts", self._transport.call("GET", target))
+
     def list_incidents(
         self,
         *,
@@ -91,6 +104,20 @@ class Operations:
         """Returns the last result of `souverain tenant register`. Needs the scope `read`, for any tenant."""
         target = path("/api/v1/register")
         return cast("schemas.Register", self._transport.call("GET", target))
+
+    def list_reminders(
+        self,
+        *,
+        older_than: str | None = None,
+        cursor: str | None = None,
+        limit: int | None = None,
+    ) -> Page[schemas.Reminder]:
+        """Lists the tenants without a recent copy, by name. Needs the scope `portal`. A copy is a whole download, a delivery with a
+        receipt, or one in the tenant's bucket. The list leaves out tenants that have their newest delivery, that have left, or whose id
+        may now be that of another customer."""
+        target = path("/api/v1/reminders")
+        target = with_query(target, {"older_than": older_than, "limit": limit})
+        return Page(lambda cursor: self._transport.call("GET", with_query(target, {"cursor": cursor})), cursor)
 
     def list_requests(
         self,

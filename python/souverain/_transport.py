@@ -1,5 +1,6 @@
 """HTTP for the client: timeouts, retries, and errors. It follows no redirect, so the token reaches only the server."""
 
+import copy
 import ipaddress
 import json
 import random
@@ -14,7 +15,7 @@ from http.client import HTTPException, HTTPResponse
 from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
-from ._errors import Error, Unreachable
+from ._errors import Error, MissingToken, Unreachable
 
 FIRST_PAUSE_S = 0.25
 # If the server asks for a longer pause, the caller gets the error.
@@ -43,19 +44,19 @@ def new_key(given: str | None) -> str:
 
 
 class Transport:
-    def __init__(self, url: str, token: str, timeout: float, retries: int, ssl_context: ssl.SSLContext | None) -> None:
+    def __init__(self, url: str, token: str | None, timeout: float, retries: int, ssl_context: ssl.SSLContext | None) -> None:
         parts = urlsplit(url)
         if parts.scheme not in ("http", "https") or not parts.hostname or "@" in parts.netloc or parts.query or parts.fragment:
             raise ValueError("the URL must be that of the server, such as http://127.0.0.1:8480, without a password or a query")
         # The error of `http.client` would show the token.
-        if not re.fullmatch(r"[!-~]+", token.strip()):
+        if token is not None and not re.fullmatch(r"[!-~]+", token.strip()):
             raise ValueError("the token is empty, or has characters that no token has; `souverain token create` prints one")
         if timeout <= 0 or retries < 0:
             raise ValueError("the timeout must be positive, and the number of retries at least 0")
         self.url = url.rstrip("/").removesuffix("/api/v1")
         self.timeout = timeout
         self.retries = retries
-        self._token = token.strip()
+        self._token = token and token.strip()
         # This opener has no handlers for redirects and errors. A proxy would see the token in plain HTTP.
         self._opener = urllib.request.OpenerDirector()
         self._opener.add_handler(urllib.request.HTTPHandler())
@@ -63,6 +64,13 @@ class Transport:
             self._opener.add_handler(urllib.request.HTTPSHandler(context=ssl_context))
             if not _is_loopback(parts.hostname):
                 self._opener.add_handler(urllib.request.ProxyHandler())
+
+    def impatient(self, timeout: float) -> "Transport":
+        """Returns a copy that repeats no request, and waits for at most this many seconds."""
+        other = copy.copy(self)
+        other.timeout = min(self.timeout, timeout)
+        other.retries = 0
+        return other
 
     def call(self, method: str, target: str, body: object = None, key: str | None = None) -> Any:
         """Sends a request, and returns the JSON of the answer. `key` is the Idempotency-Key."""
@@ -102,6 +110,8 @@ class Transport:
 
     def open(self, method: str, target: str, headers: Mapping[str, str], content: bytes | None = None) -> HTTPResponse:
         """Sends a request once, and returns a successful response."""
+        if self._token is None:
+            raise MissingToken("the client needs a token", "pass it, or set SOUVERAIN_TOKEN; `souverain token create` prints one")
         request = urllib.request.Request(self.url + target, content, {"User-Agent": "souverain-python", **headers}, method=method)
         request.add_unredirected_header("Authorization", f"Bearer {self._token}")
         with self.reading():

@@ -219,6 +219,23 @@ DrillOptions = TypedDict(
 )
 
 
+class ErasedAccount(TypedDict):
+    """Last erasure of the person in a row."""
+
+    hash: str
+    number: int
+    time_ms: int
+
+
+class ErasedAccounts(TypedDict):
+    """Accounts that were erased, oldest first."""
+
+    accounts: list[ErasedAccount]
+    key: str
+    more: bool
+    now_ms: int
+
+
 ExportOptions = TypedDict(
     "ExportOptions",
     {
@@ -657,6 +674,26 @@ class NewBucket(TypedDict):
     secret: str
 
 
+class PersonRow(TypedDict):
+    """The only row that has a value in a column."""
+
+    column: str
+    table: str
+    value: str
+
+
+class NewDownloadLink(TypedDict):
+    """Request for a link that only downloads. It needs `tenant` or `tenant_id`, unless the token has a tenant."""
+
+    company: NotRequired[str | None]
+    expires_in: NotRequired[str | None]
+    language: NotRequired[str | None]
+    return_url: NotRequired[str | None]
+    tenant: NotRequired[str | None]
+    tenant_id: NotRequired[str | None]
+    who: NotRequired[PersonRow | None]
+
+
 class NewHolder(TypedDict):
     """Holder with the options of `souverain copy add`. If the holder exists, those that are left out keep their values."""
 
@@ -675,10 +712,13 @@ class NewHolder(TypedDict):
 class NewPortalLink(TypedDict):
     """Request for a link. It needs `tenant` or `tenant_id`, unless the token has a tenant."""
 
+    company: NotRequired[str | None]
     language: NotRequired[str | None]
     name: NotRequired[str | None]
+    return_url: NotRequired[str | None]
     tenant: NotRequired[str | None]
     tenant_id: NotRequired[str | None]
+    who: NotRequired[PersonRow | None]
 
 
 SubjectRight: TypeAlias = Literal["access", "portability", "erasure"]
@@ -688,14 +728,6 @@ class PersonIdentifier(TypedDict):
     """Value of an identity column, such as an e-mail address. It never selects a row by its key."""
 
     identifier: str
-
-
-class PersonRow(TypedDict):
-    """The only row that has a value in a column."""
-
-    column: str
-    table: str
-    value: str
 
 
 Person: TypeAlias = PersonIdentifier | PersonRow | str
@@ -873,7 +905,7 @@ class Plan(TypedDict):
 
 
 class PortalLink(TypedDict):
-    """Link that opens the portal of one tenant, once."""
+    """Link to a page of one tenant. It works once."""
 
     expires: Time
     tenant: str
@@ -898,6 +930,17 @@ class Register(TypedDict):
     html: str
     json: str
     markdown: str
+
+
+class Reminder(TypedDict):
+    """Tenant without a recent copy of its own."""
+
+    copy: NotRequired[Time | None]
+    delivered: NotRequired[Time | None]
+    has_key: bool
+    last_download: NotRequired[Time | None]
+    tenant: str
+    tenant_id: str
 
 
 class RemovedTenant(TypedDict):
@@ -1030,6 +1073,7 @@ class Tenant(TypedDict):
     has_key: bool
     home: NotRequired[str | None]
     id: NotRequired[str | None]
+    last_download: NotRequired[Time | None]
     leaving: NotRequired[Leaving | None]
     name: str
     open_tickets: int

@@ -8,6 +8,7 @@ import psycopg
 import pytest
 from support import TIMEOUT_S, Relay, Server, create_database, documented
 
+import souverain.flask._erased
 import souverain.flask._views
 from souverain import Client
 
@@ -80,3 +81,4 @@ def add_member(database):
 def patience(monkeypatch):
     """Lets pages wait for their jobs on a busy machine too."""
     monkeypatch.setattr(souverain.flask._views, "WAIT_S", TIMEOUT_S)
+    monkeypatch.setattr(souverain.flask._erased, "TIMEOUT_S", TIMEOUT_S)

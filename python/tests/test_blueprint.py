@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import flask_login
 import psycopg
 import pytest
-from flask import Flask
+from flask import Flask, redirect
 from flask_wtf import CSRFProtect
 from jinja2 import DictLoader
 from support import TIMEOUT_S, closed_port, documented
@@ -31,10 +31,10 @@ class Browser:
     def get(self, path="", **headers):
         return self.client.get(f"/my-data/{path}", headers=headers, follow_redirects=True)
 
-    def submit(self, path, page=None):
+    def submit(self, path, page=None, **typed):
         """Sends the hidden fields of a page, by default those of the first one."""
         fields = dict(re.findall(r'name="(\w+)" value="([^"]*)"', (page or self.get()).text))
-        return self.client.post(f"/my-data/{path}", data=fields, follow_redirects=path != "copies")
+        return self.client.post(f"/my-data/{path}", data=fields | typed, follow_redirects=path != "copies")
 
     def delete_account(self):
         return self.submit("erasure", self.submit("erasure/preview"))
@@ -70,8 +70,8 @@ def orders(database):
     return lambda member: database.execute("SELECT count(*) FROM orders WHERE user_id = %s", [member.id]).fetchone()[0]
 
 
-def test_ten_lines_of_the_manual_work_with_flask_login_and_flask_wtf(server, add_member, orders, monkeypatch):
-    member, app = add_member(), Flask("new")
+def test_ten_lines_of_the_manual_work_with_flask_login_and_flask_wtf(server, add_member, orders, monkeypatch, tmp_path):
+    member, app = add_member(), Flask("new", instance_path=str(tmp_path))
     user = flask_login.UserMixin()
     vars(user).update(vars(member), is_admin=True)
     CSRFProtect(app)
@@ -116,7 +116,7 @@ def test_each_route_needs_a_login_a_tenant_and_a_csrf_token(visit, relay, add_me
         assert {browser.submit(path, form).status_code for path in POSTS} == {400}
     for browser.user, browser.tenant, status in [(None, 1, 401), ("", 1, 401), (member.id, None, 403), (member.id, " ", 403)]:
         assert {browser.get(path).status_code for path in GETS} | {browser.submit(path, form).status_code for path in POSTS} == {status}
-    assert not relay.requests
+    assert all(request.startswith("GET /api/v1/erased-accounts") for request in relay.requests)
 
 
 def test_only_an_administrator_gets_the_portal_of_its_tenant(visit, operator, add_member):
@@ -130,7 +130,7 @@ def test_only_an_administrator_gets_the_portal_of_its_tenant(visit, operator, ad
     assert str(member.tenant_id) in [tenant.get("id") for tenant in operator.list_tenants()]
 
 
-def test_download_has_only_this_user_in_this_tenant_and_resumes(visit, relay, add_member, monkeypatch):
+def test_download_has_only_this_user_in_this_tenant_and_resumes(visit, relay, operator, add_member, monkeypatch):
     member = add_member()
     colleague, elsewhere = add_member(member.tenant_id), add_member(user=member)
     browser = visit(member, relay.url)
@@ -150,8 +150,9 @@ def test_download_has_only_this_user_in_this_tenant_and_resumes(visit, relay, ad
     with monkeypatch.context() as later:
         later.setattr(_views, "time", SimpleNamespace(time=lambda: time.time() + 3601))
         assert verdict(browser.get("export/download")) == (410, "This download has expired.")
-    # An erasure in another session ends the link on the server.
-    visit(member).delete_account()
+    # An erasure by the operator ends the link on the server.
+    erasure = {"who": {"identifier": member.email}, "tenant_id": str(member.tenant_id)}
+    operator.wait_for_job(operator.erase_person(erasure))
     assert verdict(browser.get("export/download")) == (410, "This download has expired.")
 
 
@@ -203,6 +204,43 @@ def test_user_without_rows_in_the_tenant_is_not_told_to_try_again(visit, add_mem
 def test_row_that_the_user_only_refers_to_is_not_called_the_users(visit, add_member):
     rows = re.findall(r"(?s)<tr>(.*?)</tr>", visit(add_member()).submit("erasure/preview").text)
     assert ["your data only refers to it" in row for row in rows if ">tenants<" in row.replace("public.", "")] == [True]
+
+
+def test_incomplete_download_says_so_on_the_page_in_the_file_and_in_the_log(visit, database, add_member, caplog):
+    browser = visit(add_member())
+    browser.submit("export")
+    assert "incomplete" not in unzipped(browser.get("export/download")) + caplog.text
+    database.execute("CREATE TABLE diaries (user_id int REFERENCES users)")
+    try:
+        assert verdict(browser.submit("export")) == (200, "Your data is ready, but may be incomplete.")
+    finally:
+        database.execute("DROP TABLE diaries")
+    assert unzipped(browser.get("export/download")).count("This copy may be incomplete") == 2 and "is incomplete" in caplog.text
+
+
+def test_application_asks_for_the_password_and_vetoes(visit, add_member, orders):
+    member, vetoes = add_member(), {"export": redirect("/my-data/"), "copies": True}
+    browser = visit(member, check_password=lambda password: password == "right" or "yes", veto=vetoes.get)
+    browser.is_admin = True
+    assert verdict(browser.submit("export")) == (200, "My data") and browser.submit("copies").status_code == 403
+    preview = browser.submit("erasure/preview")
+    assert 'type="password"' in preview.text
+    for typed in ({}, {"password": "wrong"}):
+        assert "The password is wrong" in browser.submit("erasure", preview, **typed).text
+    vetoes["erasure"] = "Pay <first>."
+    for path in ("erasure/preview", "erasure"):
+        assert "Pay &lt;first&gt;." in browser.submit(path, preview, password="right").text
+    assert orders(member) == 1
+    vetoes.clear()
+    assert verdict(browser.submit("erasure", preview, password="right")) == (200, "Your account is deleted.")
+
+
+def test_client_without_a_token_fails_only_when_it_is_used(server, monkeypatch):
+    monkeypatch.delenv("SOUVERAIN_TOKEN", raising=False)
+    client = Client(server.url)
+    create_blueprint(client, user_column="users.id", user=lambda: 7, tenant=None)
+    with pytest.raises(ValueError, match="SOUVERAIN_TOKEN"):
+        client.read_session()
 
 
 def test_request_that_stays_open_is_not_called_deleted(visit, operator, database, add_member):

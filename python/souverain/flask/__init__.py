@@ -4,6 +4,7 @@ from collections.abc import Callable
 from uuid import UUID
 
 from flask import Blueprint
+from werkzeug import Response
 
 from .._client import Client
 from ._settings import Settings
@@ -22,6 +23,10 @@ def create_blueprint(
     log_out: Callable[[], object] = lambda: None,
     login_view: str | None = None,
     language: Callable[[], str | None] = lambda: None,
+    end_sessions: bool = False,
+    check_password: Callable[[str], bool] | None = None,
+    veto: Callable[[str], str | Response | None] = lambda _action: None,
+    company: str | None = None,
 ) -> Blueprint:
     """Returns the blueprint `souverain`, for the prefix /my-data. Link to it with `url_for("souverain.index")`.
 
@@ -35,8 +40,15 @@ def create_blueprint(
         log_out: Logs the user out. It is called after an erasure that changed data, even if its request stays open.
         login_view: Endpoint of the login page. The default is that of Flask-Login.
         language: Returns the language of the user, such as `fr`. The default is that of the browser.
+        end_sessions: Ends the earlier sessions of a deleted account before each view of the application, and not only before
+            those of the blueprint. `user` must then work in each view.
+        check_password: Returns True if a password is that of the user. With it, deleting the account asks for the password.
+        veto: Gets `export`, `erasure` or `copies`. Returns None to allow that, a sentence to refuse it, or a response such as a redirect.
+        company: Name of your company, for the portal. The default is the host of the application.
     """
-    settings = Settings(client, user_column, user, tenant, is_admin, log_out, login_view, language)
+    settings = Settings(
+        client, user_column, user, tenant, is_admin, log_out, login_view, language, end_sessions, check_password, veto, company
+    )
     blueprint = Blueprint("souverain", __name__, url_prefix="/my-data", template_folder="templates")
     Views(settings).register(blueprint)
     return blueprint

@@ -31,6 +31,9 @@ class Pages:
         """Shows a verdict and the next step. A final page has no way back, because the user is logged out."""
         return self.render("message", name, status, message=name, link=link, erasure=erasure, is_final=is_final)
 
+    def veto(self, reason: object) -> Response:
+        return self.render("message", "veto", 403, message="veto", reason=None if reason is True else str(reason))
+
     def waiting(self, name: str, endpoint: str) -> Response:
         response = self.message(name, 202, link=Link(endpoint))
         response.headers["Refresh"] = f"{REFRESH_S}; url={url_for(endpoint)}"

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from uuid import UUID
 
 from flask import request
+from werkzeug import Response
 
 from .._client import Client
 from ._texts import TEXTS, Language
@@ -23,13 +24,23 @@ class Settings:
     log_out: Callable[[], object]
     login_view: str | None
     language: Callable[[], str | None]
+    end_sessions: bool
+    check_password: Callable[[str], bool] | None
+    veto: Callable[[str], str | Response | None]
+    company: str | None
 
     def __post_init__(self) -> None:
         if not re.fullmatch(r"[^=@]+\.[^=@.]+", self.user_column):
             raise ValueError("user_column must be TABLE.COLUMN, such as users.id")
-        for name in ("user", "tenant", "is_admin", "log_out", "language"):
-            if not callable(getattr(self, name)) and (name != "tenant" or self.tenant is not None):
+        for name in ("user", "tenant", "is_admin", "log_out", "language", "check_password", "veto"):
+            function = getattr(self, name)
+            if not callable(function) and (name not in ("tenant", "check_password") or function is not None):
                 raise TypeError(f"{name} must be a function, which the blueprint calls in a request")
+        if self.company is not None and not (self.company.strip() and re.fullmatch(r"[^\x00-\x1f\x7f-\x9f]{1,100}", self.company)):
+            raise ValueError("company must be one line of 1 to 100 characters")
+
+    def accepts_password(self, password: str) -> bool:
+        return self.check_password is None or (password != "" and self.check_password(password) is True)
 
     def user_id(self) -> str | None:
         return _text("user", self.user())

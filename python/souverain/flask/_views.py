@@ -9,10 +9,13 @@ from typing import Any
 
 from flask import Blueprint, Response, current_app, redirect, request, url_for
 from flask.typing import ResponseReturnValue
+from werkzeug import Response as AnyResponse
 
 from .._errors import Error, JobFailed
+from ..schemas import Job, NewPortalLink
 from ._erasure import Erasure
 from ._pages import Link, Pages, is_down, log
+from ._sessions import Sessions
 from ._settings import Settings
 from ._visit import Visit, digest, forget, remembered
 
@@ -20,6 +23,8 @@ from ._visit import Visit, digest, forget, remembered
 WAIT_S = 5
 # The export and the dry run of a session are valid for this long.
 VALID_S = 3600
+# Action that the application can veto, by the name of its view.
+ACTIONS = {"start_export": "export", "start_preview": "erasure", "start_erasure": "erasure", "open_portal": "copies"}
 
 View = Callable[[Visit, Pages], ResponseReturnValue]
 
@@ -28,6 +33,7 @@ class Views:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self.client = settings.client
+        self.sessions = Sessions(settings)
         self.table, _, self.column = settings.user_column.rpartition(".")
 
     def register(self, blueprint: Blueprint) -> None:
@@ -46,6 +52,7 @@ class Views:
             blueprint.add_url_rule(rule, view.__name__, update_wrapper(partial(self.guarded, view), view), methods=[method])
         blueprint.add_url_rule("/erasure", "erasure", self.erasure)
         blueprint.after_request(_add_headers)
+        blueprint.record_once(self.sessions.install)
 
     def guarded(self, view: View) -> ResponseReturnValue:
         pages = Pages(self.settings.current_language())
@@ -57,9 +64,24 @@ class Views:
         if request.method == "POST" and not visit.has_csrf_token():
             return pages.message("csrf", 400)
         try:
+            if self.has_ended(visit, is_harmless=view == self.index):
+                return self.ask_for_login(pages)
+            if view.__name__ in ACTIONS and (refusal := self.settings.veto(ACTIONS[view.__name__])):
+                return refusal if isinstance(refusal, AnyResponse) else pages.veto(refusal)
             return view(visit, pages)
         except Error as error:
             return pages.failure(error)
+
+    def has_ended(self, visit: Visit, is_harmless: bool) -> bool:
+        """Ends a session of a deleted account. Only a harmless page is shown if the server cannot be asked."""
+        try:
+            self.sessions.erased.refresh()
+        except Error as error:
+            # An older server has no such list.
+            if not is_harmless and error.status != 404:
+                raise
+            log(error)
+        return self.sessions.end_if_erased(visit.user_id)
 
     def ask_for_login(self, pages: Pages) -> ResponseReturnValue:
         if self.settings.login_view:
@@ -93,12 +115,16 @@ class Views:
         if not (record := _current(visit, "export")):
             return pages.message("export.expired", 410)
         try:
-            self.client.wait_for_job(record["job"], timeout=WAIT_S)
+            job = self.client.wait_for_job(record["job"], timeout=WAIT_S)
         except TimeoutError:
             return pages.waiting("export.running", ".export")
         except Error as error:
             return pages.message("export.expired", 410) if error.status == 404 else pages.failure(error, "export.failed")
-        return pages.message("export.ready", link=Link(".download", "export.save"))
+        link = Link(".download", "export.save")
+        if _is_complete(job):
+            return pages.message("export.ready", link=link)
+        current_app.logger.warning("Souverain: the export of job %s is incomplete; see `souverain subject requests`", job["id"])
+        return pages.message("export.incomplete", link=link)
 
     def download(self, visit: Visit, pages: Pages) -> ResponseReturnValue:
         if not (record := _current(visit, "export")):
@@ -131,7 +157,7 @@ class Views:
             visit.remember("preview", job=job["id"], until=time.time() + VALID_S)
         return redirect(url_for(".preview"), 303)
 
-    def preview(self, visit: Visit, pages: Pages) -> ResponseReturnValue:
+    def preview(self, visit: Visit, pages: Pages, is_wrong: bool = False) -> ResponseReturnValue:
         if not (record := _current(visit, "preview")):
             return pages.message("preview.expired", 410)
         try:
@@ -143,12 +169,16 @@ class Views:
         if not erasure.changes_data:
             return pages.message("erasure.nothing", erasure=erasure)
         fields = {**visit.csrf_fields(), "preview": digest("shown", record["job"])}
-        return pages.render("confirm", "preview.ready", erasure=erasure, fields=fields)
+        asks_password = self.settings.check_password is not None
+        status = 403 if is_wrong else 200
+        return pages.render("confirm", "preview.ready", status, erasure=erasure, fields=fields, asks_password=asks_password, is_wrong=is_wrong)
 
     def start_erasure(self, visit: Visit, pages: Pages) -> ResponseReturnValue:
         record = _current(visit, "preview")
         if not record or request.form.get("preview") != digest("shown", record["job"]):
             return pages.message("preview.expired", 410)
+        if not self.settings.accepts_password(request.form.get("password", "")):
+            return self.preview(visit, pages, is_wrong=True)
         try:
             # With this key, a double click erases once.
             job = self.client.erase_person(self.person(visit), idempotency_key=digest("erase", record["job"]))
@@ -179,13 +209,19 @@ class Views:
             return pages.message("erasure.unknown", 503 if is_down(error) else 502, link=Link(".erasure"))
         forget("export", "preview", "erasure")
         if erasure.changes_data:
-            self.settings.log_out()
+            self.sessions.end()
+            self.sessions.wait_for_other_processes()
         return pages.message(erasure.verdict(self.table), erasure=erasure, is_final=erasure.changes_data)
 
     def open_portal(self, visit: Visit, pages: Pages) -> ResponseReturnValue:
         if visit.tenant_id is None or not self.settings.may_open_portal():
             return pages.message("copies.refused", 403)
-        return redirect(self.client.create_portal_link({"tenant_id": visit.tenant_id, "language": pages.language})["url"], 303)
+        body: NewPortalLink = {"tenant_id": visit.tenant_id, "language": pages.language}
+        if self.sessions.erased.is_offered:
+            body["who"] = self.person(visit)["who"]
+            body["company"] = self.settings.company or request.host[:100]
+            body["return_url"] = url_for(".index", _external=True)
+        return redirect(self.client.create_portal_link(body)["url"], 303)
 
     def is_running(self, record: dict[str, Any] | None) -> bool:
         """Returns true if a job has not ended. Clicking again then does not fill the queue of the server."""
@@ -195,6 +231,10 @@ class Views:
             if error.status in (403, 404):
                 return False
             raise
+
+
+def _is_complete(export: Job) -> bool:
+    return any(result["type"] == "subject_export" and result.get("closed") is True for result in export.get("results") or [])
 
 
 def _current(visit: Visit, name: str) -> dict[str, Any] | None:
