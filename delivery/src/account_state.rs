@@ -32,6 +32,12 @@ pub struct State {
     /// Key of the log of rounds that the log names.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rounds: Option<String>,
+    /// Time of the last download that the portal has sent to its end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_download_ms: Option<u64>,
+    /// Time of the newest delivery in such a download, by plan.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub downloaded: BTreeMap<String, u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -18,7 +18,7 @@ use crate::{Account, DeliveryError, account::State, error::random, files, lost_e
 /// Names of the files beside the copies, in the folder of the tenant's home.
 pub const LOG_FILE: &str = "log.car";
 pub const ERASURES_FILE: &str = "erasures.txt";
-pub(crate) const DEPARTURE_FILE: &str = "departure.txt";
+pub const DEPARTURE_FILE: &str = "departure.txt";
 /// Number of bytes at the start of the bundle that contain its checkpoint.
 pub(crate) const LOG_START_LEN: u64 = 64 << 10;
 const HOLDER_NAME: &str = Settings::TENANT_BUCKET;
@@ -145,6 +145,18 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
 
 pub(crate) fn contents_file(root: &Cid) -> String {
     format!("contents/{root}.json")
+}
+
+/// Returns the complete copies in the tenant's bucket, each with the time at which it was first wanted.
+pub fn copies(home: &Path) -> Result<Vec<(Cid, jiff::Timestamp)>, DeliveryError> {
+    if find(home)?.is_none() {
+        return Ok(Vec::new());
+    }
+    let records = Records::read(home, &holder_name())?;
+    let complete = records
+        .copies()
+        .filter(|(_, copy)| records.state(copy) == CopyState::Copied);
+    Ok(complete.map(|(root, copy)| (root, copy.wanted)).collect())
 }
 
 pub(crate) fn has_copy(home: &Path, root: &Cid) -> Result<bool, DeliveryError> {

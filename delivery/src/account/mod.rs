@@ -239,6 +239,16 @@ impl<'a> Account<'a> {
         self.publish_erasures()
     }
 
+    /// Notes that the tenant has downloaded a delivery. The log has had its entry since the start of the download.
+    pub fn add_download(&self, delivery: &Delivery) -> Result<(), DeliveryError> {
+        self.change(|state| {
+            let newest_ms = state.downloaded.entry(delivery.plan.clone()).or_default();
+            *newest_ms = delivery.time_ms.max(*newest_ms);
+            state.last_download_ms = Some(now_ms());
+            Ok(())
+        })
+    }
+
     /// Adds a receipt to the log, unless it has one of that node. Returns false if it confirms no delivery.
     pub(crate) fn add_receipt(&self, seq: u64, receipt: &Receipt) -> Result<bool, DeliveryError> {
         self.change(|_| {

@@ -11,7 +11,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::page::{OfTenant, Page, Paging, Written, of_homes};
 use crate::{
-    Failure, Service, agents,
+    Failure, Service, Time, agents,
     deliveries::{LeavingStatus, SubscriberStatus, rows},
     error::{Refusal, Result},
     hosting::{self, Keys},
@@ -64,6 +64,8 @@ struct TenantStatus {
     /// Number of tickets that still work.
     open_tickets: usize,
     leaving: Option<LeavingStatus>,
+    /// Time at which the tenant last saved a whole download, in the portal or by a download link.
+    last_download: Option<Time>,
 }
 
 /// Name and keys of a new tenant.
@@ -107,6 +109,7 @@ fn status(caller: &Caller, tenant: &Tenant) -> Result<TenantStatus> {
         subscribers: tenant.subscribers(),
         open_tickets: tenant.account.revocable().tickets,
         leaving: tenant.leaving(),
+        last_download: tenant.last_download(),
     })
 }
 

@@ -80,6 +80,12 @@ impl Tenant {
         Ok(found.ok_or(DeliveryError::UnknownFingerprint(fingerprint))?)
     }
 
+    /// Returns the time of the last download that the portal has sent to its end.
+    #[must_use]
+    pub fn last_download(&self) -> Option<Time> {
+        self.account.last_download_ms.map(Time::from_ms)
+    }
+
     #[must_use]
     pub fn leaving(&self) -> Option<LeavingStatus> {
         let left = self.account.leaving.as_ref()?.left.as_ref();

@@ -202,6 +202,7 @@ fn describe(tenant: &Tenant) -> (Value, String) {
         "name": name, "home": home.display().to_string(), "write_only": !has_identity, "plans": plans.len(), "settings": settings,
         "problem": problem, "id": account.id, "has_key": has_key, "subscribers": tenant.subscribers(),
         "open_tickets": account.revocable().tickets, "leaving": tenant.leaving(),
+        "last_download": tenant.last_download(),
     });
     let (state, keys) = (
         if settings.suspended {
@@ -248,6 +249,11 @@ fn describe_deliveries(tenant: &Tenant) -> Vec<String> {
         SubscriberState::Active => format!("subscriber: {}", one.fingerprint),
         SubscriberState::Pending => format!("pending: {}", one.fingerprint),
     }));
+    parts.extend(
+        tenant
+            .last_download()
+            .map(|time| format!("last download: {time}")),
+    );
     let tickets = tenant.account.revocable().tickets;
     parts.extend((tickets > 0).then(|| format!("open tickets: {tickets}")));
     parts.extend(tenant.leaving().map(|leaving| match leaving.keep_until {
