@@ -2,7 +2,8 @@
 
 use std::{
     io::{self, BufWriter, Read, Seek, Write},
-    process::Stdio,
+    ops::Range,
+    process::{Child, Stdio},
     sync::Arc,
     thread,
     time::{Duration, Instant},
@@ -13,6 +14,7 @@ use axum::{
     http::{HeaderMap, Method, header},
     response::{IntoResponse, Response},
 };
+use cid::Cid;
 use operations::car_part;
 use protocol::log::{bundle::BUNDLE_ENTRIES_MAX, entry::Action};
 use snapshot::home::Home;
@@ -49,58 +51,101 @@ pub(crate) fn snapshot(
     method: &Method,
     headers: &HeaderMap,
 ) -> Result<Response> {
-    let (root, snapshot) = snapshots::find(service, tenant, cid)?;
-    if snapshot.damaged {
-        return Err(damaged());
-    }
+    let root = undamaged(service, tenant, cid)?;
     let slots = reserve(slots, tenant)?;
-    if !delivery::state::refill::fetch_in(&tenant.home, service.session(), &root)
-        .map_err(|error| unavailable(operations::Error::from(error)))?
-    {
-        return Err(damaged());
-    }
-    let size = stores::read(tenant, move |store| {
-        car_part::size(store, &root).map_err(|error| match operations::Error::from(error) {
-            error if error.is_unverified() => damaged(),
-            error => unavailable(error),
-        })
-    })?;
+    let size = car_size(service, tenant, root)?;
     let part = Part::wanted(headers, size, &format!("{cid}.car.{CAR_LAYOUT}"));
     let respond = |body| part.respond(BINARY, &format!("{cid}.car"), body);
     let Some(bytes) = part.bytes().filter(|_| method != Method::HEAD) else {
         return Ok(respond(Body::empty()));
     };
-    let entry = Event {
-        peer: Some(actor.to_owned()),
-        subject: vec![root],
-        ..Event::success(Action::SERVE)
-    };
-    service.record(&tenant.home, &[entry])?;
-    let mut child = service
-        .command(tenant)
-        .args(["car", "export", cid, "-", "--logged", "--part"])
-        .args([bytes.start.to_string(), bytes.end.to_string()])
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn()?;
-    let (output, name) = (
-        child.stdout.take().expect("it is piped"),
-        tenant.name.clone(),
-    );
+    let output = CarPart::start(service, actor, tenant, root, &bytes)?;
+    let name = tenant.name.clone();
     let end = move |is_complete: bool| {
         if !is_complete {
             tracing::warn!(tenant = name, %root, "a download ended early");
         }
-        // The command may still be reading directories, and has nothing to finish.
-        let _ = child.kill().and_then(|()| child.wait());
         drop(slots);
     };
     let (len, rate) = (bytes.end - bytes.start, tenant.settings.quota.bandwidth);
     Ok(respond(stream(output, len, rate, end)))
 }
 
-/// Returns the newest entries of the log as `log bundle` writes them, without any details.
-pub(crate) fn log_bundle(tenant: &Tenant) -> Result<Response> {
+/// Returns the root of a snapshot that the tenant has without known damage.
+pub(crate) fn undamaged(service: &Service, tenant: &Tenant, cid: &str) -> Result<Cid> {
+    let (root, snapshot) = snapshots::find(service, tenant, cid)?;
+    if snapshot.damaged {
+        return Err(damaged());
+    }
+    Ok(root)
+}
+
+/// Returns the size of a CAR file in bytes. A recovered server fetches the snapshot first.
+pub(crate) fn car_size(service: &Service, tenant: &Tenant, root: Cid) -> Result<u64> {
+    if !delivery::state::refill::fetch_in(&tenant.home, service.session(), &root)
+        .map_err(|error| unavailable(operations::Error::from(error)))?
+    {
+        return Err(damaged());
+    }
+    stores::read(tenant, move |store| {
+        car_part::size(store, &root).map_err(|error| match operations::Error::from(error) {
+            error if error.is_unverified() => damaged(),
+            error => unavailable(error),
+        })
+    })
+}
+
+/// Process that writes a part of a CAR file. Its output ends early at a damaged block.
+pub(crate) struct CarPart(Child);
+
+impl CarPart {
+    /// Adds an entry of `actor` to the log, and starts the process.
+    pub(crate) fn start(
+        service: &Service,
+        actor: &str,
+        tenant: &Tenant,
+        root: Cid,
+        bytes: &Range<u64>,
+    ) -> Result<Self> {
+        let entry = Event {
+            peer: Some(actor.to_owned()),
+            subject: vec![root],
+            ..Event::success(Action::SERVE)
+        };
+        service.record(&tenant.home, &[entry])?;
+        let child = service
+            .command(tenant)
+            .args([
+                "car",
+                "export",
+                &root.to_string(),
+                "-",
+                "--logged",
+                "--part",
+            ])
+            .args([bytes.start.to_string(), bytes.end.to_string()])
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn()?;
+        Ok(Self(child))
+    }
+}
+
+impl Read for CarPart {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.stdout.as_mut().expect("it is piped").read(buffer)
+    }
+}
+
+impl Drop for CarPart {
+    fn drop(&mut self) {
+        // The command may still be reading directories, and has nothing to finish.
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+/// Writes the newest entries of the log as `log bundle` does, without any details. Returns the key of the log.
+pub(crate) fn write_log(tenant: &Tenant, out: &mut impl Write) -> Result<String> {
     let log = tlog::open_own(&tenant.home)?.ok_or(LogError::Missing)?;
     let (key, size) = (tlog::key_history(&log)?.key().to_string(), log.head().size);
     let policy = OwnPolicy::read_home(&tenant.home).map_err(unavailable)?;
@@ -110,12 +155,15 @@ pub(crate) fn log_bundle(tenant: &Tenant) -> Result<Response> {
         ..Inclusions::default()
     };
     let entries = size.saturating_sub(BUNDLE_ENTRIES_MAX)..=size.saturating_sub(1);
+    tlog::write_bundle(&log, entries, &inclusions, &mut *out).map_err(unavailable)?;
+    out.flush()?;
+    Ok(key)
+}
+
+pub(crate) fn log_bundle(tenant: &Tenant) -> Result<Response> {
     // A long log would take much memory for as long as a slow client reads.
     let mut file = tempfile::tempfile()?;
-    let mut writer = BufWriter::new(&file);
-    tlog::write_bundle(&log, entries, &inclusions, &mut writer).map_err(unavailable)?;
-    writer.flush()?;
-    drop(writer);
+    let key = write_log(tenant, &mut BufWriter::new(&file))?;
     let len = file.stream_position()?;
     file.rewind()?;
     let headers = [
@@ -134,9 +182,7 @@ pub(crate) fn log_key(tenant: &Tenant) -> Result<String> {
 
 /// Returns the list of erasures in the home of the tenant. That of a hosted tenant has only erasures of its own rows.
 pub(crate) fn erasures(tenant: &Tenant) -> Result<Response> {
-    let list =
-        operations::subject::erasures::text(&Home::open(&tenant.home)?).map_err(unavailable)?;
-    let list = list.ok_or_else(|| {
+    let list = erasure_list(tenant)?.ok_or_else(|| {
         Refusal::NotFound.with(
             "the tenant has no erasures",
             "its snapshots can be read as they are",
@@ -144,6 +190,11 @@ pub(crate) fn erasures(tenant: &Tenant) -> Result<Response> {
     })?;
     let file = attachment("text/plain; charset=utf-8", "erasures.txt");
     Ok((file, list).into_response())
+}
+
+/// Returns the text of that list. Fails while a restore has lost erasures.
+pub(crate) fn erasure_list(tenant: &Tenant) -> Result<Option<String>> {
+    operations::subject::erasures::text(&Home::open(&tenant.home)?).map_err(unavailable)
 }
 
 fn unavailable(error: impl Into<operations::Error>) -> ServeError {
@@ -157,7 +208,7 @@ fn damaged() -> ServeError {
     )
 }
 
-fn reserve(slots: &Slots, tenant: &Tenant) -> Result<(Arc<()>, Arc<()>)> {
+pub(crate) fn reserve(slots: &Slots, tenant: &Tenant) -> Result<(Arc<()>, Arc<()>)> {
     let limit = (tenant.settings.quota.bandwidth).map_or(DOWNLOADS_PER_TENANT_MAX, |_| 1);
     let own = slots.take(format!("downloads of {}", tenant.name), limit);
     own.zip(slots.take("downloads".to_owned(), DOWNLOADS_MAX))
@@ -168,7 +219,7 @@ fn reserve(slots: &Slots, tenant: &Tenant) -> Result<(Arc<()>, Arc<()>)> {
 ///
 /// `end` learns whether all bytes were read. It runs before the last chunk leaves, so that a client with the whole file can
 /// begin its next download at once.
-fn stream(
+pub(crate) fn stream(
     mut input: impl Read + Send + 'static,
     len: u64,
     rate: Option<u64>,
@@ -194,6 +245,7 @@ fn stream(
                 break None;
             }
         };
+        drop(input);
         end(last.is_some());
         let _ = sender.blocking_send(last.ok_or_else(|| io::Error::other("cannot read the file")));
     });
