@@ -1,0 +1,192 @@
+//! The download of a tenant: a ZIP file with a delivery, and all that opens and checks it except the key.
+
+use std::{
+    fs::File,
+    io::{self, Read},
+    ops::Range,
+    os::unix::fs::FileExt,
+    sync::{Arc, Mutex},
+};
+
+use delivery::{
+    bucket::{DEPARTURE_FILE, ERASURES_FILE, LOG_FILE},
+    history::Delivery,
+};
+
+use super::zip::Zip;
+use crate::{
+    Service, Time,
+    database::lock,
+    downloads::{self, CarPart},
+    error::{Refusal, Result},
+    pages,
+    tenants::Tenant,
+};
+
+/// File whose bytes stay the same while the log grows, so that its transfer can resume.
+pub(crate) struct Archive {
+    pub(crate) name: String,
+    pub(super) delivery: Delivery,
+    pub(super) log_key: String,
+    erasures: Option<blake3::Hash>,
+    zip: Zip,
+    /// Temporary file with the bytes before the delivery.
+    head: File,
+    progress: Mutex<Progress>,
+}
+
+/// Number of bytes that were read without a gap, and the checksum of those that belong to the delivery.
+#[derive(Default)]
+struct Progress {
+    len: u64,
+    crc: crc32fast::Hasher,
+}
+
+/// Reader for a range of an archive.
+pub(super) struct ArchivePart {
+    archive: Arc<Archive>,
+    position: u64,
+    car: Option<CarPart>,
+}
+
+impl Archive {
+    pub(crate) fn prepare(service: &Service, tenant: &Tenant, delivery: Delivery) -> Result<Self> {
+        let cid = delivery.root.to_string();
+        let size = downloads::car_size(
+            service,
+            tenant,
+            downloads::undamaged(service, tenant, &cid)?,
+        )?;
+        // The log comes first, so that the list has each erasure that the log names.
+        let mut log = Vec::new();
+        let log_key = downloads::write_log(tenant, &mut log)?;
+        let erasures = erasures(tenant)?;
+        let time = Time::from_ms(delivery.time_ms);
+        let date = time.timestamp().strftime("%F").to_string();
+        let english = read_me(include_str!("README.txt"), &date);
+        let french = read_me(include_str!("LISEZMOI.txt"), &date);
+        let key_line = format!("{log_key}\n");
+
+        let mut files = vec![
+            ("README.txt", english.as_bytes()),
+            ("LISEZMOI.txt", french.as_bytes()),
+        ];
+        files.extend(pages::reader().map(|page| ("reader.html", page.as_bytes())));
+        files.extend([
+            (LOG_FILE, log.as_slice()),
+            ("log-key.txt", key_line.as_bytes()),
+        ]);
+        files.extend(
+            erasures
+                .as_ref()
+                .map(|list| (ERASURES_FILE, list.as_bytes())),
+        );
+        files.extend(
+            tenant
+                .account
+                .left()
+                .map(|left| (DEPARTURE_FILE, left.statement.as_bytes())),
+        );
+        let mut head = tempfile::tempfile()?;
+        Ok(Self {
+            name: format!(
+                "{}-{date}-{:.8}.zip",
+                tenant.name,
+                cid.trim_start_matches("bafybei")
+            ),
+            zip: Zip::begin(&mut head, &files, "delivery.car", size, time)?,
+            erasures: erasures.map(|list| blake3::hash(list.as_bytes())),
+            delivery,
+            log_key,
+            head,
+            progress: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn size(&self) -> u64 {
+        self.zip.size()
+    }
+
+    /// Opens a range. It must leave no gap, so that the last byte is sent only after all others.
+    pub(super) fn open(
+        self: Arc<Self>,
+        service: &Service,
+        actor: &str,
+        tenant: &Tenant,
+        bytes: &Range<u64>,
+    ) -> Result<ArchivePart> {
+        if bytes.start > lock(&self.progress).len {
+            return Err(Refusal::OutOfRange
+                .with("the range leaves a gap", "download the file from its start"));
+        }
+        if erasures(tenant)?.map(|list| blake3::hash(list.as_bytes())) != self.erasures {
+            return Err(Refusal::Gone.with("the download lacks a new erasure", "start it again"));
+        }
+        let data = self.zip.last_data();
+        let inside = |position: u64| position.clamp(data.start, data.end) - data.start;
+        let wanted = inside(bytes.start)..inside(bytes.end);
+        let car = (!wanted.is_empty())
+            .then(|| CarPart::start(service, actor, tenant, self.delivery.root, &wanted))
+            .transpose()?;
+        Ok(ArchivePart {
+            archive: self,
+            position: bytes.start,
+            car,
+        })
+    }
+}
+
+impl ArchivePart {
+    pub(super) fn is_at_end_of_file(&self) -> bool {
+        self.position == self.archive.size()
+    }
+}
+
+impl Read for ArchivePart {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let archive = &self.archive;
+        let data = archive.zip.last_data();
+        let len = if self.position < data.start {
+            archive.head.read_at(buffer, self.position)?
+        } else if self.position < data.end {
+            self.car.as_mut().map_or(Ok(0), |car| car.read(buffer))?
+        } else {
+            let crc = lock(&archive.progress).crc.clone().finalize();
+            after(&archive.zip.end(crc), self.position - data.end).read(buffer)?
+        };
+        let mut progress = lock(&archive.progress);
+        let new = after(&buffer[..len], progress.len - self.position);
+        if data.contains(&self.position) {
+            progress.crc.update(new);
+        }
+        progress.len += new.len() as u64;
+        self.position += len as u64;
+        Ok(len)
+    }
+}
+
+fn after(bytes: &[u8], skipped: u64) -> &[u8] {
+    usize::try_from(skipped)
+        .ok()
+        .and_then(|start| bytes.get(start..))
+        .unwrap_or_default()
+}
+
+/// Returns the list of erasures. Fails if any is lost: the copy would show erased persons for ever.
+fn erasures(tenant: &Tenant) -> Result<Option<String>> {
+    let list = downloads::erasure_list(tenant)?;
+    if list.is_none() && tenant.account.erasures.is_some() {
+        return Err(Refusal::Unavailable.with(
+            "the server has lost erasures of the tenant",
+            "the operator adds the tenant's list in its hosted home with `souverain subject erasures --add FILE`",
+        ));
+    }
+    Ok(list)
+}
+
+/// Returns a text with a byte order mark and CRLF, which older editors on Windows need.
+fn read_me(template: &str, date: &str) -> String {
+    format!("\u{feff}{template}")
+        .replace("{date}", date)
+        .replace('\n', "\r\n")
+}

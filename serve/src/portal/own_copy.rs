@@ -1,0 +1,162 @@
+//! Finds the newest data that a tenant has itself: by a download, on a node, or in its bucket.
+
+use delivery::{
+    history::Delivery,
+    periods::Period,
+    roster::{PlanRecord, Roster},
+};
+
+use crate::{
+    Service, Time,
+    deliveries::with_account,
+    error::{Refusal, Result},
+    snapshots::{self, Snapshot},
+    tenants::Tenant,
+    time::DAY,
+};
+
+/// Age from which the portal calls a copy old.
+pub(crate) const AGE_MAX_S: i64 = 30 * DAY;
+
+/// Copies of the plans that deliver to a tenant, oldest first. A copy has the time of its delivery.
+pub(crate) struct OwnCopy(Vec<PlanCopy>);
+
+struct PlanCopy {
+    plan: String,
+    /// Time of the newest delivery.
+    delivered: Option<Time>,
+    copy: Option<Time>,
+}
+
+impl OwnCopy {
+    pub(crate) fn read(service: &Service, tenant: &Tenant) -> Result<Self> {
+        let roster = service.roster()?;
+        // A tenant must get its data from a full disk too.
+        service.report(
+            "update the roster",
+            roster.catch_up(&tenant.home).map_err(Into::into),
+        );
+        let known = roster
+            .tenant(&tenant.name)?
+            .filter(|known| known.path == tenant.home);
+        Self::of(&roster, tenant, &known.unwrap_or_default().plans)
+    }
+
+    /// Opens neither the log nor the store of the tenant.
+    pub(crate) fn of(roster: &Roster, tenant: &Tenant, plans: &[PlanRecord]) -> Result<Self> {
+        // Unreadable records have their incident, and prove no copy.
+        let bucket = delivery::bucket::copies(&tenant.home).unwrap_or_default();
+        let bucket: Vec<_> = bucket
+            .iter()
+            .map(|(root, time)| (root.to_string(), Time(time.as_second())))
+            .collect();
+        let mut all = Vec::new();
+        for record in current(plans) {
+            let delivered = record.delivered_ms.map(Time::from_ms);
+            let automatic = if record.is_received {
+                delivered
+            } else if record.received_ms.is_some() || !bucket.is_empty() {
+                newest_automatic(
+                    record,
+                    &roster.periods(&tenant.name, tlog::now_ms())?,
+                    &bucket,
+                )
+            } else {
+                None
+            };
+            let downloaded = tenant.account.downloaded.get(&record.plan).copied();
+            all.push(PlanCopy {
+                plan: record.plan.clone(),
+                delivered,
+                copy: downloaded.map(Time::from_ms).max(automatic),
+            });
+        }
+        all.sort_by_key(|one| one.copy);
+        Ok(Self(all))
+    }
+
+    /// Returns the time up to which the tenant has the data of all plans.
+    pub(crate) fn time(&self) -> Option<Time> {
+        self.0.first()?.copy
+    }
+
+    /// Returns the time of the newest delivery.
+    pub(crate) fn delivered(&self) -> Option<Time> {
+        self.0.iter().filter_map(|one| one.delivered).max()
+    }
+
+    pub(crate) fn has_several_plans(&self) -> bool {
+        self.0.len() > 1
+    }
+
+    /// Returns the plans without a copy, and those with an old copy that a newer delivery can replace.
+    pub(crate) fn unsaved(&self, age_max_s: i64) -> Vec<String> {
+        let limit = Some(Time::now() + -age_max_s);
+        let lacking = self
+            .0
+            .iter()
+            .filter(|one| one.copy < limit && one.copy < one.delivered);
+        lacking.map(|one| one.plan.clone()).collect()
+    }
+
+    /// Returns the newest undamaged delivery of the plan whose copy is furthest behind, or else of any plan.
+    pub(crate) fn next_download(&self, service: &Service, tenant: &Tenant) -> Result<Delivery> {
+        let mut all = with_account(service, None, tenant, |account| account.history())?.deliveries;
+        snapshots::refresh(service, tenant)?;
+        let kept: Vec<Snapshot> = service.database.read().all("tenant = ?", &[&tenant.name])?;
+        all.retain(|delivery| {
+            let cid = delivery.root.to_string();
+            kept.iter().any(|one| one.cid == cid && !one.damaged)
+        });
+        let mut behind = self.0.iter().filter(|one| one.copy < one.delivered);
+        let wanted = behind.find_map(|one| all.iter().rfind(|delivery| delivery.plan == one.plan));
+        wanted.or(all.last()).cloned().ok_or_else(|| {
+            Refusal::Conflict.with(
+                "the tenant has no delivery to download",
+                "send it to the portal, where it makes a key and asks for a delivery",
+            )
+        })
+    }
+}
+
+/// Returns the plans that have delivered and still promise to, or else the one that has delivered last.
+fn current(plans: &[PlanRecord]) -> Vec<&PlanRecord> {
+    let used = || plans.iter().filter(|plan| plan.delivered_ms.is_some());
+    let mut current: Vec<_> = used().filter(|plan| plan.promise.is_some()).collect();
+    if current.is_empty() {
+        current.extend(used().max_by_key(|plan| plan.delivered_ms));
+    }
+    current
+}
+
+/// Returns the time of the newest delivery of a plan that a node or the bucket has.
+fn newest_automatic(
+    record: &PlanRecord,
+    periods: &[Period],
+    bucket: &[(String, Time)],
+) -> Option<Time> {
+    let own = || periods.iter().filter(|period| period.plan == record.plan);
+    let time = |period: &Period| Some(Time(period.delivered.or(period.due)?.as_second()));
+    let is_held = |period: &&Period| {
+        period.received.is_some()
+            || bucket
+                .iter()
+                .any(|(cid, _)| Some(cid) == period.cid.as_ref())
+    };
+    own().filter(is_held).filter_map(time).max().or_else(|| {
+        // The roster has only recent periods. Before them, the time of the transfer stands for that of the delivery.
+        let is_cut = own().count() >= delivery::roster::PERIODS;
+        let start = own().find_map(time).filter(|_| is_cut)?;
+        let copied = bucket
+            .iter()
+            .map(|(_, time)| *time)
+            .filter(|time| *time < start);
+        copied
+            .chain(
+                record
+                    .received_ms
+                    .map(|time_ms| Time::from_ms(time_ms).min(start)),
+            )
+            .max()
+    })
+}
