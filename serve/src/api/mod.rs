@@ -11,7 +11,9 @@ mod owners;
 mod page;
 mod plans;
 mod portal;
+mod portal_downloads;
 mod register;
+mod reminders;
 pub(crate) mod requests;
 mod roster;
 mod snapshots;
@@ -73,6 +75,7 @@ fn operations() -> OpenApiRouter {
         plans::routes(),
         portal::routes(),
         register::routes(),
+        reminders::routes(),
         requests::routes(),
         roster::routes(),
         snapshots::routes(),
@@ -106,6 +109,7 @@ pub(crate) fn router() -> Router {
         .route("/metrics", get(scrape))
         .merge(console::routes())
         .merge(portal::page_routes())
+        .merge(portal_downloads::routes())
         .merge(downloads::routes())
         .merge(crate::http::pages::routes())
         .fallback(unknown(Refusal::NotFound))

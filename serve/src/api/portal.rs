@@ -44,7 +44,7 @@ pub(super) fn routes() -> OpenApiRouter {
     OpenApiRouter::new().routes(routes!(create_portal_link))
 }
 
-/// Returns all that a session reaches. The guard admits no token of the API here.
+/// Returns all that a session reaches, besides its downloads. The guard admits no token of the API here.
 pub(super) fn page_routes() -> Router {
     let bucket = put(deliveries::set_bucket).delete(deliveries::remove_bucket);
     let routes = [
@@ -112,7 +112,7 @@ struct Saved {
     snapshots: Vec<String>,
 }
 
-fn own_tenant(caller: &Caller) -> Result<Arc<Tenant>> {
+pub(super) fn own_tenant(caller: &Caller) -> Result<Arc<Tenant>> {
     let name = caller.token.tenant.as_deref();
     (caller.service.tenants).find(name.ok_or_else(|| not_found(Missing::Tenant))?)
 }
@@ -145,7 +145,10 @@ async fn log_out(caller: Caller) -> Result<StatusCode> {
 
 async fn read_overview(caller: Caller) -> Result<Json<Overview>> {
     caller
-        .run(|caller, service| Overview::of(service, &*own_tenant(caller)?))
+        .run(|caller, service| {
+            let application = tokens::portal::application(service, &caller.token)?;
+            Overview::of(service, &*own_tenant(caller)?, application)
+        })
         .await
 }
 

@@ -130,7 +130,7 @@ impl Guard {
         let secret = bearer(&head.headers);
         let token = self.authenticate(secret.clone(), stage, network).await?;
         let is_change = !head.method.is_safe();
-        let is_logged = is_change || path.ends_with("/car");
+        let is_logged = is_change || path.ends_with("/car") || path.ends_with("/zip");
         let held = (self.reserve(&token, is_logged)?, client.busy());
         let body = read(body).await?;
         let key = head
@@ -152,6 +152,7 @@ impl Guard {
         };
         let execute = |caller| {
             head.extensions.insert(caller);
+            head.extensions.insert(self.state.clone());
             self.route(Request::from_parts(head, body.into()))
         };
         let response = match keyed {

@@ -1,9 +1,13 @@
 //! The server's part of the portal, which is the page of one tenant.
 
+pub(crate) mod archive;
 pub(crate) mod links;
 pub(crate) mod orders;
 pub(crate) mod overview;
+pub(crate) mod own_copy;
 pub(crate) mod round;
+pub(crate) mod transfers;
+mod zip;
 
 use std::borrow::Cow;
 
@@ -15,11 +19,14 @@ const PAGE_PATH: &str = "/portal";
 pub(crate) const CALLS_PATH: &str = "/portal/api/";
 /// Path at which a link becomes a session.
 pub(crate) const LOGIN_PATH: &str = "/portal/api/login";
+/// Start of the paths that a download link reaches.
+pub(crate) const DOWNLOAD_LINK_PATH: &str = "/portal/api/link/";
 
 /// Returns the kind of secret that a path needs, if it is one that the page calls.
 pub(crate) fn stage(path: &str) -> Option<Stage> {
     match path {
         LOGIN_PATH => Some(Stage::Link),
+        _ if path.starts_with(DOWNLOAD_LINK_PATH) => Some(Stage::Download),
         _ => path.starts_with(CALLS_PATH).then_some(Stage::Session),
     }
 }

@@ -7,7 +7,10 @@ use serde::Serialize;
 use snapshot::home::Home;
 use tlog::LogError;
 
-use super::orders::{self, Orders};
+use super::{
+    orders::{self, Orders},
+    own_copy::{AGE_MAX_S, OwnCopy},
+};
 use crate::{
     ServeError, Service, Time,
     deliveries::{LeavingStatus, SubscriberStatus, watch, with_account},
@@ -15,6 +18,7 @@ use crate::{
     snapshots::{self, Snapshot},
     tasks,
     tenants::{OWN_TENANT, Tenant},
+    tokens::portal::Application,
 };
 
 /// Number of periods after which only those are listed whose delivery the server still has.
@@ -23,7 +27,13 @@ const PERIODS_MAX: usize = 400;
 #[derive(Serialize)]
 pub(crate) struct Overview {
     tenant: String,
+    application: Application,
     now: Time,
+    last_download: Option<Time>,
+    /// Time of the data that the tenant has itself.
+    copy: Option<Time>,
+    /// Plans of which the tenant has no recent copy, with the oldest copy first.
+    unsaved: Vec<String>,
     suspended: bool,
     /// Public keys to which the next delivery is encrypted.
     recipients: Vec<String>,
@@ -73,7 +83,7 @@ struct Bucket {
 }
 
 impl Overview {
-    pub(crate) fn of(service: &Service, tenant: &Tenant) -> Result<Self> {
+    pub(crate) fn of(service: &Service, tenant: &Tenant, application: Application) -> Result<Self> {
         // The jobs come first: if they have ended, the log has their deliveries.
         let jobs = orders::recent(service.database.read(), tenant)?;
         let history = with_account(service, None, tenant, |account| account.history())?;
@@ -84,8 +94,13 @@ impl Overview {
         let report = periods::judge(&history, horizon);
         let log = tlog::open_own(&tenant.home)?.ok_or(LogError::Missing)?;
         let unconfirmed = with_account(service, None, tenant, |account| account.unconfirmed())?;
+        let copy = OwnCopy::read(service, tenant)?;
         Ok(Self {
             tenant: tenant.name.clone(),
+            application,
+            last_download: tenant.last_download(),
+            copy: copy.time(),
+            unsaved: copy.unsaved(AGE_MAX_S),
             now: Time::now(),
             suspended: tenant.settings.suspended,
             recipients: recipients(tenant)?,

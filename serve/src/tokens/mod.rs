@@ -354,7 +354,9 @@ fn check_room(tables: Tables<'_>, creator: &Token) -> Result<()> {
     {
         top = parent;
     }
-    match creator.is_operator() || tables.count::<Token>(FAMILY, &[&top.id])? <= DESCENDANTS_MAX {
+    // An application can have a download link for each of its tenants.
+    let counted = format!("{FAMILY} AND hash NOT LIKE 'download %'");
+    match creator.is_operator() || tables.count::<Token>(&counted, &[&top.id])? <= DESCENDANTS_MAX {
         true => Ok(()),
         false => Err(Refusal::Conflict.with(
             "the token has created too many tokens",

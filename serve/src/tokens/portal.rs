@@ -1,46 +1,80 @@
-//! Links to the portal, and their sessions.
+//! Links to the portal, their sessions, and links that only download.
 //!
-//! Both are one row among the tokens, so they end with their tenant and with the token that made the link. The row has another
-//! kind of hash, so the API accepts neither secret, and a link is no session.
+//! Each is one row among the tokens, so it ends with its tenant and with the token that made the link. Each stage has its own kind
+//! of hash, so the API accepts none of these secrets, and a link is no session.
 
 use protocol::log::entry::Action;
 use secrecy::{ExposeSecret, SecretString};
+use serde::{Deserialize, Serialize};
 
-use super::{
-    LOGIN_LIFETIME, NewToken, Scope, StoredToken, Token, current, hash, new_secret, record,
-};
+use super::{NewToken, Scope, Token, current, hash, new_secret, record};
 use crate::{
     ServeError, Service, Time,
-    database::Tables,
+    database::{Record, Tables},
     error::{Refusal, Result},
 };
 
 /// Lifetime of a session in seconds.
 const SESSION_LIFETIME: i64 = 60 * 60;
-/// Maximum number of valid links and sessions of one tenant.
+/// Maximum number of valid links and sessions of one tenant. Download links have the same limit for themselves.
 const PER_TENANT_MAX: usize = 100;
 
 /// Use of a secret.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     Link,
     Session,
+    Download,
+}
+
+/// Name and address of the application that has made a link. They are not in the link, where anybody could change them.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Application {
+    pub(crate) company: Option<String>,
+    pub(crate) return_url: Option<String>,
+}
+
+pub(crate) struct LinkTerms {
+    pub(crate) stage: Stage,
+    pub(crate) lifetime_s: i64,
+    pub(crate) application: Application,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Row {
+    hash: String,
+    #[serde(flatten)]
+    token: Token,
+    #[serde(default)]
+    application: Application,
+}
+
+impl Record for Row {
+    const TABLE: &str = Token::TABLE;
 }
 
 impl Stage {
-    fn hash(self, secret: &SecretString) -> String {
-        let stage = match self {
-            Self::Link => "link",
-            Self::Session => "session",
-        };
-        format!("portal {stage} {}", hash(secret.expose_secret()))
+    fn kind(self) -> &'static str {
+        match self {
+            Self::Link | Self::Session => "portal",
+            Self::Download => "download",
+        }
     }
 
-    fn store(self, tables: Tables<'_>, token: Token) -> Result<NewToken> {
+    fn hash(self, secret: &SecretString) -> String {
+        let stage = match self {
+            Self::Link | Self::Download => "link",
+            Self::Session => "session",
+        };
+        format!("{} {stage} {}", self.kind(), hash(secret.expose_secret()))
+    }
+
+    fn store(self, tables: Tables<'_>, token: Token, application: Application) -> Result<NewToken> {
         let secret = new_secret()?;
-        tables.put(&StoredToken {
+        tables.put(&Row {
             hash: self.hash(&secret),
             token: token.clone(),
+            application,
         })?;
         Ok(NewToken { secret, token })
     }
@@ -60,46 +94,65 @@ pub(crate) fn create_link(
     creator: &Token,
     id: &str,
     tenant: &str,
+    terms: LinkTerms,
 ) -> Result<NewToken> {
-    let mut link = Token::new(id, "portal", LOGIN_LIFETIME);
+    let kind = terms.stage.kind();
+    let mut link = Token::new(id, kind, terms.lifetime_s);
     (link.tenant, link.parent) = (Some(tenant.to_owned()), Some(creator.id.clone()));
     link.expires = link.expires.min(creator.expires);
-    let valid = "tenant = ? AND hash LIKE 'portal %' AND expires > ?";
-    if (service.database.read()).count::<Token>(valid, &[&tenant, &link.created])? >= PER_TENANT_MAX
+    let valid = format!("tenant = ? AND hash LIKE '{kind} %' AND expires > ?");
+    if (service.database.read()).count::<Token>(&valid, &[&tenant, &link.created])?
+        >= PER_TENANT_MAX
     {
         return Err(Refusal::TooMany.with(
             format!("the tenant has {PER_TENANT_MAX} links and sessions"),
-            "wait until one expires, and make a link only when the user asks for the portal",
+            "wait until one expires, and make a link only when a user needs it",
         ));
     }
     record(service, Action::TOKEN_CREATE, Some(creator), &link)?;
     service.database.write(|tables| {
         // The creator may have been revoked meanwhile.
         current(tables, &creator.id)?;
-        Stage::Link.store(tables, link)
+        terms.stage.store(tables, link, terms.application)
     })
 }
 
-/// Returns the token for a request of the portal. Its scope counts only for the routes of the portal, and is never stored.
+/// Returns the token for a request of the portal. The scope of a session counts only for its routes, and is never stored.
 pub(crate) fn authenticate(
     service: &Service,
     secret: &SecretString,
     stage: Stage,
 ) -> Result<Token> {
-    Ok(Token {
-        scopes: [Scope::Admin].into(),
-        ..stage.find(service.database.read(), secret)?
-    })
+    let mut token = stage.find(service.database.read(), secret)?;
+    if stage == Stage::Session {
+        token.scopes.insert(Scope::Admin);
+    }
+    Ok(token)
 }
 
 /// Replaces a link by a session with the same id.
 pub(crate) fn open_session(service: &Service, link: &Token) -> Result<NewToken> {
     service.database.write(|tables| {
         let unused = tables.first("id = ? AND hash LIKE 'portal link %'", &[&link.id])?;
-        let mut session: Token = unused.ok_or_else(expired)?;
-        let creator = current(tables, session.parent.as_deref().unwrap_or_default())?;
-        session.expires = creator.expires.min(Time::now() + SESSION_LIFETIME);
-        Stage::Session.store(tables, session)
+        let mut row: Row = unused.ok_or_else(expired)?;
+        let creator = current(tables, row.token.parent.as_deref().unwrap_or_default())?;
+        row.token.expires = creator.expires.min(Time::now() + SESSION_LIFETIME);
+        Stage::Session.store(tables, row.token, row.application)
+    })
+}
+
+pub(crate) fn application(service: &Service, token: &Token) -> Result<Application> {
+    let row: Option<Row> = service.database.read().first("id = ?", &[&token.id])?;
+    Ok(row.ok_or_else(expired)?.application)
+}
+
+/// Ends a download link. Only the first call succeeds.
+pub(crate) fn use_up(service: &Service, id: &str) -> Result<()> {
+    service.database.write(|tables| {
+        tables
+            .first::<Token>("id = ?", &[&id])?
+            .ok_or_else(expired)?;
+        tables.delete::<Token>("id = ?", &[&id])
     })
 }
 
