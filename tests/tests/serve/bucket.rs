@@ -134,6 +134,15 @@ fn longer_log_in_the_bucket_stops_a_server_whose_disk_was_reset() {
     host.cli("tenant confirm-restore --yes");
     host.cli("run nightly");
     assert_eq!(deliveries(), 2);
+
+    // A delivery in the bucket is a copy of the tenant.
+    host.restart();
+    assert!(!host.call("GET reminders").ok().to_string().contains("acme"));
+    host.call("DELETE tenants/acme/bucket").ok();
+    assert_eq!(
+        host.call("GET reminders").ok()["items"][0]["tenant"],
+        "acme"
+    );
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Links to the portal, and what their sessions can and cannot do.
 
 mod access;
+mod copies;
 mod deliveries;
 mod keys;
 mod round;
