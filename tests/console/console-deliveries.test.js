@@ -42,6 +42,8 @@ story('a new operator gets from an empty server to a delivery', async (user, con
   await hasState(user, 'acme', 'Delivery is ready');
   assert.deepEqual(await names(user), ['birch', 'cedar', 'acme']);
   await user.page.getByRole('img', { name: 'No receipt (1)' }).waitFor();
+  await user.page.getByRole('link', { name: 'acme', exact: true }).click();
+  await user.page.getByText('It has downloaded no copy yet.').waitFor();
   await server.shell(`souverain --home tenants/acme import latest -i '${key}' --into sqlite:own.db`);
   assert.equal(await server.shell('sqlite3 own.db "SELECT name FROM tenants"'), 'Acme');
 }, [DESKTOP]);

@@ -25,7 +25,7 @@ before(async () => {
   writeFileSync(config, `min-free-space = "1KiB"\nbucket-endpoints = ["${ENDPOINT}"]\n`, { mode: 0o600 });
   Object.assign(server.env, { SOUVERAIN_CONFIG: config });
   await server.start('--tenants', `${server.folder}/tenants`);
-  await server.shell(`sqlite3 shop.db "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants SELECT value FROM generate_series(1, 9);
+  await server.shell(`sqlite3 shop.db "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants SELECT value FROM generate_series(1, 10);
     CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT REFERENCES tenants, email TEXT);
     INSERT INTO users SELECT id, id, 'ann' || id || '@example.org' FROM tenants; INSERT INTO users VALUES (11, 1, 'bob@example.org')"
     ${ADD_PLAN}; souverain subject map sqlite:shop.db`);
@@ -48,6 +48,19 @@ async function visit(id, language = 'en', viewport = DESKTOP) {
   return visitor;
 }
 
+/**
+ * Returns the folder with the members of a download.
+ * @param {string} zip
+ */
+async function unpack(zip) {
+  assert.match(zip, /-\d{4}-\d\d-\d\d-\w{8}\.zip$/);
+  await server.shell(`python3 -m zipfile -e ${zip} ${zip}.d`);
+  return `${zip}.d`;
+}
+
+/** @param {number} id */
+const lastDownload = async (id) => (await server.call('GET', `/tenants/tenant-${id}`)).last_download;
+
 /** @param {number} id */
 const subscribers = async (id) => (await server.call('GET', `/tenants/tenant-${id}`)).subscribers;
 
@@ -69,10 +82,13 @@ for (const [id, language, viewport] of /** @type {const} */ ([[2, 'en', DESKTOP]
     await user.read('Your log is not yet in a round.', 'Votre journal ne figure pas encore dans une tournée.');
 
     await user.press('Get a delivery now', 'Recevoir une livraison maintenant');
-    await user.verdict('Your data was delivered', 'Vos données ont été livrées');
+    await user.verdict('You have no copy yet.', 'Vous n’avez pas encore de copie.');
+    assert.equal(await user.page.locator('button.main').count(), 1);
     await user.read('Your log is in round ', 'Votre journal figure dans la tournée ');
-    const delivery = await user.save('Save', 'Enregistrer');
-    const reader = await user.save('Save the reader', 'Enregistrer le lecteur');
+    const delivery = await user.save('Save a copy', 'Enregistrer une copie');
+    await user.verdict('Your data was delivered', 'Vos données ont été livrées');
+    await user.read('Last download', 'Dernier téléchargement');
+    const reader = join(await unpack(delivery), 'reader.html');
     await user.check();
     assert.ok(!user.sent.join().toUpperCase().includes('AGE-SECRET-KEY'));
     await noticesFalseProof(user);
@@ -81,7 +97,7 @@ for (const [id, language, viewport] of /** @type {const} */ ([[2, 'en', DESKTOP]
     await user.page.goto(pathToFileURL(reader).href);
     await user.choose('Snapshot file', 'Fichier de l’instantané', delivery);
     await user.choose('Key file', 'Fichier de clé', key);
-    await user.page.getByRole('button', { name: 'users' }).click();
+    await user.page.getByRole('button', { name: 'users', exact: true }).click();
     await user.page.getByText(`ann${id}@example.org`).waitFor();
   });
 }
@@ -119,12 +135,16 @@ test('a delivery opens in the reader with its erasures, and the saved log verifi
   const [reader] = await Promise.all([user.page.waitForEvent('popup'), user.press('Open')]);
   await user.page.getByText('The delivery is open in another tab.').waitFor();
   await reader.getByLabel('Key file', { exact: true }).setInputFiles(join(server.folder, 'ssh.key'));
-  await reader.getByRole('button', { name: 'users' }).click();
+  await reader.getByRole('button', { name: 'users', exact: true }).click();
   await reader.getByText('ann1@example.org').waitFor();
   assert.equal(await reader.getByText('bob@example.org').count(), 0);
   await reader.close();
 
-  const [delivery, erasures] = [await user.save('Save'), await user.save('Save the list')];
+  assert.equal(await lastDownload(1), null);
+  const folder = await unpack(await user.save('Save'));
+  const delivery = join(folder, 'delivery.car');
+  const erasures = join(folder, 'erasures.txt');
+  assert.deepEqual(readFileSync(await user.save('Save the list')), readFileSync(erasures));
   const rows = await server.shell(`souverain --home elsewhere init -q >&2; souverain --home elsewhere dump ${delivery} users -i ssh.key --erasures ${erasures}`);
   assert.ok(rows.includes('ann1@') && !rows.includes('bob@'), rows);
   const [log, logKey] = [await user.save('Save the log'), await user.save('Save its key')];
@@ -199,6 +219,7 @@ test('late and missing deliveries show, and the page matches its picture', async
     for hours in 130 106 76 28; do ago \${hours}h souverain run nightly; done; mv past-tenants/lumen-dental tenants`);
   const user = await visit(6);
   await user.verdict('A delivery is overdue.');
+  await user.read('You have no copy yet.');
   assert.deepEqual(await user.page.locator('tbody .st').allInnerTexts(), ['Missing', 'Delivered', 'Missing', 'Late', 'Delivered', 'Delivered']);
   await user.page.emulateMedia({ colorScheme: 'dark' });
   await user.check();
@@ -208,9 +229,9 @@ test('late and missing deliveries show, and the page matches its picture', async
   await user.read('Your log is in round ');
 
   await user.page.route('**/api/overview', async (route) => route.fulfill({ json: steadyOverview(await (await route.fetch()).json()) }));
-  await user.page.setViewportSize({ width: 1200, height: 1036 });
+  await user.page.setViewportSize({ width: 1200, height: 1004 });
   await user.page.reload();
-  await user.verdict('Your data was delivered 6 hours ago.');
+  await user.verdict('You have no copy yet.');
   const [picture, file] = [await capture(user.page, []), projectPath('docs/screens/portal.png')];
   writeFileSync(process.env.BLESS ? file : 'portal.png', picture);
   assert.ok(changedCells(picture, readFileSync(file)) <= CHANGED_CELLS_MAX, `${resolve('portal.png')} differs from ${file}`);
@@ -236,15 +257,42 @@ test('a tenant that is suspended, and then leaves, still gets its data', async (
     const original = window.fetch;
     window.fetch = async (...request) => {
       const response = await original(...request);
-      if (!response.url.endsWith('/car')) return response;
+      if (!response.url.endsWith('/zip')) return response;
       window.fetch = original;
       const parts = [new Uint8Array(await response.arrayBuffer(), 0, 1000)];
       const pull = (/** @type {ReadableStreamDefaultController} */ stream) => (parts.length ? stream.enqueue(parts.pop()) : stream.error(new TypeError()));
       return new Response(new ReadableStream({ pull }, { highWaterMark: 0 }), response);
     };
   });
-  const [delivery] = await Promise.all([user.save('Save'), user.page.waitForResponse((response) => response.status() === 206)]);
-  assert.match(await server.shell(`souverain dump ${delivery} users -i 7.key`), /ann7@example.org/);
+  const resumed = user.page.waitForResponse((response) => Boolean(response.headers()['content-range']?.startsWith('bytes 1000-')));
+  const [zip] = await Promise.all([user.save('Save'), resumed]);
+  assert.match(await server.shell(`souverain dump ${await unpack(zip)}/delivery.car users -i 7.key`), /ann7@example.org/);
+});
+
+test('the link of a reminder outlasts a visit and a broken transfer, and leads back to its company', async () => {
+  await server.shell(`age-keygen -o 10.key; souverain tenant add tenant-10 --id 10 --to $(age-keygen -y 10.key)
+    souverain run nightly --only tenant-10`);
+  const user = await Visitor.create({ browser, server, problems, language: 'en', viewport: PHONE });
+  const request = { tenant_id: '10', company: '<i>Lumen</i> & {Co}|', return_url: `${server.url}/back` };
+  await user.page.goto(`${(await server.call('POST', '/portal-links', request)).url}&operator`);
+  await user.save('Save a copy');
+
+  await user.page.goto((await server.call('POST', '/download-links', request)).url);
+  await user.verdict('Save a copy of your data.');
+  await user.page.reload();
+  // A proxy takes the whole answer, but the browser gets none of it.
+  await user.page.route('**/zip', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await user.press('Save a copy');
+  await user.alert('The server does not answer.');
+  await user.check();
+  assert.equal(await lastDownload(10), null);
+
+  await unpack(await user.save('Save a copy'));
+  await user.save('Save again');
+  assert.ok(await lastDownload(10));
+  await user.page.reload();
+  await user.verdict('This link has expired, or was already used.');
+  assert.equal(await user.page.getByRole('link', { name: `Back to ${request.company}` }).getAttribute('href'), request.return_url);
 });
 
 test('a used link, an ended session and a silent server each get a sentence', async () => {
@@ -283,6 +331,7 @@ function steadyOverview(overview) {
   const recipients = ['age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p'];
   return {
     ...overview, now: night(-0.26), periods, recipients, orders: { running: false, failed: false, again: null },
+    application: { company: 'Atelier', return_url: server.url },
     subscribers: [{ fingerprint: 'ejtq-c2t7-jkxo-g27f', state: 'active', via: 'portal', recipients, since: night(4.45) }],
     promises: [{ ...overview.promises[0], due: night(-26 / 24), next_run: night(-1) }],
   };

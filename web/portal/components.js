@@ -13,6 +13,8 @@ export class Problem extends Error {}
 
 /** @type {Reasons} */
 const REASONS = { 0: 'unreachable', 401: 'endedText', 409: 'changed', 429: 'busy', 502: 'unreachable', 504: 'unreachable' };
+/** @type {Reasons} */
+export const DOWNLOAD_REASONS = { 404: 'gone', 409: 'damaged', 410: 'interrupted' };
 /** @type {Map<string, HTMLElement>} */
 const feedbacks = new Map();
 
@@ -65,6 +67,25 @@ export async function attempt(place, action, reasons) {
   delete place.dataset.busy;
   refresh();
 }
+
+/**
+ * Shows a bar of progress with a button that cancels. Returns the options for the download.
+ * @param {HTMLElement} place
+ */
+export function showProgress(place, cancel = new AbortController()) {
+  const bar = element('progress', { 'aria-label': t('downloading') });
+  fill(place, element('p', {}, t('downloading')), bar, button('cancel', () => cancel.abort()));
+  /** @type {(done: number, total: number) => unknown} */
+  const onProgress = (done, total) => total >= done && Object.assign(bar, { max: total, value: done });
+  return { signal: cancel.signal, onProgress };
+}
+
+/**
+ * Returns the top of the page.
+ * @param {Child} title
+ * @param {Child[]} children
+ */
+export const top = (title, ...children) => element('div', { class: 'verdict' }, element('h1', { tabindex: -1 }, title), children);
 
 /**
  * Returns a button. The page gives the focus back to the one with the same `data-id` after it is drawn again.

@@ -1,19 +1,18 @@
 // Lists the deliveries, saves them, and hands them to the reader.
 
-import { download, element, fill, status } from '../common/dom.js';
-import { Problem, attempt, button, feedback, item, openDialog, part, refresh } from './components.js';
+import { download, element, status } from '../common/dom.js';
+import { DOWNLOAD_REASONS, Problem, attempt, button, feedback, item, openDialog, part, refresh, showProgress } from './components.js';
+import { saveCopy } from './own-copy.js';
 import { call, fetchFile, fetchReader } from './session.js';
 import { duration, language, size, t, time } from './text.js';
+import { deliveryToSave } from './verdict.js';
 
-/** @import { Reasons } from './components.js' */
 /** @import { Key } from './text.js' */
 /** @import { Overview, Period } from './types.js' */
 
 /** Number of rows before the user asks for all. */
 const ROWS_SHOWN = 7;
 const READER_POLL_MS = 500;
-/** @type {Reasons} */
-const REASONS = { 404: 'gone', 409: 'damaged' };
 let showsAll = false;
 
 /** @param {Overview} overview */
@@ -60,40 +59,28 @@ function row(overview, period, position) {
   const notes = [hasPlans && period.plan, available && closedTo.length > 0 && t('closedTo', { count: closedTo.length, keys: closedTo.join(', ') })];
   const contents = [rows !== null && t('rows', { count: rows }), bytes !== null && size(bytes)].filter(Boolean).join(', ');
   const options = { id: snapshot ?? '', describedBy: `period-${position}` };
-  const isNewest = period === overview.periods.find((other) => other.available);
+  const isMain = !deliveryToSave(overview) && period === overview.periods.find((other) => other.available);
+  const place = feedback('deliveries');
   return element('tr', {},
     element('th', { scope: 'row', id: options.describedBy }, element('time', { datetime: period.time }, time(period.time)),
       notes.map((note) => note && element('span', { class: 'note' }, note))),
     element('td', {}, states[state]),
     element('td', { class: 'num' }, snapshot && (available ? contents : element('span', { class: 'quiet' }, t('notKept')))),
     element('td', { class: 'act' }, available && [
-      button('open', () => attempt(feedback('deliveries'), () => open(overview, period), REASONS), { ...options, style: isNewest ? 'main' : undefined }),
-      button('save', () => attempt(feedback('deliveries'), () => save(overview, period), REASONS), options),
+      button('open', () => attempt(place, () => open(overview, period), DOWNLOAD_REASONS), { ...options, style: isMain ? 'main' : undefined }),
+      button('save', () => saveCopy(place, period), options),
     ]));
 }
 
 /**
- * Downloads a delivery, with a bar of progress.
+ * Downloads a delivery for the reader. The server does not count that as a copy.
  * @param {Overview} overview
  * @param {Period} period
+ * @param {AbortController} cancel
  */
-async function fetchDelivery({ tenant }, period, cancel = new AbortController()) {
-  const bar = element('progress', { 'aria-label': t('downloading') });
-  fill(feedback('deliveries'), element('p', {}, t('downloading')), bar, button('cancel', () => cancel.abort()));
-  /** @type {(done: number, total: number) => unknown} */
-  const onProgress = (done, total) => total >= done && Object.assign(bar, { max: total, value: done });
-  const file = await fetchFile(`tenants/${tenant}/snapshots/${period.snapshot}/car`, { signal: cancel.signal, onProgress });
+async function fetchDelivery({ tenant }, period, cancel) {
+  const file = await fetchFile(`tenants/${tenant}/snapshots/${period.snapshot}/car`, showProgress(feedback('deliveries'), cancel));
   return new File([file], `${tenant}-${period.time.slice(0, 10)}-${period.snapshot?.slice(7, 15)}.car`);
-}
-
-/**
- * @param {Overview} overview
- * @param {Period} period
- */
-async function save(overview, period) {
-  const file = await fetchDelivery(overview, period);
-  download(file, file.name);
-  return element('p', {}, t(overview.has_erasures ? 'savedWithErasures' : 'savedDelivery', { name: file.name }));
 }
 
 /**
@@ -140,7 +127,7 @@ export function promise({ promises, now }) {
 }
 
 /**
- * Returns the section with the files that make a saved delivery independent of the server.
+ * Returns the section with the newest version of each file that a copy has beside its delivery.
  * @param {Overview} overview
  */
 export function files({ tenant, log_key: logKey, has_erasures: hasErasures, leaving }) {

@@ -1,5 +1,7 @@
 // Turns the link into a session of this tab, and calls the server with it.
 
+/** @import { Memory } from './types.js' */
+
 /** Relative, so that a proxy can serve the portal below a path. */
 const BASE = 'portal/api/';
 const STORAGE_KEY = 'souverain-portal';
@@ -20,7 +22,7 @@ export class Refusal extends Error {
   }
 }
 
-/** @type {{secret?: string, language?: string}} */
+/** @type {Memory} */
 const memory = {};
 try {
   Object.assign(memory, JSON.parse(sessionStorage.getItem(STORAGE_KEY) ?? '{}'));
@@ -38,15 +40,14 @@ export function remember(values) {
   }
 }
 
-export const rememberedLanguage = () => memory.language;
+/** @returns {Readonly<Memory>} */
+export const remembered = () => memory;
 
 /**
- * Replaces the session of the tab. A link that fails must not show the tenant of an earlier one.
+ * Replaces a link by a session of this tab.
  * @param {string} link
  */
 export async function logIn(link) {
-  remember({ secret: undefined });
-  if (!/^\w+$/.test(link)) throw new Refusal(401);
   const response = await send('login', { method: 'POST' }, link);
   remember({ secret: (await response.json()).secret });
 }
@@ -64,17 +65,19 @@ export async function call(method, path, body) {
 }
 
 /**
- * Downloads a file, and resumes if the connection breaks.
+ * Downloads a file, or its first `length` bytes, and resumes if the connection breaks.
  * @param {string} path
- * @param {{signal?: AbortSignal, onProgress?: (done: number, total: number) => void}} options
+ * @param {{length?: number, signal?: AbortSignal, onProgress?: (done: number, total: number) => void}} options
  */
-export async function fetchFile(path, { signal, onProgress } = {}) {
+export async function fetchFile(path, { length, signal, onProgress } = {}) {
+  const last = length ? length - 1 : '';
   /** @type {BlobPart[]} */
   let parts = [];
   let [stored, done, version] = [new Blob(), 0, ''];
   for (let attempt = 1; ; attempt++) {
     /** @type {Record<string, string>} */
-    const headers = done && version ? { Range: `bytes=${done}-`, 'If-Range': version } : {};
+    const headers = done && version ? { 'If-Range': version } : {};
+    if (length || headers['If-Range']) headers.Range = `bytes=${done}-${last}`;
     const response = await send(path, { signal, headers });
     if (response.status !== 206) [parts, stored, done] = [[], new Blob(), 0];
     version = response.headers.get('ETag') ?? '';
@@ -90,6 +93,7 @@ export async function fetchFile(path, { signal, onProgress } = {}) {
       break;
     } catch (error) {
       if (signal?.aborted) throw error;
+      if (done === length) break;
       if (attempt >= ATTEMPTS_MAX) throw new Refusal(0);
     }
   }
@@ -97,6 +101,38 @@ export async function fetchFile(path, { signal, onProgress } = {}) {
   // A browser without room for the file says so only when it is read.
   await file.slice(-1).arrayBuffer();
   return file;
+}
+
+/**
+ * Downloads the ZIP file with a copy. The server counts it, and uses up a link, with the last byte. So that byte comes alone, once
+ * the browser has stored all others.
+ * @param {string | undefined} snapshot CID of a delivery; for a download link, the server chooses
+ * @param {Parameters<typeof fetchFile>[1]} options
+ */
+export async function fetchCopy(snapshot, options) {
+  const route = memory.onlyDownloads ? 'link/downloads' : 'downloads';
+  const { id, name, size } = await call('POST', route, { snapshot, by_operator: memory.isOperator });
+  const path = `${route}/${id}/zip`;
+  const most = await fetchFile(path, { ...options, length: size - 1 });
+  // A proxy can ignore the range, and send the whole file.
+  if (most.size !== size) {
+    if (most.size !== size - 1) throw new Refusal(0);
+    await finishCopy(path);
+  }
+  // A ZIP file without a comment ends with 0.
+  return new File([most.slice(0, size - 1), new Uint8Array(1)], name, { type: 'application/zip' });
+}
+
+/**
+ * Asks for the last byte. Fails only if the server refuses a link: a lost answer or an ended session must not cost the file.
+ * @param {string} path
+ */
+async function finishCopy(path) {
+  try {
+    await (await send(path, { headers: { Range: 'bytes=-1' } })).arrayBuffer();
+  } catch (error) {
+    if (memory.onlyDownloads && error instanceof Refusal && error.status >= 400 && error.status < 500) throw error;
+  }
 }
 
 /** Returns the reader as a file. */
@@ -109,7 +145,7 @@ export async function fetchReader() {
  * @param {RequestInit & {headers?: Record<string, string>}} request
  */
 function send(path, request, secret = memory.secret) {
-  if (!secret) return Promise.reject(new Refusal(401));
+  if (!secret || !/^\w+$/.test(secret)) return Promise.reject(new Refusal(401));
   return checked(fetch(BASE + path, { ...request, headers: { ...request.headers, Authorization: `Bearer ${secret}` } }));
 }
 

@@ -21,8 +21,39 @@ export interface Period {
   closed_to: string[];
 }
 
+export interface Application {
+  company: string | null;
+  return_url: string | null;
+}
+
+/** The delivery that a download link saves. `plan` is null unless the tenant has several. */
+export interface Offer {
+  tenant: string;
+  application: Application;
+  time: string;
+  expires: string;
+  plan: string | null;
+}
+
+/** State of a tab that outlasts a reload. */
+export interface Memory {
+  secret?: string;
+  language?: string;
+  application?: Application;
+  /** True if the secret is that of a download link. */
+  onlyDownloads?: boolean;
+  /** True if the operator has opened the portal from the console. */
+  isOperator?: boolean;
+}
+
 export interface Overview {
   tenant: string;
+  application: Application;
+  last_download: string | null;
+  /** Time of the data that the tenant has itself. */
+  copy: string | null;
+  /** Plans without a recent copy, with the oldest copy first. */
+  unsaved: string[];
   now: string;
   suspended: boolean;
   recipients: string[];

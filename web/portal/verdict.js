@@ -13,7 +13,8 @@ const earliest = (times) => times.filter((one) => one !== null).sort()[0];
  * @param {Overview} overview
  * @returns {Verdict}
  */
-export function verdict({ now, suspended, recipients, leaving, unconfirmed, promises, periods, orders }) {
+export function verdict(overview) {
+  const { now, suspended, recipients, leaving, unconfirmed, promises, periods, orders } = overview;
   if (leaving?.keep_until) return { title: t('left'), text: t('leftText', { time: time(leaving.keep_until) }) };
   if (suspended) return { title: t('suspended'), text: t('suspendedText'), kind: 'warn' };
   if (leaving && unconfirmed.length) return { title: t('lastReady'), text: t('lastReadyText') };
@@ -31,5 +32,30 @@ export function verdict({ now, suspended, recipients, leaving, unconfirmed, prom
   const count = periods.reduce((sum, period) => sum + (['late', 'missing'].includes(period.state) ? period.count : 0), 0);
   const promised = due ? t('nextDue', { time: time(due) }) : t('noPlan');
   const text = [count ? t('someMissed', { count }) : t('noneMissed'), planned ? t('nextPlanned', { time: time(planned) }) : promised];
+  const warning = copyWarning(overview);
+  if (warning) return count ? { ...warning, text: `${warning.text} ${text[0]}` } : warning;
   return { title: t('delivered', { age: age(newest.time, now) }), text: text.join(' ') };
+}
+
+/**
+ * Says that the tenant has no copy, or an old one.
+ * @param {Overview} overview
+ * @returns {Verdict | undefined}
+ */
+export function copyWarning({ copy, unsaved, periods, now }) {
+  if (!unsaved.length) return undefined;
+  const hasPlans = periods.some((period) => period.plan !== unsaved[0]);
+  const parts = hasPlans ? ` ${t('unsavedPlans', { plans: unsaved.join(', ') })}` : '';
+  if (!copy) return { title: t('noCopy'), text: t('noCopyText') + parts, kind: 'warn' };
+  return { title: t('oldCopy', { age: age(copy, now) }), text: t('oldCopyText') + parts, kind: 'warn' };
+}
+
+/**
+ * Returns the delivery that the main button saves: the newest one of a plan without a recent copy, or else a last one.
+ * @param {Overview} overview
+ */
+export function deliveryToSave({ periods, unsaved, unconfirmed }) {
+  const kept = periods.filter((period) => period.available);
+  const last = unconfirmed.length === 1 ? kept.find((period) => period.snapshot === unconfirmed[0]) : undefined;
+  return kept.find((period) => unsaved.includes(period.plan)) ?? last;
 }

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CATALOGUE } from '../portal/catalogue.js';
 import { publicKeyIn } from '../portal/key-files.js';
+import { deliveryToSave, verdict } from '../portal/verdict.js';
 import { utf8 } from '../snapshot/bytes.js';
 import { ReadError } from '../snapshot/errors.js';
 import { newKey } from '../snapshot/new-key.js';
@@ -11,6 +12,20 @@ import { newKey } from '../snapshot/new-key.js';
 test('both languages have the same values and plurals in each sentence', () => {
   const marks = (/** @type {string} */ sentence) => sentence.split('|').map((form) => form.match(/\{\w+\}/g)?.sort());
   for (const [key, [english, french]] of Object.entries(CATALOGUE)) assert.deepEqual(marks(french), marks(english), key);
+});
+
+test('the verdict says "delivered" only to a tenant with a recent copy of each part', () => {
+  const periods = [['files', true], ['rows', false], ['rows', true]].map(([plan, available]) => (
+    { plan, available, snapshot: 'cid', state: 'unconfirmed', time: '2026-03-01T03:00:00Z' }));
+  /** @type {(copy: string | null, unsaved: string[]) => any} */
+  const overview = (copy, unsaved) => (
+    { now: '2026-03-01T09:00:00Z', recipients: ['key'], promises: [], orders: {}, unconfirmed: [], periods, copy, unsaved });
+  assert.equal(verdict(overview(null, ['rows'])).title, 'You have no copy yet.');
+  assert.match(verdict(overview(null, ['rows'])).text, /Still to save: rows\.$/);
+  assert.equal(deliveryToSave(overview(null, ['rows'])), periods[2]);
+  assert.equal(verdict(overview('2026-01-20T03:00:00Z', ['rows'])).title, 'Your copy is old: it was made 40 days ago.');
+  assert.equal(verdict(overview('2026-02-20T03:00:00Z', [])).title, 'Your data was delivered 6 hours ago.');
+  assert.equal(deliveryToSave(overview('2026-02-20T03:00:00Z', [])), undefined);
 });
 
 test('a key file gives the public key of its secret, whatever its comment says', async () => {

@@ -79,6 +79,8 @@ export default {
     'Choisissez un client pour voir ses réglages, son portail et ses détenteurs.',
   'Each tenant gets its own home, keys and log.': 'Chaque client a son répertoire, ses clés et son journal.',
   'Active': 'Actif',
+  'Last download: {time}.': 'Dernier téléchargement : {time}.',
+  'It has downloaded no copy yet.': 'Il n’a encore téléchargé aucune copie.',
   'Portal': 'Portail',
   'Open portal': 'Ouvrir le portail',
   'In the portal, the tenant makes a key, and opens its deliveries. It installs nothing.':

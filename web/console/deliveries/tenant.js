@@ -17,7 +17,8 @@ import { periodStates, showState } from './states.js';
  * Parts of the answers of the API.
  * @typedef {{fingerprint: string, state: string, since: string, via: 'node' | 'portal'}} Subscriber
  * @typedef {{keep_until: string?, statement: string?}} Leaving
- * @typedef {{name: string, id: string?, has_key: boolean, subscribers: Subscriber[], open_tickets: number, leaving: Leaving?}} Tenant
+ * @typedef {{name: string, id: string?, has_key: boolean, subscribers: Subscriber[], open_tickets: number, leaving: Leaving?,
+ *   last_download: string?}} Tenant
  * @typedef {import('./states.js').Period} Period
  * @typedef {import('./states.js').Entry} Entry
  * @typedef {{bucket: string}} Bucket
@@ -52,6 +53,7 @@ export function draw({ name, tenant, entry, plans, periods, bucket }) {
     summary: [
       sentences(
         entry?.id && t('Its id in the database is {id}.', entry),
+        tenant && periods.length > 0 && lastDownload(tenant),
         tenant?.open_tickets && t('{n} ticket is open.|{n} tickets are open.', { n: tenant.open_tickets })),
       ' ', !session.token.tenant && h('a', { href: address('deliveries', { tenant: null }) }, t('All tenants')),
     ],
@@ -64,6 +66,12 @@ export function draw({ name, tenant, entry, plans, periods, bucket }) {
       entry && periodPart(periods),
     ],
   };
+}
+
+/** A tenant with a node needs no download. @param {Tenant} tenant */
+function lastDownload({ last_download: time, subscribers }) {
+  if (time) return t('Last download: {time}.', { time: fullTime(time) });
+  return subscribers.every(({ via }) => via === 'portal') && t('It has downloaded no copy yet.');
 }
 
 /** @param {Entry} entry @param {string[]} plans */

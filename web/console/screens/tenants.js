@@ -88,7 +88,9 @@ export function portalPart({ name, has_key: hasKey }) {
       command([link.url], 'main'),
       h('p.quiet', t('It works once, until {time}. Send it over a private channel.', { time: fullTime(link.expires) })),
       h('div.row',
-        h('a.button', { href: link.url, target: '_blank', rel: 'noreferrer' }, t('Open portal')), button(t('Hide link'), () => choose({ link: null }))))
+        // The operator's own downloads are no copies of the tenant.
+        h('a.button', { href: `${link.url}&operator`, target: '_blank', rel: 'noreferrer' }, t('Open portal')),
+        button(t('Hide link'), () => choose({ link: null }))))
     : h('div.stack', h('p', t('In the portal, the tenant makes a key, and opens its deliveries. It installs nothing.')),
       actionButton(t('Create link to the portal'), create, { look: hasKey ? '' : 'main' })));
 }
