@@ -17,7 +17,7 @@ const formatters = new Map();
  */
 export function formatter(language, kind, options) {
   const key = JSON.stringify([language, kind, options]);
-  if (!formatters.has(key)) formatters.set(key, new Intl[kind](LOCALES[language], options));
+  if (!formatters.has(key)) formatters.set(key, Reflect.construct(Intl[kind], [LOCALES[language], options]));
   return formatters.get(key);
 }
 

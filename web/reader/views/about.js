@@ -2,7 +2,7 @@
 
 import { element, fill } from '../../common/dom.js';
 import { SQL_ENGINES } from '../../snapshot/engines.js';
-import { currentLanguage, lasting, say, size } from '../text.js';
+import { lasting, say, size } from '../text.js';
 import { sourceRemarks } from './omissions.js';
 import { button, note, notesView, part, watch } from './parts.js';
 
@@ -41,7 +41,7 @@ export function aboutView(session, saves) {
       sources.length > SOURCES_MAX && element('dd', {}, say('more', { count: sources.length - SOURCES_MAX })),
     );
   }, () => [session.unlock.result]);
-  const save = button(lasting('saveExact'), () => saves.start({ what: 'everything', exact: true, language: currentLanguage(), erasures: session.erasureState }));
+  const save = button(lasting('saveExact'), () => saves.start({ what: 'everything', exact: true }));
   const advice = element('div');
   const scripts = element('div', {}, element('p', { class: 'row' }, save, element('span', { class: 'quiet' }, lasting('saveExactNote'))), advice);
   watch(session, () => {
