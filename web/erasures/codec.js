@@ -73,7 +73,7 @@ export function sqliteCodec({ stream, columns }, encoding) {
  */
 export function mysqlCodec({ stream, columns }) {
   const quote = (/** @type {{ name: string }} */ { name }) => `\`${name.replaceAll('`', '``')}\``;
-  const hasNames = stream.columns?.some(({ generated, type }) => generated || type.endsWith(' invisible'));
+  const hasNames = stream.columns?.some(({ generated, type }) => generated !== undefined || type.endsWith(' invisible'));
   const prefix = utf8ToBytes(`INSERT INTO ${quote(stream)}${hasNames ? ` (${columns.map(quote)})` : ''} VALUES(`);
   return {
     separator: ',',

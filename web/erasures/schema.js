@@ -119,7 +119,7 @@ export class Table {
     this.shortName = this.name.slice(this.name.lastIndexOf('.') + 1);
     this.schemaName = engine.hasSchemas && parts.length === 3 ? parts[0].text : schema.defaultName;
     /** @type {Column[]} columns that have a value in each row */
-    this.columns = (stream.columns ?? []).filter(({ generated }) => !generated).map((column, position) => {
+    this.columns = (stream.columns ?? []).filter(({ generated }) => generated === undefined).map((column, position) => {
       const { name, type, required } = column;
       const cursor = new Cursor(definitions.get(name) ?? []);
       const domain = new Domain(type, Boolean(required) || this.keys.primary.includes(name), schema, engine.details?.(column, cursor.list));

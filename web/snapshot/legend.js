@@ -80,7 +80,7 @@ async function readScript(snapshot, source) {
 }
 
 /**
- * Joins the manifest and the SQL. The manifests of SQLite and those of format 1 list no generated columns.
+ * Joins the manifest and the SQL. The manifests of SQLite and those of format 1 list no generated columns, and masked ones no formulas.
  * @type {(sql: string, schema: Schema, stream: Stream) => GeneratedColumn[]}
  */
 function generatedColumns(sql, schema, stream) {
@@ -88,9 +88,10 @@ function generatedColumns(sql, schema, stream) {
   for (const table of schema.declarations.withAncestors(schema.plainName(stream.name))) {
     for (const [name, definition] of schema.declarations.columns.get(table) ?? []) {
       const cursor = new Cursor(definition);
-      const tokens = !formulas.has(name) && cursor.find('AS') ? cursor.group() : [];
+      const isUnknown = !formulas.has(name) || formulas.get(name) === '';
+      const tokens = isUnknown && cursor.find('AS') ? cursor.group() : [];
       if (tokens.length > 0) formulas.set(name, sql.slice(tokens[0].start, tokens.at(-1)?.end));
     }
   }
-  return [...formulas].flatMap(([name, formula]) => (formula ? [{ name, formula }] : []));
+  return [...formulas].flatMap(([name, formula]) => (formula === undefined ? [] : [{ name, formula: formula || '?' }]));
 }

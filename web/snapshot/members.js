@@ -47,7 +47,8 @@ const COLUMN = object({
   type: text,
   'required?': filled(flag),
   'default?': filled(text),
-  'generated?': filled(text),
+  // A masked snapshot has the formula only in its SQL.
+  'generated?': text,
   'identity?': matching(/^(always|by default)$/),
   'collation?': filled(text),
   'labels?': filled(texts),

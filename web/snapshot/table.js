@@ -30,7 +30,7 @@ export class TableReader {
     this.stream = stream;
     this.source = source;
     this.name = stream.name;
-    this.columns = (stream.columns ?? []).filter(({ generated }) => !generated);
+    this.columns = (stream.columns ?? []).filter(({ generated }) => generated === undefined);
     this.#context = context;
   }
 

@@ -10,7 +10,7 @@ import { ALICE, Service, summary } from './erasing.js';
 import { MYSQL_SERVERS } from './mysql.js';
 import { assertSameValues, mysqlScript } from './random-values.js';
 import { askAbout } from './questions.js';
-import { Scratch, bytesOf, textOf } from './support.js';
+import { Scratch, bytesOf, openBytes, textOf } from './support.js';
 import { assertLikeProgram } from './workbooks.js';
 
 const KINDS = String.raw`SET sql_mode = 'ALLOW_INVALID_DATES,ANSI_QUOTES', time_zone = '+02:00';
@@ -71,6 +71,18 @@ for (const server of MYSQL_SERVERS) {
     const [{ label, columns, lacking }] = (await readLegend(await assertSameValues(new Scratch(), url))).tables.values();
     assert.deepEqual([label, columns.get('due').label], [{ '': 'Reçus' }, { '': 'Dû' }]);
     assert.match(lacking[0].formula, /`c1` \+ 1/);
+  });
+
+  test(`a masked copy of ${server.name} opens, and names its generated columns`, async () => {
+    const scratch = new Scratch();
+    const url = server.create();
+    server.execute(url, 'CREATE TABLE t (id int PRIMARY KEY, due int AS (id + 1)); INSERT INTO t (id) VALUES (7)');
+    scratch.write('rules.toml', scratch.souverain('anonymize', url, '--draft'));
+    scratch.souverain('car', 'export', scratch.souverain('anonymize', url, '--rules', 'rules.toml').trim(), 'masked.car');
+    const snapshot = await openBytes(scratch.read('masked.car'), await scratch.keys());
+    const [{ lacking }] = (await readLegend(snapshot)).tables.values();
+    assert.match(lacking[0].formula, /`id` \+ 1/);
+    assert.deepEqual(JSON.parse(await textOf(saveTable(snapshot.tables[0], 'json'))), [{ id: 7 }]);
   });
 
   test(`questions know the types and the collations of ${server.name}`, async () => {
