@@ -7,11 +7,13 @@ import { KEY, PHONE, Reader, path, setUp, shell } from './reader-page.js';
 setUp(() => shell(`
   sqlite3 shop.db "CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT, last_name TEXT);
     INSERT INTO users VALUES (1, 'alice@example.org', 'Archer'), (2, 'bob@example.org', 'Baker')"
-  souverain export sqlite:shop.db --car old.car
+  mkdir uploads; touch uploads/alice.txt uploads/bob.txt
+  souverain export sqlite:shop.db uploads --car old.car
+  rm uploads/alice.txt
   souverain subject map sqlite:shop.db
   souverain subject erase alice@example.org --yes
   sqlite3 shop.db "UPDATE users SET last_name = '<b>Brown</b>'; INSERT INTO users SELECT value, NULL, 'New' FROM generate_series(10, 19)"
-  souverain export sqlite:shop.db --car new.car`));
+  souverain export sqlite:shop.db uploads --car new.car`));
 
 test('shows and saves the changes, and forgets a removed row once it is known to be erased', async () => {
   const reader = await Reader.start(PHONE);
@@ -30,4 +32,8 @@ test('shows and saves the changes, and forgets a removed row once it is known to
   await reader.sees('11 to 11 of 11');
   assert.doesNotMatch(await section.textContent(), /Archer|alice/);
   assert.match((await reader.save('Save changes (Excel)')).name, /^changes-.*\.xlsx$/);
+
+  await reader.page.locator('select', { hasText: 'old.car' }).first().selectOption({ index: 1 });
+  await Promise.all(['deleted since (1)', 'bob.txt', 'Removed files are not named'].map(reader.sees));
+  assert.doesNotMatch(await reader.page.locator('main').textContent(), /Archer|alice/);
 });

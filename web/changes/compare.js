@@ -4,6 +4,7 @@ import { catalogOf } from '../query/index.js';
 import { ReadError } from '../snapshot/errors.js';
 import { readLegend } from '../snapshot/legend.js';
 import { named, pairByName, pairColumns, structureNotes } from './columns.js';
+import { hasErasedRows } from './erased-files.js';
 import { compareFiles } from './files.js';
 import { LIMITS, total } from './limits.js';
 import { compareRows, sizeOf } from './rows.js';
@@ -183,7 +184,9 @@ async function compareFolder(snapshots, sources, databases, options) {
   for (const { kind } of files) finding.counts[kind]++;
   const hasOtherGaps = [sources, ...databases].some(({ omissions }) => omissions.older.gaps(name) !== omissions.newer.gaps(name));
   if (files.length > 0 && hasOtherGaps) finding.notes.push({ code: 'other-omissions' });
-  return { finding, files };
+  if (finding.counts.removed === 0 || !hasErasedRows(snapshots.older)) return { finding, files };
+  finding.notes.push({ code: 'erased-files' });
+  return { finding: { ...finding, unnamed: finding.counts.removed }, files: files.filter(({ kind }) => kind !== 'removed') };
 }
 
 /**

@@ -37,7 +37,7 @@ export async function compareFiles(trees, options) {
 async function listFiles(tree, { limit, signal }) {
   /** @type {Map<string, {content: string, size: number}>} */
   const files = new Map();
-  for await (const entries of tree.entries({ signal })) {
+  for await (const entries of tree.entries({ signal, withHidden: true })) {
     for (const entry of entries.filter(({ kind }) => kind !== 'directory')) {
       files.set(latin1(entry.pathBytes), await describe(tree, entry, signal));
     }

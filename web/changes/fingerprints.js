@@ -66,7 +66,7 @@ export function cellHasher(column, { age, table }, part) {
   return (hash, cells) => {
     const kind = cells.spans[3 * position];
     if (kind === NULL) hash.add(NULL);
-    else if (column.withheld && looksMadeUp(valueText(cells.value(position)) ?? '')) hash.add(PLACEHOLDER);
+    else if (column.withheld && looksMadeUp(valueText(cells.value(position)) ?? '', table.columns[own].type)) hash.add(PLACEHOLDER);
     else if (column.isRetyped) addValue(hash, withoutType(cells.value(position), table.columns[own], column));
     else if (kind === ENCODED) addValue(hash, cells.value(position));
     else hash.add(kind, cells.bytes, cells.spans[3 * position + 1], cells.spans[3 * position + 2]);

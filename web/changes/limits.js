@@ -5,3 +5,6 @@ export const LIMITS = { rows: 2_000_000, changes: 5_000_000, files: 200_000 };
 
 /** @param {import('./types.js').Counts} counts */
 export const total = ({ changed, added, removed }) => changed + added + removed;
+
+/** @param {import('./types.js').Finding} finding */
+export const countListed = ({ counts, unnamed = 0 }) => total(counts) - unnamed;

@@ -28,7 +28,7 @@ export type Mismatch = 'other-tenant' | 'other-sender' | 'other-selection' | 'ma
 
 export interface Note {
   code: 'new-table' | 'gone-table' | 'new-columns' | 'gone-columns' | 'other-types' | 'other-formulas' | 'other-key'
-    | 'no-key' | 'other-omissions';
+    | 'no-key' | 'other-omissions' | 'erased-files';
   columns?: Named[];
 }
 
@@ -38,6 +38,8 @@ export interface Finding extends Named {
   /** Only if the deliveries have several sources of tables. */
   source?: string;
   counts: Counts;
+  /** The number of changes that are counted, but not listed. */
+  unnamed?: number;
   notes: Note[];
   obstacle?: Obstacle;
 }

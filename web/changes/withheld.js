@@ -4,15 +4,33 @@ import { parseOmission } from '../snapshot/omissions.js';
 
 /** @import { Source } from '../snapshot/types.js' */
 
-const MADE_UP = /^(?:~[0-9a-f-]*|(?=[0-9-]*[a-f])[0-9a-f-]{16,})$/;
+const MARKED = /^(?:~[0-9a-f-]*$|withheld-|\\x[0-9a-f]{0,31}[1-9a-f]0*$)/;
+/** The length of a random placeholder, with the prefix that a CHECK asks for. */
+const RANDOM_LENGTH = 32;
+const RANDOM_DIGITS_MIN = 16;
+/** The same for a text that fills its column. */
+const FILLING_DIGITS_MIN = 6;
+/** Numbered placeholders count down from the top of an integer type. */
+const INTEGER_TOPS = [31n, 32n, 63n].map((bits) => 2n ** bits - 1n);
+const COUNTED_MAX = 1n << 20n;
 /** Rules of a selection that follow from the data. */
 const DERIVED_RULE = /^(?:paths that are not in list|a tenant with blanks)/;
 
 /**
  * Returns true if a text has the form of a random or numbered placeholder. `souverain diff` has the same rule.
  * @param {string} text
+ * @param {string} type
  */
-export const looksMadeUp = (text) => MADE_UP.test(text);
+export function looksMadeUp(text, type) {
+  if (MARKED.test(text)) return true;
+  if (/^\d{1,19}$/.test(text)) return INTEGER_TOPS.some((top) => BigInt(text) <= top && BigInt(text) >= top - COUNTED_MAX);
+  let start = text.length;
+  while (start > 0 && '0123456789abcdef-'.includes(text[start - 1])) start--;
+  const digits = text.slice(start);
+  const fills = type.includes(`(${text.length})`);
+  if (start > 0 && !fills && text.length !== RANDOM_LENGTH) return false;
+  return digits.length >= (fills ? FILLING_DIGITS_MIN : RANDOM_DIGITS_MIN) && /[a-f]/.test(digits);
+}
 
 /** The omissions of one source. */
 export class Withheld {

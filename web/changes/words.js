@@ -66,6 +66,10 @@ export const CHANGE_WORDS = {
     'These rows have no identifier, so a changed row appears as one removed and one added.',
     'Ces lignes n’ont pas d’identifiant : une ligne modifiée apparaît comme une suppression et un ajout.',
   ],
+  'diff-erased-files': [
+    'Removed files are not named, because they may belong to erased persons.',
+    'Les fichiers supprimés ne sont pas nommés, car ils peuvent appartenir à des personnes effacées.',
+  ],
   'diff-other-omissions': [
     'The two deliveries do not leave out the same data here. That can explain some of these changes.',
     'Les deux livraisons n’omettent pas les mêmes données ici. Cela peut expliquer certains changements.',

@@ -4,7 +4,7 @@ import { catalogOf } from '../query/index.js';
 import { saveWorkbook } from '../save/downloads.js';
 import { deliveryNotes, lackingNotes } from '../save/notes.js';
 import { workbookFields } from '../save/sheets.js';
-import { total } from './limits.js';
+import { countListed } from './limits.js';
 import { changedRows, rowBytes } from './rows.js';
 import { Wording } from './wording.js';
 
@@ -28,9 +28,9 @@ export async function saveChanges(comparison, options = {}) {
   const { older, newer } = comparison.snapshots;
   const words = new Wording(options.language ?? 'en');
   const catalogs = { older: await catalogOf(older, options), newer: await catalogOf(newer, options) };
-  const sheets = comparison.results.filter(({ finding }) => total(finding.counts) > 0).map(({ finding, rows, files = [] }) => ({
+  const sheets = comparison.results.filter(({ finding }) => countListed(finding) > 0).map(({ finding, rows, files = [] }) => ({
     title: words.title(finding),
-    weight: total(finding.counts) * (rows ? rowBytes(rows.versions) : FILE_LINE_BYTES),
+    weight: countListed(finding) * (rows ? rowBytes(rows.versions) : FILE_LINE_BYTES),
     ...(rows ? rowSheet(rows, catalogs, words, options) : fileSheet(files, words)),
   }));
   const name = [words.say('diff-file-name'), ...[older, newer].map(({ manifest }) => manifest.created.slice(0, 10))].join('-');

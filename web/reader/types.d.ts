@@ -110,6 +110,8 @@ export interface Erased {
   /** Numbers of rows that are left out, by the index of their table. */
   deleted: Map<number, number>;
   warnings: Warning[];
+  /** Number of files that are left out, because a later delivery lacks them. */
+  hiddenFiles?: number;
   /** Reason why no table is shown or saved. */
   refusal?: { code: string; message: string };
 }

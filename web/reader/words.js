@@ -173,6 +173,12 @@ export const WORDS = {
     'Erasures leave out or overwrite {count} row, here and in what you save.|Erasures leave out or overwrite {count} rows, here and in what you save.',
     'Les effacements omettent ou remplacent {count} ligne, ici et dans ce que vous enregistrez.|Les effacements omettent ou remplacent {count} lignes, ici et dans ce que vous enregistrez.',
   ],
+  filesNotErased: ['The files may still have data of erased persons.', 'Les fichiers peuvent encore concerner des personnes effacées.'],
+  hiddenFiles: [
+    'Files that were deleted since ({count}) are left out, as they may belong to erased persons. To get one, open only this download.',
+    'Les fichiers supprimés depuis ({count}) sont omis, car ils peuvent appartenir à des personnes effacées. '
+      + 'Pour en retrouver un, n’ouvrez que ce téléchargement.',
+  ],
   erasuresIgnored: ['You ignore the erasures, so the page may show erased persons.', 'Vous ignorez les effacements : la page peut montrer des personnes effacées.'],
   ignoreErasures: ['Show the data without erasures', 'Afficher les données sans les effacements'],
   erasureDoubts: ['Some data of erased persons may remain.', 'Des données de personnes effacées peuvent subsister.'],

@@ -3,6 +3,7 @@
 /** @import { Bytes, Damage, Entry, SaveOptions, Snapshot, Stream, Table, Tree, ZipOptions } from '../snapshot/types.js' */
 /** @import { Output } from './output.js' */
 /** @import { Word } from './words.js' */
+import { countHiddenFiles } from '../changes/erased-files.js';
 import { concat, utf8 } from '../snapshot/bytes.js';
 import { TABLE_ENGINES } from '../snapshot/engines.js';
 import { report } from '../snapshot/errors.js';
@@ -54,6 +55,8 @@ class Archive {
   async *chunks() {
     const top = new Folder();
     for (const note of await cautions(this.#snapshot, this.#options)) this.#writeNote('*', note);
+    const count = countHiddenFiles(this.#snapshot);
+    if (count > 0) this.#writeNote('*', wordsOf(this.#options)('hiddenFiles', { count }));
     const steps = this.#snapshot.manifest.sources.flatMap((_, source) => this.#plan(source, top));
     this.#total = steps.reduce((sum, { streams }) => sum + sizeOf(streams), 0);
     for (const { write } of steps) yield* write();

@@ -29,6 +29,10 @@ const DELIVERY = {
     'A list of erasures was applied to the tables. Files are unchanged.',
     'Une liste des effacements a été appliquée aux tables. Les fichiers sont inchangés.',
   ],
+  hiddenFiles: [
+    'Files that were deleted since ({count}) are left out, as they may belong to erased persons.',
+    'Les fichiers supprimés depuis ({count}) sont omis, car ils peuvent appartenir à des personnes effacées.',
+  ],
   masked: [
     'This data is masked: some values were replaced, and are not the real ones.',
     'Ces données sont masquées : certaines valeurs ont été remplacées, et ne sont pas les vraies.',

@@ -18,6 +18,8 @@ const ZEROS = new Uint8Array(1 << 20);
  * @implements {Tree}
  */
 export class TreeReader {
+  /** @type {Tree['hidden']} */
+  hidden = new Map();
   #objects;
   /** @type {Map<string, Entry> | undefined} */
   #files;
@@ -36,7 +38,14 @@ export class TreeReader {
 
   /** @type {Tree['entries']} */
   async *entries(options = {}) {
-    for await (const { entries } of this.#batches({ offset: 0, row: 0 }, options)) yield entries.filter(({ path }) => path);
+    for await (const { entries } of this.#batches({ offset: 0, row: 0 }, options)) {
+      yield entries.filter((entry) => entry.path && (options.withHidden || !this.#isHidden(entry)));
+    }
+  }
+
+  /** @param {Entry} entry */
+  #isHidden({ pathBytes }) {
+    return this.hidden.size > 0 && this.hidden.has(latin1(pathBytes));
   }
 
   /** @type {Tree['page']} */
@@ -50,7 +59,7 @@ export class TreeReader {
     const entries = [];
     for await (const batch of this.#batches(cursor || { offset: 0, row: 0 }, { ...options, onDamage })) {
       for (const entry of batch.entries) {
-        if (!entry.path || entry.offset < (cursor?.skipTo ?? 0) || !fits(entry.path)) continue;
+        if (!entry.path || entry.offset < (cursor?.skipTo ?? 0) || !fits(entry.path) || this.#isHidden(entry)) continue;
         if (entries.length >= limit) return { entries, next: { ...batch.cursor, skipTo: entry.offset }, damage };
         entries.push(entry);
       }
@@ -98,7 +107,7 @@ export class TreeReader {
   async #filesByPath(signal) {
     if (this.#files) return this.#files;
     const files = new Map();
-    for await (const entries of this.entries({ signal, onDamage() {} })) {
+    for await (const entries of this.entries({ signal, withHidden: true, onDamage() {} })) {
       for (const entry of entries) if (entry.kind === 'file') files.set(latin1(entry.pathBytes), entry);
     }
     return (this.#files = files);

@@ -243,8 +243,10 @@ export interface Tree {
   stream: Stream;
   source: Source;
   name: string;
+  /** Set by the caller: the paths that are not listed, as Latin-1. The value is false for a folder. */
+  hidden: Map<string, boolean>;
   /** Yields all entries but the top folder, in batches. */
-  entries(options?: Options & { onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
+  entries(options?: Options & { withHidden?: boolean; onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
   /** Returns up to `limit` (100) entries. With `search`, those whose path matches it; with `folder` ('' is the top), those directly in it. */
   page(options?: Options & { cursor?: Cursor; limit?: number; search?: string; folder?: string }): Promise<{ entries: Entry[]; next: Cursor | null; damage: Damage[] }>;
   /** Opens a file, or the file behind a hard link. With `onDamage`, zeros replace its damaged parts. Share an empty `cache` to open many files in order. */

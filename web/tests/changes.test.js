@@ -4,11 +4,14 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import { compare } from '../changes/compare.js';
+import { hideRemovedFiles } from '../changes/erased-files.js';
 import { LIMITS } from '../changes/limits.js';
 import { showRows } from '../changes/show.js';
 import { Wording } from '../changes/wording.js';
 import { saveChanges } from '../changes/workbook.js';
+import { saveEverything } from '../save/downloads.js';
 import { cidBytes } from '../snapshot/cid.js';
+import { searchNames } from '../viewer/finder.js';
 import { changesOf, findings, programCounts, rowCounts, withoutHome } from './comparing.js';
 import { ALICE, Service } from './erasing.js';
 import { Scratch, bytesOf, openBytes, seeded, tableOf } from './support.js';
@@ -190,4 +193,48 @@ with zipfile.ZipFile(sys.stdout.buffer, "w") as z:
     assert.throws(() => withoutHome(service, 'dump', 'bad.zip', 'users'), { status: 3, stdout: '' });
     assert.throws(() => withoutHome(service, 'verify', 'bad.zip'), { status: 3 });
   }
+});
+
+test('files that went with an erased person are counted, but not named, found or saved', async () => {
+  const service = new Service(`CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (7, '${ALICE}')`);
+  service.run('sh', ['-ec', 'mkdir -p f/archer; echo archer >f/archer/cv; echo 1 >f/kept']);
+  const older = await service.export('0.car', service.url, 'f');
+  service.erase(ALICE);
+  service.run('sh', ['-ec', 'rm -r f/archer; echo 1 >f/new']);
+  const newer = await service.export('1.car', service.url, 'f');
+  assert.equal((await searchNames(older.trees, 'archer')).count, 1);
+  older.changes = (await service.apply('0.car')).changes;
+  await hideRemovedFiles(older, newer);
+  assert.equal((await searchNames(older.trees, 'archer')).count, 0);
+  assert.deepEqual(await findings(older, newer), { f: [0, 1, 1, 'erased-files'] });
+  assert.deepEqual((await compare({ older, newer })).results[0].files.map(({ path }) => path), ['new']);
+  const zip = String(await bytesOf(saveEverything(older, {}).chunks));
+  assert.match(zip, /f\/kept.*deleted since \(1\)/s);
+  assert.doesNotMatch(zip, /archer/);
+  await hideRemovedFiles(older, undefined);
+  assert.equal((await searchNames(older.trees, 'archer')).count, 1);
+
+  for (const cars of [['0.car', '1.car'], ['1.car', '0.car']]) {
+    const { stdout, stderr } = service.hosting('diff', ...cars);
+    assert.deepEqual(stdout.match(/archer|new/g), ['new']);
+    assert.match(stderr, /\(2\) are not named/);
+  }
+  assert.match(service.souverain('diff', '0.car', '1.car', '--ignore-erasures'), /archer\/cv/);
+});
+
+test('placeholders in the rows of others are no changes, whatever their type', async () => {
+  const service = new Service(`
+    CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1), (2);
+    CREATE TABLE apps (id INTEGER PRIMARY KEY, tenant_id INT REFERENCES tenants, badge INT NOT NULL UNIQUE,
+      token BLOB NOT NULL, api_token TEXT NOT NULL CHECK (api_token LIKE 'sk-%'));
+    CREATE TABLE uses (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, app_id INT NOT NULL REFERENCES apps);
+    INSERT INTO apps VALUES (2, 1, 2, x'02', 'sk-2'), (3, 2, 3, x'03', 'sk-3'); INSERT INTO uses VALUES (1, 1, 3)`);
+  service.write('map.toml', `tenant = "tenants.id"
+    owners = { tenants.column = "id", apps.column = "tenant_id", uses.column = "tenant_id" }
+    links."uses.app_id" = { to = "apps.id", foreign = "key" }`);
+  const deliver = (car) => service.export(car, service.url, '--tenant', 'tenants.id=1', '--map', 'map.toml');
+  const older = await deliver('0.car');
+  service.sql("INSERT INTO apps VALUES (1, 1, 1, x'01', 'sk-1'); UPDATE apps SET badge = 9 WHERE id = 2");
+  assert.deepEqual(await findings(older, await deliver('1.car')), { apps: [1, 1, 0] });
+  assert.deepEqual(programCounts(service, '0.car', '1.car'), { apps: [2, 1] });
 });

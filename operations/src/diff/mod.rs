@@ -167,6 +167,12 @@ fn compare(
         equal: 0,
     };
     let mut counter = RowCounter::new(session, blocks, opened);
+    let [first, second] = opened.each_ref().map(|one| &one.manifest.snapshot.session);
+    let older = usize::from(second < first);
+    // A list of erasures names no files, so each file that is gone since may be an erased person's.
+    let mut streams = opened[older].manifest.streams.iter();
+    let has_erased_rows = streams.any(|stream| opened[older].erased_rows(stream) > 0);
+    let mut unnamed = 0_u64;
     for mut diff in differences {
         let rows = compare_rows(&mut counter, opened, &mut diff)?;
         report.equal += usize::from(diff.change == StreamChange::Same);
@@ -180,9 +186,19 @@ fn compare(
             let trees = [(&opened[0], old), (&opened[1], new)]
                 .map(|(snapshot, stream)| Tree { snapshot, stream });
             diff::diff_files(blocks, trees, &session.progress, |before, after| {
-                on_event(Event::File(&diff, [before, after]))
+                let entries = [before, after];
+                if has_erased_rows && entries[1 - older].is_none() {
+                    unnamed += 1;
+                    return Ok(());
+                }
+                on_event(Event::File(&diff, entries))
             })?;
         }
+    }
+    if unnamed > 0 {
+        session.caution("erased-files", format!(
+            "files and directories that only the older snapshot has ({unnamed}) are not named, because they may belong to erased persons; `--ignore-erasures` names them"
+        ))?;
     }
     Ok(report)
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use connectors::database::StoredDatabase;
-use protocol::manifest::Stream;
+use protocol::manifest::{Column, Stream};
 use snapshot::{
     blanks,
     blocks::Blocks,
@@ -26,6 +26,12 @@ use crate::{Error, Session, text::Printable};
 const HASHES_MAX: u64 = 1 << 21;
 /// Minimum length of a text that passes for a random placeholder.
 const RANDOM_LEN_MIN: usize = 16;
+/// The same for a text that fills its column.
+const FILLING_LEN_MIN: usize = 6;
+/// Length of a random placeholder, with the prefix that a CHECK asks for.
+const RANDOM_LEN: usize = 32;
+/// Number of values at the top of an integer type that pass for numbered placeholders.
+const COUNTED_MAX: i64 = 1 << 20;
 
 pub(super) struct RowCounter<'a> {
     session: &'a Session,
@@ -182,13 +188,10 @@ impl<'a> RowCounter<'a> {
             .ok_or_else(malformed)?;
         let table = &description.tables[index];
         let codec = RowCodec::new(description.syntax, table);
-        let names: Vec<_> = table
-            .row_columns()
-            .map(|column| column.name.clone())
-            .collect();
+        let columns: Vec<_> = table.row_columns().cloned().collect();
         let mut outcome = Ok(());
         database.read_rows(Scan::all(index), &mut |line| {
-            outcome = withheld.hash(&codec, &names, line).map(&mut visit);
+            outcome = withheld.hash(&codec, &columns, line).map(&mut visit);
             if outcome.is_ok() {
                 ControlFlow::Continue(())
             } else {
@@ -202,17 +205,18 @@ impl<'a> RowCounter<'a> {
 
 impl Withheld {
     /// Returns the hash of a row, in which all placeholders are equal.
-    fn hash(&self, codec: &RowCodec, names: &[String], line: &[u8]) -> Result<u64, MalformedRow> {
-        let mut fields = Vec::with_capacity(names.len());
+    fn hash(&self, codec: &RowCodec, columns: &[Column], line: &[u8]) -> Result<u64, MalformedRow> {
+        let mut fields = Vec::with_capacity(columns.len());
         codec.split(line, &mut fields)?;
         let mut hasher = blake3::Hasher::new();
-        for (name, range) in names.iter().zip(fields) {
+        for (column, range) in columns.iter().zip(fields) {
+            let name = &column.name;
             let field = &line[range];
             let is_placeholder = self.in_all_rows.contains(name)
                 || (self.in_some_rows.contains(name)
                     && codec
                         .decode(field)?
-                        .is_some_and(|value| looks_made_up(&value.text)));
+                        .is_some_and(|value| looks_made_up(&value.text, &column.native_type)));
             if is_placeholder {
                 hasher.update(&usize::MAX.to_le_bytes());
             } else {
@@ -226,14 +230,28 @@ impl Withheld {
 }
 
 /// Returns true if a text has the form of a random or numbered placeholder. `web/changes/withheld.js` has the same rule.
-fn looks_made_up(text: &str) -> bool {
-    let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f' | b'-');
-    match text.strip_prefix('~') {
-        Some(number) => number.bytes().all(is_digit),
-        None => {
-            text.len() >= RANDOM_LEN_MIN
-                && text.bytes().all(is_digit)
-                && text.bytes().any(|byte| byte.is_ascii_lowercase())
-        }
+fn looks_made_up(text: &str, native_type: &str) -> bool {
+    let is_digit = |letter: char| matches!(letter, '0'..='9' | 'a'..='f' | '-');
+    if let Some(digits) = text.strip_prefix('~') {
+        return digits.chars().all(is_digit);
     }
+    if let Some(digits) = text.strip_prefix("\\x") {
+        return (1..=RANDOM_LEN).contains(&digits.trim_end_matches('0').len());
+    }
+    if let Ok(number) = text.parse::<i64>() {
+        return [i64::from(i32::MAX), i64::from(u32::MAX), i64::MAX]
+            .iter()
+            .any(|&max| (max - COUNTED_MAX..=max).contains(&number));
+    }
+    let (prefix, digits) = text.split_at(text.trim_end_matches(is_digit).len());
+    let fills = native_type.contains(&format!("({})", text.len()));
+    let len_min = if fills {
+        FILLING_LEN_MIN
+    } else {
+        RANDOM_LEN_MIN
+    };
+    let is_random = (prefix.is_empty() || fills || text.len() == RANDOM_LEN)
+        && digits.len() >= len_min
+        && digits.bytes().any(|byte| byte.is_ascii_lowercase());
+    is_random || text.starts_with("withheld-")
 }

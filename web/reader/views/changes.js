@@ -1,6 +1,6 @@
 // The section that says what changed between two deliveries.
 
-import { total } from '../../changes/limits.js';
+import { countListed } from '../../changes/limits.js';
 import { Wording } from '../../changes/wording.js';
 import { element, fill, status } from '../../common/dom.js';
 import { Step } from '../session.js';
@@ -76,7 +76,7 @@ function overviewView(overview, { session, saves, signal }) {
   let lines = 0;
   const findings = overview.findings.map((finding, index) => {
     const isOpen = lines < OPEN_LINES_MAX;
-    lines += Math.min(total(finding.counts), PAGE_LINES);
+    lines += Math.min(countListed(finding), PAGE_LINES);
     return findingView(finding, isOpen, (page) => {
       return session.worker.call('pageOfChanges', { ...page, index, locale: words.language }, { signal });
     });

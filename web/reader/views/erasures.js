@@ -28,14 +28,17 @@ export function erasuresView(session) {
  * Returns the lines about erasures for the top of the page.
  * @param {Session} session
  */
-export function erasureNotes({ inputs, erasures: { result }, listNames, listDoubt }) {
-  if (!result || result.refusal) return [];
+export function erasureNotes({ inputs, unlock, erasures: { result }, listNames, listDoubt }) {
+  const hidden = result?.hiddenFiles ? [element('p', {}, status('warn', say('hiddenFiles', { count: result.hiddenFiles })))] : [];
+  if (!result || result.refusal) return hidden;
   if (inputs.ignoreErasures) return [element('p', {}, status('warn', say('erasuresIgnored')))];
   const effect = listNames.length
     ? [status('ok', result.changed ? say('erasedRows', { count: result.changed }) : say('erasedNothing'))]
     : [status('none', say('noErasures')), ' ', jump('addErasures', 'erasures')];
   return [
     element('p', {}, effect),
+    ...hidden,
+    result.changed > 0 && Boolean(unlock.result?.trees.length) && element('p', {}, status('warn', say('filesNotErased'))),
     result.warnings.length > 0 && element('p', {}, status('warn', say('erasureDoubts')), ' ', jump('seeWhy', 'erasures')),
     listDoubt && element('p', {}, status('warn', say(`list-${listDoubt}`))),
   ];

@@ -51,9 +51,11 @@ export function filesView(session, saves, viewer) {
   /** @type {unknown} */
   let shown = null;
   watch(session, () => {
-    if (shown === session.unlock.result) return;
-    shown = session.unlock.result;
-    const trees = session.unlock.result?.trees ?? [];
+    // Erasures can hide files.
+    const erased = session.erasures.result ?? session.erasures.problem;
+    if (shown === erased) return;
+    shown = erased;
+    const trees = (erased && session.unlock.result?.trees) ?? [];
     chooser.setItems(trees);
     chooser.node.hidden = trees.length < 2;
     section.hidden = !trees.length;

@@ -1,6 +1,6 @@
 // The changes of one table or folder, page by page.
 
-import { total } from '../../changes/limits.js';
+import { countListed } from '../../changes/limits.js';
 import { Wording } from '../../changes/wording.js';
 import { element, fill, status } from '../../common/dom.js';
 import { toProblem } from '../calls.js';
@@ -22,16 +22,17 @@ const HEADINGS = /** @type {const} */ (['diff-column', 'diff-older', 'diff-newer
  */
 export function findingView(finding, isOpen, read) {
   const words = new Wording(currentLanguage());
-  const title = element('b', {}, element('bdi', {}, words.title(finding)));
+  const name = element('b', {}, element('bdi', {}, words.title(finding)));
+  const title = [name, ' ', element('span', { class: 'quiet' }, words.counts(finding))];
   const notes = words.notes(finding).map((note) => element('p', {}, note));
   const obstacle = words.obstacle(finding);
-  if (total(finding.counts) === 0) {
+  if (countListed(finding) === 0) {
     const warning = obstacle && element('p', {}, status(finding.obstacle === 'damaged' ? 'bad' : 'warn', obstacle));
     return element('div', { class: 'finding' }, element('p', {}, title), warning, notes);
   }
-  const summary = element('summary', {}, title, ' ', element('span', { class: 'quiet' }, words.counts(finding)));
+  const summary = element('summary', {}, title);
   const node = element('details', { class: 'finding', open: isOpen }, summary, notes);
-  node.addEventListener('toggle', () => node.append(pagesView(total(finding.counts), read, words)), { once: true });
+  node.addEventListener('toggle', () => node.append(pagesView(countListed(finding), read, words)), { once: true });
   return node;
 }
 

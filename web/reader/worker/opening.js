@@ -2,6 +2,7 @@
 //
 // The page cancels a step before it repeats it, so a cancelled step must keep nothing.
 
+import { countHiddenFiles, hideRemovedFiles } from '../../changes/erased-files.js';
 import { Problem, toProblem } from '../calls.js';
 import { applyLists } from './erasing.js';
 import { allKeys, openDelivery } from './keyring.js';
@@ -16,7 +17,7 @@ const TRIED_OF_COPY = 2;
 
 /**
  * `lists` is set once they are applied to `snapshot`, and `other` once they are applied to that too.
- * @type {{snapshot: Snapshot, keys: Keys, lists?: ListChoice, other?: Snapshot} | undefined}
+ * @type {{snapshot: Snapshot, keys: Keys, later?: Snapshot, lists?: ListChoice, other?: Snapshot} | undefined}
  */
 let opened;
 /** Deliveries that stay open when the user enters the passphrase of another one. @type {Tried[]} */
@@ -49,7 +50,8 @@ export async function unlock({ root, capsules }, context) {
   const other = chooseOther(all, chosen);
   const summary = await summarize(chosen.snapshot);
   context.signal.throwIfAborted();
-  opened = { snapshot: chosen.snapshot, keys: allKeys() };
+  const later = all.slice(0, all.indexOf(chosen)).find((delivery) => haveSameData(delivery, chosen))?.snapshot;
+  opened = { snapshot: chosen.snapshot, keys: allKeys(), later };
   kept = other ? [chosen, other] : [chosen];
   return {
     ...summary,
@@ -68,9 +70,10 @@ export async function erase(lists, context) {
   const state = current();
   state.lists = state.other = undefined;
   const erased = await applyLists(state.snapshot, lists, context);
+  await hideRemovedFiles(state.snapshot, erased.changed > 0 || erased.refusal ? state.later : undefined, context);
   context.signal.throwIfAborted();
   if (!erased.refusal) state.lists = lists;
-  return erased;
+  return { ...erased, hiddenFiles: countHiddenFiles(state.snapshot) };
 }
 
 /**
