@@ -6,17 +6,19 @@ import json
 import os
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from tempfile import NamedTemporaryFile
 
 from .._client import Client
 from .._errors import Error
+from ._pages import is_down
 
 # A process asks the server at most this often for the pages of the application.
 FRESH_S = 0.5
 TIMEOUT_S = 5
-# After a failure, the pages of the application use the known list for this long.
+# After a timeout or a refusal, the pages of the application use the known list for this long.
 PAUSE_S = 10
 
 
@@ -28,6 +30,8 @@ class ErasedAccounts:
         self._user_column = user_column
         self._lock = threading.RLock()
         self._due = 0.0
+        self._next_report = 0.0
+        self._is_silent = False
         self._key = ""
         self._after = 0
         # Time of each erasure on our clock, by the key and the hash. A new server has another key.
@@ -51,10 +55,19 @@ class ErasedAccounts:
         found = [times.get(hmac.new(key.encode(), row, "sha256").hexdigest()) for key, times in list(self._times.items())]
         return max(filter(None, found), default=None)
 
-    def refresh_if_due(self) -> None:
-        with self._lock:
+    def refresh_if_due(self, on_error: Callable[[Error], None]) -> None:
+        # Only one thread waits for a server that was silent.
+        if time.monotonic() < self._due or not self._lock.acquire(blocking=not self._is_silent):
+            return
+        try:
             if time.monotonic() >= self._due:
                 self.refresh()
+        except Error as error:
+            if time.monotonic() >= self._next_report:
+                self._next_report = time.monotonic() + PAUSE_S
+                on_error(error)
+        finally:
+            self._lock.release()
 
     def refresh(self) -> None:
         with self._lock:
@@ -63,9 +76,15 @@ class ErasedAccounts:
             try:
                 while self._read_more():
                     pass
-            except Error:
-                self._due = time.monotonic() + PAUSE_S
+            except Error as error:
+                self._is_silent = time.monotonic() - began > FRESH_S
+                # A server that restarts can erase again at once.
+                is_restart = is_down(error) and not self._is_silent
+                self._due = began + FRESH_S if is_restart else time.monotonic() + PAUSE_S
+                if error.status == 404:
+                    raise Error("the server lists no erased accounts, so their sessions do not end", "upgrade the server", 404) from error
                 raise
+            self._is_silent = False
             self._due = began + FRESH_S
             if self._file and self._after != before:
                 self._save(self._file)

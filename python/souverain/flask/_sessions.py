@@ -6,6 +6,7 @@ from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
 from typing import cast
+from urllib.parse import quote
 
 from flask import Flask, Response, after_this_request, current_app, g, redirect, request, session, url_for
 from flask.blueprints import BlueprintSetupState
@@ -14,7 +15,6 @@ from flask.signals import request_started
 from flask.typing import ResponseReturnValue
 from itsdangerous import BadData
 
-from .._errors import Error
 from ._erased import FRESH_S, ErasedAccounts
 from ._pages import log
 from ._settings import Settings
@@ -22,6 +22,8 @@ from ._visit import digest
 
 # Name of the time of the login, in the session and as a cookie beside that of "remember me".
 SINCE = "souverain_since"
+# Name of the user of Flask-Login to whom that time belongs.
+DATED_USER = "souverain_dated"
 COOKIE_AGE_S = 400 * 86400
 # An ended session keeps the result of its erasure, its messages, and the order to delete the cookie of "remember me".
 KEPT = {"souverain_erasure", "_flashes", "_remember"}
@@ -45,8 +47,7 @@ class Sessions:
     def end_if_erased(self, user_id: str) -> bool:
         """Returns true if it has logged the user out."""
         erased_at = self.erased.erased_at(user_id)
-        # A request without a session has brought its own credentials.
-        if erased_at is None or session.get(SINCE, float("inf")) > erased_at:
+        if erased_at is None or _since() > erased_at:
             return False
         self.end()
         return True
@@ -64,34 +65,66 @@ class Sessions:
             time.sleep(FRESH_S)
 
     def _guard_views(self, app: Flask, blueprint: str) -> None:
-        dispatch = app.dispatch_request
+        preprocess = app.preprocess_request
 
-        def guarded() -> ResponseReturnValue:
-            is_exempt = request.endpoint in (None, "static") or request.blueprint == blueprint
-            if not is_exempt and self._ends_request():
-                return redirect(url_for(self.settings.login_view) if self.settings.login_view else f"{request.script_root}/", 303)
-            return dispatch()
+        def guarded() -> ResponseReturnValue | None:
+            try:
+                early = preprocess()
+            except Exception:
+                if self._ends_interrupted_request():
+                    return self._start_again()
+                raise
+            if early is not None:
+                return self._start_again() if self._ends_interrupted_request() else early
+            is_exempt = request.endpoint == "static" or request.blueprint == blueprint
+            return self._start_again() if not is_exempt and self._ends_request(self.settings.user_id()) else None
 
         # A function for `before_request` could run before the one that loads the user.
-        app.dispatch_request = guarded  # type: ignore[method-assign]
+        app.preprocess_request = guarded  # type: ignore[method-assign]
 
-    def _ends_request(self) -> bool:
-        if (user_id := self.settings.user_id()) is None:
+    def _ends_interrupted_request(self) -> bool:
+        """Checks a request that reaches no view, because an error page can show the user too."""
+        user_id = None
+        # The function that loads the user may not have run.
+        with suppress(Exception):
+            user_id = self.settings.user_id()
+        return self._ends_request(user_id)
+
+    def _ends_request(self, user_id: str | None) -> bool:
+        if user_id is None:
             return False
-        try:
-            self.erased.refresh_if_due()
-        except Error as error:
-            # The application stays up. A server that is down erases nobody.
-            log(error)
+        # The application stays up. A server that is down erases nobody.
+        self.erased.refresh_if_due(on_error=log)
         return self.end_if_erased(user_id)
+
+    def _start_again(self) -> ResponseReturnValue:
+        """Redirects, because `g` can still hold the user."""
+        if request.method == "GET":
+            query = quote(request.query_string, safe="%&=+")
+            return redirect(f"{quote(request.script_root + request.path)}?{query}".removesuffix("?"), 303)
+        return redirect(url_for(self.settings.login_view) if self.settings.login_view else f"{request.script_root}/", 303)
+
+
+def _since() -> float:
+    """Returns the time of the login. A request without a session has brought its own credentials."""
+    # Flask-Login changes to the user of "remember me" if that of the session is gone.
+    if DATED_USER in session and session.get("_user_id") not in (None, session[DATED_USER]):
+        return _remembered_since(_remember_cookie())
+    return float(session.get(SINCE, "inf"))
+
+
+def _remember_cookie() -> str:
+    return request.cookies.get(current_app.config.get("REMEMBER_COOKIE_NAME", "remember_token"), "")
 
 
 def _date_old_session(app: Flask) -> None:
-    remembered = hasattr(app, "login_manager") and request.cookies.get(app.config.get("REMEMBER_COOKIE_NAME", "remember_token"))
+    remembered = hasattr(app, "login_manager") and _remember_cookie()
     if remembered and "_user_id" not in session:
         session[SINCE] = _remembered_since(remembered)
     elif session and SINCE not in session:
         session[SINCE] = _signed_at(app)
+    if "_user_id" in session and DATED_USER not in session:
+        session[DATED_USER] = session["_user_id"]
     # Each use of the proxy would add `Vary: Cookie`, also to public pages.
     g.souverain_session = session._get_current_object()  # type: ignore[attr-defined]
     g.souverain_session.accessed = g.souverain_session.modified
@@ -115,6 +148,7 @@ def _date_new_session(response: Response) -> Response:
 
 def _date_login(_app: Flask, **_: object) -> None:
     session[SINCE] = time.time()
+    session[DATED_USER] = session["_user_id"]
     if session.get("_remember") != "set":
         return
     since = str(session[SINCE])
@@ -122,7 +156,8 @@ def _date_login(_app: Flask, **_: object) -> None:
 
     @after_this_request
     def set_cookie(response: Response) -> Response:
-        response.set_cookie(SINCE, value, max_age=COOKIE_AGE_S, httponly=True, secure=request.is_secure, samesite="Lax")
+        domain = current_app.config.get("REMEMBER_COOKIE_DOMAIN")
+        response.set_cookie(SINCE, value, max_age=COOKIE_AGE_S, domain=domain, httponly=True, secure=request.is_secure, samesite="Lax")
         return response
 
 

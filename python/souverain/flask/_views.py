@@ -59,13 +59,13 @@ class Views:
         if (user_id := self.settings.user_id()) is None:
             return self.ask_for_login(pages)
         visit = Visit(user_id, self.settings.tenant_id())
-        if visit.tenant_id is None and self.settings.tenant is not None:
-            return pages.message("tenant", 403, is_final=True)
-        if request.method == "POST" and not visit.has_csrf_token():
-            return pages.message("csrf", 400)
         try:
             if self.has_ended(visit, is_harmless=view == self.index):
                 return self.ask_for_login(pages)
+            if visit.tenant_id is None and self.settings.tenant is not None:
+                return pages.message("tenant", 403, is_final=True)
+            if request.method == "POST" and not visit.has_csrf_token():
+                return pages.message("csrf", 400)
             if view.__name__ in ACTIONS and (refusal := self.settings.veto(ACTIONS[view.__name__])):
                 return refusal if isinstance(refusal, AnyResponse) else pages.veto(refusal)
             return view(visit, pages)
