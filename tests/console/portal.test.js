@@ -286,6 +286,7 @@ test('the link of a reminder outlasts a visit and a broken transfer, and leads b
   await user.alert('The server does not answer.');
   await user.check();
   assert.equal(await lastDownload(10), null);
+  await user.page.reload();
 
   await unpack(await user.save('Save a copy'));
   await user.save('Save again');

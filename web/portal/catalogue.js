@@ -97,6 +97,8 @@ export const CATALOGUE = {
   offer: ['Save a copy of your data.', 'Enregistrez une copie de vos données.'],
   offerText: ['It is one file with your data as of {time}. Only your key opens it. This link works once, until {expires}.',
     'C’est un seul fichier, avec vos données au {time}. Seule votre clé l’ouvre. Ce lien ne sert qu’une fois, jusqu’au {expires}.'],
+  offerRetry: ['If the download is interrupted, keep this page open, and try again here.',
+    'Si le téléchargement s’interrompt, gardez cette page ouverte, et réessayez ici.'],
   offerPart: ['Your data comes in parts, and this is “{plan}”. Your application leads you to the others.',
     'Vos données sont livrées en plusieurs parties, et voici « {plan} ». Votre application vous donne accès aux autres.'],
   offerDone: ['Your copy is downloaded.', 'Votre copie est téléchargée.'],

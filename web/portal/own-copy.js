@@ -61,5 +61,5 @@ export function offerPage(offer, saved, onSaved) {
     download(file, file.name);
   }, { 409: 'failed', 410: 'interrupted' });
   return top(t('offer'), element('p', {}, t('offerText', { time: time(offer.time), expires: time(offer.expires) })), part,
-    element('div', { class: 'row' }, button('saveCopy', save, { style: 'main' })), place);
+    element('p', {}, t('offerRetry')), element('div', { class: 'row' }, button('saveCopy', save, { style: 'main' })), place);
 }

@@ -104,14 +104,16 @@ export async function fetchFile(path, { length, signal, onProgress } = {}) {
 }
 
 /**
- * Downloads the ZIP file with a copy. The server counts it, and uses up a link, with the last byte. So that byte comes alone, once
+ * Downloads the ZIP file with a copy. The server counts it with the last byte. So that byte comes alone, once
  * the browser has stored all others.
  * @param {string | undefined} snapshot CID of a delivery; for a download link, the server chooses
  * @param {Parameters<typeof fetchFile>[1]} options
  */
 export async function fetchCopy(snapshot, options) {
   const route = memory.onlyDownloads ? 'link/downloads' : 'downloads';
-  const { id, name, size } = await call('POST', route, { snapshot, by_operator: memory.isOperator });
+  const { id, name, size, secret } = await call('POST', route, { snapshot, by_operator: memory.isOperator });
+  // From here on, the link works only in this tab.
+  if (secret) remember({ secret });
   const path = `${route}/${id}/zip`;
   const most = await fetchFile(path, { ...options, length: size - 1 });
   // A proxy can ignore the range, and send the whole file.

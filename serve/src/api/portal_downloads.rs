@@ -10,6 +10,7 @@ use axum::{
     routing::{get, post},
 };
 use delivery::history::Delivery;
+use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -21,11 +22,12 @@ use crate::{
     error::{Missing, Refusal, Result, not_found},
     http::{
         caller::{Caller, blocking},
+        guard::bearer,
         input::{Input, Path},
+        portal_paths::{CALLS_PATH, DOWNLOAD_LINK_PATH},
         range::Part,
     },
     portal::{
-        CALLS_PATH, DOWNLOAD_LINK_PATH,
         archive::Archive,
         own_copy::OwnCopy,
         transfers::{Receiver, Transfer, Transfers},
@@ -103,15 +105,20 @@ async fn begin_in_session(
         .await
 }
 
+/// Answers with a new secret, which replaces that of the link. A refusal leaves the link as it is.
 async fn begin_by_link(
     caller: Caller,
     Extension(transfers): Extension<Transfers>,
+    headers: HeaderMap,
 ) -> Result<Json<Value>> {
     caller
         .run(move |caller, service| {
             let tenant = own_tenant(caller)?;
             let delivery = OwnCopy::read(service, &tenant)?.next_download(service, &tenant)?;
-            begin(caller, &transfers, &tenant, delivery, Receiver::Link)
+            let mut answer = begin(caller, &transfers, &tenant, delivery, Receiver::Link)?;
+            let claimed = tokens::portal::claim(service, &bearer(&headers))?;
+            answer["secret"] = json!(claimed.secret.expose_secret());
+            Ok(answer)
         })
         .await
 }

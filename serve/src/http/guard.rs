@@ -29,7 +29,7 @@ use crate::{
     ServeError, Service,
     deliveries::state::StateSender,
     error::{Refusal, Result},
-    portal,
+    http::portal_paths,
     time::new_id,
     tokens::{self, Token, portal::Stage},
 };
@@ -118,9 +118,9 @@ impl Guard {
         }
         check_site(
             request.headers(),
-            &portal::hosts(&self.service.config, &path),
+            &portal_paths::hosts(&self.service.config, &path),
         )?;
-        let stage = portal::stage(&path);
+        let stage = portal_paths::stage(&path);
         let needs_token = stage.is_some() || path.starts_with("/api/") || path == "/metrics";
         if path == DESCRIPTION_PATH || !needs_token {
             request.extensions_mut().insert(self.service.clone());
@@ -289,7 +289,7 @@ fn check_site(headers: &HeaderMap, hosts: &[String]) -> Result<()> {
     }
 }
 
-fn bearer(headers: &HeaderMap) -> SecretString {
+pub(crate) fn bearer(headers: &HeaderMap) -> SecretString {
     let value = headers
         .get(header::AUTHORIZATION)
         .and_then(|value| value.to_str().ok()?.split_once(' '));

@@ -12,6 +12,7 @@ use crate::{
     ServeError, Service, Time,
     database::{Record, Tables},
     error::{Refusal, Result},
+    time::DAY,
 };
 
 /// Lifetime of a session in seconds.
@@ -144,6 +145,16 @@ pub(crate) fn open_session(service: &Service, link: &Token) -> Result<NewToken> 
 pub(crate) fn application(service: &Service, token: &Token) -> Result<Application> {
     let row: Option<Row> = service.database.read().first("id = ?", &[&token.id])?;
     Ok(row.ok_or_else(expired)?.application)
+}
+
+/// Replaces the secret of a download link, so that only the caller can go on, for a day from the first call.
+pub(crate) fn claim(service: &Service, secret: &SecretString) -> Result<NewToken> {
+    service.database.write(|tables| {
+        let found = tables.first("hash = ?", &[&Stage::Download.hash(secret)])?;
+        let mut row: Row = found.ok_or_else(expired)?;
+        row.token.expires = row.token.expires.min(Time::now() + DAY);
+        Stage::Download.store(tables, row.token, row.application)
+    })
 }
 
 /// Ends a download link. Only the first call succeeds.

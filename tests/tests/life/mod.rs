@@ -10,6 +10,7 @@
 
 mod actions;
 mod application;
+mod download;
 mod event;
 mod invariants;
 mod live_copies;
@@ -109,6 +110,7 @@ fn live(seed: u64, events: &[Event]) -> Result<(), String> {
             past.push(format!("{event:?}"));
             life.undergo(*event);
         }
+        life.save_download();
         life.add_a_foreign_shard();
         life.lie(seed);
         life.end_with_a_second_history();

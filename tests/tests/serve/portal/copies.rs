@@ -22,7 +22,7 @@ impl<'a> Download<'a> {
             .ok();
         Self {
             host,
-            secret: secret.to_owned(),
+            secret: begun["secret"].as_str().unwrap_or(secret).to_owned(),
             path: format!("/portal/api/{route}/{}/zip", text(&begun["id"])),
             size: begun["size"].as_u64().expect("a size"),
         }
@@ -216,19 +216,25 @@ fn download_link_gives_one_whole_download_and_nothing_else() {
     host.write("secret", &secret);
     assert_eq!(host.shell("grep -rlsFf secret home tenants || true"), "");
 
-    restart_at(&mut host, "+6d");
-    let both = [(); 2].map(|()| Download::by_link(&host, &secret));
+    assert_eq!(offer(&host, &secret), 401);
+    let secret = broken.secret;
+    let abandoned = Download::by_link(&host, &link(&host, &host.admin)).secret;
+    restart_at(&mut host, "+23h");
+    let again = Download::by_link(&host, &secret);
     let statuses = thread::scope(|scope| {
-        let tries = both
-            .each_ref()
-            .map(|one| scope.spawn(move || one.status("GET")));
+        let tries = [(); 2].map(|()| scope.spawn(|| again.status("GET")));
         tries.map(|one| one.join().expect("answers"))
     });
     assert!(
-        matches!(statuses, [200, 401 | 429] | [401 | 429, 200]),
+        matches!(statuses, [200, 401 | 410 | 429] | [401 | 410 | 429, 200]),
         "{statuses:?}"
     );
-    assert_eq!([offer(&host, &secret), offer(&host, &unused)], [401, 200]);
+    assert_eq!(offer(&host, &again.secret), 401);
+    restart_at(&mut host, "+6d");
+    assert_eq!(
+        [offer(&host, &abandoned), offer(&host, &unused)],
+        [401, 200]
+    );
     restart_at(&mut host, "+169h");
     assert_eq!(offer(&host, &unused), 401);
 
