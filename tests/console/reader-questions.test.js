@@ -94,6 +94,16 @@ for (const [name, device, words] of STORIES) {
       assert.match(await page.locator('#tables .about').innerText(), /tax.*total \* 0\.2/s);
     });
 
+    await ask('Which reminders belong to these invoices?', async () => {
+      await reader.field(words.search).click();
+      await page.keyboard.insertText('goncalves');
+      await page.locator('.hit .choice', { hasText: 'invoices' }).click();
+      await reader.button('unpaid 2').click();
+      await totals(reader, words.totals);
+      await page.locator('.choice', { hasText: 'reminders' }).click();
+      assert.deepEqual(await ids(reader), [1]);
+    });
+
     await ask('What changed since last week?', async () => {
       await reader.button(words.changes).click();
       await page.locator('#changes').getByRole('row', { name: 'status unpaid paid' }).waitFor();

@@ -90,7 +90,7 @@ function nameFields(catalog, table, column, options) {
 
 /** @type {(column: ColumnInfo, position: number, options: ZipOptions) => Field[]} */
 function meaningFields({ label, values }, position, options) {
-  if (!values?.size) return [];
+  if (!values || ![...values.values()].some((text) => labelText(text, options.language ?? 'en'))) return [];
   /** @param {string | null} code */
   const meaning = (code) => (code === null ? null : labelText(values.get(code), options.language ?? 'en'));
   return [{

@@ -12,12 +12,14 @@ const REMARK = /^(?:in|en|if|si|see|voir|fk|references|todo|deprecated|unused)(?
 const DESCRIPTION_LENGTH_MAX = 1000;
 
 /**
- * Returns the text in a language or, without that, in another one.
+ * Returns the text in a language or, without that, in English or a third one. A label that is only French translates an English name.
  * @param {Label | undefined} label
  * @param {string} language
  * @returns {string | undefined}
  */
-export const labelText = (label, language) => label && (label[language] ?? label[''] ?? Object.values(label)[0]);
+export function labelText(label, language) {
+  return label && (label[language] ?? label[''] ?? label.en ?? Object.entries(label).find(([other]) => other !== 'fr')?.[1]);
+}
 
 /**
  * Makes a label of each comment that reads like a name and that no neighbour shares, and a description of the others.

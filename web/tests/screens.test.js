@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { columnOrder, referringQuestion, toggleValue, withShortLabels } from '../reader/tables/choices.js';
 import { formatDecimal, formatReading, formatValue, shortenTime } from '../reader/tables/format.js';
+import { labelText } from '../snapshot/labels.js';
 
 test('a number keeps all its digits, and other texts stay as they are', () => {
   assert.equal(formatDecimal('en', '-12345678901234567890.125', 2), '-12,345,678,901,234,567,890.125');
@@ -14,6 +15,7 @@ test('a number keeps all its digits, and other texts stay as they are', () => {
 
 test('a date keeps its day and its zone', () => {
   assert.equal(formatValue('fr', '2026-03-04T23:30:00.5-08:00', { kind: 'datetime' }), '04/03/2026 23:30:00.5-08:00');
+  assert.equal(formatValue('en', '2026-03-04T23:30:00.5+00:00', { kind: 'datetime' }), '2026-03-04 23:30:00.5 UTC');
   assert.equal(formatValue('fr', '0044-03-15 BC', { kind: 'date' }), '0044-03-15 BC');
   assert.equal(shortenTime('2026-03-04 00:00:00'), '2026-03-04');
   assert.equal(shortenTime('2026-03-04 00:00:00.25+00'), '2026-03-04 00:00:00 UTC');
@@ -34,6 +36,13 @@ test('a wide table begins with its key, its name, its amounts, its status and a 
     .map((name) => ({ name, kind: kinds[name] ?? 'text', hasSum: name === 'total' }));
   assert.deepEqual(columnOrder({ columns, key: [0], naming: [8] }), [0, 8, 7, 3, 4, 1, 2, 5, 6]);
   assert.deepEqual(columnOrder({ columns: columns.slice(0, 5), key: [0], naming: [2] }), [0, 1, 2, 3, 4]);
+  assert.deepEqual(columnOrder({ columns: [...columns, { name: 'pdf_file' }], key: [0], naming: [8] }), [0, 8, 7, 3, 4, 9, 1, 2, 5, 6]);
+});
+
+test('the English page shows no French label', () => {
+  assert.equal(labelText({ fr: 'payée' }, 'en'), undefined);
+  assert.equal(labelText({ de: 'bezahlt', en: 'paid' }, 'fr'), 'paid');
+  assert.equal(labelText({ de: 'bezahlt' }, 'en'), 'bezahlt');
 });
 
 test('frequent values add up, and a second click removes one', () => {

@@ -9,6 +9,7 @@ const NARROW_COLUMNS_MAX = 12;
 /** A table with more columns shows the telling ones first. */
 const STORED_ORDER_COLUMNS_MAX = 8;
 const LEADING_AMOUNTS_MAX = 3;
+const DOCUMENT_COLUMN = /(^|_)(pdf|file|attachment|document)(_?(name|path))?$/i;
 
 /** @param {Cell} cell */
 export const textOf = (cell) => (cell && 'text' in cell ? cell.text : undefined);
@@ -57,8 +58,9 @@ export function columnOrder({ columns, key, naming }) {
   const dates = all.filter((at) => ['date', 'datetime'].includes(columns[at].kind));
   const amounts = all.filter((at) => columns[at].hasSum && columns[at].kind === 'decimal').slice(0, LEADING_AMOUNTS_MAX);
   const states = all.filter((at) => /^(payment_?)?statu[st]$/i.test(columns[at].name));
-  const date = amounts.length ? dates.slice(0, 1) : [];
-  return [...new Set([...key, ...naming, ...amounts, ...states, ...date, ...all])].filter((at) => !columns[at].isHidden);
+  const documents = all.filter((at) => DOCUMENT_COLUMN.test(columns[at].name));
+  const date = amounts.length || documents.length ? dates.slice(0, 1) : [];
+  return [...new Set([...key, ...naming, ...amounts, ...states, ...date, ...documents, ...all])].filter((at) => !columns[at].isHidden);
 }
 
 /**
@@ -107,7 +109,7 @@ export function toggleValue(filters, column, { value, name }) {
 /**
  * Returns the question for the rows that refer to any row of an answer, or nothing unless the answer has all their keys.
  * @param {TableInfo} table
- * @param {Answer} answer
+ * @param {Pick<Answer, 'lines' | 'count' | 'damage'>} answer
  * @param {Reference} reference
  * @returns {NamedQuestion | undefined}
  */

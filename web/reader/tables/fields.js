@@ -4,9 +4,9 @@ import { element, status } from '../../common/dom.js';
 import { say } from '../text.js';
 import { cellView, shorten } from '../views/cells.js';
 import { button } from '../views/parts.js';
-import { textOf } from './choices.js';
+import { referringQuestion, textOf } from './choices.js';
 
-/** @import { Line, Link, TableInfo } from '../../query/types.js' */
+/** @import { Answer, Line, Link, TableInfo } from '../../query/types.js' */
 /** @import { Explorer } from './explorer.js' */
 
 const FILE_NAME_COLUMN = /^(original_?)?file_?name$/i;
@@ -53,6 +53,25 @@ export function lackingView({ lacking, mayLackMore }) {
     return element('p', { class: 'quiet' }, status('none', say('columnComputed', { name: label })), ' ', element('code', {}, formula));
   });
   return [...lines, mayLackMore && element('p', {}, status('warn', say('columnsUnknown')))];
+}
+
+/**
+ * Returns links to the rows that refer to the shown ones, such as the invoices of the unpaid orders.
+ * @param {Explorer} explorer
+ * @param {TableInfo} table
+ * @param {Pick<Answer, 'lines' | 'count' | 'damage'>} shown
+ */
+export function referrersView(explorer, table, shown) {
+  const links = table.referrers.flatMap((reference, at) => {
+    const { rows, isHidden } = explorer.tables[reference.child];
+    const question = referringQuestion(table, shown, reference);
+    if (!question || !rows || isHidden) return [];
+    const name = explorer.referrerLabel(reference);
+    const key = JSON.stringify([table.index, at, shown.lines[0].id]);
+    const attributes = { class: 'choice', 'aria-label': say('linkedIn', { name }), 'data-key': key };
+    return button(element('bdi', {}, name), () => explorer.go({ kind: 'rows', question }), attributes);
+  });
+  return links.length ? [element('span', { class: 'quiet' }, say('linkedToShown', { count: shown.lines.length })), ...links] : [];
 }
 
 /**

@@ -8,6 +8,7 @@ import { formatter } from '../../common/language.js';
 const MARKS = { en: { group: ',', point: '.' }, fr: { group: '\u202f', point: ',' } };
 const NUMBER = /^(-?)(0|[1-9]\d{0,99})(?:\.(\d+))?$/;
 const DATE = /^(\d{4})-(\d\d)-(\d\d)(?:[T ](\d\d:.*))?$/;
+const UTC = /(Z|\+00(:00)?)$/;
 const PADDED_DECIMALS_MAX = 4;
 
 /**
@@ -32,9 +33,11 @@ export function formatDecimal(language, text, scale = 0) {
  */
 export function formatValue(language, text, { kind, scale }) {
   if (kind === 'decimal') return formatDecimal(language, text, scale);
-  if (language !== 'fr' || (kind !== 'date' && kind !== 'datetime')) return text;
-  const [, year, month, day, time] = DATE.exec(text) ?? [];
-  return year ? `${day}/${month}/${year} ${time ?? ''}`.trim() : text;
+  if (kind !== 'date' && kind !== 'datetime') return text;
+  const [, year, month, day, time = ''] = DATE.exec(text) ?? [];
+  if (!year) return text;
+  const date = language === 'fr' ? `${day}/${month}/${year}` : `${year}-${month}-${day}`;
+  return `${date} ${time.replace(UTC, ' UTC')}`.trim();
 }
 
 /**
@@ -43,7 +46,7 @@ export function formatValue(language, text, { kind, scale }) {
  */
 export function shortenTime(text) {
   if (!DATE.test(text)) return text;
-  return text.replace(/\.\d+/, '').replace(/(?<=\d)T/, ' ').replace(/ 00:00:00$/, '').replace(/(Z|\+00(:00)?)$/, ' UTC');
+  return text.replace(/\.\d+/, '').replace(/(?<=\d)T/, ' ').replace(/ 00:00:00$/, '').replace(UTC, ' UTC');
 }
 
 /**

@@ -4,9 +4,9 @@ import { element, fill, status } from '../../common/dom.js';
 import { lasting, say } from '../text.js';
 import { shorten } from '../views/cells.js';
 import { button } from '../views/parts.js';
-import { choiceOf, emptyColumns, referringQuestion } from './choices.js';
+import { choiceOf, emptyColumns } from './choices.js';
 import { refill, SearchBox } from './controls.js';
-import { lackingView } from './fields.js';
+import { lackingView, referrersView } from './fields.js';
 import { showFilterDialog } from './filter-dialog.js';
 import { facetButtons, filterButtons } from './filters.js';
 import { gridView, sumText } from './grid.js';
@@ -168,7 +168,7 @@ export class RowsScreen {
     };
     const label = say(this.#showsEmpty ? 'hideEmptyColumns' : 'showEmptyColumns', { count: empty.length });
     refill(this.#footer, empty.length > 0 && button(label, toggle, { class: 'link', 'data-key': 'empty' }), this.#pages(answer));
-    refill(this.#onward, this.#isNarrowed && this.#referrers(answer));
+    refill(this.#onward, this.#isNarrowed && referrersView(this.#explorer, this.#table, answer));
   }
 
   /** @param {Answer} answer */
@@ -214,23 +214,6 @@ export class RowsScreen {
       button(say('previous'), () => turn(starts.slice(0, -1)), { disabled: !starts.length, 'data-key': starts.length > 0 && 'previous' }),
       button(say('next'), () => next && turn([...starts, next]), { disabled: !next, 'data-key': Boolean(next) && 'next' }),
     ];
-  }
-
-  /**
-   * Returns links to the rows that refer to the shown ones, such as the invoices of the unpaid orders.
-   * @param {Answer} answer
-   */
-  #referrers(answer) {
-    const explorer = this.#explorer;
-    const links = this.#table.referrers.flatMap((reference) => {
-      const { rows, isHidden } = explorer.tables[reference.child];
-      const question = referringQuestion(this.#table, answer, reference);
-      if (!question || !rows || isHidden) return [];
-      const name = explorer.referrerLabel(reference);
-      const attributes = { class: 'choice', 'aria-label': say('linkedIn', { name }) };
-      return button(element('bdi', {}, name), () => explorer.go({ kind: 'rows', question }), attributes);
-    });
-    return links.length ? [element('span', { class: 'quiet' }, say('linkedToShown', { count: answer.lines.length })), ...links] : [];
   }
 
   /** @param {Facet[]} facets */

@@ -5,7 +5,7 @@ import { say } from '../text.js';
 import { shorten, shownText } from '../views/cells.js';
 import { button } from '../views/parts.js';
 import { refill } from './controls.js';
-import { rowTitle } from './fields.js';
+import { referrersView, rowTitle } from './fields.js';
 import { Loader } from './loader.js';
 
 /** @import { Found, Hit, Line, TableInfo } from '../../query/types.js' */
@@ -52,34 +52,50 @@ export class SearchScreen {
    */
   async #search({ text, withHidden }, context) {
     const explorer = this.#explorer;
-    const onPartial = (/** @type {Found} */ { hits }) => refill(this.#hits, hits.map((hit) => this.#hitView(hit, 'showMatchesSoFar')));
+    const onPartial = (/** @type {Found} */ { hits }) => this.#drawHits(hits, 'showMatchesSoFar');
     const request = { text, withHidden, locale: explorer.locale };
     const { hits, damage } = await explorer.session.worker.call('search', request, { ...context, onPartial });
     const count = hits.reduce((sum, hit) => sum + hit.count, 0);
-    refill(this.#hits, hits.map((hit) => this.#hitView(hit, 'showMatches')));
-    fill(this.#summary, element('span', {}, say(count ? 'rowsFound' : 'noRowFound', { count })), explorer.reportDamage(damage));
+    this.#drawHits(hits, 'showMatches');
+    const verdict = element('span', {}, say(count ? 'rowsFound' : 'noRowFound', { count }));
+    fill(this.#summary, verdict, explorer.reportDamage(damage));
     if (!withHidden && explorer.tables.some(({ isHidden, rows }) => isHidden && rows)) {
       const widen = () => explorer.go({ kind: 'search', text, withHidden: true }, { replace: true });
       fill(this.#further, button(say('searchInternal'), widen, { class: 'link' }));
     }
     const files = await explorer.viewer.search(text, context);
     if (!files.count && !files.incomplete) return;
+    if (files.count && !count) fill(verdict, say('onlyFilesFound'));
     fill(this.#files, element('div', { class: 'hit' }, element('h4', {}, say('files')), explorer.viewer.resultsView(files)));
   }
 
   /**
-   * @param {Hit} hit
+   * @param {Hit[]} hits
    * @param {'showMatches' | 'showMatchesSoFar'} word
    */
-  #hitView({ question, count, lines, matched }, word) {
+  #drawHits(hits, word) {
+    refill(this.#hits, hits.map((hit, rank) => this.#hitView(hit, say(word, { count: hit.count }), rank)));
+  }
+
+  /**
+   * @param {Hit} hit
+   * @param {string} showAll the text of the link to all matches
+   * @param {number} rank
+   */
+  #hitView({ question, count, lines, matched }, showAll, rank) {
     const explorer = this.#explorer;
     const table = explorer.tables[question.table];
     const label = explorer.labelOf(table.index);
-    const all = button(say(word, { count }), () => explorer.go({ kind: 'rows', question }), { class: 'link', 'data-key': table.index });
+    const all = button(showAll, () => explorer.go({ kind: 'rows', question }), { class: 'link', 'data-key': table.index });
+    const leadsOn = rank === 0 || count === 1;
     const items = lines.map((line, at) => {
       const open = () => explorer.go({ kind: 'row', question, id: line.id });
       const link = button(element('bdi', {}, rowTitle(table, line)), open, { class: 'link', 'data-key': `${table.index} ${at}` });
-      return element('li', {}, link, excerpts(table, line, { matched: matched[at], search: question.search ?? '' }));
+      const referrers = leadsOn ? referrersView(explorer, table, { lines: [line], count: 1, damage: [] }) : [];
+      return element('li', {},
+        link,
+        excerpts(table, line, { matched: matched[at], search: question.search ?? '' }),
+        referrers.length > 0 && element('div', { class: 'choices' }, referrers));
     });
     const header = element('div', {}, element('h4', {}, label), all);
     return element('div', { class: 'hit', role: 'group', 'aria-label': label }, header, element('ul', {}, items));

@@ -15,6 +15,7 @@ export const TABLE_WORDS = {
   resultsFor: ['Results for “{text}”', 'Résultats pour « {text} »'],
   rowsFound: ['{count} row matches.|{count} rows match.', '{count} ligne correspond.|{count} lignes correspondent.'],
   noRowFound: ['No row matches. Try fewer words.', 'Aucune ligne ne correspond. Essayez avec moins de mots.'],
+  onlyFilesFound: ['Only names of files match.', 'Seuls des noms de fichiers correspondent.'],
   showMatches: ['Show {count} row|Show {count} rows', 'Afficher {count} ligne|Afficher {count} lignes'],
   showMatchesSoFar: ['Show {count} or more rows', 'Afficher {count} ligne ou plus|Afficher {count} lignes ou plus'],
   searchInternal: ['Search the internal tables too', 'Chercher aussi dans les tables internes'],
