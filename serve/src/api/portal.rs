@@ -28,9 +28,9 @@ use crate::{
     http::{
         caller::Caller,
         input::{Input, Path, malformed},
+        portal_paths::{CALLS_PATH, LOGIN_PATH},
     },
     portal::{
-        CALLS_PATH, LOGIN_PATH,
         links::{self, NewPortalLink, PortalLink},
         orders,
         overview::Overview,

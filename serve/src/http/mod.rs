@@ -8,5 +8,6 @@ pub(crate) mod input;
 pub(crate) mod limits;
 pub(crate) mod listener;
 pub(crate) mod pages;
+pub(crate) mod portal_paths;
 pub(crate) mod problem;
 pub(crate) mod range;

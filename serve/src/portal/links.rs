@@ -8,13 +8,14 @@ use serde::{Deserialize, Serialize};
 use snapshot::name::Name;
 use utoipa::ToSchema;
 
-use super::{PAGE_PATH, own_copy::OwnCopy};
+use super::own_copy::OwnCopy;
 use crate::{
     Service, Time,
     config::Config,
     deliveries::rows,
     error::{Missing, Refusal, Result, not_found},
     hosting::{self, Keys},
+    http::portal_paths::PAGE_PATH,
     subjects::{
         accounts,
         name::{Person, PersonRow},
