@@ -64,6 +64,9 @@ def test_no_earlier_session_works_when_the_id_is_used_again(server, add_member, 
     with closed_port() as url:
         late.client.application = newcomer.client.application = start(url)
         assert is_in(newcomer) and not is_in(late)
+        (tmp_path / "souverain-erased.json").unlink()
+        newcomer.client.application = without_list = start(url)
+        assert not is_in(newcomer) and is_in(log_in(without_list))
 
 
 def test_blueprint_alone_ends_a_session_and_leaves_public_pages_cacheable(server, add_member):

@@ -12,7 +12,7 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 
 from .._client import Client
-from .._errors import Error
+from .._errors import Error, MissingToken
 from ._pages import is_down
 
 # A process asks the server at most this often for the pages of the application.
@@ -37,6 +37,8 @@ class ErasedAccounts:
         # Time of each erasure on our clock, by the key and the hash. A new server has another key.
         self._times: dict[str, dict[str, float]] = {}
         self._file: Path | None = None
+        # Until there is a list, any account can have been erased before this time.
+        self._unknown_before: float | None = None
 
     @property
     def is_offered(self) -> bool:
@@ -46,6 +48,7 @@ class ErasedAccounts:
     def keep_in(self, file: Path) -> None:
         """Keeps a copy for a start of the application while the server is down."""
         self._file = file
+        self._unknown_before = time.time()
         with suppress(OSError, ValueError, TypeError, AttributeError):
             saved = json.loads(file.read_bytes())
             self._times = {key: {name: float(when) for name, when in times.items()} for key, times in saved.items()}
@@ -53,7 +56,7 @@ class ErasedAccounts:
     def erased_at(self, user_id: str) -> float | None:
         row = f"{self._user_column}={user_id}".encode()
         found = [times.get(hmac.new(key.encode(), row, "sha256").hexdigest()) for key, times in list(self._times.items())]
-        return max(filter(None, found), default=None)
+        return max(filter(None, found), default=None if self._times else self._unknown_before)
 
     def refresh_if_due(self, on_error: Callable[[Error], None]) -> None:
         # Only one thread waits for a server that was silent.
@@ -72,7 +75,7 @@ class ErasedAccounts:
     def refresh(self) -> None:
         with self._lock:
             began = time.monotonic()
-            before = self._after
+            before = (self._key, self._after)
             try:
                 while self._read_more():
                     pass
@@ -81,12 +84,14 @@ class ErasedAccounts:
                 # A server that restarts can erase again at once.
                 is_restart = is_down(error) and not self._is_silent
                 self._due = began + FRESH_S if is_restart else time.monotonic() + PAUSE_S
+                if error.status == 404 or isinstance(error, MissingToken):
+                    self._unknown_before = None
                 if error.status == 404:
                     raise Error("the server lists no erased accounts, so their sessions do not end", "upgrade the server", 404) from error
                 raise
             self._is_silent = False
             self._due = began + FRESH_S
-            if self._file and self._after != before:
+            if self._file and (self._key, self._after) != before:
                 self._save(self._file)
 
     def _read_more(self) -> bool:
@@ -96,9 +101,10 @@ class ErasedAccounts:
             self._after = 0
             return True
         self._key = answer["key"]
+        times = self._times.setdefault(self._key, {})
         for account in answer["accounts"]:
             age_s = max(0, answer["now_ms"] - account["time_ms"]) / 1000
-            self._times.setdefault(self._key, {})[account["hash"]] = now - age_s
+            times[account["hash"]] = now - age_s
             self._after = account["number"]
         return answer["more"]
 
