@@ -83,6 +83,7 @@ for (const server of MYSQL_SERVERS) {
     const [{ lacking }] = (await readLegend(snapshot)).tables.values();
     assert.match(lacking[0].formula, /`id` \+ 1/);
     assert.deepEqual(JSON.parse(await textOf(saveTable(snapshot.tables[0], 'json'))), [{ id: 7 }]);
+    assert.match(scratch.run('sh', ['-c', '"$0" --home home dump masked.car t --format csv 2>&1', process.env.SOUVERAIN]), /due = .*`id` \+ 1/);
   });
 
   test(`questions know the types and the collations of ${server.name}`, async () => {

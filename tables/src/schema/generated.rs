@@ -70,9 +70,12 @@ impl Schema {
                 continue;
             };
             let is_same = |name: &str| self.syntax.is_same_name(name, &definition.name);
-            if !columns.iter().any(|column| is_same(&column.name))
-                && !found.iter().any(|column| is_same(&column.name))
-            {
+            if let Some(listed) = found.iter_mut().find(|column| is_same(&column.name)) {
+                // The manifest of a masked snapshot has no formulas.
+                if listed.formula.is_empty() {
+                    self.text(expression).clone_into(&mut listed.formula);
+                }
+            } else if !columns.iter().any(|column| is_same(&column.name)) {
                 found.push(GeneratedColumn {
                     name: definition.name.clone(),
                     formula: self.text(expression).to_owned(),
