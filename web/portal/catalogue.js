@@ -78,6 +78,9 @@ export const CATALOGUE = {
     'Vous pouvez les enregistrer jusqu’au {time}. Les fichiers enregistrés restent lisibles avec votre clé.'],
 
   // The tenant's own copy
+  incomplete: ['Your last delivery may lack data.', 'Il manque peut-être des données dans votre dernière livraison.'],
+  incompleteText: ['Keep your earlier copies, and ask the provider of your application.',
+    'Gardez vos copies précédentes, et interrogez le fournisseur de votre application.'],
   noCopy: ['You have no copy yet.', 'Vous n’avez pas encore de copie.'],
   noCopyText: ['Your data is ready, but only this service has it. Save one file: with your key, it opens even if this service is gone.',
     'Vos données sont prêtes, mais seul ce service les détient. Enregistrez un fichier : votre clé l’ouvre même si ce service disparaît.'],

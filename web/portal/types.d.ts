@@ -54,6 +54,7 @@ export interface Overview {
   copy: string | null;
   /** Plans without a recent copy, with the oldest copy first. */
   unsaved: string[];
+  may_lack_data: boolean;
   now: string;
   suspended: boolean;
   recipients: string[];

@@ -33,6 +33,8 @@ export function verdict(overview) {
   const promised = due ? t('nextDue', { time: time(due) }) : t('noPlan');
   const text = [count ? t('someMissed', { count }) : t('noneMissed'), planned ? t('nextPlanned', { time: time(planned) }) : promised];
   const warning = copyWarning(overview);
+  if (overview.may_lack_data && warning) return { ...warning, text: [warning.text, t('incomplete'), t('incompleteText')].join(' ') };
+  if (overview.may_lack_data) return { title: t('incomplete'), text: t('incompleteText'), kind: 'warn' };
   if (warning) return count ? { ...warning, text: `${warning.text} ${text[0]}` } : warning;
   return { title: t('delivered', { age: age(newest.time, now) }), text: text.join(' ') };
 }

@@ -26,6 +26,8 @@ test('the verdict says "delivered" only to a tenant with a recent copy of each p
   assert.equal(verdict(overview('2026-01-20T03:00:00Z', ['rows'])).title, 'Your copy is old: it was made 40 days ago.');
   assert.equal(verdict(overview('2026-02-20T03:00:00Z', [])).title, 'Your data was delivered 6 hours ago.');
   assert.equal(deliveryToSave(overview('2026-02-20T03:00:00Z', [])), undefined);
+  assert.equal(verdict({ ...overview('2026-02-20T03:00:00Z', []), may_lack_data: true }).title, 'Your last delivery may lack data.');
+  assert.match(verdict({ ...overview(null, ['rows']), may_lack_data: true }).text, /may lack data/);
 });
 
 test('a key file gives the public key of its secret, whatever its comment says', async () => {

@@ -34,6 +34,7 @@ pub(crate) struct Overview {
     copy: Option<Time>,
     /// Plans of which the tenant has no recent copy, with the oldest copy first.
     unsaved: Vec<String>,
+    may_lack_data: bool,
     suspended: bool,
     /// Public keys to which the next delivery is encrypted.
     recipients: Vec<String>,
@@ -101,6 +102,7 @@ impl Overview {
             last_download: tenant.last_download(),
             copy: copy.time(),
             unsaved: copy.unsaved(AGE_MAX_S),
+            may_lack_data: copy.may_lack_data(),
             now: Time::now(),
             suspended: tenant.settings.suspended,
             recipients: recipients(tenant)?,

@@ -3,7 +3,7 @@
 use delivery::{
     history::Delivery,
     periods::Period,
-    roster::{PlanRecord, Roster},
+    roster::{Cause, PlanRecord, Roster},
 };
 
 use crate::{
@@ -26,6 +26,7 @@ struct PlanCopy {
     /// Time of the newest delivery.
     delivered: Option<Time>,
     copy: Option<Time>,
+    may_lack_data: bool,
 }
 
 impl OwnCopy {
@@ -65,7 +66,12 @@ impl OwnCopy {
                 None
             };
             let downloaded = tenant.account.downloaded.get(&record.plan).copied();
+            let failure = record
+                .attempt
+                .as_ref()
+                .and_then(|last| last.failure.as_ref());
             all.push(PlanCopy {
+                may_lack_data: failure.is_some_and(|one| one.cause == Cause::Incomplete),
                 plan: record.plan.clone(),
                 delivered,
                 copy: downloaded.map(Time::from_ms).max(automatic),
@@ -83,6 +89,11 @@ impl OwnCopy {
     /// Returns the time of the newest delivery.
     pub(crate) fn delivered(&self) -> Option<Time> {
         self.0.iter().filter_map(|one| one.delivered).max()
+    }
+
+    /// Returns true if the last run of a plan was incomplete. Its reason can name other tenants.
+    pub(crate) fn may_lack_data(&self) -> bool {
+        self.0.iter().any(|one| one.may_lack_data)
     }
 
     pub(crate) fn has_several_plans(&self) -> bool {
