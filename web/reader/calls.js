@@ -4,7 +4,7 @@
 /** @typedef {Record<string, (request: any, context: Context) => unknown>} Operations */
 /** @typedef {Pick<MessagePort, 'postMessage' | 'onmessage'>} Port */
 
-const PROGRESS_INTERVAL_MS = 100;
+const PROGRESS_INTERVAL_MS = 300;
 
 /** An error with a code of problems.js. Its message is a detail in English. */
 export class Problem extends Error {

@@ -163,6 +163,7 @@ export const WORDS = {
   erasuresNote: ['Persons whose data was erased after the export', 'Personnes dont les données ont été effacées après l’export'],
   erasuresFile: ['List of erasures', 'Liste des effacements'],
   erasuresHint: ['You get it from your provider', 'Votre fournisseur vous la remet'],
+  noErasuresYet: ['The log of this download names no erasure.', 'Le journal de ce téléchargement ne mentionne aucun effacement.'],
   noErasures: [
     'The page has no list of erasures, so it may show persons who were erased after the export.',
     'La page n’a pas de liste des effacements : elle peut montrer des personnes effacées après l’export.',

@@ -2,16 +2,16 @@
 
 /** @import { Bytes, Identity, ListRef, Manifest, Place } from './types.js' */
 /** @import { Extent, Segment } from './list.js' */
-import { blake3 } from '@noble/hashes/blake3.js';
+import { blake3 } from 'hash-wasm';
 import { decrypt } from './age.js';
-import { hex } from './bytes.js';
 import { ReadError, ensure } from './errors.js';
 import { parseList } from './list.js';
 import { ExportOrder } from './order.js';
 import { unpack } from './zstd.js';
 
-/** At most 45 MiB. A stream of a later export jumps between the segments of earlier ones. */
-const CACHED_SEGMENTS = 48;
+/** A stream of a later export jumps between the segments of earlier ones, and each question reads its table again. */
+const CACHED_FRAME_BYTES = 48 << 20;
+const CACHED_SEGMENTS = 16;
 const CACHED_LISTS = 8;
 const CHECKED_SEGMENTS_MAX = 10_000;
 
@@ -21,6 +21,10 @@ export class Objects {
   #version;
   /** @type {Cache<Bytes>} */
   #segments = new Cache(CACHED_SEGMENTS);
+  /** @type {Map<string, Bytes>} the decrypted objects that were used last, still compressed */
+  #frames = new Map();
+  #frameBytes = 0;
+  #frameBytesMax;
   /** @type {Cache<Extent[]>} */
   #lists = new Cache(CACHED_LISTS);
   /** @type {Set<string>} the segments whose hash was right. The CID, which each read checks, fixes their content. */
@@ -32,8 +36,10 @@ export class Objects {
    * @param {Place} place
    * @param {Identity[]} identities those of the capsule
    * @param {Manifest} manifest
+   * @param {number} [frameBytesMax] the size of the cache
    */
-  constructor(place, identities, manifest) {
+  constructor(place, identities, manifest, frameBytesMax = CACHED_FRAME_BYTES) {
+    this.#frameBytesMax = frameBytesMax;
     this.#place = place;
     this.#identities = identities;
     this.#version = manifest.version;
@@ -56,7 +62,7 @@ export class Objects {
     const key = `${segment.cid} ${segment.length} ${segment.hash}`;
     return this.#segments.load(key, async () => {
       const content = await this.#open(segment);
-      ensure(this.#checked.has(key) || hex(blake3(content)) === segment.hash, 'a segment has a wrong hash');
+      ensure(this.#checked.has(key) || await blake3(content) === segment.hash, 'a segment has a wrong hash');
       if (this.#checked.size < CHECKED_SEGMENTS_MAX) this.#checked.add(key);
       return content;
     });
@@ -64,12 +70,26 @@ export class Objects {
 
   /** @param {{ cid: string, length: number }} object */
   async #open({ cid, length }) {
-    const block = await this.#place.block(cid);
+    const known = this.#frames.get(cid);
+    const bytes = known ?? await this.#place.block(cid);
     try {
-      return unpack(await decrypt(block, this.#identities), { exactly: length });
+      const frame = known ?? await decrypt(bytes, this.#identities);
+      this.#keep(cid, frame);
+      return unpack(frame, { exactly: length });
     } catch (error) {
       // The block matches its CID, so its writer is at fault, and not the user's key.
       throw error instanceof ReadError ? new ReadError('malformed', `cannot open the object ${cid}: ${error.message}`, cid) : error;
+    }
+  }
+
+  /** @type {(cid: string, frame: Bytes) => void} */
+  #keep(cid, frame) {
+    if (!this.#frames.delete(cid)) this.#frameBytes += frame.length;
+    this.#frames.set(cid, frame);
+    for (const [oldest, { length }] of this.#frames) {
+      if (this.#frameBytes <= this.#frameBytesMax) break;
+      this.#frames.delete(oldest);
+      this.#frameBytes -= length;
     }
   }
 }

@@ -173,6 +173,8 @@ export type Value = null | string | Bytes | { number: string } | { json: string 
 export type Row = Value[];
 
 export interface Options {
+  /** A check of all blocks waits for this before each block. */
+  giveWay?: () => Promise<unknown>;
   /** Makes the call throw the reason of the signal. Long calls return to the event loop often, so a worker can get the message to stop. */
   signal?: AbortSignal;
   onProgress?: (done: number, total: number) => void;

@@ -15,6 +15,8 @@ import { Builder, SHARD_ABOVE, readDirectory } from './unixfs.js';
 
 const REPORTED_DAMAGE_MAX = 100;
 const FOLDERS_MAX = 256;
+/** A check reads each stream once, and runs beside the questions. */
+const CACHED_FRAME_BYTES = 12 << 20;
 
 /**
  * @param {{ place: Place, root: string, manifest: Manifest, identities: Identity[] }} snapshot
@@ -61,6 +63,7 @@ class Check {
     this.place = {
       ...place,
       block: async (cid) => {
+        await options.giveWay?.();
         options.signal?.throwIfAborted();
         const block = await place.block(cid);
         this.sizes.set(cid, block.length);
@@ -69,7 +72,7 @@ class Check {
     };
     this.#manifest = manifest;
     this.#options = options;
-    this.#objects = new Objects(this.place, identities, manifest);
+    this.#objects = new Objects(this.place, identities, manifest, CACHED_FRAME_BYTES);
     this.#total = manifest.streams.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 

@@ -28,10 +28,12 @@ export function erasuresView(session) {
  * Returns the lines about erasures for the top of the page.
  * @param {Session} session
  */
-export function erasureNotes({ inputs, unlock, erasures: { result }, listNames, listDoubt }) {
+export function erasureNotes({ inputs, unlock, erasures: { result }, listNames, listDoubt, lists, proof }) {
   const hidden = result?.hiddenFiles ? [element('p', {}, status('warn', say('hiddenFiles', { count: result.hiddenFiles })))] : [];
   if (!result || result.refusal) return hidden;
   if (inputs.ignoreErasures) return [element('p', {}, status('warn', say('erasuresIgnored')))];
+  const needsNoList = !listNames.length && proof.result?.enclosedKey && lists.result === 'none';
+  if (needsNoList) return [element('p', {}, status('none', say('noErasuresYet'))), ...hidden];
   const effect = listNames.length
     ? [status('ok', result.changed ? say('erasedRows', { count: result.changed }) : say('erasedNothing'))]
     : [status('none', say('noErasures')), ' ', jump('addErasures', 'erasures')];

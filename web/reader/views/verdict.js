@@ -39,7 +39,8 @@ export function verdictView(session, saves) {
   const { place, unlock, erasures, proof } = session;
   const alerted = () => [problemOf(session), session.check.result?.damaged || 0, erasures.result?.refusal, place.result, unlock.result];
   watch(session, () => fill(alert, alertView(session), faultsView(session)), alerted);
-  watch(session, () => fill(notes, remarks(session)), () => [unlock.result, erasures.result, proof.result, proof.problem, session.listDoubt]);
+  const remarked = () => [unlock.result, erasures.result, proof.result, proof.problem, session.lists.result, session.listDoubt];
+  watch(session, () => fill(notes, remarks(session)), remarked);
   watch(session, () => session.unlock.result && title.focus(), () => [session.unlock.result]);
   const top = element('div', { class: 'top' }, element('div', {}, title, sentence), element('div', { class: 'row' }, check, saves.allButtons()));
   return element('div', { class: 'verdict stack' }, top, shownChoice(session), alert, notes, progress.node);

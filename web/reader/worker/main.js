@@ -10,7 +10,7 @@ import { connectLender } from '../lending.js';
 import { useKeys } from './keyring.js';
 import { checkOther, current, erase, openOther, unlock } from './opening.js';
 import { checkLists, prove } from './proofs.js';
-import { questions } from './questions.js';
+import { giveWay, questions } from './questions.js';
 import { endSave, nextChunk, startSave } from './saving.js';
 import { connectGateway, locate } from './sources.js';
 
@@ -23,14 +23,14 @@ export const operations = {
     await loadZstd(zstd);
   },
   newKey: () => newKey(),
-  check: (/** @type {null} */ _, /** @type {Context} */ context) => current().snapshot.verify(context),
+  check: (/** @type {null} */ _, /** @type {Context} */ context) => current().snapshot.verify({ ...context, giveWay }),
   connectLender,
   locate,
   useKeys,
   unlock,
   erase,
   openOther,
-  checkOther,
+  checkOther: (/** @type {null} */ _, /** @type {Context} */ context) => checkOther(null, { ...context, giveWay }),
   prove,
   checkLists,
   ...questions,

@@ -8,7 +8,7 @@ import { applyLists } from './erasing.js';
 import { allKeys, openDelivery } from './keyring.js';
 import { allDeliveries } from './sources.js';
 
-/** @import { Keys, Snapshot, Table, Tree } from '../../snapshot/types.js' */
+/** @import { Keys, Options, Snapshot, Table, Tree } from '../../snapshot/types.js' */
 /** @import { Context } from '../calls.js' */
 /** @import { Held, Inputs, Item, ListChoice, Other, Summary, Tried, Unlocked } from '../types.js' */
 
@@ -99,7 +99,7 @@ export async function openOther({ root, capsules }, context) {
 /**
  * Checks all blocks of the second delivery.
  * @param {null} _
- * @param {Context} context
+ * @param {Options} context
  */
 export function checkOther(_, context) {
   const { other } = current();

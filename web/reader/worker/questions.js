@@ -6,6 +6,12 @@ import { current } from './opening.js';
 /** @import { Catalog } from '../../query/types.js' */
 /** @import { Context } from '../calls.js' */
 
+/** @type {Set<Promise<unknown>>} */
+const unanswered = new Set();
+
+/** Waits for the answers that the user is waiting for. */
+export const giveWay = () => Promise.allSettled(unanswered);
+
 export const questions = {
   /**
    * @param {string | null} language
@@ -29,5 +35,9 @@ export const questions = {
  * @returns {(request: Request, context: Context) => Promise<Result>}
  */
 function withCatalog(ask) {
-  return async (request, context) => ask(await catalogOf(current().snapshot, context), request, context);
+  return async (request, context) => {
+    const result = ask(await catalogOf(current().snapshot, context), request, context);
+    unanswered.add(result);
+    return result.finally(() => unanswered.delete(result));
+  };
 }
