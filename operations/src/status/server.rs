@@ -50,17 +50,31 @@ pub(super) fn report(
     let lost = lost_erasures::describe(hosted.tenants())
         .map(|text| Error::failed(text).with_hint(lost_erasures::HINT));
     let check = |log: RoundLog| match log.hold(hosted.tenants())? {
-        None => log.check_newest_leaves().map(|()| None),
+        None => log
+            .check_newest_leaves()
+            .map(|()| None)
+            .map_err(|error| with_plan(error.into(), hosted)),
         hold => Ok(hold),
     };
-    let hold = RoundLog::open(server).and_then(|log| log.map_or(Ok(None), check));
+    let hold = RoundLog::open(server)
+        .map_err(Error::from)
+        .and_then(|log| log.map_or(Ok(None), check));
     let hold = match hold {
         Ok(Some(hold)) => hold,
-        other => return Ok(lost.or(other.err().map(Error::from))),
+        other => return Ok(lost.or(other.err())),
     };
     on_event(Event::RoundsHeld(&hold.to_string()))?;
     Ok((hold == Hold::Behind).then(|| {
         Error::failed("the log of rounds lacks entries that it has signed")
             .with_hint("let a node of a tenant sync; if none has them, `souverain tenant confirm-restore --force` begins a new log")
     }).or(lost))
+}
+
+/// Gives the error of lost leaves a command that can be copied.
+fn with_plan(error: Error, hosted: &Hosted) -> Error {
+    let mut plans = hosted.tenants().flat_map(|tenant| &tenant.plans);
+    match plans.find(|one| one.promise.is_some()) {
+        Some(one) => error.with_hint(format!("restore the file from a backup; otherwise `souverain run {}` states all later deliveries again", one.plan)),
+        None => error,
+    }
 }
