@@ -26,7 +26,7 @@ use crate::{Error, Session, text::Printable};
 const HASHES_MAX: u64 = 1 << 21;
 /// Minimum length of a text that passes for a random placeholder.
 const RANDOM_LEN_MIN: usize = 16;
-/// The same for a text that fills its column.
+/// Minimum length of a random placeholder that fills its column.
 const FILLING_LEN_MIN: usize = 6;
 /// Length of a random placeholder, with the prefix that a CHECK asks for.
 const RANDOM_LEN: usize = 32;
