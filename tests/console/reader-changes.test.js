@@ -13,7 +13,8 @@ setUp(() => shell(`
   souverain subject map sqlite:shop.db
   souverain subject erase alice@example.org --yes
   sqlite3 shop.db "UPDATE users SET last_name = '<b>Brown</b>'; INSERT INTO users SELECT value, NULL, 'New' FROM generate_series(10, 19)"
-  souverain export sqlite:shop.db uploads --car new.car`));
+  souverain export sqlite:shop.db uploads --car new.car
+  head -c 300 new.car >cut.car; head -c 20 new.car >stump.car`));
 
 test('shows and saves the changes, and forgets a removed row once it is known to be erased', async () => {
   const reader = await Reader.start(PHONE);
@@ -34,6 +35,17 @@ test('shows and saves the changes, and forgets a removed row once it is known to
   assert.match((await reader.save('Save changes (Excel)')).name, /^changes-.*\.xlsx$/);
 
   await reader.page.locator('select', { hasText: 'old.car' }).first().selectOption({ index: 1 });
-  await Promise.all(['deleted since (1)', 'bob.txt', 'Removed files are not named'].map(reader.sees));
+  await Promise.all(['be compared (1)', 'bob.txt', 'Removed files are not named'].map(reader.sees));
   assert.doesNotMatch(await reader.page.locator('main').textContent(), /Archer|alice/);
 });
+
+for (const damaged of ['cut.car', 'stump.car']) {
+  test(`shows no file of a delivery with erased persons beside ${damaged}, which may be newer`, async () => {
+    const reader = await Reader.start(PHONE);
+    await reader.page.locator('#snapshotFile').setInputFiles([damaged, 'old.car', KEY].map((name) => path(name)));
+    await reader.sees('alice.txt');
+    await reader.drop('home/subjects/erasures.txt');
+    await reader.sees('impossibles à comparer (2)');
+    await reader.page.getByText('alice.txt').waitFor({ state: 'detached' });
+  });
+}

@@ -1,65 +1,64 @@
-// A list of erasures names no files. So if a delivery has erased persons, each file that a later one lacks may be theirs.
+// A list of erasures names no files. So if a delivery has erased persons, only a later one can show that a file is not theirs.
 
 import { latin1 } from '../snapshot/bytes.js';
-import { ReadError } from '../snapshot/errors.js';
 import { LIMITS } from './limits.js';
 import { Withheld } from './withheld.js';
 
-/** @import { Options, Snapshot, Tree } from '../snapshot/types.js' */
+/** @import { Entry, Options, Snapshot, Tree } from '../snapshot/types.js' */
 
 /** @param {Snapshot} snapshot */
 export const hasErasedRows = ({ changes }) => [...changes.values()].some((rows) => rows.size > 0);
 
 /** @param {Snapshot} snapshot */
-export const countHiddenFiles = ({ trees }) => trees.reduce((sum, { hidden }) => sum + [...hidden.values()].filter(Boolean).length, 0);
+export const countHiddenFiles = ({ trees }) => trees.reduce((sum, { hidden }) => sum + (hidden?.count ?? 0), 0);
+
+/** @param {Snapshot} snapshot */
+export const tenantOf = ({ manifest }) => manifest.sources.map((source) => new Withheld(source).tenant).find(Boolean);
 
 /**
- * Hides the files and folders that a later delivery of the same tenant lacks. Without one, shows all again.
+ * Hides all files and folders but those that the trees of a later delivery still have. Damage there, and entries beyond the limit,
+ * confirm nothing. Without `later`, shows all again.
  * @param {Snapshot} snapshot
- * @param {Snapshot | undefined} later
- * @param {Options} options
+ * @param {Tree[] | undefined} later
+ * @param {Options & {limit?: number}} options
  */
-export async function hideRemovedFiles(snapshot, later, { signal } = {}) {
-  const others = later && tenantOf(later) === tenantOf(snapshot) ? later.trees : [];
-  const isSingle = snapshot.trees.length === 1 && others.length === 1;
+export async function hideUnconfirmedFiles(snapshot, later, { signal, limit = LIMITS.files } = {}) {
+  const isSingle = snapshot.trees.length === 1 && later?.length === 1;
   const hidden = [];
-  for (const tree of snapshot.trees) {
-    const other = others.find(({ name }) => isSingle || name === tree.name);
-    hidden.push(other && await removedPaths(tree, other, signal).catch(ignoreDamage));
+  for (const tree of later ? snapshot.trees : []) {
+    const other = later?.find(({ name }) => isSingle || name === tree.name);
+    hidden.push(await findUnconfirmed(tree, other, { signal, limit }));
   }
   signal?.throwIfAborted();
-  for (const [at, tree] of snapshot.trees.entries()) tree.hidden = hidden[at] ?? new Map();
+  for (const [at, tree] of snapshot.trees.entries()) tree.hidden = hidden[at];
   // The search keeps the names of files for each array of trees.
   snapshot.trees = [...snapshot.trees];
 }
 
-/** @param {Snapshot} snapshot */
-const tenantOf = ({ manifest }) => manifest.sources.map((source) => new Withheld(source).tenant).find(Boolean);
-
 /**
- * Returns nothing if the older tree is too large.
  * @param {Tree} older
- * @param {Tree} newer
- * @param {AbortSignal} [signal]
+ * @param {Tree | undefined} newer
+ * @param {{limit: number, signal?: AbortSignal}} options
+ * @returns {Promise<Tree['hidden']>}
  */
-async function removedPaths(older, newer, signal) {
-  /** @type {Tree['hidden']} */
-  const paths = new Map();
-  for await (const entries of older.entries({ signal, withHidden: true, onDamage() {} })) {
-    for (const { pathBytes, kind } of entries) paths.set(latin1(pathBytes), kind !== 'directory');
-    if (paths.size > LIMITS.files) return undefined;
+async function findUnconfirmed(older, newer, { limit, signal }) {
+  const reading = { signal, withHidden: true, onDamage() {} };
+  /** @type {Set<string>} */
+  const confirmed = new Set();
+  for await (const entries of newer?.entries(reading) ?? []) {
+    for (const entry of entries.slice(0, limit - confirmed.size)) confirmed.add(identify(entry));
+    if (confirmed.size === limit) break;
   }
-  for await (const entries of newer.entries({ signal, withHidden: true })) {
-    for (const { pathBytes } of entries) paths.delete(latin1(pathBytes));
+  const has = (/** @type {Entry} */ entry) => !confirmed.has(identify(entry));
+  let count = 0;
+  for await (const entries of older.entries(reading)) {
+    count += entries.filter((entry) => entry.kind !== 'directory' && has(entry)).length;
   }
-  return paths;
+  return { count, has };
 }
 
 /**
- * Keeps a damaged later delivery from hiding the only intact copy of a file.
- * @param {unknown} error
+ * Includes the content, because the next person can get the id and the path of an erased one.
+ * @param {Entry} entry
  */
-function ignoreDamage(error) {
-  if (!(error instanceof ReadError)) throw error;
-  return undefined;
-}
+const identify = ({ pathBytes, hash, size }) => `${hash ?? size} ${latin1(pathBytes)}`;

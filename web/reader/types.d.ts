@@ -110,7 +110,7 @@ export interface Erased {
   /** Numbers of rows that are left out, by the index of their table. */
   deleted: Map<number, number>;
   warnings: Warning[];
-  /** Number of files that are left out, because a later delivery lacks them. */
+  /** Number of files that are left out, because no later delivery confirms them. */
   hiddenFiles?: number;
   /** Reason why no table is shown or saved. */
   refusal?: { code: string; message: string };

@@ -176,8 +176,9 @@ export const WORDS = {
   ],
   filesNotErased: ['The files may still have data of erased persons.', 'Les fichiers peuvent encore concerner des personnes effacées.'],
   hiddenFiles: [
-    'Files that were deleted since ({count}) are left out, as they may belong to erased persons. To get one, open only this download.',
-    'Les fichiers supprimés depuis ({count}) sont omis, car ils peuvent appartenir à des personnes effacées. '
+    'Files that were changed or deleted since, or cannot be compared ({count}), are left out, as they may belong to erased persons. '
+      + 'To get one, open only this download.',
+    'Les fichiers modifiés ou supprimés depuis, ou impossibles à comparer ({count}), sont omis, car ils peuvent appartenir à des personnes effacées. '
       + 'Pour en retrouver un, n’ouvrez que ce téléchargement.',
   ],
   erasuresIgnored: ['You ignore the erasures, so the page may show erased persons.', 'Vous ignorez les effacements : la page peut montrer des personnes effacées.'],

@@ -30,8 +30,8 @@ const DELIVERY = {
     'Une liste des effacements a été appliquée aux tables. Les fichiers sont inchangés.',
   ],
   hiddenFiles: [
-    'Files that were deleted since ({count}) are left out, as they may belong to erased persons.',
-    'Les fichiers supprimés depuis ({count}) sont omis, car ils peuvent appartenir à des personnes effacées.',
+    'Files that were changed or deleted since, or cannot be compared ({count}), are left out, as they may belong to erased persons.',
+    'Les fichiers modifiés ou supprimés depuis, ou impossibles à comparer ({count}), sont omis, car ils peuvent appartenir à des personnes effacées.',
   ],
   masked: [
     'This data is masked: some values were replaced, and are not the real ones.',

@@ -19,7 +19,7 @@ const ZEROS = new Uint8Array(1 << 20);
  */
 export class TreeReader {
   /** @type {Tree['hidden']} */
-  hidden = new Map();
+  hidden;
   #objects;
   /** @type {Map<string, Entry> | undefined} */
   #files;
@@ -39,13 +39,8 @@ export class TreeReader {
   /** @type {Tree['entries']} */
   async *entries(options = {}) {
     for await (const { entries } of this.#batches({ offset: 0, row: 0 }, options)) {
-      yield entries.filter((entry) => entry.path && (options.withHidden || !this.#isHidden(entry)));
+      yield entries.filter((entry) => entry.path && (options.withHidden || !this.hidden?.has(entry)));
     }
-  }
-
-  /** @param {Entry} entry */
-  #isHidden({ pathBytes }) {
-    return this.hidden.size > 0 && this.hidden.has(latin1(pathBytes));
   }
 
   /** @type {Tree['page']} */
@@ -59,7 +54,7 @@ export class TreeReader {
     const entries = [];
     for await (const batch of this.#batches(cursor || { offset: 0, row: 0 }, { ...options, onDamage })) {
       for (const entry of batch.entries) {
-        if (!entry.path || entry.offset < (cursor?.skipTo ?? 0) || !fits(entry.path) || this.#isHidden(entry)) continue;
+        if (!entry.path || entry.offset < (cursor?.skipTo ?? 0) || !fits(entry.path) || this.hidden?.has(entry)) continue;
         if (entries.length >= limit) return { entries, next: { ...batch.cursor, skipTo: entry.offset }, damage };
         entries.push(entry);
       }

@@ -245,8 +245,8 @@ export interface Tree {
   stream: Stream;
   source: Source;
   name: string;
-  /** Set by the caller: the paths that are not listed, as Latin-1. The value is false for a folder. */
-  hidden: Map<string, boolean>;
+  /** Set by the caller: the entries that are not listed. `count` leaves out folders. */
+  hidden?: { count: number; has(entry: Entry): boolean };
   /** Yields all entries but the top folder, in batches. */
   entries(options?: Options & { withHidden?: boolean; onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
   /** Returns up to `limit` (100) entries. With `search`, those whose path matches it; with `folder` ('' is the top), those directly in it. */

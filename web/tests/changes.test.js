@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { test } from 'node:test';
 import { compare } from '../changes/compare.js';
-import { hideRemovedFiles } from '../changes/erased-files.js';
+import { countHiddenFiles, hideUnconfirmedFiles } from '../changes/erased-files.js';
 import { LIMITS } from '../changes/limits.js';
 import { showRows } from '../changes/show.js';
 import { Wording } from '../changes/wording.js';
@@ -204,14 +204,14 @@ test('files that went with an erased person are counted, but not named, found or
   const newer = await service.export('1.car', service.url, 'f');
   assert.equal((await searchNames(older.trees, 'archer')).count, 1);
   older.changes = (await service.apply('0.car')).changes;
-  await hideRemovedFiles(older, newer);
+  await hideUnconfirmedFiles(older, newer.trees);
   assert.equal((await searchNames(older.trees, 'archer')).count, 0);
   assert.deepEqual(await findings(older, newer), { f: [0, 1, 1, 'erased-files'] });
   assert.deepEqual((await compare({ older, newer })).results[0].files.map(({ path }) => path), ['new']);
   const zip = String(await bytesOf(saveEverything(older, {}).chunks));
-  assert.match(zip, /f\/kept.*deleted since \(1\)/s);
+  assert.match(zip, /f\/kept.*be compared \(1\)/s);
   assert.doesNotMatch(zip, /archer/);
-  await hideRemovedFiles(older, undefined);
+  await hideUnconfirmedFiles(older, undefined);
   assert.equal((await searchNames(older.trees, 'archer')).count, 1);
 
   for (const cars of [['0.car', '1.car'], ['1.car', '0.car']]) {
@@ -220,6 +220,31 @@ test('files that went with an erased person are counted, but not named, found or
     assert.match(stderr, /\(2\) are not named/);
   }
   assert.match(service.souverain('diff', '0.car', '1.car', '--ignore-erasures'), /archer\/cv/);
+});
+
+test('a later delivery confirms no file that is replaced, damaged, beyond the limit or in a missing source', async () => {
+  const service = new Service(`CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (7, '${ALICE}')`);
+  service.run('sh', ['-ec', 'mkdir f; for name in a b gone reused; do echo 1 >f/$name; done']);
+  const older = await service.export('0.car', 'f');
+  service.run('sh', ['-ec', 'rm f/gone; echo 2 >f/reused']);
+  const newer = await service.export('1.car', 'f');
+  const shown = async (later, options) => {
+    await hideUnconfirmedFiles(older, later, options);
+    const { entries } = await older.trees[0].page();
+    assert.equal(entries.length + countHiddenFiles(older), 4);
+    return entries.map(({ path }) => path).join('');
+  };
+  assert.equal(await shown(newer.trees), 'ab');
+  assert.equal(await shown(newer.trees, { limit: 1 }), 'a');
+  assert.equal(await shown([]), '');
+
+  const car = service.read('1.car');
+  const results = new Set();
+  for (let at = 0; at < car.length; at += 97) {
+    const damaged = await openBytes(car.with(at, car[at] ^ 1), await service.keys()).catch(() => undefined);
+    if (damaged) results.add(await shown(damaged.trees));
+  }
+  assert.deepEqual([...results].sort(), ['', 'ab']);
 });
 
 test('placeholders in the rows of others are no changes, whatever their type', async () => {

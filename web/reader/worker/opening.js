@@ -2,11 +2,11 @@
 //
 // The page cancels a step before it repeats it, so a cancelled step must keep nothing.
 
-import { countHiddenFiles, hideRemovedFiles } from '../../changes/erased-files.js';
+import { countHiddenFiles, hideUnconfirmedFiles, tenantOf } from '../../changes/erased-files.js';
 import { Problem, toProblem } from '../calls.js';
 import { applyLists } from './erasing.js';
 import { allKeys, openDelivery } from './keyring.js';
-import { allDeliveries } from './sources.js';
+import { allContents, allDeliveries } from './sources.js';
 
 /** @import { Keys, Options, Snapshot, Table, Tree } from '../../snapshot/types.js' */
 /** @import { Context } from '../calls.js' */
@@ -17,7 +17,7 @@ const TRIED_OF_COPY = 2;
 
 /**
  * `lists` is set once they are applied to `snapshot`, and `other` once they are applied to that too.
- * @type {{snapshot: Snapshot, keys: Keys, later?: Snapshot, lists?: ListChoice, other?: Snapshot} | undefined}
+ * @type {{snapshot: Snapshot, keys: Keys, later?: Tree[], lists?: ListChoice, other?: Snapshot} | undefined}
  */
 let opened;
 /** Deliveries that stay open when the user enters the passphrase of another one. @type {Tried[]} */
@@ -50,8 +50,7 @@ export async function unlock({ root, capsules }, context) {
   const other = chooseOther(all, chosen);
   const summary = await summarize(chosen.snapshot);
   context.signal.throwIfAborted();
-  const later = all.slice(0, all.indexOf(chosen)).find((delivery) => haveSameData(delivery, chosen))?.snapshot;
-  opened = { snapshot: chosen.snapshot, keys: allKeys(), later };
+  opened = { snapshot: chosen.snapshot, keys: allKeys(), later: laterTrees(all, chosen) };
   kept = other ? [chosen, other] : [chosen];
   return {
     ...summary,
@@ -70,7 +69,7 @@ export async function erase(lists, context) {
   const state = current();
   state.lists = state.other = undefined;
   const erased = await applyLists(state.snapshot, lists, context);
-  await hideRemovedFiles(state.snapshot, erased.changed > 0 || erased.refusal ? state.later : undefined, context);
+  await hideUnconfirmedFiles(state.snapshot, erased.changed > 0 || erased.refusal ? state.later : undefined, context);
   context.signal.throwIfAborted();
   if (!erased.refusal) state.lists = lists;
   return { ...erased, hiddenFiles: countHiddenFiles(state.snapshot) };
@@ -161,6 +160,23 @@ function chooseOther(all, shown) {
   const others = [...all.slice(position + 1), ...all.slice(0, position).reverse()];
   const isUntried = (/** @type {Tried} */ { snapshot, problem }) => !snapshot && !problem;
   return others.find((other) => isUntried(other) || haveSameData(other, shown)) ?? others.at(0);
+}
+
+/**
+ * Returns the trees of the tenant's newest delivery, or nothing if that is the shown one. A delivery that does not open may be the
+ * newest, and then has no trees.
+ * @param {Tried[]} all
+ * @param {Tried} shown
+ */
+function laterTrees(all, shown) {
+  if (all.some(({ problem }) => problem)) return [];
+  const tenant = (/** @type {Tried} */ { snapshot }) => snapshot && tenantOf(snapshot);
+  const newer = all.slice(0, all.indexOf(shown));
+  const later = newer.find((other) => haveSameData(other, shown) && tenant(other) === tenant(shown));
+  // A later choice can repair a fault.
+  const isFaulty = allContents().some(({ choice, faults }) => faults.length > 0 && (!later || choice >= later.choice));
+  if (isFaulty || (!later && newer.some(({ snapshot }) => !snapshot))) return [];
+  return later?.snapshot?.trees;
 }
 
 /**
