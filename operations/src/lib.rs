@@ -85,7 +85,8 @@ pub mod pin;
 pub mod place;
 pub mod plan;
 mod plans_file;
-mod portal_zip;
+#[doc(hidden)]
+pub mod portal_zip;
 pub mod preview;
 mod privacy_files;
 pub mod prune;

@@ -21,7 +21,8 @@ const MEMBERS_MAX: usize = 64;
 const NAME_OFFSET: u64 = 30;
 
 /// Returns true for a regular file that begins like a ZIP file.
-pub(crate) fn is_zip(path: &Path) -> bool {
+#[must_use]
+pub fn is_zip(path: &Path) -> bool {
     let mut start = [0; 4];
     path.is_file()
         && File::open(path)
@@ -31,7 +32,7 @@ pub(crate) fn is_zip(path: &Path) -> bool {
 }
 
 /// Opens a CAR file, or the delivery in a download.
-pub(crate) fn open_car(path: &Path) -> Result<CarFile, Error> {
+pub fn open_car(path: &Path) -> Result<CarFile, Error> {
     if !is_zip(path) {
         return Ok(CarFile::open(path)?);
     }
@@ -42,7 +43,7 @@ pub(crate) fn open_car(path: &Path) -> Result<CarFile, Error> {
 }
 
 /// Returns the erasures of a download, which can be none, or `None` for a file that is no ZIP file.
-pub(crate) fn erasures(path: &Path) -> Result<Option<ErasureList>, Error> {
+pub fn erasures(path: &Path) -> Result<Option<ErasureList>, Error> {
     if !is_zip(path) {
         return Ok(None);
     }
@@ -62,7 +63,7 @@ pub(crate) fn erasures(path: &Path) -> Result<Option<ErasureList>, Error> {
 }
 
 /// Compares the members beside the delivery with their checksums. Does nothing for a file that is no ZIP file.
-pub(crate) fn check_other_members(path: &Path) -> Result<(), Error> {
+pub fn check_other_members(path: &Path) -> Result<(), Error> {
     if !is_zip(path) {
         return Ok(());
     }
