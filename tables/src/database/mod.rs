@@ -1,7 +1,9 @@
 //! Traits of a database: one state of it to read, and a transaction that changes rows.
 
 mod engines;
+pub mod feed;
 pub mod lookup;
+mod versions;
 mod writer;
 
 use std::{collections::BTreeSet, ops::ControlFlow, path::PathBuf};
@@ -12,6 +14,7 @@ use snapshot::source::SourceError;
 pub use self::{
     engines::{Engines, Location},
     lookup::{Term, Test},
+    versions::{VersionScan, VersionVisitor, parse_version},
     writer::{Edit, Intent, Record, Shape, SideEffect, TableChange, Triggers, Writer, fields},
 };
 use crate::rows::{RowSyntax, TableDescription};
@@ -52,6 +55,16 @@ pub trait Database: Send {
         _scan: Scan<'_>,
         _terms: &[Term],
         _visit: &mut LineVisitor<'_>,
+    ) -> Option<Result<(), SourceError>> {
+        None
+    }
+
+    /// Passes the rows of a table to `visit` with their versions, in any order. A version can change although the values stay.
+    /// Returns `None` if the caller must hash the rows itself.
+    fn read_versions(
+        &mut self,
+        _scan: VersionScan<'_>,
+        _visit: &mut VersionVisitor<'_>,
     ) -> Option<Result<(), SourceError>> {
         None
     }
@@ -108,6 +121,14 @@ impl<D: Database + ?Sized> Database for &mut D {
         visit: &mut LineVisitor<'_>,
     ) -> Option<Result<(), SourceError>> {
         (**self).read_matching(scan, terms, visit)
+    }
+
+    fn read_versions(
+        &mut self,
+        scan: VersionScan<'_>,
+        visit: &mut VersionVisitor<'_>,
+    ) -> Option<Result<(), SourceError>> {
+        (**self).read_versions(scan, visit)
     }
 
     fn limit_large_objects(&mut self, ids: &BTreeSet<u32>) {

@@ -9,6 +9,7 @@ mod edit;
 pub(crate) mod rewrite;
 pub(crate) mod stable;
 mod transaction;
+mod versions;
 
 use std::{collections::HashSet, ops::ControlFlow};
 

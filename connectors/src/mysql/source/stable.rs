@@ -9,7 +9,9 @@ use std::{
 };
 
 use snapshot::source::SourceError;
-use tables::database::{Database, Description, LineVisitor, Scan, Term};
+use tables::database::{
+    Database, Description, LineVisitor, Scan, Term, VersionScan, VersionVisitor,
+};
 
 use super::Transaction;
 use crate::mysql::failure::{Failure, failed};
@@ -102,6 +104,15 @@ impl Database for Stable {
     ) -> Option<Result<(), SourceError>> {
         self.has_transactions(scan.table)
             .then(|| self.transaction.read_matching(scan, terms, visit))?
+    }
+
+    fn read_versions(
+        &mut self,
+        scan: VersionScan<'_>,
+        visit: &mut VersionVisitor<'_>,
+    ) -> Option<Result<(), SourceError>> {
+        self.has_transactions(scan.table)
+            .then(|| self.transaction.versions(scan, visit))?
     }
 
     fn evaluate(

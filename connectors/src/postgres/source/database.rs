@@ -1,10 +1,16 @@
 //! Reads the tables of PostgreSQL several times in one transaction. Its locks keep other sessions from changing the schema.
 
-use std::{collections::BTreeSet, ops::ControlFlow};
+use std::{
+    collections::{BTreeSet, HashMap},
+    ops::ControlFlow,
+};
 
 use snapshot::source::{Source, SourceError};
 use tables::{
-    database::{Database, Description, Intent, LineVisitor, Scan, Term, Test, lookup},
+    database::{
+        Database, Description, Intent, LineVisitor, Scan, Term, Test, VersionScan, VersionVisitor,
+        lookup,
+    },
     rows::TableDescription,
 };
 
@@ -41,6 +47,8 @@ pub(super) struct PostgresDatabase {
     pub(super) staged: usize,
     /// Large objects that the caller needs, or `None` for all.
     large_objects: Option<BTreeSet<u32>>,
+    /// Seeds of the versions of rows, once they are read.
+    pub(super) seeds: Option<HashMap<u32, i64>>,
 }
 
 impl PostgresSource {
@@ -91,13 +99,14 @@ impl PostgresDatabase {
             encoding,
             description,
             large_objects: None,
+            seeds: None,
             intent: Intent::DryRun,
             staged: 0,
         })
     }
 
     /// Returns the values of a row for a query. Those that a pass does not need are NULL.
-    fn values(&self, scan: Scan<'_>) -> String {
+    pub(super) fn values(&self, scan: Scan<'_>) -> String {
         let value = |(position, name): (usize, &String)| match scan
             .columns
             .is_none_or(|needed| needed.contains(&position))
@@ -190,6 +199,14 @@ impl Database for PostgresDatabase {
         let failed = failed(format!("cannot read table {}", table.name));
         let read = self.copy(&sql, scan.limit.is_some(), visit);
         Some(read.map_err(Failure::without_value).map_err(failed))
+    }
+
+    fn read_versions(
+        &mut self,
+        scan: VersionScan<'_>,
+        visit: &mut VersionVisitor<'_>,
+    ) -> Option<Result<(), SourceError>> {
+        self.versions(scan, visit)
     }
 
     fn limit_large_objects(&mut self, ids: &BTreeSet<u32>) {

@@ -12,6 +12,7 @@
 
 mod access;
 mod catalog;
+pub(super) mod changes;
 mod database;
 mod dump;
 mod edit;
@@ -28,6 +29,7 @@ mod rewrite_statement;
 mod schema;
 mod selection;
 mod tables;
+mod versions;
 
 use std::sync::Arc;
 
