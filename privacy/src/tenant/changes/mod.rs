@@ -1,0 +1,10 @@
+//! Finds the tenants whose export may have changed. `docs/changes-found.md` describes how.
+
+mod filter;
+mod marks;
+mod routes;
+mod sums;
+mod walk;
+
+pub use marks::Marks;
+pub use sums::sums;

@@ -1,0 +1,135 @@
+//! Finds the rows in the excerpt of each tenant from their keys alone, and copies none.
+
+use std::ops::Range;
+
+use tables::schema::Schema;
+
+use super::{
+    links::Links,
+    numbering::{NOBODY, STRANGER, TenantNumbers},
+    search::Search,
+};
+use crate::{PrivacyError, input::Input, subset::settled::Settled};
+
+/// Tenant of a row that belongs to more than one.
+const SEVERAL: u32 = STRANGER - 1;
+
+pub(in crate::tenant) struct Excerpts<'a> {
+    settled: &'a Settled,
+    links: Links,
+    /// Tenant of each row.
+    tenants: Vec<u32>,
+    tenant_count: usize,
+}
+
+/// Relation of a tenant to a row in its excerpt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::tenant) enum Claim {
+    /// The row is the tenant's alone, or built in.
+    Whole,
+    /// The row belongs to several tenants. This one may be among them.
+    Joint,
+    None,
+}
+
+impl<'a> Excerpts<'a> {
+    /// Reads the keys. The rows of a table get their numbers in the last pass over it.
+    pub(in crate::tenant) fn read(
+        input: &mut Input<'_>,
+        schema: &Schema,
+        settled: &'a Settled,
+        ids: &[String],
+    ) -> Result<Self, PrivacyError> {
+        let mut links = Links::read(input, schema, settled, ids, &mut TenantNumbers::new(ids))?;
+        let tenants = tenants_of_rows(&links);
+        let with_tenant = (0..)
+            .zip(&tenants)
+            .filter_map(|(row, &tenant)| (tenant != NOBODY).then_some(row))
+            .collect();
+        let numbers = links
+            .rows
+            .iter()
+            .map(|rows| u64::from(rows.start)..u64::from(rows.end));
+        let tables = Vec::from_iter(settled.paths.iter().copied().zip(numbers));
+        let mut unowned = std::mem::take(&mut links.unowned);
+        unowned.explain(
+            &settled.scope,
+            &tables,
+            &with_tenant,
+            &mut |set, accepts| {
+                links.spread(set, accepts);
+                Ok(())
+            },
+        )?;
+        links.unowned = unowned;
+        Ok(Self {
+            settled,
+            links,
+            tenants,
+            tenant_count: ids.len(),
+        })
+    }
+
+    /// Returns the numbers of the rows of each table.
+    pub(in crate::tenant) fn tables(&self) -> &[Range<u32>] {
+        &self.links.rows
+    }
+
+    /// Returns each tenant's position with its rows in ascending order, without those of shared tables.
+    pub(in crate::tenant) fn search(&self) -> impl Iterator<Item = (u32, Vec<u32>)> {
+        let mut search = Search::new(&self.links, self.settled);
+        let roots = search.roots(self.tenant_count);
+        (0..)
+            .zip(roots)
+            .map(move |(tenant, roots)| (tenant, search.share(tenant, roots).rows))
+    }
+
+    pub(in crate::tenant) fn claim(&self, tenant: u32, row: u32) -> Claim {
+        let owner = self.tenants[row as usize];
+        if owner == tenant || self.links.unowned.built_in().contains(row.into()) {
+            Claim::Whole
+        } else if owner == SEVERAL {
+            Claim::Joint
+        } else {
+            Claim::None
+        }
+    }
+}
+
+/// Passes the tenant that each row names down to the rows that it owns.
+fn tenants_of_rows(links: &Links) -> Vec<u32> {
+    let mut of_rows = links.named.clone();
+    let mut of_keys = vec![NOBODY; links.key_count];
+    let mut pending = Vec::new();
+    for (root, _) in (0..)
+        .zip(&links.named)
+        .filter(|(_, tenant)| **tenant != NOBODY)
+    {
+        pending.push(root);
+        while let Some(row) = pending.pop() {
+            for &key in links.own_keys.of(row) {
+                if !add_tenant(&mut of_keys[key as usize], of_rows[row as usize]) {
+                    continue;
+                }
+                for &child in links.children.of(key) {
+                    if links.named[child as usize] == NOBODY
+                        && add_tenant(&mut of_rows[child as usize], of_keys[key as usize])
+                    {
+                        pending.push(child);
+                    }
+                }
+            }
+        }
+    }
+    of_rows
+}
+
+/// Returns true if `known` has changed, which happens at most twice.
+fn add_tenant(known: &mut u32, tenant: u32) -> bool {
+    let new = if [NOBODY, tenant].contains(known) {
+        tenant
+    } else {
+        SEVERAL
+    };
+    std::mem::replace(known, new) != new
+}
