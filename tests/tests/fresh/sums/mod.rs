@@ -1,0 +1,132 @@
+//! The sum of a tenant changes with its export, and stays while only others write.
+
+mod engines;
+pub(super) mod random;
+
+use privacy::{
+    map::Map,
+    subset::{ForeignRows, Request},
+    tenant::changes::sums,
+};
+use snapshot::progress::Progress;
+use tables::database::Database;
+
+pub(super) const IDS: [&str; 3] = ["1", "2", "3"];
+
+/// Database, with a way to change it.
+struct Application<'a> {
+    url: String,
+    execute: Box<dyn FnMut(&str) + 'a>,
+}
+
+impl Application<'_> {
+    fn sqlite() -> Self {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        Self {
+            url: format!("sqlite:{}", file.path().display()),
+            execute: Box::new(move |sql| {
+                let sql = format!("PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; {sql}");
+                rusqlite::Connection::open(file.path())
+                    .unwrap()
+                    .execute_batch(&sql)
+                    .unwrap();
+            }),
+        }
+    }
+
+    fn execute(&mut self, sql: &str) {
+        (self.execute)(sql);
+    }
+
+    fn open(&self) -> Box<dyn Database> {
+        connectors::open_database(self.url.as_ref()).unwrap()
+    }
+
+    fn sums(&self, map: &str, each: &str, ids: &[&str]) -> Vec<[u8; 32]> {
+        let ids = Vec::from_iter(ids.iter().map(|&id| id.to_owned()));
+        let request = request(map, ForeignRows::Unspecified);
+        sums(
+            &mut *self.open(),
+            &request,
+            &each.parse().unwrap(),
+            &ids,
+            &Progress::default(),
+        )
+        .unwrap()
+    }
+
+    /// Runs each change, and compares the tenants whose sums differ with the expected ones.
+    fn check(&mut self, map: &str, each: &str, ids: &[&str], changes: &[(&str, &str)]) {
+        let mut before = self.sums(map, each, ids);
+        let mut found = Vec::new();
+        for &(sql, expected) in changes {
+            self.execute(sql);
+            let after = self.sums(map, each, ids);
+            let changed = (0..ids.len()).filter(|&at| before[at] != after[at]);
+            let changed = Vec::from_iter(changed.map(|at| ids[at])).join(" ");
+            if changed != expected {
+                found.push(format!("{sql}: [{changed}] instead of [{expected}]"));
+            }
+            before = after;
+        }
+        assert!(found.is_empty(), "{found:#?}");
+    }
+}
+
+pub(super) fn request(map: &str, foreign_rows: ForeignRows) -> Request {
+    let mut map = Map::parse(map, "map.toml".as_ref()).unwrap();
+    map.is_lenient = true;
+    Request {
+        map,
+        foreign_rows,
+        ..Request::default()
+    }
+}
+
+#[test]
+fn only_the_tenants_that_get_a_change_have_new_sums() {
+    let mut application = Application::sqlite();
+    application.execute(
+        "CREATE TABLE orgs (id INTEGER PRIMARY KEY, hits INT); INSERT INTO orgs VALUES (1, 0), (2, 0), (3, 0);
+         CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT, seen TEXT, logins INT NOT NULL CHECK (logins >= 0));
+         INSERT INTO users VALUES (1, 'Ann', NULL, 0), (2, 'Bob', NULL, 0), (9, 'Support', NULL, 0);
+         CREATE TABLE members (id INTEGER PRIMARY KEY, org_id INT REFERENCES orgs, user_id INT REFERENCES users, visits INT);
+         INSERT INTO members VALUES (1, 1, 1, 0), (2, 2, 2, 0), (3, 1, 9, 0), (4, 2, 9, 0), (5, 3, 9, 0);
+         CREATE TABLE boards (id INTEGER PRIMARY KEY AUTOINCREMENT, org_id INT REFERENCES orgs, author INT REFERENCES users, title TEXT);
+         INSERT INTO boards VALUES (1, 1, 1, ''), (2, 2, 2, ''), (3, NULL, 1, '');
+         CREATE TABLE cards (id INTEGER PRIMARY KEY, board_id INT REFERENCES boards); INSERT INTO cards VALUES (1, 1), (2, 2);
+         CREATE TABLE countries (name TEXT); CREATE TABLE jobs (org_id INT REFERENCES orgs)",
+    );
+    let map = "tenant = 'orgs.id'\n[owners]
+        orgs = { column = 'id' }
+        users = { owner = 'person', columns = ['name'], members = 'members.user_id' }
+        members = { column = 'org_id' }
+        boards = { column = 'org_id', missing = 'built-in' }
+        cards = { via = 'board_id' }
+        countries = 'everybody'
+        jobs = 'operator'";
+    let changes = [
+        ("INSERT INTO jobs VALUES (1)", ""),
+        ("INSERT INTO orgs VALUES (4, 0)", ""),
+        ("UPDATE users SET seen = 'now', logins = 1 WHERE id = 9", ""),
+        (
+            "UPDATE users SET seen = 'now', logins = 1 WHERE id = 1",
+            "1",
+        ),
+        ("UPDATE users SET name = 'Help' WHERE id = 9", "1 2 3"),
+        ("UPDATE members SET visits = 1 WHERE id = 4", "2"),
+        ("UPDATE orgs SET hits = 1 WHERE id = 3", "3"),
+        ("INSERT INTO members VALUES (6, 4, 2, 0)", "2"),
+        ("INSERT INTO boards (org_id) VALUES (3)", "3"),
+        ("UPDATE boards SET org_id = 3 WHERE id = 1", "1 3"),
+        ("DELETE FROM cards WHERE id = 1", "3"),
+        ("UPDATE boards SET title = 'Welcome' WHERE id = 3", "1 2 3"),
+        ("INSERT INTO countries VALUES ('Peru'), ('Peru')", "1 2 3"),
+        ("ALTER TABLE cards ADD due TEXT", "1 2 3"),
+    ];
+    application.check(map, "orgs.id", &IDS, &changes);
+    assert_eq!(
+        application.sums(map, "orgs.id", &["2"])[0],
+        application.sums(map, "orgs.id", &IDS)[1]
+    );
+}
