@@ -118,7 +118,7 @@ impl Bag {
             .flat_map(|(line, count)| iter::repeat_n(&line[..], *count))
     }
 
-    fn add(&mut self, line: &[u8]) {
+    pub(super) fn add(&mut self, line: &[u8]) {
         *self.counts.entry(line.to_vec()).or_default() += 1;
         self.size += line.len() + LINE_COST;
     }

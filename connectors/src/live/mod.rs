@@ -10,6 +10,7 @@
 mod catalog;
 mod delta;
 mod error;
+mod extents;
 mod lines;
 mod merge;
 mod plan;

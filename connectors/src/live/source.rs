@@ -13,6 +13,7 @@ use tables::{
 use super::{
     Delivery,
     delta::{Delta, Version},
+    extents::{self, Stored},
     shape::plain_indexes,
     state::digest,
     target::Target,
@@ -25,11 +26,14 @@ pub(super) struct Source<'a> {
     /// The target has the same engine.
     pub(super) is_native: bool,
     /// Streams in the order of [`Description::tables`].
-    streams: Vec<Stream>,
+    streams: Vec<Stream<'a>>,
+    delivery: Delivery<'a>,
+    progress: Progress,
     positions: HashMap<String, usize>,
 }
 
-struct Stream {
+struct Stream<'a> {
+    stored: &'a manifest::Stream,
     /// Digest of the columns, and of the rows after all erasures.
     digest: String,
     rows: u64,
@@ -77,6 +81,7 @@ impl<'a> Source<'a> {
                 ..
             } = &*snapshot.restored_meta(stream);
             Stream {
+                stored: stream,
                 digest: digest(&format!("{syntax:?} {columns:?} {content:?} {rows:?}")),
                 rows: rows.unwrap_or_default(),
                 delta: Delta::default(),
@@ -92,6 +97,8 @@ impl<'a> Source<'a> {
                 .zip(0..)
                 .collect(),
             database,
+            delivery,
+            progress: progress.uncounted(),
         })
     }
 
@@ -192,10 +199,11 @@ impl<'a> Source<'a> {
             return Ok(false);
         };
         for (part, earlier) in table.parts.iter().zip(earlier) {
-            let stream = &mut self.streams[part.table];
-            if stream.digest == old.streams[earlier].digest {
+            if self.streams[part.table].digest == old.streams[earlier].digest {
                 continue;
             }
+            let mut delta = extents::find(old.stored(earlier), self.stored(part.table), *memory);
+            let stream = &mut self.streams[part.table];
             let before = Version {
                 database: &mut old.database,
                 table: earlier,
@@ -204,13 +212,24 @@ impl<'a> Source<'a> {
                 database: &mut self.database,
                 table: part.table,
             };
-            let Some(delta) = Delta::find(before, after, stream.rows, *memory)? else {
+            if delta.is_none() {
+                delta = Delta::find(before, after, stream.rows, *memory)?;
+            }
+            let Some(delta) = delta else {
                 return Ok(false);
             };
             *memory -= delta.size();
             stream.delta = delta;
         }
         Ok(true)
+    }
+
+    fn stored(&self, table: usize) -> Stored<'_> {
+        Stored {
+            delivery: self.delivery,
+            stream: self.streams[table].stored,
+            progress: &self.progress,
+        }
     }
 }
 
