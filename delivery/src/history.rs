@@ -1,6 +1,6 @@
 //! Everything that the entries of a log say about deliveries.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use cid::Cid;
 use memchr::memmem;
@@ -8,6 +8,7 @@ use protocol::log::{
     entry::{Action, EntryFields, Outcome, UnverifiedEntry},
     keys::Validity,
 };
+use serde::{Deserialize, Serialize};
 use store::log::{BUNDLE_WIDTH, LogReader};
 use tlog::LogError;
 
@@ -15,14 +16,16 @@ use crate::{
     Address, DeliveryError,
     format::{
         announcement,
-        entries::{Promise, Receipt, inlined},
+        entries::{Promise, Receipt, frequent_mark, inlined},
         fingerprint::Fingerprint,
         round::joined_log,
     },
 };
 
+const DAY_MS: u64 = 86_400_000;
+
 /// Facts in the order of their entries. Times are in milliseconds since 1970, by the clock of the operator.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct History {
     pub deliveries: Vec<Delivery>,
     pub promises: Vec<Promised>,
@@ -36,14 +39,23 @@ pub struct History {
     /// Index of the first entry after the last restore of the server.
     pub resumed: Option<u64>,
     /// Key of each log of rounds that the operator has named.
+    #[serde(skip)]
     pub rounds: Vec<protocol::note::VerifierKey>,
+    /// Index of the entry that names the last of them.
+    pub joined: Option<u64>,
     /// Time of the last entry.
     pub end_ms: u64,
     /// Position in `deliveries`, by the CID of the entry.
-    positions: HashMap<Cid, usize>,
+    #[serde(skip)]
+    pub(crate) positions: HashMap<Cid, usize>,
+    /// Size of the log when each set of rules was last applied. Only an [abridged](Self::abridged) history knows it.
+    pub thinned: BTreeMap<String, u64>,
+    /// True if a node that never subscribed has confirmed a delivery that is not in `deliveries`.
+    #[serde(skip)]
+    pub(crate) has_stray_receipt: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Delivery {
     pub seq: u64,
     /// CID of the entry.
@@ -55,11 +67,13 @@ pub struct Delivery {
     pub contents: Cid,
     /// Empty for an export without a plan.
     pub plan: String,
+    /// True if its plan has `every`, so that default rules thin it.
+    pub is_frequent: bool,
     /// Receipts with a valid signature.
     pub receipts: Vec<Receipt>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Promised {
     pub seq: u64,
     pub time_ms: u64,
@@ -68,7 +82,7 @@ pub struct Promised {
     pub promise: Option<Promise>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Subscribed {
     pub seq: u64,
     pub node: String,
@@ -78,6 +92,12 @@ pub struct Subscribed {
 }
 
 impl Delivery {
+    /// Returns the number of its day in UTC, since 1970.
+    #[must_use]
+    pub fn day(&self) -> u64 {
+        self.time_ms / DAY_MS
+    }
+
     pub(crate) fn of(entry: Cid, fields: &EntryFields) -> Option<Self> {
         let [root, contents, plan @ ..] = &fields.subject[..] else {
             return None;
@@ -90,6 +110,7 @@ impl Delivery {
             root: *root,
             contents: *contents,
             plan: String::from_utf8_lossy(&inlined(plan)).into_owned(),
+            is_frequent: plan.contains(&frequent_mark()),
             receipts: Vec::new(),
         })
     }
@@ -103,7 +124,20 @@ impl History {
 
     /// Reads the entries from an index on. Leaves out revoked ones.
     pub fn read_from(log: &LogReader, from: u64) -> Result<Self, DeliveryError> {
-        let (keys, size, mut history) = (tlog::key_history(log)?, log.head().size, Self::default());
+        let mut history = Self::default();
+        history.extend(log, from)?;
+        Ok(history)
+    }
+
+    /// Returns true if a plan with `every` has made any of the deliveries.
+    #[must_use]
+    pub fn has_frequent(&self) -> bool {
+        self.deliveries.iter().any(|one| one.is_frequent)
+    }
+
+    pub(crate) fn extend(&mut self, log: &LogReader, from: u64) -> Result<(), DeliveryError> {
+        let keys = tlog::key_history(log)?;
+        let size = log.head().size;
         // A fast search, so that most entries are not parsed.
         let words = [
             "deliver",
@@ -121,11 +155,11 @@ impl History {
                 if (may_matter || index + 1 == size) && keys.validity(index) == Validity::Valid {
                     let entry = UnverifiedEntry::parse(&bytes)
                         .map_err(|reason| LogError::Entry { index, reason })?;
-                    history.add(entry.cid(), entry.fields_unverified());
+                    self.add(entry.cid(), entry.fields_unverified());
                 }
             }
         }
-        Ok(history)
+        Ok(())
     }
 
     /// Adds the next verified entry. Ignores malformed ones, which promise and prove nothing.
@@ -146,6 +180,9 @@ impl History {
                 && let Some(&position) = self.positions.get(&entry)
             {
                 self.deliveries[position].receipts.push(receipt);
+            } else {
+                self.has_stray_receipt |=
+                    self.subscribers.iter().all(|one| one.node != fields.actor);
             }
         } else if fields.action == Action::PROMISE {
             let promised = |(plan, promise)| Promised {
@@ -171,7 +208,10 @@ impl History {
         } else if fields.action == Action::DELIVER_ERASURES {
             self.erasures = Some((seq, *first));
         } else if fields.action == Action::ROUND_JOIN {
-            self.rounds.extend(joined_log(&fields.subject));
+            if let Some(key) = joined_log(&fields.subject) {
+                self.rounds.push(key);
+                self.joined = Some(seq);
+            }
         } else if fields.action == Action::LEAVE {
             self.left = Some((seq, *first));
         }

@@ -6,6 +6,7 @@
 //!                       '-> log -> history -> periods: anybody
 //! ```
 
+pub mod abridged;
 pub mod account;
 mod account_state;
 pub mod application;
@@ -22,6 +23,7 @@ pub mod live_copy;
 pub mod lost_erasures;
 pub mod mirror;
 mod misdated;
+mod news;
 mod node;
 mod pause;
 pub mod periods;

@@ -97,7 +97,7 @@ pub(crate) fn mark(home: &Path) -> Result<(), DeliveryError> {
 
 /// Returns the digest of the newest list in the log, unless the home has that list.
 fn missing_list(home: &Path) -> Result<Option<String>, DeliveryError> {
-    let Some((_, newest)) = History::read(&own_log(home)?)?.erasures else {
+    let Some((_, newest)) = History::abridged(home, &own_log(home)?)?.erasures else {
         return Ok(None);
     };
     Ok(files::kept(home, &newest)?

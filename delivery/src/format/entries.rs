@@ -2,7 +2,7 @@
 
 use cid::{Cid, multihash::Multihash};
 use libp2p_identity::Keypair;
-use protocol::block::{CODEC_RAW, HASH_IDENTITY};
+use protocol::block::{CODEC_RAW, HASH_IDENTITY, raw_cid, sha256};
 use serde::{Deserialize, Serialize};
 
 use super::{has_signed, sign};
@@ -10,7 +10,7 @@ use super::{has_signed, sign};
 /// Maximum number of bytes in one CID.
 pub(super) const INLINE_LEN: usize = 64;
 /// Maximum of the times in a promise, in seconds: a hundred years.
-pub(super) const SECONDS_MAX: u64 = 100 * 366 * 24 * 60 * 60;
+pub(crate) const SECONDS_MAX: u64 = 100 * 366 * 24 * 60 * 60;
 
 /// The operator's statement of how old the newest delivery of a plan may get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,12 +21,13 @@ pub struct Promise {
 }
 
 /// Confirmation by a subscriber that it has a delivery.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipt {
     /// Peer id of the subscriber.
     pub node: String,
     /// Time by the clock of the subscriber, in milliseconds since 1970.
     pub time_ms: u64,
+    #[serde(with = "serde_bytes")]
     pub signature: Vec<u8>,
 }
 
@@ -92,6 +93,11 @@ impl Receipt {
 #[must_use]
 pub fn is_inline(cid: &Cid) -> bool {
     cid.hash().code() == HASH_IDENTITY
+}
+
+/// Returns the last subject of a delivery of a plan with `every`. It is not inline, so earlier releases ignore it.
+pub(crate) fn frequent_mark() -> Cid {
+    raw_cid(&sha256(b"souverain/frequent/v1\n"))
 }
 
 pub(crate) fn inline(bytes: &[u8]) -> Vec<Cid> {

@@ -155,7 +155,7 @@ impl NodeMirror {
         let home = self.home.path();
         let own = self.home.peer_id();
         let log = LogReader::open(&subscription.log_directory(home))?.ok_or(Refusal::Unknown)?;
-        let history = History::read(&log)?;
+        let history = History::abridged(home, &log)?;
         let is_subscriber = pass
             .signer(&own)
             .is_some_and(|node| history.fingerprint_of(node).is_some());

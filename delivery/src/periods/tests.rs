@@ -10,6 +10,7 @@ fn history(events: &[(f64, Option<u64>)]) -> History {
         let (time_ms, plan) = ((hour * HOUR as f64) as u64, "nightly".to_owned());
         let Some(hours) = hours else {
             history.deliveries.push(Delivery {
+                is_frequent: false,
                 seq,
                 entry: Cid::default(),
                 time_ms,

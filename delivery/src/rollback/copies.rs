@@ -70,7 +70,7 @@ fn is_ahead(caller: Caller<'_>, holder: &Settings) -> Result<bool, DeliveryError
         deliveries,
         resumed,
         ..
-    } = History::read(&own_log(home)?)?;
+    } = History::abridged(home, &own_log(home)?)?;
     // After a confirmed restore, a lost delivery stays the newest one until the next copy.
     let is_confirmed = resumed.is_some_and(|resumed| {
         let mut later = deliveries.iter().filter(|one| one.seq >= resumed);

@@ -61,7 +61,7 @@ impl Sender<'_> {
     }
 
     fn has_subscribed(&self) -> Result<bool, DeliveryError> {
-        let history = History::read(&own_log(self.home)?)?;
+        let history = History::abridged(self.home, &own_log(self.home)?)?;
         Ok(history.subscribers.iter().any(|one| one.node == self.node))
     }
 

@@ -1,6 +1,8 @@
 //! The tenant's side: its subscriptions in `HOME/delivery/subscriptions/`, and whether their promises hold.
 
+mod abridge;
 mod brought;
+mod fresh;
 mod keys;
 mod losses;
 mod mirrors;
@@ -20,8 +22,9 @@ use serde::{Deserialize, Serialize};
 use snapshot::{clock::now_ms, home::Home, keys::RecipientSet};
 use store::log::LogReader;
 
-pub(crate) use self::{brought::Brought, standing::Sight};
+pub(crate) use self::{brought::Brought, fresh::Claim, standing::Sight};
 pub use self::{
+    fresh::ShortPromise,
     keys::{Keys, Mismatch},
     losses::Spared,
     mirrors::{Mirror, Mirrors},
@@ -59,6 +62,12 @@ pub struct Subscription {
     pub subscribed_ms: u64,
     /// Rules of `souverain forget` for the deliveries, by the names of their options.
     pub keep: serde_json::Map<String, serde_json::Value>,
+    /// True if the default rules apply while `keep` is empty. Subscriptions of earlier releases keep everything.
+    #[serde(default)]
+    pub thins: bool,
+    /// Size of the home's own log when no delivery was waiting. Only later entries can record a new one.
+    #[serde(default)]
+    pub logged: u64,
     /// Number of the entries of the log that need no more work.
     pub handled: u64,
     /// Time at which the copy of the log was last complete.
@@ -201,6 +210,8 @@ impl Subscription {
             is_pending: false,
             subscribed_ms: now_ms(),
             keep: serde_json::Map::new(),
+            thins: true,
+            logged: 0,
             handled: 0,
             checked_ms: None,
             error: None,
@@ -255,10 +266,10 @@ impl Subscription {
         files::remove(&self.path(home))
     }
 
-    /// Returns the history in the copy of the log, which is empty before the first answer.
+    /// Returns the [abridged](History::abridged) history in the copy of the log, which is empty before the first answer.
     pub fn history(&self, home: &Path) -> Result<History, DeliveryError> {
         let log = LogReader::open(&self.log_directory(home))?;
-        log.map_or(Ok(History::default()), |log| History::read(&log))
+        log.map_or(Ok(History::default()), |log| History::abridged(home, &log))
     }
 
     /// Returns the addresses of the server, in groups that are tried one after the other.
@@ -316,13 +327,16 @@ impl Subscription {
             }
             None => None,
         };
+        let problem = problem
+            .or(self.standing.problem(home, &self.tenant)?)
+            .or_else(|| self.staleness(&promises));
         Ok(Health {
             promises,
             has_left,
             is_forked,
             losses: lost,
             omissions,
-            problem: problem.or(self.standing.problem(home, &self.tenant)?),
+            problem,
         })
     }
 

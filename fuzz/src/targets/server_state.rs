@@ -19,5 +19,6 @@ pub(crate) fn run(bytes: &[u8]) {
         assert_eq!(Tail::parse(&tail.encode()), Some(tail));
     }
     drop(Body::parse(bytes));
+    drop(delivery::abridged::Cache::parse(bytes));
     let _ = is_row(bytes);
 }

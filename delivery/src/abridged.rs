@@ -1,0 +1,173 @@
+//! A cache of the [`History`] of a log, without the frequent deliveries that the home no longer needs.
+//!
+//! The first and the last delivery of each day stay in it, so that a daily promise shows no false gap. The cache holds only for
+//! the log whose root it names. Its loss costs one pass over that log.
+
+use std::{
+    collections::{HashMap, HashSet},
+    path::{Path, PathBuf},
+};
+
+use data_encoding::HEXLOWER;
+use protocol::{block::sha256, log::tree};
+use serde::{Deserialize, Serialize};
+use store::log::LogReader;
+
+use crate::{Contents, DeliveryError, History, files, history::Delivery};
+
+const VERSION: u64 = 1;
+
+/// Content of the file, after its SHA-256 hash.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Cache {
+    state: LogState,
+    history: History,
+    /// [`History::rounds`] as text.
+    rounds: Vec<String>,
+}
+
+/// Everything on which the history of the first entries of a log depends.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct LogState {
+    version: u64,
+    size: u64,
+    root: String,
+    revoked: u64,
+}
+
+impl History {
+    /// Reads the cache, and the entries since. Has each delivery that the home holds, and all that are not frequent.
+    pub fn abridged(home: &Path, log: &LogReader) -> Result<Self, DeliveryError> {
+        if let Some((mut history, size)) = Cache::load(home, log) {
+            history.extend(log, size)?;
+            // A subscriber must report a forged receipt also for a delivery that is left out.
+            if !history.has_stray_receipt {
+                return Ok(history);
+            }
+        }
+        Self::read(log)
+    }
+
+    /// Leaves out the frequent deliveries that are not needed, deletes their lists of tables, and writes the cache.
+    ///
+    /// The history must be that of all of `log`. `scope` names the rules that were just applied, for [`History::thinned`].
+    pub fn abridge(
+        mut self,
+        home: &Path,
+        log: &LogReader,
+        scope: &str,
+        is_needed: impl Fn(&Delivery) -> bool,
+    ) -> Result<(), DeliveryError> {
+        let newest: HashMap<_, _> = self
+            .deliveries
+            .iter()
+            .map(|one| (one.plan.clone(), one.seq))
+            .collect();
+        let stays =
+            |one: &Delivery| !one.is_frequent || newest[&one.plan] == one.seq || is_needed(one);
+        let named: HashSet<_> = self
+            .deliveries
+            .iter()
+            .filter(|one| stays(one))
+            .map(|one| one.contents)
+            .collect();
+        for one in self
+            .deliveries
+            .iter()
+            .filter(|one| !named.contains(&one.contents))
+        {
+            // An operator can name any file of the home as a list of tables.
+            if files::kept(home, &one.contents)?
+                .is_some_and(|bytes| Contents::parse(&bytes).is_some())
+            {
+                files::remove(&files::kept_path(home, &one.contents))?;
+            }
+        }
+        let ends = ends_of_days(&self.deliveries);
+        let nodes: HashSet<_> = self.subscribers.iter().map(|one| &one.node).collect();
+        self.deliveries.retain(|one| {
+            stays(one)
+                || ends.contains(&one.seq)
+                || one
+                    .receipts
+                    .iter()
+                    .any(|receipt| !nodes.contains(&receipt.node))
+        });
+        let size = log.head().size;
+        self.thinned.insert(scope.to_owned(), size);
+        let cache = Cache {
+            state: LogState::of(log, size)?,
+            rounds: self.rounds.iter().map(ToString::to_string).collect(),
+            history: self,
+        };
+        let bytes = serde_ipld_dagcbor::to_vec(&cache).expect("plain structures serialize");
+        files::write(&path(home, log), &[&sha256(&bytes)[..], &bytes].concat())
+    }
+}
+
+impl Cache {
+    #[must_use]
+    pub fn parse(bytes: &[u8]) -> Option<Self> {
+        let mut cache: Self = serde_ipld_dagcbor::from_slice(bytes).ok()?;
+        let history = &mut cache.history;
+        history.rounds = cache
+            .rounds
+            .iter()
+            .map(|key| key.parse().ok())
+            .collect::<Option<_>>()?;
+        history.positions = history
+            .deliveries
+            .iter()
+            .map(|one| one.entry)
+            .zip(0..)
+            .collect();
+        Some(cache)
+    }
+
+    /// Returns the history and the number of its entries, or `None` unless the cache is intact and fits the log.
+    fn load(home: &Path, log: &LogReader) -> Option<(History, u64)> {
+        let file = files::read(&path(home, log)).ok()??;
+        let (_, bytes) = file
+            .split_first_chunk::<32>()
+            .filter(|(hash, bytes)| **hash == sha256(bytes))?;
+        let Self { state, history, .. } = Self::parse(bytes)?;
+        (state.size <= log.head().size && state == LogState::of(log, state.size).ok()?)
+            .then_some((history, state.size))
+    }
+}
+
+impl LogState {
+    fn of(log: &LogReader, size: u64) -> Result<Self, DeliveryError> {
+        Ok(Self {
+            version: VERSION,
+            size,
+            root: HEXLOWER.encode(&tree::root(size, |level, index| log.node(level, index))?),
+            revoked: tlog::key_history(log)?.revoked_of(size),
+        })
+    }
+}
+
+/// Returns the indexes of the first and the last delivery of each plan and day.
+fn ends_of_days(deliveries: &[Delivery]) -> HashSet<u64> {
+    let mut previous = HashMap::new();
+    let mut ends = HashSet::new();
+    for one in deliveries {
+        let before = previous.insert(&one.plan, one);
+        if before.is_none_or(|before| before.day() != one.day()) {
+            ends.insert(one.seq);
+            ends.extend(before.map(|before| before.seq));
+        }
+    }
+    ends
+}
+
+fn path(home: &Path, log: &LogReader) -> PathBuf {
+    let origin = log
+        .head()
+        .note
+        .split(|byte| *byte == b'\n')
+        .next()
+        .unwrap_or_default();
+    home.join("cache/history")
+        .join(HEXLOWER.encode(&sha256(origin)[..16]))
+}
