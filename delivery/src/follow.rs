@@ -16,13 +16,10 @@ use tlog::{
 use crate::{
     DeliveryError,
     client::{Client, unexpected},
-    format::wire::{Answer, Ask, Refusal},
+    format::wire::{Answer, Ask, Refusal, Sizes},
     give_back,
     subscription::Subscription,
 };
-
-/// Maximum number of entries of a log. A server could invent an endless one.
-const ENTRIES_MAX: u64 = 1 << 22;
 
 const NOT_THE_LOG: DeliveryError = DeliveryError::Invalid("a log that does not match its key");
 
@@ -94,7 +91,7 @@ fn fetch(
         }
         let new = continue_chain(&mut chain, entries.collect(), size.saturating_sub(have))?;
         let keys = chain.as_ref().map(Chain::keys).ok_or(NOT_THE_LOG)?;
-        if keys.origin().as_str() != subscription.origin() || size > ENTRIES_MAX {
+        if keys.origin().as_str() != subscription.origin() {
             return Err(NOT_THE_LOG);
         }
         if !new.is_empty() {
@@ -128,6 +125,27 @@ pub fn wait(subscription: &Subscription, client: &Client) -> Result<bool, Delive
     match client.ask(Ask::Log { from, waits })? {
         Answer::Log { first, entries, .. } => Ok((first, entries.len()) != (from, 1)),
         _ => Err(unexpected()),
+    }
+}
+
+/// Like [`wait`], but also returns true for a new round. `rounds` is the size that the server last gave for their log.
+pub fn wait_for_round(
+    subscription: &Subscription,
+    client: &Client,
+    rounds: &mut u64,
+) -> Result<bool, DeliveryError> {
+    let known = Sizes {
+        entries: subscription.handled,
+        rounds: *rounds,
+    };
+    match client.ask(Ask::News(known)) {
+        // The server has gone back to an earlier release.
+        Err(DeliveryError::Refused(Refusal::Malformed)) => wait(subscription, client),
+        Ok(Answer::News(sizes)) => {
+            *rounds = sizes.rounds;
+            Ok(sizes != known)
+        }
+        answer => answer.and(Err(unexpected())),
     }
 }
 

@@ -2,8 +2,6 @@
 
 use std::{
     collections::HashMap,
-    fs,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, OnceLock, Weak},
     time::Duration,
@@ -32,9 +30,10 @@ use crate::{
     format::{
         audit::Query,
         entries::Receipt,
-        wire::{ANSWER_FILL, Answer, Ask, BLOCKS_MAX, Refusal, Request},
+        wire::{ANSWER_FILL, Answer, Ask, BLOCKS_MAX, Refusal, Request, Sizes},
     },
     homes, lost_erasures,
+    news::{self, Watch},
     node::start_node,
     rollback::{ask_once, subscribers::Sender},
     roster::Roster,
@@ -50,6 +49,8 @@ use crate::{
 /// Maximum time that a request waits for a new entry. Transports give up after 30 s.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(1500);
+/// The same for a subscriber with frequent deliveries.
+const NEWS_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of requests that read or write homes at the same time. Further ones wait.
 const WORKING_MAX: usize = 8;
 /// Maximum number of requests in progress for one subscriber, and for all of a tenant that do not wait.
@@ -175,11 +176,13 @@ impl Server {
         let is_subscriber =
             admitted.refusal.is_none() && !matches!(admitted.request.ask, Ask::Subscribe(_));
         let _held = is_subscriber.then(hold);
-        if let Ask::Log { from, waits: true } = admitted.request.ask {
-            // A node that restarts leaves its requests behind. Then it gets its answer without waiting.
-            if let Ok(_place) = self.take_place(format!("{tenant} {node}")) {
-                self.wait_for_entry(&admitted.home, from).await?;
-            }
+        // A node that restarts leaves its requests behind. Then it gets its answer without waiting.
+        if matches!(
+            admitted.request.ask,
+            Ask::Log { waits: true, .. } | Ask::News(_)
+        ) && let Ok(_place) = self.take_place(format!("{tenant} {node}"))
+        {
+            self.wait_for_news(&admitted).await?;
         }
         let _place = self.take_place(format!("{tenant} {is_subscriber}"))?;
         if let Ask::Blocks { root, .. } = admitted.request.ask
@@ -283,22 +286,32 @@ fetched => fetched,
         })
     }
 
-    /// Waits until the log is not exactly as long as the subscriber knows it, or for [`WAIT_MAX`].
-    async fn wait_for_entry(self: &Arc<Self>, home: &Path, last: u64) -> Result<(), DeliveryError> {
-        let (deadline, mut seen) = (Instant::now() + WAIT_MAX, None);
-        let checkpoint = tlog::paths::own_dir(home).join("checkpoint");
+    /// Waits until a log is not exactly as long as the subscriber knows it, or for [`WAIT_MAX`].
+    async fn wait_for_news(self: &Arc<Self>, admitted: &Admitted) -> Result<(), DeliveryError> {
+        let deadline = Instant::now() + WAIT_MAX;
+        let home = admitted.home.clone();
+        let (watch, known, interval) = match admitted.request.ask {
+            Ask::Log { from, .. } => {
+                let entries = from.saturating_add(1);
+                let known = Sizes { entries, rounds: 0 };
+                (Watch::of_entries(&home), known, POLL_INTERVAL)
+            }
+            Ask::News(known) => {
+                let watch = self.work(move |_| Ok(Watch::with_rounds(&home))).await?;
+                (watch, known, NEWS_INTERVAL)
+            }
+            _ => return Ok(()),
+        };
+        let mut seen = None;
         while Instant::now() < deadline {
-            // This is so fast that a thread for it would cost more.
-            let stamp = fs::metadata(&checkpoint).ok();
-            let stamp = stamp.map(|file| (file.ino(), file.ctime(), file.ctime_nsec()));
+            let stamp = watch.stamp();
             if seen.replace(stamp) != Some(stamp) {
-                let home = home.to_owned();
-                let log = self.work(move |_| Ok(tlog::open_own(&home)?)).await?;
-                if log.is_none_or(|log| log.head().size.checked_sub(1) != Some(last)) {
+                let watch = watch.clone();
+                if self.work(move |_| watch.sizes()).await? != known {
                     break;
                 }
             }
-            sleep(POLL_INTERVAL).await;
+            sleep(interval).await;
         }
         Ok(())
     }
@@ -346,6 +359,8 @@ fetched => fetched,
                 self.terms.state(&admitted.home, self.session, *from);
                 entries(admitted, *from, fill)
             }
+            Ask::News(_) => Ok(Answer::News(Watch::with_rounds(&admitted.home).sizes()?)),
+            Ask::Kept => news::kept(&admitted.home),
             Ask::Restore(offer) => sender.offers(offer),
             Ask::Rounds(part) => {
                 let log = RoundLog::of_hosted(&admitted.home)?.ok_or(Refusal::Gone)?;
@@ -390,8 +405,12 @@ fetched => fetched,
         cids: &[Cid],
         fill: usize,
     ) -> Result<Answer, DeliveryError> {
-        let store = self.store(home)?;
-        catalog::snapshot(&store, root)?.ok_or(Refusal::Gone)?;
+        let mut store = self.store(home)?;
+        if catalog::snapshot(&store, root)?.is_none() {
+            // A store that has stayed open can be older than the delivery.
+            store = Arc::new(Store::open_read(home, "deliver")?);
+            catalog::snapshot(&store, root)?.ok_or(Refusal::Gone)?;
+        }
         let (mut blocks, mut size) = (Vec::new(), 0);
         for cid in cids.iter().take(BLOCKS_MAX) {
             let block = match store.get_checked(cid, |size| vec![0; size]) {

@@ -44,6 +44,10 @@ pub enum Ask {
         from: u64,
         waits: bool,
     },
+    /// Waits a while until one of the two logs differs from these sizes.
+    News(Sizes),
+    /// The deliveries that the server still has.
+    Kept,
     Blocks {
         root: Cid,
         cids: Vec<Cid>,
@@ -67,6 +71,14 @@ pub enum Ask {
         time: u64,
         signature: ByteBuf,
     },
+}
+
+/// Numbers of entries in the tenant's log, and in the log of rounds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Sizes {
+    pub entries: u64,
+    pub rounds: u64,
 }
 
 /// Request of a subscriber for other recipients.
@@ -118,6 +130,9 @@ pub enum Answer {
         /// Index from which deliveries are encrypted to a key of the subscriber.
         since: u64,
     },
+    News(Sizes),
+    /// Roots of snapshots.
+    Kept(Vec<Cid>),
     /// The first of the requested blocks.
     Blocks(Vec<ByteBuf>),
     File {

@@ -89,6 +89,7 @@ impl Route {
                     behind: true,
                 }
             }
+            Ask::Kept => Answer::Kept(head.roots.clone()),
             Ask::Blocks { root, cids } => Answer::Blocks(view.blocks(&root, &cids)?),
             Ask::File { digest, offset: 0 } => {
                 let file = match view.read(Item::File(digest))? {

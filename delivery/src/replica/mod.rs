@@ -23,8 +23,8 @@ use store::log::{BUNDLE_WIDTH, LogReader};
 pub(crate) use self::exchange::Take;
 use crate::{DeliveryError, files, format::round::Part};
 
-/// Maximum number of entries, which are 30 years of a round each minute.
-const ENTRIES_MAX: u64 = 1 << 24;
+/// Maximum number of entries, which are 136 years of a round each second.
+const ENTRIES_MAX: u64 = 1 << 32;
 
 /// Sizes in bytes at which a part takes no further entry. With a fork and all witnesses, a request stays below 56 KiB.
 const REQUEST_FILL: usize = 12 << 10;

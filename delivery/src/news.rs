@@ -1,0 +1,76 @@
+//! Lets a server wait for a new entry or a new round, and list the deliveries that it still has.
+
+use std::{
+    fs,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
+
+use snapshot::catalog;
+use store::Store;
+
+use crate::{
+    DeliveryError,
+    format::wire::{ANSWER_FILL, Answer, Refusal, Sizes},
+    rounds::RoundLog,
+    state::refill,
+};
+
+/// Maximum number of roots in an answer.
+const KEPT_MAX: usize = ANSWER_FILL / 48;
+
+/// Homes with the logs for which a subscriber waits.
+#[derive(Clone)]
+pub(crate) struct Watch {
+    tenant: PathBuf,
+    rounds: Option<PathBuf>,
+}
+
+impl Watch {
+    pub(crate) fn of_entries(home: &Path) -> Self {
+        Self {
+            tenant: home.to_owned(),
+            rounds: None,
+        }
+    }
+
+    pub(crate) fn with_rounds(home: &Path) -> Self {
+        // Trouble with rounds delays no delivery.
+        let rounds = RoundLog::of_hosted(home).ok().flatten();
+        Self {
+            rounds: rounds.map(|log| log.path().to_owned()),
+            ..Self::of_entries(home)
+        }
+    }
+
+    /// Returns a value that changes with each checkpoint. This is so fast that a thread for it would cost more.
+    pub(crate) fn stamp(&self) -> [Option<(u64, i64, i64)>; 2] {
+        [Some(&self.tenant), self.rounds.as_ref()].map(|home| {
+            let file = fs::metadata(tlog::paths::own_dir(home?).join("checkpoint")).ok()?;
+            Some((file.ino(), file.ctime(), file.ctime_nsec()))
+        })
+    }
+
+    pub(crate) fn sizes(&self) -> Result<Sizes, DeliveryError> {
+        let rounds = self
+            .rounds
+            .as_ref()
+            .and_then(|home| tlog::open_own(home).ok()?);
+        Ok(Sizes {
+            entries: tlog::open_own(&self.tenant)?.map_or(0, |log| log.head().size),
+            rounds: rounds.map_or(0, |log| log.head().size),
+        })
+    }
+}
+
+/// Lists the snapshots of a hosted home. Refuses if the list would be incomplete, so that the node asks for each delivery.
+pub(crate) fn kept(home: &Path) -> Result<Answer, DeliveryError> {
+    if refill::is_needed(home) {
+        return Err(Refusal::Gone.into());
+    }
+    let listed = catalog::listed(&Store::open_read(home, "deliver")?)?;
+    if listed.len() > KEPT_MAX {
+        return Err(Refusal::TooMany.into());
+    }
+    Ok(Answer::Kept(listed.iter().map(|one| one.root).collect()))
+}
