@@ -63,6 +63,11 @@ impl BucketFiles for Bucket {
         self.tree.visit(start, visit)
     }
 
+    fn versions(&self, visit: &mut dyn FnMut(&Path, &[u8])) -> Result<(), SourceError> {
+        self.tree
+            .versions(|path, version| visit(path, format!("{version:?}").as_bytes()))
+    }
+
     fn has_file(&self, path: &Path) -> Result<bool, SourceError> {
         self.tree.has_file(path)
     }

@@ -36,6 +36,9 @@ pub trait BucketFiles: Debug + Send + Sync {
         visit: &mut dyn FnMut(&Path, PathKind),
     ) -> Result<(), SourceError>;
 
+    /// Passes each entry to `visit`, with bytes that change with its content. A directory comes right before its content.
+    fn versions(&self, visit: &mut dyn FnMut(&Path, &[u8])) -> Result<(), SourceError>;
+
     fn has_file(&self, path: &Path) -> Result<bool, SourceError>;
 
     fn source(&self, only: &Paths, index: u32) -> Result<Box<dyn Source>, SourceError>;

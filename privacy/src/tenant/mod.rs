@@ -1,7 +1,10 @@
 //! Exports the rows, large objects and files of one tenant.
 
+mod analysis;
 mod census;
+pub mod changes;
 pub(crate) mod conceal;
+mod content;
 mod division;
 mod draft;
 mod files;
@@ -10,11 +13,15 @@ pub mod put_back;
 mod secrets;
 #[cfg(test)]
 mod tests;
+mod write;
 
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use protocol::{
-    manifest::{SourceMeta, SourceWarning, StreamKind, WarningKind},
+    manifest::{SourceMeta, SourceWarning, WarningKind},
     selection::Selection,
 };
 use serde::Serialize;
@@ -22,35 +29,40 @@ use snapshot::{
     omission::{self, Omission, OmissionKind},
     progress::Progress,
     source::{Source, SourceError},
-    writing::{SnapshotWriter, StreamWriter},
+    writing::SnapshotWriter,
 };
 use tables::{
     database::{Database, Description},
-    schema::{Column, Schema, Table},
+    rows::TableDescription,
+    schema::{Column, Schema},
 };
 
 pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
 pub use division::{Division, EachTenant, ExportableTable, Survey, TableOwner, describe, survey};
 pub use draft::{MapDraft, draft};
-pub use files::{FileClaims, FileDigest, FileDigests, FilePattern, SelectedFiles, Tree};
+pub use files::{
+    FileClaims, FileDigest, FileDigests, FileIndex, FilePattern, FileWatch, SelectedFiles, Tree,
+};
 
 use self::{
+    analysis::Analysis,
     conceal::{Concealment, Sequences},
     secrets::{BLANKS_RULE, Blanks},
 };
 use crate::{
     PrivacyError,
     input::{Input, Row},
-    model::Model,
     output::Output,
     subject::TenantName,
-    subset::{OwnerCount, Request, Subset, TableCount, Tenant, settled::Extent},
+    subset::{OwnerCount, Request, Seed, Subset, TableCount, Tenant, settled::Extent},
 };
 
 /// Selected rows of a tenant, in an open database. It must be the first source of its export.
 pub struct TenantSource<'a> {
     input: Input<'a>,
-    schema: Schema,
+    schema: Arc<Schema>,
+    /// Descriptions that replace those in `schema`, which name the tables of other tenants.
+    descriptions: BTreeMap<usize, TableDescription>,
     subset: Subset,
     /// SQL before and after the rows.
     scripts: [String; 2],
@@ -91,21 +103,50 @@ impl<'a> TenantSource<'a> {
         let (input, mut subset) = lookup::select(input, &schema, &request, lookup::SIZE_MIN)?;
         subset.warnings.extend(subset.scope.undecided_warnings());
         subset.find_referrers(&schema)?;
-        Self::new(input, schema, subset, &request, false)
+        Self::alone(input, schema, subset, &request)
+    }
+
+    /// Does the same as [`TenantSource::select`]. Random placeholders are the same in each export with this secret [`Seed`].
+    pub fn select_seeded(
+        database: Box<dyn Database + 'a>,
+        mut request: Request,
+        seed: &[u8; 32],
+        progress: &Progress,
+    ) -> Result<Self, PrivacyError> {
+        request.seed = Some(Seed::lasting(seed));
+        Self::select(database, request, progress)
+    }
+
+    /// Returns a source that is no part of a [`Division`].
+    fn alone(
+        input: Input<'a>,
+        schema: Schema,
+        subset: Subset,
+        request: &Request,
+    ) -> Result<Self, PrivacyError> {
+        let analysis = Analysis::new(schema, &request.map)?;
+        let mut source = Self::new(input, &analysis, subset, request, false)?;
+        drop(analysis);
+        if let Some(schema) = Arc::get_mut(&mut source.schema) {
+            schema.forget_sql();
+        }
+        Ok(source)
     }
 
     fn new(
         mut input: Input<'a>,
-        mut schema: Schema,
+        analysis: &Analysis,
         mut subset: Subset,
         request: &Request,
         is_divided: bool,
     ) -> Result<Self, PrivacyError> {
-        let model = Model::new(&schema, &request.map)?;
-        let concealment = Concealment::new(&mut input, &schema, &model, &mut subset)?;
-        let blanks = Blanks::new(&mut input, &schema, &model, &request.map, &mut subset)?;
-        concealment.remove_keys(&mut schema);
-        let edits = [schema.common_edits(), concealment.edits].concat();
+        let schema = Arc::clone(analysis.schema());
+        let model = analysis.model();
+        let cache = is_divided.then_some(&analysis.removals);
+        let concealment = Concealment::new(&mut input, &schema, model, &mut subset, cache)?;
+        let blanks = Blanks::new(&mut input, &schema, model, request, &mut subset)?;
+        let descriptions = concealment.descriptions(&schema);
+        let edits = [&analysis.common_edits[..], &concealment.edits[..]].concat();
         let mut scripts = schema.edited(edits);
         if let Err(error) = subset
             .legend(&schema, &request.map)
@@ -113,7 +154,6 @@ impl<'a> TenantSource<'a> {
         {
             subset.cautions.push(error.to_string());
         }
-        schema.forget_sql();
         // The export of a delivery lacks what the delivery lacked.
         let earlier = input
             .database
@@ -129,6 +169,7 @@ impl<'a> TenantSource<'a> {
             omissions,
             input,
             schema,
+            descriptions,
             subset,
             scripts,
             sequences: concealment.sequences,
@@ -267,14 +308,7 @@ impl<'a> TenantSource<'a> {
                     if is_secret && !self.subset.owns_secrets(table, row.number) {
                         return Ok(());
                     }
-                    let ids = row
-                        .value(column)?
-                        .map(|value| value.text)
-                        .unwrap_or_default();
-                    self.large_objects.extend(
-                        ids.split(['{', ',', '}'])
-                            .filter_map(|id| id.parse::<u32>().ok()),
-                    );
+                    add_large_objects(row, column, &mut self.large_objects)?;
                     Ok(())
                 })?;
             }
@@ -284,41 +318,6 @@ impl<'a> TenantSource<'a> {
             self.subset.warnings.push(WarningKind::MissingRows.with("all large objects are left out: no row of the tenant names one in a column of the type oid"));
         }
         Ok(())
-    }
-
-    fn write(&mut self, mut output: Output<'_>) -> Result<(), PrivacyError> {
-        let [before, after] = &self.scripts;
-        output.script(StreamKind::Before, before)?;
-        for table in self
-            .schema
-            .tables
-            .iter()
-            .filter(|table| self.subset.has_table(table))
-        {
-            output.table(&table.description, &table.entrance, |stream| {
-                let rows = Rows {
-                    subset: &self.subset,
-                    blanks: &self.blanks,
-                    sequences: &mut self.sequences,
-                };
-                rows.write(&mut self.input, table, stream)
-            })?;
-        }
-        if !self.large_objects.is_empty() {
-            let mut stream = output.large_objects();
-            self.input.large_objects(true, |id, line| {
-                Ok(stream.write(if self.large_objects.contains(&id) {
-                    line
-                } else {
-                    b""
-                })?)
-            })?;
-            stream.finish(b"")?;
-        }
-        output.script(
-            StreamKind::After,
-            &[after, &*self.sequences.to_sql(self.schema.syntax)].concat(),
-        )
     }
 
     fn scope(&self) -> String {
@@ -373,38 +372,17 @@ fn holds_large_object(column: &Column) -> bool {
     column.domain.can_name_large_objects()
 }
 
-/// Selected rows on their way to the export.
-struct Rows<'a> {
-    subset: &'a Subset,
-    blanks: &'a Blanks,
-    sequences: &'a mut Sequences,
-}
-
-impl Rows<'_> {
-    fn write(
-        self,
-        input: &mut Input<'_>,
-        table: &Table,
-        stream: &mut StreamWriter<'_>,
-    ) -> Result<(), PrivacyError> {
-        let has_secrets = !self.blanks.columns(table).is_empty();
-        let is_plain = !has_secrets && !self.sequences.concern(table);
-        let (mut fields, mut blanked) = (Vec::new(), Vec::new());
-        let read = self.subset.read(input, table, None, |number, line| {
-            if is_plain {
-                return Ok(stream.write(line)?);
-            }
-            let row = Row::split(table, number, line, &mut fields)?;
-            self.sequences.add(row)?;
-            if !has_secrets || self.subset.owns_secrets(table, number) {
-                return Ok(stream.write(line)?);
-            }
-            blanked.clear();
-            self.blanks.write(row, &mut blanked)?;
-            Ok(stream.write(&blanked)?)
-        });
-        read.map(drop)
+/// Adds the ids of the large objects that a value names.
+fn add_large_objects(
+    row: Row<'_>,
+    column: usize,
+    ids: &mut BTreeSet<u32>,
+) -> Result<(), PrivacyError> {
+    if let Some(value) = row.value(column)? {
+        let parts = value.text.split(['{', ',', '}']);
+        ids.extend(parts.filter_map(|id| id.parse::<u32>().ok()));
     }
+    Ok(())
 }
 
 impl Source for TenantSource<'_> {

@@ -85,6 +85,17 @@ impl BucketTree {
         Ok(())
     }
 
+    /// Passes each entry to `visit`, in the order of a tar. A directory without a marker has no version.
+    pub fn versions(
+        &self,
+        mut visit: impl FnMut(&Path, Option<&Version>),
+    ) -> Result<(), SourceError> {
+        for entry in &self.listing()?.entries {
+            visit(Path::new(entry.path()), entry.version.as_ref());
+        }
+        Ok(())
+    }
+
     pub fn has_file(&self, path: &Path) -> Result<bool, SourceError> {
         let listing = self.listing()?;
         let entry = listing.find(path.as_os_str().as_encoded_bytes());

@@ -15,6 +15,7 @@ pub(super) mod row_pattern;
 pub(super) mod sample;
 mod template;
 mod tree;
+mod watch;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,6 +37,7 @@ use snapshot::{
 
 pub use self::digests::{FileDigest, FileDigests};
 pub(super) use self::propose::{Proposal, propose};
+pub use self::watch::{FileIndex, FileWatch};
 pub use self::{claims::FileClaims, tree::Tree};
 use self::{
     expanded::Expanded,
@@ -137,6 +139,8 @@ pub struct SelectedFiles<'a> {
     pub withheld: usize,
     /// Digests of the paths in each whole folder of the tenant, by its tree and its pattern in that tree.
     pub folders: BTreeMap<(String, String), FileDigests>,
+    /// Selected paths in each tree.
+    paths: Vec<BTreeSet<PathBuf>>,
 }
 
 impl<'a> TenantSource<'a> {
@@ -154,6 +158,7 @@ impl<'a> TenantSource<'a> {
         for (tree, name) in trees.iter().zip(names.into_iter().skip(1)) {
             let withheld = selected.withheld;
             let found = self.find_files(tree, &name, trees, claims, &mut selected)?;
+            selected.paths.push(found.clone());
             if found.is_empty() {
                 let name = tree.name();
                 let what = format!("{name} is left out: no `--files` pattern matches a file in it");

@@ -39,7 +39,7 @@ pub(super) struct Named {
 
 /// Rows with the same target.
 #[derive(Default)]
-struct Rows {
+pub(super) struct Rows {
     count: u64,
     /// Key of the first row that gives the tenant the target.
     first: Option<String>,
@@ -158,7 +158,10 @@ impl TenantSource<'_> {
         }
     }
 
-    fn targets(&mut self, pattern: &RowPattern) -> Result<BTreeMap<Target, Rows>, PrivacyError> {
+    pub(super) fn targets(
+        &mut self,
+        pattern: &RowPattern,
+    ) -> Result<BTreeMap<Target, Rows>, PrivacyError> {
         let mut targets = BTreeMap::<Target, Rows>::new();
         let subset = &self.subset;
         for table in pattern.tables(&self.schema, subset.scope.own_schema.as_deref())? {
