@@ -8,12 +8,13 @@ use std::{
 use connectors::{SourceOptions, database::DatabasePattern};
 use privacy::{
     subset::Request,
-    tenant::{Census, ExportableTable, TenantSource},
+    tenant::{Census, EachTenant, ExportableTable, TenantSource, changes},
 };
 use snapshot::{home::Home, source::SourceError};
+use tables::database::Database;
 
 use super::{
-    Options,
+    Digest, Options, Version,
     binding::{Bindings, database_name},
 };
 use crate::{Error, Session};
@@ -24,6 +25,7 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(60);
 /// Databases that are opened one by one, so that each tenant has a transaction of its own.
 pub(super) struct Databases {
     pattern: DatabasePattern,
+    each: EachTenant,
     /// Request of each tenant, with the map that the operator has for its database.
     requests: Vec<Request>,
     pub(super) exportable: Vec<ExportableTable>,
@@ -104,13 +106,35 @@ impl Options {
         Ok(Databases {
             requests: ids.iter().map(request).collect::<Result<_, Error>>()?,
             pattern,
+            each: self.tenant.each().clone(),
             exportable,
         })
     }
 }
 
 impl Databases {
-    /// Opens the database of the id at a position.
+    /// Returns the version of each database. One that fails has no sum, so that its export reports the error.
+    pub(super) fn versions(
+        &self,
+        session: &Session,
+        ids: &[String],
+    ) -> Result<Vec<Version>, Error> {
+        let sum = |position: usize| -> Result<Digest, Error> {
+            let mut database =
+                connectors::open_database(self.pattern.address(&ids[position])?.as_ref())?;
+            self.sum(session, &mut *database, position)
+        };
+        let version = |position: usize| {
+            session.stop_if_interrupted()?;
+            Ok(Version {
+                sum: sum(position).ok(),
+                map: Digest::of_request(&self.requests[position]),
+            })
+        };
+        (0..ids.len()).map(version).collect()
+    }
+
+    /// Opens the database of the id at a position. With a `seed`, also returns its sum in the same transaction.
     pub(super) fn select(
         &self,
         session: &Session,
@@ -118,7 +142,8 @@ impl Databases {
         bindings: &Bindings,
         ids: &[String],
         position: usize,
-    ) -> Result<TenantSource<'static>, Error> {
+        seed: Option<&[u8; 32]>,
+    ) -> Result<(TenantSource<'static>, Option<Digest>), Error> {
         let id = &ids[position];
         // Some servers ignore the case of names.
         if ids
@@ -146,8 +171,29 @@ impl Databases {
         }
         bindings.admit(home, id)?;
         let request = self.requests[position].clone();
-        let database = database.map_err(|error| explain(&self.pattern, error))?;
-        Ok(TenantSource::select(database, request, &session.progress)?.with_id(id))
+        let mut database = database.map_err(|error| explain(&self.pattern, error))?;
+        let progress = &session.progress;
+        let Some(seed) = seed else {
+            return Ok((
+                TenantSource::select(database, request, progress)?.with_id(id),
+                None,
+            ));
+        };
+        let sum = self.sum(session, &mut *database, position)?;
+        let source = TenantSource::select_seeded(database, request, seed, progress)?;
+        Ok((source.with_id(id), Some(sum)))
+    }
+
+    fn sum(
+        &self,
+        session: &Session,
+        database: &mut dyn Database,
+        position: usize,
+    ) -> Result<Digest, Error> {
+        let mut request = self.requests[position].clone();
+        let name = Vec::from_iter(request.tenant_schema.take());
+        let sums = changes::sums(database, &request, &self.each, &name, &session.progress)?;
+        Ok(Digest::of(&sums))
     }
 }
 

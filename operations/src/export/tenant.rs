@@ -215,7 +215,7 @@ impl TenantOptions {
     }
 
     /// `uploads` are the patterns of the map.
-    fn open_trees<'a>(
+    pub(super) fn open_trees<'a>(
         &self,
         given: &[OsString],
         uploads: &[FilePattern],

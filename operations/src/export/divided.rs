@@ -1,0 +1,299 @@
+//! Exports the share of each tenant into the home of that tenant.
+
+use cid::Cid;
+use connectors::SourceOptions;
+use delivery::{Contents, Table, account::Selection};
+use privacy::{
+    subject::Reach,
+    tenant::{Division, ExportableTable, FileClaims, TenantSource, Tree},
+};
+use protocol::manifest::WarningKind;
+use snapshot::{home::Home, source::Source};
+use store::Store;
+
+use super::{
+    Content, Digest, ExportReport, ForeignRowsAction, Options, Tracking,
+    binding::Bindings,
+    databases::Databases,
+    gaps::{self, Folders, MissingFiles},
+    one_time::AcceptedLosses,
+    report,
+    spared::Newest,
+    tenant::OpenSources,
+    uploads::Present,
+};
+use crate::{Error, Session, omissions, text::Printable};
+
+/// Database whose rows are assigned to tenants. Several threads can export from it.
+pub(crate) struct Divided<'a> {
+    /// Options of the export of one tenant.
+    pub(super) options: Options,
+    pub(super) accepted_losses: AcceptedLosses,
+    pub(super) ids: &'a [String],
+    pub(super) bindings: &'a Bindings,
+    pub(super) shares: Shares<'a>,
+    pub(super) trees: &'a [Tree<'a>],
+    pub(super) claims: FileClaims,
+    pub(super) source_options: &'a SourceOptions,
+    /// Snapshot of another node that the rows come from. An import must not trust the new snapshots more than that one.
+    pub(super) foreign: Vec<Cid>,
+}
+
+pub(super) enum Shares<'a> {
+    Rows(Box<Division<'a>>),
+    Databases(Databases),
+}
+
+/// Snapshot of one tenant.
+pub(crate) struct TenantExport {
+    pub(crate) report: ExportReport,
+    pub(crate) contents: Contents,
+    pub(crate) selection: Selection,
+    pub(crate) reach: Reach,
+    pub(crate) has_files: bool,
+    pub(crate) missing_files: MissingFiles,
+}
+
+impl Divided<'_> {
+    pub(crate) fn owner_counts(&self) -> &[super::OwnerCount] {
+        match &self.shares {
+            Shares::Rows(division) => division.owner_counts(),
+            Shares::Databases(_) => &[],
+        }
+    }
+
+    pub(crate) fn exportable(&self) -> Vec<ExportableTable> {
+        match &self.shares {
+            Shares::Rows(division) => division.exportable(),
+            Shares::Databases(databases) => databases.exportable.clone(),
+        }
+    }
+
+    /// Returns the tables that have rows without an owner.
+    pub(crate) fn ownerless(&self) -> Vec<String> {
+        match &self.shares {
+            Shares::Rows(division) => division.ownerless_tables(),
+            Shares::Databases(_) => Vec::new(),
+        }
+    }
+
+    /// Returns the warnings about the open decisions that concern all tenants.
+    pub(crate) fn undecided(&self) -> Vec<String> {
+        let Shares::Rows(division) = &self.shares else {
+            return Vec::new();
+        };
+        division
+            .warnings()
+            .iter()
+            .filter(|warning| warning.kind == WarningKind::Undecided)
+            .map(|warning| Printable(warning).to_string())
+            .collect()
+    }
+
+    /// Exports the share of the tenant at a position among the ids. `session` and `home` are those of the tenant.
+    ///
+    /// Returns `None` if `tracking` needs no export. The home is then unchanged.
+    pub(crate) fn export(
+        &self,
+        plan: &str,
+        position: usize,
+        session: &Session,
+        home: &Home,
+        tracking: Option<&Tracking<'_>>,
+    ) -> Result<Option<(Store, TenantExport)>, Error> {
+        let options = &self.options;
+        let entry = &session.log_entry;
+        if !options.dry_run && tracking.is_none() {
+            self.begin_log_entry(position, session, home)?;
+        }
+        let recipients = options.encryption.recipients(session, Some(home))?;
+        let seed = tracking.map(|tracking| &tracking.seed);
+        let (mut source, own_sum) = self.select(position, session, home, seed)?;
+        let mut files = source.select_files(self.trees, &self.claims)?;
+        session.progress.reset();
+        let has_files = !files.sources.is_empty() || files.withheld > 0;
+        let found = std::mem::take(&mut files.folders);
+        let folders = Folders::compare(home, plan, &found);
+        let mut lost = folders.lost();
+        let withheld = files.withheld;
+        folders.record(&mut source);
+        if withheld > 0 {
+            source.record_gap(connectors::gaps::withheld_files());
+        }
+        gaps::record_hidden(session, &mut source);
+        // The state of each tenant then names the privilege.
+        if let (Shares::Rows(_), Some(hidden)) = (&self.shares, gaps::hidden_objects(&source)) {
+            session.warn(hidden.kind.code(), Printable(&hidden))?;
+        }
+        let files_sum = tracking.and_then(|one| one.files.sum_of_selected(self.trees, &files));
+        let depends_on_others = withheld > 0 || !files.disputes.is_empty();
+        let files = super::tenant_files::undisputed(session, files)?;
+        for warning in source.warnings() {
+            session.warn(warning.kind.code(), Printable(&warning))?;
+        }
+        (source.cautions().iter())
+            .try_for_each(|text| session.caution("tenant", Printable(text)))?;
+        if let Some(tracking) = tracking {
+            let watch = source.watch_files(self.trees, &self.claims, tracking.files)?;
+            let content = Content {
+                rows: source.content_digest()?,
+                files: files_sum,
+                watch: watch.filter(|_| !depends_on_others),
+                own_sum,
+            };
+            session.progress.reset();
+            if !(tracking.is_needed)(content) {
+                return Ok(None);
+            }
+            self.begin_log_entry(position, session, home)?;
+        }
+        let contents = contents_of(&source);
+        entry.add_tables(
+            contents
+                .tables
+                .iter()
+                .map(|table| (&*table.name, table.rows)),
+        );
+        let selection = Selection {
+            database: source.database_name(),
+            tenant: source.name(),
+        };
+        let foreign_rows = options.tenant.rows.foreign_rows;
+        let reach = Reach {
+            has_foreign_rows: matches!(foreign_rows, Some(ForeignRowsAction::Include)),
+            shared: source.shared_tables(),
+            ..Reach::of_omissions(source.omissions())
+        };
+        let source: Box<dyn Source> = Box::new(source);
+        let sources = OpenSources {
+            sources: [source].into_iter().chain(files).collect(),
+            counts: Vec::new(),
+            owners: Vec::new(),
+        };
+        let (store, report) =
+            options.to_store(session, home, &recipients, sources, &mut |_| Ok(()))?;
+        let mut missing_files = MissingFiles::default();
+        if let (Some(root), false) = (report.root, options.dry_run) {
+            report::add_to_log(session, &report, &root);
+            session.record_export()?;
+            options.one_time.record_accepted(&store, &root)?;
+            let newest = Newest {
+                plan,
+                root,
+                files: Present::new(found.values()),
+                former_samples: &folders.former_samples,
+                accepts_losses: self.accepted_losses != AcceptedLosses::None,
+            };
+            let spared = newest.spare(session, home, &store)?;
+            folders.keep()?;
+            missing_files = folders.warn_of_unaccepted(
+                session,
+                &store,
+                plan,
+                withheld,
+                self.accepted_losses,
+            )?;
+            // After the loss of a whole folder, all deliveries stay.
+            for text in spared.iter().filter(|_| !missing_files.has_any) {
+                session.caution("smaller", text)?;
+            }
+            if lost.is_empty() && !self.trees.is_empty() {
+                lost = gaps::lost_sources(&store, &root)?;
+            }
+        }
+        for name in &lost {
+            let text = format!(
+                "all its files in {name}, or nearly all, are gone or empty since its last delivery; find out whether they were lost"
+            );
+            session.caution("smaller", Printable(&text))?;
+        }
+        for text in &report.shrinkage {
+            session.caution("smaller", Printable(text))?;
+        }
+        Ok(Some((
+            store,
+            TenantExport {
+                report,
+                contents,
+                selection,
+                reach,
+                has_files,
+                missing_files,
+            },
+        )))
+    }
+
+    /// Returns true if the tenant at a position has lost its row.
+    pub(crate) fn is_stopped(&self, position: usize) -> bool {
+        self.bindings.is_stopped(&self.ids[position])
+    }
+
+    fn begin_log_entry(
+        &self,
+        position: usize,
+        session: &Session,
+        home: &Home,
+    ) -> Result<(), Error> {
+        self.options.begin_log_entry(session, home)?;
+        for root in &self.foreign {
+            session.log_entry.add_subject(root);
+        }
+        self.options
+            .tenant
+            .of_tenant(&self.ids[position])?
+            .add_to_log(session);
+        Ok(())
+    }
+
+    /// Also returns [`Content::own_sum`].
+    fn select(
+        &self,
+        position: usize,
+        session: &Session,
+        home: &Home,
+        seed: Option<&[u8; 32]>,
+    ) -> Result<(TenantSource<'_>, Option<Digest>), Error> {
+        match &self.shares {
+            Shares::Rows(division) => {
+                let id = &self.ids[position];
+                self.bindings.admit(home, id)?;
+                let source = match seed {
+                    Some(seed) => division.select_seeded(position, seed, &session.progress),
+                    None => division.select(position, &session.progress),
+                };
+                let source = source.map_err(|error| self.bindings.explain(id, error.into()))?;
+                Ok((source, None))
+            }
+            Shares::Databases(databases) => {
+                databases.select(session, home, self.bindings, self.ids, position, seed)
+            }
+        }
+    }
+
+    /// Warns of patterns that had no effect for any tenant. Call this after all of them were exported.
+    pub(crate) fn warn_of_unused(&self, session: &Session, has_files: bool) -> Result<(), Error> {
+        if !has_files && self.claims.expects_files() {
+            session.warn("unused-pattern", super::tenant_files::NO_FILES)?;
+        }
+        (self.options.selection).warn_of_unused(session, &self.source_options.files.exclude)
+    }
+}
+
+/// Lists the tables for the tenant. Unlike the counts for the operator, they name no schema or partition of others.
+fn contents_of(source: &TenantSource<'_>) -> Contents {
+    let mut contents = Contents::default();
+    for table in source.tables() {
+        let (name, rows) = (table.name, table.rows);
+        match table.is_withheld {
+            true => contents.withheld.push(name),
+            false => contents.tables.push(Table { name, rows }),
+        }
+    }
+    contents.omissions.extend(
+        source
+            .records()
+            .iter()
+            .filter_map(|record| omissions::for_contents(record)),
+    );
+    contents
+}

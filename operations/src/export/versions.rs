@@ -1,0 +1,129 @@
+//! Digests of all that decides on the export of a tenant: its rows, the map, the options and the files.
+
+use std::{fmt::Debug, fs};
+
+use privacy::{
+    map::Map,
+    subset::Request,
+    tenant::{FileClaims, FileIndex, FileWatch},
+};
+use serde::{Deserialize, Serialize};
+use snapshot::home::Home;
+
+use super::{OneTimeOptions, Options, tenant_files};
+use crate::{Error, Session};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Digest(u128);
+
+/// State of the rows of a tenant, and of the map that selects them.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Version {
+    /// `None` if it is unknown.
+    pub(crate) sum: Option<Digest>,
+    pub(crate) map: Digest,
+}
+
+/// Facts that need no connection to the database.
+pub(crate) struct Surroundings {
+    pub(crate) options: Digest,
+    pub(crate) map: Digest,
+    pub(crate) files: FileIndex,
+}
+
+/// Chooses the tenants whose rows a round reads.
+pub(crate) struct Choice<'a> {
+    /// Reads all rows, which the warnings about the whole database need.
+    pub(crate) is_whole: bool,
+    /// Sum of each id from a slot. Without them, the database computes the sums.
+    pub(crate) sums: Option<&'a [Digest]>,
+    /// Tables in which the last whole reading has found rows without an owner.
+    pub(crate) ownerless: Vec<String>,
+    /// Takes the version of each id, and returns the positions of the wanted ones.
+    pub(crate) choose: &'a dyn Fn(&[Version]) -> Vec<usize>,
+}
+
+/// Extent to which a round reads the database.
+pub(crate) enum Reading<'a> {
+    Whole,
+    /// Finds the rows of each id by indexes.
+    Indexed,
+    Chosen(Choice<'a>),
+}
+
+/// Lets the caller compare the share of a tenant with an earlier one, before anything is written.
+pub(crate) struct Tracking<'a> {
+    /// Secret from which the placeholders of the tenant derive.
+    pub(crate) seed: [u8; 32],
+    pub(crate) files: &'a FileIndex,
+    /// Returns false to leave out the export.
+    pub(crate) is_needed: &'a dyn Fn(Content) -> bool,
+}
+
+/// Description of the share of a tenant.
+#[derive(Clone)]
+pub(crate) struct Content {
+    pub(crate) rows: [u8; 32],
+    /// `None` if a file is newer than the index.
+    pub(crate) files: Option<u64>,
+    /// `None` if the files also depend on other tenants.
+    pub(crate) watch: Option<FileWatch>,
+    /// Sum in the transaction of the export, if the tenant has a database of its own.
+    pub(crate) own_sum: Option<Digest>,
+}
+
+impl Digest {
+    /// Hashes the debug form of a value, which must have a fixed order. Another version of the program can give another digest.
+    pub(crate) fn of(value: &impl Debug) -> Self {
+        let hash = blake3::hash(format!("{value:?}").as_bytes());
+        Self(u128::from_le_bytes(std::array::from_fn(|at| {
+            hash.as_bytes()[at]
+        })))
+    }
+
+    pub(super) fn of_request(request: &Request) -> Self {
+        let mut request = request.clone();
+        // The lines of the file decide on nothing, and the delivered columns follow from the map and the schema.
+        request.map.places = Map::default().places;
+        request.map.delivered = None;
+        Self::of(&request)
+    }
+
+    pub(crate) fn widened(self) -> [u8; 32] {
+        blake3::hash(&self.0.to_le_bytes()).into()
+    }
+}
+
+impl Options {
+    /// Reads the map, and lists the files of all tenants.
+    pub(crate) fn surroundings(
+        &self,
+        session: &Session,
+        home: &Home,
+    ) -> Result<Surroundings, Error> {
+        let tenant = &self.tenant;
+        let source_options = self.source_options(session, Some(home))?;
+        let location = self
+            .sources
+            .iter()
+            .find_map(|source| connectors::database::locate(&source.to_string_lossy()).ok());
+        let identity = location.map(|found| found.identity).unwrap_or_default();
+        let (request, _) = tenant.request_for(session, &identity, &source_options)?;
+        let map = Digest::of_request(&request);
+        let uploads = tenant_files::uploads(&request.map, None)?;
+        // The export lists a bucket again, because its rows can name newer files.
+        let trees = tenant.open_trees(&self.sources, &uploads, &source_options)?;
+        let claims = FileClaims::new(&tenant.files, &request).with_shared(&tenant.shared_files);
+        let mut lasting = self.clone();
+        lasting.one_time = OneTimeOptions::default();
+        lasting.tenant.only.clear();
+        lasting.tenant.tenants = None;
+        let exclusions = self.selection.exclude_from.iter();
+        let exclusions = Vec::from_iter(exclusions.map(|file| fs::read(file).ok()));
+        Ok(Surroundings {
+            options: Digest::of(&(lasting, identity, exclusions)),
+            map,
+            files: FileIndex::read(&trees, &claims)?,
+        })
+    }
+}
