@@ -173,6 +173,12 @@ impl Settings {
         directory(home, &self.name)
     }
 
+    /// Returns the file with the settings of the bucket that a hosted tenant has named, which need not exist.
+    #[must_use]
+    pub fn tenant_bucket_file(home: &Path) -> PathBuf {
+        home.join(DIRECTORY).join(Self::TENANT_BUCKET).join(FILE)
+    }
+
     /// Returns the paths outside the home that a copy uses: the credentials, and the folder of this node in a directory.
     #[must_use]
     pub fn paths(&self) -> Vec<PathBuf> {

@@ -56,11 +56,24 @@ pub(crate) fn run<J: Send>(
     session: &Session,
     jobs: impl IntoIterator<Item = (Lane, J)>,
     step: impl Fn(&Worker<'_>, &mut J) -> Option<Lane> + Sync,
+    on_done: impl FnMut(J) -> Result<(), Error>,
+) -> Result<(), Error> {
+    run_few(usize::MAX, session, jobs, step, on_done)
+}
+
+/// Does the same as [`run`] with at most `busy_max` steps in homes at once.
+pub(crate) fn run_few<J: Send>(
+    busy_max: usize,
+    session: &Session,
+    jobs: impl IntoIterator<Item = (Lane, J)>,
+    step: impl Fn(&Worker<'_>, &mut J) -> Option<Lane> + Sync,
     mut on_done: impl FnMut(J) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let sessions = &TenantSessions::of(session);
     let step = &step;
-    let mut queues = Queues::new(Limits::of_process());
+    let mut limits = Limits::of_process();
+    limits.busy = limits.busy.min(busy_max);
+    let mut queues = Queues::new(limits);
     for (lane, job) in jobs {
         queues.push(lane, job);
     }

@@ -18,7 +18,11 @@ pub(super) struct Lock {
 }
 
 pub(super) fn path(home: &Home, name: &str) -> PathBuf {
-    home.path().join("subjects").join(name)
+    path_in(home.path(), name)
+}
+
+pub(super) fn path_in(home: &Path, name: &str) -> PathBuf {
+    home.join("subjects").join(name)
 }
 
 /// Creates the folder, and waits for its lock.

@@ -79,4 +79,10 @@ fn plan_delivers_the_objects_of_each_tenant_and_reads_them_once() {
     assert!(restored("t10") == [file("10/a", 2)]);
     // This compares the content hash of the reused entries.
     in_home("t1", "migrate latest --source up --into compared");
+
+    lab.ok(&format!("plan add live sqlite:saas.db {each} --every 1min"));
+    lab.home.ok(&["run", "live"]);
+    lab.put("up/1/a", "NEW");
+    let round = lab.home.ok(&["run", "live"]);
+    assert!(round.contains("t1 ") && !round.contains("t10 "), "{round}");
 }

@@ -3,41 +3,55 @@
 //! [`run`](super::run) does this for a plan with `each-tenant`. A round has two passes over the
 //! tenants of the roster. The first states the promise, and finds those that need a delivery. After the database was read, the
 //! second runs the stages of the plan in each home. Errors and warnings can name any tenant, so only the operator gets them.
+//!
+//! A plan with `every` delivers only to the tenants that have changed:
+//!
+//! ```text
+//! observation (files, map, keys, slot) -> batch (sums against stamps) -> second pass -> stamps -> "current as of" in the roster
+//! ```
 
 mod alike;
 mod attempts;
+mod batch;
 mod copies;
 mod failure;
 mod homes;
+mod lanes;
+mod ledger;
 mod mirrors;
+mod observation;
 mod promise;
 mod report;
 mod retention;
 mod root;
+mod serving;
+mod slot;
+mod stamps;
 mod tally;
 mod tenant;
 mod turn;
+pub(super) mod upkeep;
 
-use std::mem;
+use std::{mem, sync::Arc};
 
 use delivery::roster::{Cause, Roster};
 use delivery::rounds::RoundLog;
 use snapshot::home::Home;
 
+pub(super) use self::lanes::Continuity;
 pub use self::report::{Outcome, Summary, TenantReport};
 use self::{
     attempts::Attempts,
+    batch::{Batch, Scope},
     failure::Failure,
+    observation::{Observation, Start},
     promise::FirstPass,
-    retention::Knowledge,
     tally::Tally,
-    tenant::SecondPass,
     turn::{Step, Turn},
 };
 use super::{Event, OnEvent};
 use crate::{
-    Error, Session,
-    export::{self, Divided},
+    Error, Session, export,
     plan::{Plan, promised, state},
     settings::required,
     workers::{self, Lane, Worker},
@@ -64,7 +78,7 @@ pub fn export(
 /// Makes both passes, with nothing between them.
 pub(super) fn at_once(session: &Session, plan: &Plan, on_event: OnEvent<'_>) -> Result<(), Error> {
     let home = session.open_home()?;
-    let mut round = Round::prepare(session, &home, plan)?;
+    let mut round = Round::prepare(session, &home, plan, None)?;
     round.deliver(on_event).and(round.finish())
 }
 
@@ -84,6 +98,12 @@ pub(super) struct Round<'a> {
     /// True if each tenant had its turn.
     is_complete: bool,
     has_failed_for_all: bool,
+    continuity: Option<&'a Continuity>,
+    /// `None` unless the plan has `every`.
+    start: Option<Start>,
+    batch: Option<Arc<Batch>>,
+    is_explained_by_lanes: bool,
+    is_daily: bool,
 }
 
 impl<'a> Round<'a> {
@@ -92,7 +112,10 @@ impl<'a> Round<'a> {
         session: &'a Session,
         home: &'a Home,
         plan: &'a Plan,
+        continuity: Option<&'a Continuity>,
     ) -> Result<Self, Error> {
+        let is_frequent = plan.every.is_some() && is_run(plan);
+        let mut start = is_frequent.then(|| Start::new(home, plan, continuity));
         let options = &plan.export.tenant;
         let directory = homes::directory(home, options);
         if directory.is_err() && plan.export.dry_run {
@@ -105,13 +128,14 @@ impl<'a> Round<'a> {
             delivery::state::ask_once(home, session.id.into_bytes());
             Roster::open(home.path())?
         };
-        let chosen = homes::choose(roster.for_round(&directory, &plan.name)?, &options.only)?;
+        let mut chosen = homes::choose(roster.for_round(&directory, &plan.name)?, &options.only)?;
         let promise = plan.promise().filter(|_| is_run(plan));
         if promise.is_some() {
             promised::remember(home.path(), &plan.name, &directory)?;
         }
         let file = state::path(home.path(), &plan.name, "round");
-        let resumable = promise.filter(|_| options.only.is_empty());
+        // Stamps make a round resumable by themselves.
+        let resumable = promise.filter(|_| options.only.is_empty() && !is_frequent);
         let attempts = resumable.map(|promise| Attempts::read(file, promise.interval_s));
         let rounds = (!plan.export.dry_run).then(|| root::open(session, home.path()));
         let pass = FirstPass {
@@ -121,30 +145,60 @@ impl<'a> Round<'a> {
             promise,
             attempts: attempts.as_ref(),
         };
-        pass.ask_buckets(session, &chosen);
+        if let Some(start) = &mut start {
+            start.admit(plan, pass.rounds, &mut chosen);
+        }
+        let (mut turns, chosen): (Vec<_>, Vec<_>) =
+            chosen.into_iter().partition(|turn| turn.is_unchecked);
+        pass.ask_buckets(session, chosen.iter());
         let visit = |worker: &Worker<'_>, turn: &mut Turn| {
             pass.visit(worker, turn);
             None
         };
         let jobs = chosen.into_iter().map(|turn| (Lane::Local, turn));
-        let mut turns = Vec::new();
         workers::run(session, jobs, visit, |turn| {
             turns.push(turn);
             Ok(())
         })?;
         turns.sort_by(|a, b| a.tenant.name.cmp(&b.tenant.name));
         Ok(Self {
+            attempts,
+            mirrored: turns
+                .iter()
+                .filter(|_| continuity.is_none())
+                .filter_map(mirrors::Mirrored::of)
+                .collect(),
+            rounds,
+            continuity,
+            start,
+            ..Self::new(session, home, plan, roster, turns)
+        })
+    }
+
+    fn new(
+        session: &'a Session,
+        home: &'a Home,
+        plan: &'a Plan,
+        roster: Roster,
+        turns: Vec<Turn>,
+    ) -> Self {
+        Self {
             session,
             home,
             plan,
-            attempts,
-            mirrored: turns.iter().filter_map(mirrors::Mirrored::of).collect(),
+            attempts: None,
+            mirrored: Vec::new(),
             turns,
             tally: Tally::new(session, plan, roster),
-            rounds,
+            rounds: None,
             is_complete: false,
             has_failed_for_all: false,
-        })
+            continuity: None,
+            start: None,
+            batch: None,
+            is_explained_by_lanes: false,
+            is_daily: false,
+        }
     }
 
     /// Reads the database, and runs the stages for each tenant. Fails at the end if any tenant has failed.
@@ -155,6 +209,43 @@ impl<'a> Round<'a> {
                 "no tenant has an id yet; `souverain tenant invite NAME --id VALUE` adds one",
             );
         }
+        let Some(start) = self.start.clone() else {
+            return self.deliver_here(on_event);
+        };
+        let seen = Observation::make(
+            start,
+            session,
+            self.home,
+            self.plan,
+            self.continuity,
+            &mut self.turns,
+        );
+        let seen = Arc::new(seen.map_err(|error| self.fail_all(Cause::Database, error))?);
+        // The command `before` prepares the sources for one round, so no work may outlast that.
+        let delivered = if let Some(lanes) = self.continuity.filter(|_| self.plan.before.is_none())
+        {
+            self.deliver_in_lanes(lanes, &seen, on_event)
+        } else {
+            let scope = if seen.is_pass_due() {
+                Scope::Whole
+            } else {
+                Scope::Changed
+            };
+            let batch = self
+                .batch
+                .insert(Arc::new(Batch::new(seen.clone(), scope)))
+                .clone();
+            let delivered = self.deliver_here(on_event);
+            batch.abandon();
+            delivered
+        };
+        self.is_daily = mem::take(&mut seen.start.ledger.lock().has_passed);
+        delivered
+    }
+
+    /// Serves the turns, and waits for all of them.
+    fn deliver_here(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
+        let session = self.session;
         let begun = self
             .attempts
             .iter()
@@ -183,16 +274,24 @@ impl<'a> Round<'a> {
         let Some(log) = self.rounds.take() else {
             return Ok(());
         };
-        let sealed = log.and_then(|log| root::seal(self.session, &log));
-        let outdated = root::save(self.session, self.home);
-        let tenants = mem::take(&mut self.mirrored);
-        let mirrored = mirrors::update(
-            self.session,
-            self.home.path(),
-            &self.plan.name,
-            &outdated,
-            tenants,
-        );
+        let recorded = self.record_current();
+        let sealed = log
+            .and_then(|log| root::seal(self.session, &log))
+            .and(recorded);
+        // A continuous run does this beside its rounds.
+        let mirrored = if self.continuity.is_some() {
+            Ok(())
+        } else {
+            let outdated = root::save(self.session, self.home);
+            let tenants = mem::take(&mut self.mirrored);
+            mirrors::update(
+                self.session,
+                self.home.path(),
+                self.plan,
+                &outdated,
+                tenants,
+            )
+        };
         sealed
             .map_err(|error| error.within("cannot add the round to the log of rounds"))
             .and(mirrored)
@@ -202,6 +301,14 @@ impl<'a> Round<'a> {
     /// Records an error for all tenants that still wait for their delivery, unless the user has asked to stop. Returns it.
     pub(super) fn fail_all(&mut self, cause: Cause, error: Error) -> Error {
         let failure = Failure::new(cause, error);
+        // Other batches keep the remaining tenants current.
+        if let Some(batch) = self
+            .batch
+            .as_ref()
+            .filter(|one| one.is_beside() || one.has_chosen())
+        {
+            self.turns.retain(|turn| batch.has_claimed(turn));
+        }
         if self.session.stop_if_interrupted().is_ok() {
             self.has_failed_for_all = self.turns.iter().any(|turn| turn.next == Step::Deliver);
             self.tally.fail_all(mem::take(&mut self.turns), &failure);
@@ -212,88 +319,32 @@ impl<'a> Round<'a> {
     /// Returns true if each tenant had its turn, and not all that needed a delivery have failed.
     pub(super) fn has_delivered(&self) -> bool {
         let summary = &self.tally.summary;
-        self.is_complete && (summary.delivered > 0 || summary.failed == 0)
+        self.is_complete && (summary.delivered + summary.current > 0 || summary.failed == 0)
     }
 
     /// Returns true if the roster has all that went wrong in the round, as failures of tenants.
     pub(super) fn is_explained(&self) -> bool {
-        (self.is_complete || self.has_failed_for_all) && self.tally.has_recorded_failures()
+        self.is_explained_by_lanes
+            || ((self.is_complete || self.has_failed_for_all) && self.tally.has_recorded_failures())
     }
 
-    fn read_and_serve(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
+    /// Returns true if the first full pass of a day has ended since the round before.
+    pub(super) fn is_daily(&self) -> bool {
+        self.is_daily
+    }
+
+    /// Gives the roster the times up to which the deliveries are current.
+    fn record_current(&self) -> Result<(), Error> {
         let plan = self.plan;
-        let mut ids = Vec::new();
-        for turn in &mut self.turns {
-            if turn.next == Step::Deliver {
-                turn.position = Some(ids.len());
-                ids.push(turn.tenant.id.clone().expect("others have failed"));
-            }
+        let roster = &self.tally.roster;
+        if let Some((start, promise)) = self.start.as_ref().zip(plan.short_promise()) {
+            let current = start.ledger.lock().take_current();
+            roster.record_current(&plan.name, promise.max_age_s, &current)?;
+            start.ledger.lock().stamps.tidy();
+        } else if is_run(plan) {
+            roster.end_short_promise(&plan.name)?;
         }
-        if ids.is_empty() {
-            plan.export.without_deliveries(self.session, self.home)?;
-            return self.serve(None, on_event);
-        }
-        (plan.export).with_divided(self.session, self.home, &ids, |divided| {
-            if is_run(plan) {
-                let json =
-                    serde_json::to_vec(&divided.exportable()).expect("plain structures serialize");
-                state::keep(self.home.path(), &plan.name, "tables", &json)?;
-            }
-            if plan.export.dry_run {
-                on_event(Event::Export(crate::export::Event::Owners(
-                    divided.owner_counts(),
-                )))?;
-            }
-            self.serve(Some(divided), on_event)
-        })
-    }
-
-    fn serve(&mut self, divided: Option<&Divided<'_>>, on_event: OnEvent<'_>) -> Result<(), Error> {
-        let session = self.session;
-        let mut pass = SecondPass::new(self.plan, self.home.path(), divided, &self.turns);
-        // After a warning about the whole database, each tenant can lack data.
-        self.tally.common_warnings = session.reporter.unaccepted_codes();
-        self.tally.undecided = divided.map(Divided::undecided).unwrap_or_default();
-        if !self.tally.common_warnings.is_empty() {
-            pass.retention.knowledge = Knowledge::LacksData;
-        }
-        let _bar = session.step("delivering");
-        self.serve_turns(&pass, on_event)?;
-        // A pattern is unused only if all tenants were exported: some may have no files.
-        let has_seen_all = self.plan.export.tenant.only.is_empty()
-            && self.tally.summary.failed == 0
-            && self.attempts.as_ref().is_none_or(Attempts::is_empty);
-        pass.retention.knowledge = Knowledge::Partial;
-        if let Some(divided) = divided.filter(|_| has_seen_all) {
-            let before = session.reporter.unaccepted_warnings();
-            divided.warn_of_unused(session, pass.retention.has_files())?;
-            pass.retention.knowledge = if session.reporter.unaccepted_warnings() == before {
-                Knowledge::Complete
-            } else {
-                self.tally.common_warnings.push("unused-pattern");
-                Knowledge::LacksData
-            };
-        }
-        self.serve_turns(&pass, on_event)?;
-        self.tally.warn_of_further_smaller()
-    }
-
-    /// Serves the waiting tenants. Those that depend on the exports of the others wait again.
-    fn serve_turns(
-        &mut self,
-        pass: &SecondPass<'_, '_>,
-        on_event: OnEvent<'_>,
-    ) -> Result<(), Error> {
-        let turns = mem::take(&mut self.turns);
-        let jobs = turns.into_iter().map(|turn| (pass.lane(&turn), turn));
-        let serve = |worker: &Worker<'_>, turn: &mut Turn| pass.serve(worker, turn);
-        workers::run(self.session, jobs, serve, |turn| {
-            if turn.next == Step::Done {
-                return self.tally.add(turn, on_event);
-            }
-            self.turns.push(turn);
-            Ok(())
-        })
+        Ok(())
     }
 }
 

@@ -27,8 +27,8 @@ pub(super) struct FirstPass<'a> {
 
 impl FirstPass<'_> {
     /// Stops the tenants whose buckets or holders are ahead of their homes.
-    pub(super) fn ask_buckets(&self, session: &Session, turns: &[Turn]) {
-        let tenants = turns.iter().map(|turn| &turn.tenant);
+    pub(super) fn ask_buckets<'t>(&self, session: &Session, turns: impl Iterator<Item = &'t Turn>) {
+        let tenants = turns.map(|turn| &turn.tenant);
         let signing = tenants.filter(|tenant| self.signs_for(tenant));
         let homes = Vec::from_iter(signing.map(|tenant| tenant.path.as_path()));
         rollback::ask_buckets(&homes, session.id.into_bytes());
@@ -40,6 +40,17 @@ impl FirstPass<'_> {
                 session.environment(),
                 session.id.into_bytes(),
             );
+        }
+    }
+
+    /// Catches up on the check for a rollback, for the tenants that have skipped this pass and need work after all.
+    pub(super) fn check_late(&self, session: &Session, turns: &mut [Turn]) {
+        let is_due = |turn: &Turn| turn.is_unchecked && turn.next != Step::Done;
+        self.ask_buckets(session, turns.iter().filter(|turn| is_due(turn)));
+        for turn in turns.iter_mut().filter(|turn| is_due(turn)) {
+            if let Some(failure) = self.check_rollback(&turn.tenant) {
+                turn.fail(failure);
+            }
         }
     }
 

@@ -32,6 +32,8 @@ pub enum Outcome {
     Suspended,
     Left,
     Failed,
+    /// Nothing has changed since its newest delivery.
+    Current,
 }
 
 /// Numbers of tenants by their outcomes.
@@ -41,6 +43,9 @@ pub struct Summary {
     pub tenants: usize,
     /// Includes those of an interrupted attempt. In a dry run, these tenants would get a delivery.
     pub delivered: usize,
+    /// Tenants that need no delivery, in a plan with `every`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub current: usize,
     pub no_key: usize,
     pub suspended: usize,
     pub left: usize,
@@ -72,6 +77,7 @@ impl Summary {
             Outcome::Delivered | Outcome::WouldDeliver | Outcome::DeliveredBefore => {
                 &mut self.delivered
             }
+            Outcome::Current => &mut self.current,
             Outcome::NoKey => &mut self.no_key,
             Outcome::Suspended => &mut self.suspended,
             Outcome::Left => &mut self.left,
@@ -94,6 +100,7 @@ impl fmt::Display for Summary {
             tenants(self.tenants)
         )?;
         let others = [
+            (self.current, "current"),
             (self.no_key, "without a key"),
             (self.suspended, "suspended"),
             (self.left, "left"),
@@ -110,4 +117,8 @@ pub(super) fn tenants(count: usize) -> String {
         1 => "1 tenant".to_owned(),
         count => format!("{count} tenants"),
     }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }

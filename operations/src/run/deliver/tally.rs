@@ -8,6 +8,7 @@ use snapshot::clock::now_ms;
 use super::{
     Outcome, Summary,
     alike::Alike,
+    batch::CHANGE_MISSED,
     failure::Failure,
     is_run, report,
     turn::{Step, Turn},
@@ -25,7 +26,7 @@ const NAMES_MAX: usize = 10;
 pub(super) struct Tally<'a> {
     session: &'a Session,
     plan: &'a Plan,
-    roster: Roster,
+    pub(super) roster: Roster,
     pub(super) summary: Summary,
     /// Codes of the warnings that concern all tenants, and that the plan does not accept.
     pub(super) common_warnings: Vec<&'static str>,
@@ -189,7 +190,7 @@ impl<'a> Tally<'a> {
         let failure = match &turn.failure {
             Some(failure) if failure.is_obstacle => return None,
             Some(failure) => Some(failure.for_roster()),
-            None if turn.report.cid.is_none() => return None,
+            None if turn.is_idle || turn.report.cid.is_none() => return None,
             None => self
                 .lost_files(turn)
                 .or_else(|| self.incomplete(turn))
@@ -227,6 +228,17 @@ impl<'a> Tally<'a> {
                 (code, format!("the run gave the warning {code}"))
             }
         };
+        if code == CHANGE_MISSED {
+            let hint = format!(
+                "report this as a bug; `souverain run {} --only {}` ends the alarm",
+                self.plan.name, turn.tenant.name
+            );
+            return Some(roster::Failure {
+                cause: Cause::Incomplete,
+                text,
+                hint: Some(hint),
+            });
+        }
         Some(roster::Failure {
             cause: Cause::Incomplete,
             text: format!("the delivery may lack data: {text}"),

@@ -1,6 +1,7 @@
 //! Second pass of a round: the steps in the home of one tenant, on the threads of workers.
 
 use std::{
+    cell::Cell,
     path::{Path, PathBuf},
     sync::Once,
 };
@@ -9,9 +10,11 @@ use cid::Cid;
 use delivery::roster::Cause;
 use holders::copies::Settings;
 use snapshot::{catalog::circumstances, home::Home, name::Name};
+use store::Store;
 
 use super::{
     Outcome,
+    batch::Batch,
     copies::{Copies, Silences},
     retention::Retention,
     turn::{Step, Turn},
@@ -19,11 +22,12 @@ use super::{
 use crate::{
     Error, Session, Silent,
     copy::shared,
-    export::{Divided, TenantExport},
+    export::{Content, Divided, TenantExport, Tracking},
     input::{KeyOptions, SnapshotInput},
     plan::Plan,
     prune,
     run::stages::assess,
+    session::Frequent,
     verify,
     workers::{Lane, Worker},
 };
@@ -34,6 +38,10 @@ pub(super) struct SecondPass<'a, 'b> {
     server: &'a Path,
     /// `None` if no tenant needs a delivery.
     divided: Option<&'a Divided<'b>>,
+    /// `None` unless the plan has `every`.
+    pub(super) batch: Option<&'a Batch>,
+    /// True after an unaccepted warning about the whole database.
+    pub(super) has_warnings: bool,
     pub(super) retention: Retention<'a>,
     silences: Silences,
     /// Homes whose leftovers can go if a disk is full.
@@ -53,6 +61,8 @@ impl<'a, 'b> SecondPass<'a, 'b> {
             plan,
             server,
             divided,
+            batch: None,
+            has_warnings: false,
             retention: Retention::new(plan),
             silences: Silences::default(),
             homes: usable.map(|turn| turn.tenant.path.clone()).collect(),
@@ -75,6 +85,10 @@ impl<'a, 'b> SecondPass<'a, 'b> {
     /// Does the steps of a tenant until it needs another lane. Leaves out [`Step::Forget`] if that has to wait for the others.
     pub(super) fn serve(&self, worker: &Worker<'_>, turn: &mut Turn) -> Option<Lane> {
         if turn.next == Step::Deliver {
+            if self.batch.is_some_and(|batch| !batch.begin(turn)) {
+                turn.next = Step::Elsewhere;
+                return None;
+            }
             self.forget_first_attempt(worker, turn);
             turn.in_session(worker, self.plan, |turn, session| {
                 self.deliver(session, turn);
@@ -135,22 +149,16 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         });
         turn.check(session, Cause::Other, refilled)?;
         let (root, export) = self.export(session, home, turn)?;
-        let delivered = session.stop_if_interrupted().and_then(|()| {
-            Ok(session.account(home).deliver(
-                &self.plan.name,
-                root,
-                &export.contents,
-                export.selection,
-                export.reach,
-            )?)
-        });
+        let delivered = session
+            .stop_if_interrupted()
+            .and_then(|()| session.deliver(home, &self.plan.name, root, &export));
         turn.check(session, Cause::Other, delivered)?;
         turn.report.outcome = Outcome::Delivered;
         turn.next = Step::Copy(root);
         Some(())
     }
 
-    /// Exports and verifies the share of a tenant. Returns `None` after a failure, and in a dry run.
+    /// Exports and verifies the share of a tenant. Returns `None` after a failure, in a dry run, and if the tenant is current.
     fn export(
         &self,
         session: &Session,
@@ -159,7 +167,7 @@ impl<'a, 'b> SecondPass<'a, 'b> {
     ) -> Option<(Cid, TenantExport)> {
         let share = self.divided.zip(turn.position);
         let (divided, position) = share.expect("the database is read for any delivery");
-        if store::Store::has_seen_damage(home.path()) {
+        if Store::has_seen_damage(home.path()) {
             let text = "its home has a damaged block, which new deliveries do not use; earlier ones may be damaged";
             turn.check(
                 session,
@@ -169,14 +177,14 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         }
         let exported = session
             .stop_if_interrupted()
-            .and_then(|()| divided.export(&self.plan.name, position, session, home));
+            .and_then(|()| self.export_if_changed(divided, position, session, home, turn));
         let is_stopped = exported.is_err() && divided.is_stopped(position);
         let cause = if is_stopped {
             Cause::Row
         } else {
             Cause::Export
         };
-        let (store, export) = turn.check(session, cause, exported)?;
+        let (store, export) = turn.check(session, cause, exported)??;
         let report = &export.report;
         turn.report.rows = report.rows;
         turn.report.bytes_written += report.bytes_written;
@@ -217,10 +225,53 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         Some((root, export))
     }
 
+    fn export_if_changed(
+        &self,
+        divided: &Divided<'_>,
+        position: usize,
+        session: &Session,
+        home: &Home,
+        turn: &mut Turn,
+    ) -> Result<Option<(Store, TenantExport)>, Error> {
+        let plan = &self.plan.name;
+        let (Some(batch), Some(mut task)) = (self.batch, turn.task.clone()) else {
+            return divided.export(plan, position, session, home, None);
+        };
+        task.renew_seed()?;
+        let terms = batch.terms(turn, &task);
+        let found = Cell::new(None);
+        let equal = Cell::new(None);
+        let is_needed = |content: Content| {
+            let has_warnings = self.has_warnings || session.reporter.unaccepted_warnings() > 0;
+            equal.set(task.equal_delivery(&content, has_warnings));
+            session.set_frequent(Frequent {
+                plan: plan.clone(),
+                terms,
+                is_daily: task.renews,
+                is_unchanged: task.is_unchanged(&content),
+            });
+            found.set(Some(content));
+            equal.get().is_none()
+        };
+        let tracking = Tracking {
+            seed: task.seed,
+            files: &batch.seen.surroundings.files,
+            is_needed: &is_needed,
+        };
+        let exported = divided.export(plan, position, session, home, Some(&tracking))?;
+        if let Some(stamp) = equal.get() {
+            turn.keep(stamp, stamp.lacks_copy);
+        }
+        turn.content = found.take();
+        turn.task = Some(task);
+        Ok(exported)
+    }
+
     /// Offers the erasures, and copies a delivery to the holders of the plan and of the tenant. Goes on after one has failed.
     fn copy(&self, session: &Session, turn: &mut Turn, root: Cid) -> Option<()> {
         turn.report.cid = Some(root.to_string());
-        turn.next = turn.position.map_or(Step::Done, |_| Step::Forget);
+        let is_new = turn.position.is_some() && turn.report.outcome != Outcome::Current;
+        turn.next = if is_new { Step::Forget } else { Step::Done };
         let home = &turn.check(session, Cause::Other, session.open_home())?;
         let published = session.account(home).publish_erasures();
         turn.check(session, Cause::Other, published.map_err(Error::from));

@@ -8,8 +8,8 @@ use std::{
 use cid::Cid;
 use delivery::roster::{Cause, Tenant};
 
-use super::{Outcome, TenantReport, failure::Failure};
-use crate::{Error, Session, Warning, plan::Plan, workers::Worker};
+use super::{Outcome, TenantReport, batch::Task, failure::Failure, stamps::Stamp};
+use crate::{Error, Session, Warning, export::Content, plan::Plan, workers::Worker};
 
 /// Warnings that say nothing about a delivery: the server has no key, and old damage goes with its snapshot.
 const EXPECTED_WARNINGS: [&str; 3] = ["no-key", "unused-beside-damage", "not-repaired"];
@@ -20,6 +20,13 @@ pub(super) struct Turn {
     /// Position of the tenant's share in the divided database, if it gets a new delivery.
     pub(super) position: Option<usize>,
     pub(super) is_second_attempt: bool,
+    /// True if it has skipped the first pass, which asks its holders for a newer log.
+    pub(super) is_unchecked: bool,
+    /// True if the round does nothing in its home.
+    pub(super) is_idle: bool,
+    /// Only a plan with `every` has these two.
+    pub(super) task: Option<Task>,
+    pub(super) content: Option<Content>,
     pub(super) report: TenantReport,
     pub(super) bytes_read: u64,
     pub(super) has_files: bool,
@@ -41,6 +48,8 @@ pub(super) enum Step {
     Copy(Cid),
     Forget,
     Done,
+    /// Another batch serves the tenant.
+    Elsewhere,
 }
 
 impl Turn {
@@ -51,6 +60,10 @@ impl Turn {
             next: Step::Promise,
             position: None,
             is_second_attempt: false,
+            is_unchecked: false,
+            is_idle: false,
+            task: None,
+            content: None,
             bytes_read: 0,
             has_files: false,
             lacks_files: false,
@@ -64,6 +77,16 @@ impl Turn {
     pub(super) fn skip(&mut self, outcome: Outcome) {
         self.report.outcome = outcome;
         self.next = Step::Done;
+    }
+
+    /// Leaves the tenant with the delivery of a stamp.
+    pub(super) fn keep(&mut self, stamp: &Stamp, needs_copy: bool) {
+        self.skip(Outcome::Current);
+        self.report.cid = Some(stamp.root.clone());
+        self.report.rows = stamp.rows;
+        if needs_copy && let Ok(root) = stamp.root.parse() {
+            self.next = Step::Copy(root);
+        }
     }
 
     /// Ends the turn. A failure after the first becomes a warning.
@@ -125,4 +148,14 @@ impl Turn {
             .map_err(|error| self.fail(Failure::of_tenant(&self.tenant, cause, error)))
             .ok()
     }
+}
+
+/// Gives a position to each turn that waits for a delivery, and returns the ids in that order.
+pub(super) fn number(turns: &mut [Turn]) -> Vec<String> {
+    let mut ids = Vec::new();
+    for turn in turns.iter_mut().filter(|turn| turn.next == Step::Deliver) {
+        turn.position = Some(ids.len());
+        ids.push(turn.tenant.id.clone().expect("others have failed"));
+    }
+    ids
 }

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Write,
+    path::{Path, PathBuf},
 };
 
 use data_encoding::BASE64;
@@ -110,6 +111,12 @@ impl ErasureList {
         folder::read(&path)?
             .map(|bytes| Self::parse_file(&bytes).ok_or_else(damaged))
             .transpose()
+    }
+
+    /// Returns the file of the list of a home, which need not exist.
+    #[must_use]
+    pub fn path(home: &Path) -> PathBuf {
+        folder::path_in(home, FILE)
     }
 
     /// Parses a list that can have passed through an editor or a mail program.

@@ -1,0 +1,187 @@
+//! Reads the database for the turns of a round, and hands them to the workers.
+
+use std::mem;
+
+use delivery::roster::Cause;
+
+use super::{
+    Attempts, Round,
+    batch::{Batch, Scope},
+    is_run,
+    observation::last_cause,
+    promise::FirstPass,
+    retention::Knowledge,
+    tenant::SecondPass,
+    turn::{self, Step, Turn},
+};
+use crate::{
+    Error,
+    export::{self, Choice, Divided, Reading, Version},
+    plan::state,
+    run::{Event, OnEvent},
+    workers::{self, Worker},
+};
+
+/// Maximum number of exports at once in a batch beside the rounds.
+const BESIDE_BUSY_MAX: usize = 2;
+
+impl Round<'_> {
+    pub(super) fn read_and_serve(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
+        let Some(batch) = self.batch.clone() else {
+            let ids = turn::number(&mut self.turns);
+            let reading = if self.can_use_indexes() {
+                Reading::Indexed
+            } else {
+                Reading::Whole
+            };
+            return self.read(&ids, &reading, on_event);
+        };
+        if batch.seen.ids.is_empty() {
+            batch.choose(&[]);
+        } else if batch.choose_nobody() {
+            return self.serve(None, on_event);
+        }
+        let choice = Choice {
+            is_whole: batch.is_whole(),
+            sums: batch.seen.sums.as_deref(),
+            ownerless: batch.ownerless(),
+            choose: &|versions: &[Version]| batch.choose(versions),
+        };
+        self.read(&batch.seen.ids, &Reading::Chosen(choice), on_event)
+    }
+
+    /// Returns true for `--only`, unless a warning about the whole database could keep old deliveries or an alarm.
+    fn can_use_indexes(&self) -> bool {
+        let plan = self.plan;
+        let is_incomplete =
+            |turn: &Turn| last_cause(&turn.tenant, &plan.name) == Some(Cause::Incomplete);
+        is_run(plan)
+            && !plan.export.tenant.only.is_empty()
+            && plan.forget.is_none()
+            && !self.turns.iter().any(is_incomplete)
+    }
+
+    fn read(
+        &mut self,
+        ids: &[String],
+        reading: &Reading<'_>,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        let plan = self.plan;
+        if ids.is_empty() {
+            plan.export.without_deliveries(self.session, self.home)?;
+            return self.serve(None, on_event);
+        }
+        // The schema of a batch beside the rounds can be outdated.
+        let keeps_tables = is_run(plan) && !self.batch.as_deref().is_some_and(Batch::is_beside);
+        (plan.export).with_divided(self.session, self.home, ids, reading, |divided| {
+            if let Some(divided) = divided.filter(|_| keeps_tables) {
+                let json =
+                    serde_json::to_vec(&divided.exportable()).expect("plain structures serialize");
+                state::keep(self.home.path(), &plan.name, "tables", &json)?;
+            }
+            if let Some(divided) = divided.filter(|_| plan.export.dry_run) {
+                on_event(Event::Export(export::Event::Owners(divided.owner_counts())))?;
+            }
+            self.serve(divided, on_event)
+        })
+    }
+
+    fn serve(&mut self, divided: Option<&Divided<'_>>, on_event: OnEvent<'_>) -> Result<(), Error> {
+        let session = self.session;
+        let batch = self.batch.clone();
+        let batch = batch.as_deref();
+        let tenants = self.turns.len();
+        let is_for_all = self.plan.export.tenant.only.is_empty();
+        let mut pass = SecondPass::new(self.plan, self.home.path(), divided, &self.turns);
+        // After a warning about the whole database, each tenant can lack data.
+        self.tally.common_warnings = session.reporter.unaccepted_codes();
+        self.tally.undecided = divided.map(Divided::undecided).unwrap_or_default();
+        if let Some(batch) = batch {
+            self.assign(batch);
+        }
+        let full_pass = batch
+            .zip(divided)
+            .filter(|(batch, _)| batch.is_whole() && is_for_all);
+        if let Some((batch, divided)) = full_pass {
+            batch.keep_findings(&self.tally.common_warnings, divided.ownerless());
+        }
+        let may_see_all = batch.is_none_or(|batch| batch.scope == Scope::Whole);
+        pass.batch = batch;
+        pass.has_warnings = !self.tally.common_warnings.is_empty();
+        if pass.has_warnings {
+            pass.retention.knowledge = Knowledge::LacksData;
+        } else if !may_see_all {
+            pass.retention.knowledge = Knowledge::Partial;
+        }
+        let has_all_turns = self.turns.len() == tenants;
+        let _bar = session.step("delivering");
+        self.serve_turns(&pass, on_event)?;
+        // A pattern is unused only if all tenants were exported: some may have no files.
+        let has_seen_all = is_for_all
+            && may_see_all
+            && has_all_turns
+            && self.tally.summary.failed + self.tally.summary.current == 0
+            && self.attempts.as_ref().is_none_or(Attempts::is_empty);
+        pass.retention.knowledge = Knowledge::Partial;
+        if let Some(divided) = divided.filter(|_| has_seen_all) {
+            let before = session.reporter.unaccepted_warnings();
+            divided.warn_of_unused(session, pass.retention.has_files())?;
+            pass.retention.knowledge = if session.reporter.unaccepted_warnings() == before {
+                Knowledge::Complete
+            } else {
+                self.tally.common_warnings.push("unused-pattern");
+                Knowledge::LacksData
+            };
+        }
+        self.serve_turns(&pass, on_event)?;
+        if let Some((batch, divided)) = full_pass {
+            batch.keep_findings(&self.tally.common_warnings, divided.ownerless());
+            batch.end_pass();
+        }
+        self.tally.warn_of_further_smaller()
+    }
+
+    fn assign(&mut self, batch: &Batch) {
+        batch.assign(&mut self.turns);
+        self.tally.common_warnings.extend(batch.earlier_warnings());
+        let pass = FirstPass {
+            plan: self.plan,
+            roster: &self.tally.roster,
+            promise: None,
+            rounds: None,
+            attempts: None,
+        };
+        pass.check_late(self.session, &mut self.turns);
+    }
+
+    /// Serves the waiting tenants. Those that depend on the exports of the others wait again.
+    fn serve_turns(
+        &mut self,
+        pass: &SecondPass<'_, '_>,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        let session = self.session;
+        let (idle, turns): (Vec<_>, Vec<_>) = mem::take(&mut self.turns)
+            .into_iter()
+            .partition(|turn| turn.is_idle);
+        let mut on_done = |mut turn: Turn| {
+            if turn.next == Step::Done {
+                if let Some(batch) = pass.batch {
+                    batch.settle(session, &mut turn, !self.tally.common_warnings.is_empty());
+                }
+                return self.tally.add(turn, on_event);
+            }
+            self.turns
+                .extend((turn.next != Step::Elsewhere).then_some(turn));
+            Ok(())
+        };
+        idle.into_iter().try_for_each(&mut on_done)?;
+        let jobs = turns.into_iter().map(|turn| (pass.lane(&turn), turn));
+        let serve = |worker: &Worker<'_>, turn: &mut Turn| pass.serve(worker, turn);
+        if pass.batch.is_some_and(Batch::is_beside) {
+            return workers::run_few(BESIDE_BUSY_MAX, session, jobs, serve, on_done);
+        }
+        workers::run(session, jobs, serve, on_done)
+    }
+}
