@@ -1,6 +1,7 @@
 //! Questions for an engine with a server: about its addresses, and about the private server of a drill.
 
 use snapshot::source::SourceError;
+use tables::database::feed::{Feed, FeedOptions};
 
 use super::{ScratchError, ScratchOptions, ScratchServer};
 
@@ -23,6 +24,15 @@ pub trait Server: Sync {
     /// Returns true if an error certainly means that the server has no such database.
     fn lacks_database(&self, _error: &SourceError) -> bool {
         false
+    }
+
+    /// Begins to follow the log of a database. Returns `None` if the connector cannot read that log.
+    fn open_feed(
+        &self,
+        _address: &str,
+        _options: &FeedOptions,
+    ) -> Option<Result<Box<dyn Feed>, SourceError>> {
+        None
     }
 
     /// Returns the address for a location that a home has recorded.

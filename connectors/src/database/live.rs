@@ -1,7 +1,10 @@
 //! Finds and opens a live database whose rows can be changed.
 
 use snapshot::{location, source::SourceError};
-use tables::database::{Intent, Location, Writer};
+use tables::database::{
+    Intent, Location, Writer,
+    feed::{Feed, FeedOptions},
+};
 
 use crate::{connector::Dbms, environment, registry};
 
@@ -32,6 +35,21 @@ pub fn open_writer(url: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceE
     let resolved = environment::resolve(url.as_ref())?;
     let url = &*resolved.to_string_lossy();
     dbms(url)?.open_writer(url, intent)
+}
+
+/// Begins to follow the changes of a database.
+///
+/// # Errors
+/// The engine, the server or the role does not allow it.
+pub fn open_feed(url: &str, options: &FeedOptions) -> Result<Box<dyn Feed>, SourceError> {
+    let resolved = environment::resolve(url.as_ref())?;
+    let url = &*resolved.to_string_lossy();
+    let feed = dbms(url)?
+        .server()
+        .and_then(|server| server.open_feed(url, options));
+    feed.ok_or_else(|| SourceError::Unsupported {
+        what: "the engine has no slots".to_owned(),
+    })?
 }
 
 fn dbms(url: &str) -> Result<&'static dyn Dbms, SourceError> {

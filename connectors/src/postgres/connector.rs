@@ -9,7 +9,10 @@ use snapshot::{
 };
 use tables::{
     convert::Converter,
-    database::{Database, Intent, Location, Writer},
+    database::{
+        Database, Intent, Location, Writer,
+        feed::{Feed, FeedOptions},
+    },
     rows::RowSyntax,
 };
 
@@ -32,7 +35,7 @@ use super::{
     load::PostgresSession,
     restore::{PostgresTarget, read_statements},
     scratch::{self, percent_encoded},
-    source::{PostgresSource, error::failed},
+    source::{PostgresSource, changes, error::failed},
     syntax,
 };
 
@@ -184,6 +187,14 @@ impl Server for Postgres {
 
     fn with_absolute_paths(&self, address: &str) -> Option<String> {
         super::with_absolute_paths(address)
+    }
+
+    fn open_feed(
+        &self,
+        address: &str,
+        options: &FeedOptions,
+    ) -> Option<Result<Box<dyn Feed>, SourceError>> {
+        Some(changes::open(address, options))
     }
 
     /// Converts `HOST:PORT/DATABASE`, where the host can be a directory or an IPv6 address.

@@ -51,6 +51,7 @@ pub fn decode_all(input: &[u8]) {
     address::parse_service_file(&text);
     load::rows::write_array(&text, 0, &mut String::new());
     live::types::is_ordered(&text);
+    source::changes::event::decode_all(&text);
     if let Ok(given) = address::Parameters::parse(&text) {
         let url = given.public_url();
         let again = address::Parameters::parse(&url).map(|again| again.public_url());

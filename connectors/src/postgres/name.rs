@@ -46,7 +46,7 @@ impl TableName {
         rest.is_empty().then_some(name)
     }
 
-    fn take(rest: &mut &str) -> Option<Self> {
+    pub(super) fn take(rest: &mut &str) -> Option<Self> {
         let schema = identifier(rest)?;
         *rest = rest.strip_prefix('.')?;
         let table = identifier(rest)?;
@@ -75,7 +75,7 @@ fn is_plain(byte: u8) -> bool {
     byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_'
 }
 
-fn identifier(rest: &mut &str) -> Option<String> {
+pub(super) fn identifier(rest: &mut &str) -> Option<String> {
     let Some(quoted) = rest.strip_prefix('"') else {
         let end = rest.bytes().take_while(|&b| is_plain(b)).count();
         let (name, after) = rest.split_at(end);
