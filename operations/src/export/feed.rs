@@ -1,0 +1,58 @@
+//! Follows the changes of the database of an export for each tenant.
+
+use connectors::{database::DatabasePattern, has_prefix};
+use privacy::tenant::changes::Marks;
+use snapshot::home::Home;
+use tables::database::feed::FeedOptions;
+
+use super::Options;
+use crate::{Error, Session};
+
+/// Marks of the tenants of one database.
+pub(crate) struct Followed {
+    pub(crate) marks: Marks,
+    identity: Vec<u8>,
+}
+
+impl Options {
+    /// Opens the feed of the database, and reads the keys of the tenants with these ids.
+    pub(crate) fn follow(
+        &self,
+        session: &Session,
+        home: &Home,
+        ids: &[String],
+        options: &FeedOptions,
+    ) -> Result<Followed, Error> {
+        let databases = Vec::from_iter(self.sources.iter().filter(|source| has_prefix(source)));
+        let [database] = databases[..] else {
+            return Err(Error::usage("the plan does not have exactly one database"));
+        };
+        let each = self.tenant.each();
+        if each.is_schema() || DatabasePattern::parse(database).is_some() {
+            return Err(Error::usage("each tenant has a schema or a database"));
+        }
+        let mut feed = connectors::database::open_feed(&database.to_string_lossy(), options)?;
+        let identity = feed.database().description().identity.clone();
+        let sources = self.source_options(session, Some(home))?;
+        let (request, _) = self.tenant.request_for(session, &identity, &sources)?;
+        let marks = Marks::new(feed, &request, each, ids, &session.progress.uncounted())?;
+        Ok(Followed { marks, identity })
+    }
+
+    /// Reads the changes since the last call.
+    pub(crate) fn advance(
+        &self,
+        session: &Session,
+        home: &Home,
+        ids: &[String],
+        followed: &mut Followed,
+    ) -> Result<(), Error> {
+        let sources = self.source_options(session, Some(home))?;
+        let (request, _) = self
+            .tenant
+            .request_for(session, &followed.identity, &sources)?;
+        Ok(followed
+            .marks
+            .advance(&request, ids, &session.progress.uncounted())?)
+    }
+}
