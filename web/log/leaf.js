@@ -11,6 +11,8 @@ import { inlined } from './history.js';
 
 const PROOF_SIZE_MAX = 1 << 16;
 const LEAF_SIZE = 89;
+const RECORD_SIZE = 24;
+const SECONDS_MAX = 3_162_240_000;
 const ROUND_SIZE = 48;
 const DEPTH_MAX = 256;
 const OUTCOMES = /** @type {const} */ (['waiting', 'delivered', 'failed', 'stopped', 'suspended', 'no_key', 'left', 'removed']);
@@ -51,7 +53,27 @@ export async function openLeaf(file, label, keys) {
   for (const key of await Promise.all(keys.map((text) => parseKey(text, LOG)))) isSigned ||= key.name === checkpoint.origin && await isSignedBy(checkpoint, key);
   const isIncluded = entry.seq === index && await verifyInclusion({ leaf: await leafHash(bytes), index, hashes }, checkpoint);
   ensure(isSigned && isIncluded, 'the log of rounds did not sign the round');
-  return { entry: bytes, outcome: OUTCOMES[proof.leaf[0]], size: Number(bigEndian(proof.leaf.subarray(1, 9))), bytes: proof.leaf };
+  const fresh = shortPromises(proof.leaf);
+  return { entry: bytes, outcome: OUTCOMES[proof.leaf[0]], size: Number(bigEndian(proof.leaf.subarray(1, 9))), bytes: proof.leaf, fresh };
+}
+
+/**
+ * Reads the short promises at the end of a leaf, up to the first bytes that are no record.
+ * @param {Uint8Array} leaf
+ * @returns {Leaf['fresh']}
+ */
+function shortPromises(leaf) {
+  const plans = new Map();
+  let rest = leaf.subarray(LEAF_SIZE);
+  while (rest.length >= RECORD_SIZE) {
+    const [maxAgeS, currentMs, length] = [rest, rest.subarray(8), rest.subarray(16)].map((bytes) => Number(bigEndian(bytes.subarray(0, 8))));
+    const name = rest.subarray(RECORD_SIZE, RECORD_SIZE + length);
+    const plan = new TextDecoder('utf-8', { ignoreBOM: true }).decode(name);
+    if (maxAgeS === 0 || maxAgeS > SECONDS_MAX || name.length < length || !equal(join(plan), name)) break;
+    plans.set(plan, { plan, maxAgeS, currentMs });
+    rest = rest.subarray(RECORD_SIZE + length);
+  }
+  return [...plans.values()];
 }
 
 /**

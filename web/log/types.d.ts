@@ -58,6 +58,8 @@ export interface Log {
   size: number;
   /** Index of the first entry of `entries`. */
   first: number;
+  /** Roots of the largest subtrees before `first`, in order. */
+  before: Uint8Array[];
   entries: Entry[];
   /** Time by which the witnesses of the policy had seen the log. */
   witnessed?: number;
@@ -124,12 +126,14 @@ export interface Leaf {
   outcome?: 'waiting' | 'delivered' | 'failed' | 'stopped' | 'suspended' | 'no_key' | 'left' | 'removed';
   /** Number of the tenant's entries that the leaf covers. */
   size: number;
+  /** Short promises, and the time up to which the last covered delivery of each plan is current. */
+  fresh: { plan: string; maxAgeS: number; currentMs: number }[];
   bytes: Uint8Array;
 }
 
 /** Result of `findInRound`. */
 export type Inclusion =
   /** `later` counts the deliveries that the round does not cover. `key` is that of the log of rounds. */
-  | { state: 'included'; round: number; time: number; later: number; key: string; label: string }
+  | { state: 'included'; round: number; time: number; later: number; key: string; label: string; fresh?: Leaf['fresh']; isPartial?: true }
   /** With `restored`, the round and the log differ in a way that a restore of the server explains. */
   | { state: 'waiting' | 'restored' };

@@ -2,7 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { treeRoot } from '../common/verifier.js';
 import { decodeCbor, toHex } from '../common/verifier/bytes.js';
+import { rootAt } from '../log/excerpt.js';
 import { factOf, summarize } from '../log/facts.js';
 import { VerifyError, findInRound, verifyBundle } from '../log/index.js';
 import { labelOf, openLeaf, statesLog } from '../log/leaf.js';
@@ -50,6 +52,13 @@ test('each proof gets its verdict', async () => {
   assert.equal(await verdict(encodeCbor({ ...decodeCbor(proofs.alone), v: 2 })), 'later-version');
 });
 
+test('a leaf says up to which time its delivery is current', async () => {
+  const at = (minute) => [{ plan: 'live', maxAgeS: 300, currentMs: 1_767_322_800_000 + minute * 60_000 }];
+  for (const [name, expected] of [['short-promise', at(0)], ['idle', at(1)], ['left-behind', at(1)], ['promise-ended', []]]) {
+    assert.deepEqual((await openLeaf(proofs[name], label, rounds.keys)).fresh, expected, name);
+  }
+});
+
 test('no changed bit leaves a proof valid', async () => {
   const proof = proofs.unchanged;
   for (let at = 0; at < proof.length; at += 5) assert.notEqual(await verdict(proof.with(at, proof[at] ^ (1 << (at % 8)))), 'valid', `byte ${at}`);
@@ -92,4 +101,25 @@ test('the bundle of all tenants is told apart from a damaged one', async () => {
     "$0" run nightly
     "$0" log bundle all.car --all-tenants`, process.env.SOUVERAIN]);
   await assert.rejects(verifyBundle(home.read('all.car')), { code: 'all-tenants' });
+});
+
+test('the end of a long log shows a false root, and says that it is a part', async () => {
+  const part = async (entries) => ({ ...log, first: 4, before: [await treeRoot(entries.slice(0, 4))], entries: entries.slice(4) });
+  const sent = { rounds, proof: proofs.unchanged, earlier: log.entries.filter(({ action }) => action === 'round.join') };
+  assert.deepEqual(await findInRound(await part(log.entries), sent), { ...await findInRound(log, sent), isPartial: true });
+  await assert.rejects(findInRound(await part(log.entries.with(2, log.entries[3])), sent), /other entries/);
+  await assert.rejects(findInRound(await part(log.entries.slice(0, 5)), sent), { code: 'too-large' });
+});
+
+test('a part of a log gives each earlier root within it', async () => {
+  const home = new Scratch();
+  home.write('files/a', 'a');
+  for (let count = 0; count < 7; count++) home.souverain('export', 'files');
+  home.souverain('log', 'bundle', 'all.car');
+  const { entries } = await verifyBundle(home.read('all.car'));
+  for (const first of [1, 3, 4, 6]) {
+    home.souverain('log', 'bundle', `${first}.car`, '--from', String(first));
+    const part = await verifyBundle(home.read(`${first}.car`));
+    for (let size = first + 1; size <= entries.length; size++) assert.deepEqual(await rootAt(size, part), await treeRoot(entries.slice(0, size)));
+  }
 });

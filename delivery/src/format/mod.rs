@@ -8,6 +8,7 @@ pub mod fingerprint;
 mod mail;
 pub mod mirror;
 pub mod omitted;
+pub(crate) mod pairs;
 pub mod round;
 pub mod ticket;
 pub mod wire;

@@ -6,7 +6,9 @@ use cid::Cid;
 use protocol::log::tree::Hash;
 use serde::{Deserialize, Serialize};
 
-use super::{Fact, InvalidRound, Label, Leaf, LeafOutcome, Map, Round, commit_labels, encode};
+use super::{
+    Fact, FreshChange, InvalidRound, Label, Leaf, LeafOutcome, Map, Round, commit_labels, encode,
+};
 
 /// Maximum size in bytes. The first round of a server has all earlier facts of its tenants.
 pub const CHANGES_SIZE_MAX: usize = 1 << 30;
@@ -28,6 +30,9 @@ pub struct Changes {
     /// First entries of the earlier logs of rounds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub former: Vec<Cid>,
+    /// Changes of short promises, by plan. They apply after `leaves`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fresh: BTreeMap<String, FreshChange>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,11 +51,12 @@ pub struct Change {
 }
 
 /// All leaves of one round.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leaves {
     /// Index of the round, or 0 before the first.
     pub seq: u64,
     pub seed: Hash,
+    #[serde(with = "crate::format::pairs")]
     pub by_label: BTreeMap<Label, Leaf>,
 }
 
@@ -63,6 +69,7 @@ impl Changes {
             seed,
             leaves,
             former: Vec::new(),
+            fresh: BTreeMap::new(),
         }
     }
 
@@ -123,6 +130,7 @@ impl Leaves {
         for change in &changes.leaves {
             change.apply(self.by_label.entry(change.label).or_default())?;
         }
+        self.apply_fresh(&changes.fresh)?;
         self.seq = seq;
         self.seed = changes.seed;
         Ok(())

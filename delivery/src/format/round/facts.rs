@@ -17,7 +17,7 @@ use super::InvalidRound;
 use crate::format::entries::{Promise, Receipt, SECONDS_MAX, inlined};
 
 /// Maximum length of the name of a plan in bytes, which is all that fits into an entry.
-const PLAN_LEN_MAX: usize = 1024;
+pub(super) const PLAN_LEN_MAX: usize = 1024;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "ByteBuf", into = "ByteBuf")]

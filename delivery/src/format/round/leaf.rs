@@ -9,7 +9,7 @@ use protocol::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{InvalidRound, Summary};
+use super::{FreshPlans, InvalidRound, Summary, fresh};
 
 /// Place of a tenant in the map. Only a holder of an entry of the tenant's log can compute it, and the operator cannot choose it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -23,6 +23,8 @@ pub struct Leaf {
     pub root: Hash,
     pub outcome: LeafOutcome,
     pub summary: Summary,
+    #[serde(default, skip_serializing_if = "FreshPlans::is_empty")]
+    pub fresh: FreshPlans,
 }
 
 /// State of a tenant after a round, as the operator says. The number of each variant is part of the format.
@@ -94,6 +96,7 @@ impl Leaf {
             numbers.as_flattened(),
             &self.root,
             &self.summary.chain,
+            &fresh::encode(&self.fresh),
         ]
         .concat()
     }

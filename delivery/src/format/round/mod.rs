@@ -8,6 +8,7 @@
 mod changes;
 mod entry;
 mod facts;
+mod fresh;
 mod leaf;
 mod map;
 mod part;
@@ -20,6 +21,7 @@ pub use self::{
     changes::{CHANGES_SIZE_MAX, Change, Changes, FORMER_MAX, Leaves},
     entry::{Round, commit_labels, joined_log, joining_subjects},
     facts::{Fact, FactKind, Summary},
+    fresh::{FreshChange, FreshPlans, Freshness, parse_fresh_plans},
     leaf::{Label, Leaf, LeafOutcome},
     map::{LeafPath, Map},
     part::{Call, Part},

@@ -4,10 +4,15 @@ use protocol::log::{entry::UnverifiedEntry, proof::UnverifiedProof, tree::Hash};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
-use super::{InvalidRound, Label, Leaf, LeafOutcome, LeafPath, Round, Summary, encode};
+use super::{
+    FreshPlans, InvalidRound, Label, Leaf, LeafOutcome, LeafPath, Round, Summary, encode,
+    parse_fresh_plans,
+};
 
 const VERSION: u64 = 1;
 const SIZE_MAX: usize = 1 << 16;
+/// Length of a leaf without short promises.
+const LEAF_LEN_MIN: usize = 89;
 const MALFORMED: InvalidRound = InvalidRound("a malformed proof");
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,6 +107,11 @@ impl LeafProof {
 }
 
 impl ProvenLeaf {
+    #[must_use]
+    pub fn fresh(&self) -> FreshPlans {
+        parse_fresh_plans(self.bytes.get(LEAF_LEN_MIN..).unwrap_or_default())
+    }
+
     /// Returns true if the leaf states this root and these facts for the entries that it covers.
     #[must_use]
     pub fn states(&self, root: Hash, summary: Summary) -> bool {

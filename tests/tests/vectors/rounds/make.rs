@@ -2,7 +2,8 @@
 
 use data_encoding::HEXLOWER;
 use delivery::format::round::{
-    Change, Changes, Leaf, LeafOutcome, LeafPath, LeafProof, Map, Round, Summary,
+    Change, Changes, FreshChange, Freshness, Leaf, LeafOutcome, LeafPath, LeafProof, Map, Round,
+    Summary,
 };
 use protocol::{
     block::{raw_cid, sha256},
@@ -35,6 +36,7 @@ pub(super) fn files() -> [(&'static str, Vec<u8>); 5] {
     vectors.false_paths();
     vectors.false_leaves();
     vectors.false_changes();
+    vectors.short_promises();
     let text = |lines: &[String]| (lines.join("\n") + "\n").into_bytes();
     [
         ("tenant.car", vectors.example.tenant.bundle()),
@@ -244,6 +246,72 @@ impl Vectors {
                 },
                 &changes,
             );
+        }
+    }
+
+    /// Adds rounds that `rounds.car` lacks.
+    fn short_promises(&mut self) {
+        let mut example = self.example.clone();
+        let own = example.label;
+        let at = |minute: u64| Freshness {
+            max_age_s: 300,
+            current_ms: 1_767_322_800_000 + minute * 60_000,
+        };
+        let everybody = example
+            .leaves
+            .by_label
+            .keys()
+            .map(|label| (*label, Some(at(0))))
+            .collect();
+        let no_age = Freshness {
+            max_age_s: 0,
+            ..at(0)
+        };
+        for (name, all, each) in [
+            ("short-promise valid", None, everybody),
+            ("idle valid", Some((at(0), at(1))), Vec::new()),
+            (
+                "left-behind valid",
+                Some((at(1), at(2))),
+                vec![(own, Some(at(1)))],
+            ),
+            ("promise-ended valid", None, vec![(own, None)]),
+            (
+                "fresh-stranger change",
+                None,
+                vec![(other(99, 5).label, Some(at(0)))],
+            ),
+            (
+                "fresh-twice change",
+                None,
+                vec![(own, Some(at(0))), (own, None)],
+            ),
+            (
+                "fresh-without-age change",
+                Some((at(2), no_age)),
+                Vec::new(),
+            ),
+        ] {
+            let nothing = example.changes(Vec::new());
+            let mut changes = nothing.clone();
+            changes
+                .fresh
+                .insert("live".to_owned(), FreshChange { all, each });
+            let is_valid = name.ends_with("valid");
+            let mut next = example.clone();
+            let round = Round {
+                changes: raw_cid(&sha256(&changes.encode())),
+                ..next.apply(if is_valid { &changes } else { &nothing })
+            };
+            self.add_changes(
+                name,
+                &next.rounds.add(Action::ROUND, round.subjects()),
+                &changes,
+            );
+            if is_valid {
+                self.add_proof(name, &next.proof(&own).encode());
+                example = next;
+            }
         }
     }
 
