@@ -554,8 +554,10 @@ class PlanSettings(TypedDict):
     agent: NotRequired[bool]
     before: NotRequired[str | None]
     car: NotRequired[str | None]
+    changes: NotRequired[str | None]
     copy: NotRequired[CopyOptions]
     drill: NotRequired[DrillOptions]
+    every: NotRequired[str | None]
     export: NotRequired[ExportOptions]
     forget: NotRequired[KeepRules]
     hook_timeout: NotRequired[str | None]
@@ -989,6 +991,7 @@ class RosterEntry(TypedDict):
     """State of the deliveries to a tenant."""
 
     cause: NotRequired[str | None]
+    current: NotRequired[Time | None]
     delivered: NotRequired[Time | None]
     failure: NotRequired[Failure | None]
     has_key: bool

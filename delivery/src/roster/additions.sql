@@ -8,3 +8,12 @@ CREATE TABLE IF NOT EXISTS lost_settings (
     tenant TEXT PRIMARY KEY REFERENCES tenants ON UPDATE CASCADE ON DELETE CASCADE,
     is_missing BOOLEAN NOT NULL
 );
+
+-- Short promises, and the time up to which the newest delivery is current. Each round finds that again, so no backup has it.
+CREATE TABLE IF NOT EXISTS freshness (
+    tenant TEXT NOT NULL REFERENCES tenants ON UPDATE CASCADE ON DELETE CASCADE,
+    plan TEXT NOT NULL,
+    short_age_s BIGINT NOT NULL,
+    current_ms BIGINT NOT NULL,
+    PRIMARY KEY (tenant, plan)
+);

@@ -10,7 +10,7 @@ use std::{
 use snapshot::name::Name;
 
 use super::{
-    Cause, Result, Roster, Tenant,
+    Cause, Heads, Result, Roster, Tenant,
     database::{self, Database},
     guard, intake, lost_row,
     places::{self, Place, local_name},
@@ -79,6 +79,19 @@ impl Roster {
         let path = homes::resolve_parent(hosted_home);
         let place = self.read(|sql| places::at(sql, &path))?;
         self.catch_up_at(&path, place.as_ref())
+    }
+
+    /// Returns the size and root of the log in each home that has not changed since the roster read it. Opens no home.
+    pub(crate) fn unchanged_heads(&self) -> Result<Heads> {
+        let known = self.read(places::all)?;
+        let paths = Vec::from_iter(known.iter().map(|one| one.path.clone()));
+        let stamped = known.into_iter().zip(reading::stamps(&paths));
+        let unchanged = stamped.filter(|(place, stamp)| {
+            stamp.is_some() && !place.is_behind && is_current(place, stamp.as_deref())
+        });
+        Ok(unchanged
+            .filter_map(|(place, _)| Some((place.path, place.head?)))
+            .collect())
     }
 
     pub(super) fn catch_up_at(&self, path: &Path, place: Option<&Place>) -> Result<()> {

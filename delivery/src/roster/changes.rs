@@ -26,6 +26,7 @@ impl Roster {
     /// Ends the promises and the failures of a plan that was removed.
     pub fn forget_plan(&self, plan: &str) -> Result<()> {
         let update = "UPDATE plans SET max_age_s = NULL, cause = NULL, message = NULL, hint = NULL WHERE plan = ?1";
+        self.end_short_promise(plan)?;
         self.write_durably(|sql| sql.run(update, [plan]))
     }
 

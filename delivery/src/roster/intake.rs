@@ -5,11 +5,19 @@ use rusqlite::{Result, params};
 use snapshot::clock::now_ms;
 
 use super::{
-    Cause, PERIODS, Stop, StopKind, changes, queries,
+    Cause, PERIODS, Stop, StopKind, changes, fresh, queries,
     reading::{Facts, News, Reading},
     sql::{Sql, number},
 };
 use crate::account_state::State;
+
+/// Failures of the stages after a delivery, which no further delivery ends.
+pub(super) const LATER_STAGES: [Cause; 4] = [
+    Cause::Incomplete,
+    Cause::Holder,
+    Cause::OwnBucket,
+    Cause::Forget,
+];
 
 pub(super) fn take(
     sql: Sql<'_>,
@@ -25,6 +33,7 @@ pub(super) fn take(
             take_promises(sql, name, facts)?;
             take_deliveries(sql, name, &facts.news)?;
             take_receipts(sql, name, &facts.news)?;
+            fresh::end_unserved(sql, name)?;
             (false, None)
         }
         Reading::Sound(_) | Reading::Behind => (true, None),
@@ -52,6 +61,7 @@ pub(super) fn rewind(sql: Sql<'_>, name: &str, account: &State) -> Result<()> {
     for statement in [
         "DELETE FROM deliveries WHERE tenant = ?1",
         "DELETE FROM promises WHERE tenant = ?1",
+        "DELETE FROM freshness WHERE tenant = ?1",
         "UPDATE plans SET deliveries = 0, delivered_seq = NULL, delivered_ms = NULL, cid = NULL, is_received = FALSE,
             received_ms = NULL WHERE tenant = ?1",
     ] {
@@ -205,14 +215,10 @@ fn take_deliveries(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
             RETURNING cause",
             (name, plan, count, newest.seq, number(newest.time_ms), newest.root.to_string()),
         )?;
-        // A delivery says nothing about the stages after it.
-        let later = [
-            Cause::Incomplete,
-            Cause::Holder,
-            Cause::OwnBucket,
-            Cause::Forget,
-        ];
-        if cause.flatten().is_some_and(|cause| !later.contains(&cause)) {
+        if cause
+            .flatten()
+            .is_some_and(|cause| !LATER_STAGES.contains(&cause))
+        {
             end_failure(sql, name, plan)?;
         }
         trim(sql, name, plan)?;
@@ -237,7 +243,7 @@ fn take_receipts(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
     Ok(())
 }
 
-fn end_failure(sql: Sql<'_>, name: &str, plan: &str) -> Result<()> {
+pub(super) fn end_failure(sql: Sql<'_>, name: &str, plan: &str) -> Result<()> {
     sql.run(
         "UPDATE plans SET cause = NULL, message = NULL, hint = NULL WHERE tenant = ?1 AND plan = ?2",
         (name, plan),

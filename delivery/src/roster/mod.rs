@@ -12,6 +12,7 @@
 mod catch_up;
 mod changes;
 mod database;
+mod fresh;
 pub(crate) mod guard;
 mod intake;
 mod lost_row;
@@ -28,7 +29,8 @@ mod tests;
 mod transfer;
 
 use std::{
-    path::Path,
+    collections::HashMap,
+    path::{Path, PathBuf},
     sync::{Arc, atomic::Ordering},
 };
 
@@ -36,6 +38,7 @@ use rusqlite::{Connection, TransactionBehavior};
 
 use self::{database::Database, sql::Sql};
 pub use self::{
+    fresh::Current,
     lost_row::LostRow,
     overview::{Group, Overview},
     records::{
@@ -48,6 +51,9 @@ use crate::{DeliveryError, homes};
 
 /// Number of periods that the roster knows of each plan and tenant.
 pub const PERIODS: usize = 30;
+
+/// Size and root of the log of each hosted home.
+pub(crate) type Heads = HashMap<PathBuf, (u64, [u8; 32])>;
 
 type Result<T> = std::result::Result<T, DeliveryError>;
 

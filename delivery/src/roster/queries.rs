@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     History, Promise,
-    format::entries::Receipt,
+    format::{entries::Receipt, round::Freshness},
     history::{Delivery, Promised, Subscribed},
     homes,
     periods::{self, Horizon, Period},
@@ -149,7 +149,8 @@ fn tenant(row: &Row<'_>) -> rusqlite::Result<Tenant> {
 }
 
 const PLAN: &str = "plan, max_age_s, interval_s, promised_ms, deliveries, delivered_ms, cid, is_received, received_ms, bytes_total,
-    attempt_ms, row_count, bytes_read, bytes_written, cause, message, hint FROM plans";
+    attempt_ms, row_count, bytes_read, bytes_written, cause, message, hint, short_age_s, current_ms
+    FROM plans LEFT JOIN freshness USING (tenant, plan)";
 
 fn plan(row: &Row<'_>) -> rusqlite::Result<PlanRecord> {
     let failure = match row.get::<_, Option<Cause>>(15)? {
@@ -160,7 +161,12 @@ fn plan(row: &Row<'_>) -> rusqlite::Result<PlanRecord> {
         }),
         None => None,
     };
+    let short: Option<(u64, u64)> = Option::zip(row.get(18)?, row.get(19)?);
     Ok(PlanRecord {
+        freshness: short.map(|(max_age_s, current_ms)| Freshness {
+            max_age_s,
+            current_ms,
+        }),
         plan: row.get(1)?,
         promise: promise(row, 2)?,
         promised_ms: row.get(4)?,
@@ -237,6 +243,7 @@ fn history(sql: Sql<'_>, name: &str) -> rusqlite::Result<History> {
             signature: Vec::new(),
         });
         Ok(Delivery {
+            is_frequent: false,
             seq: row.get(0)?,
             time_ms: row.get(1)?,
             plan: row.get(2)?,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
 use serde::{Deserialize, Serialize};
 
-use crate::{Fingerprint, Promise};
+use crate::{Fingerprint, Promise, format::round::Freshness};
 
 /// Defines an enum whose variants have the same names in SQL, JSON and metrics.
 macro_rules! named {
@@ -162,6 +162,8 @@ pub struct PlanRecord {
     pub plan: String,
     pub promise: Option<Promise>,
     pub promised_ms: u64,
+    /// Short promise of a plan with `every`, from the first delivery on.
+    pub freshness: Option<Freshness>,
     /// Number of deliveries in the whole log.
     pub deliveries: u64,
     /// Time of the newest delivery.
@@ -232,12 +234,19 @@ impl Tenant {
 }
 
 impl PlanRecord {
-    /// Returns the first time at which the promise is broken. Ages count in whole seconds.
+    /// Returns the first time at which either promise is broken. Ages count in whole seconds.
     #[must_use]
     pub fn due_ms(&self) -> Option<u64> {
         let age_ms = (self.promise?.max_age_s.saturating_add(1)).saturating_mul(1000);
         let base_ms = self.delivered_ms.unwrap_or(0).max(self.promised_ms);
-        Some(base_ms.saturating_add(age_ms))
+        let short_ms = self.freshness.map_or(u64::MAX, |one| one.due_ms());
+        Some(base_ms.saturating_add(age_ms).min(short_ms))
+    }
+
+    /// Returns the time up to which the newest delivery is current, under a short promise.
+    #[must_use]
+    pub fn current_ms(&self) -> Option<u64> {
+        self.freshness.map(|one| one.current_ms)
     }
 
     #[must_use]

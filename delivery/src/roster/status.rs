@@ -33,6 +33,17 @@ impl StopKind {
 }
 
 impl PlanRecord {
+    fn describe_delay(&self, due_ms: u64) -> String {
+        match self.freshness.filter(|one| one.due_ms() == due_ms) {
+            Some(short) => format!(
+                "is current only as of {}, but the plan promises {} seconds",
+                time(short.current_ms),
+                short.max_age_s
+            ),
+            None => format!("lacks the delivery that was due at {}", time(due_ms)),
+        }
+    }
+
     /// Returns the failure of the last attempt. An export without a plan has none, because nothing repeats it.
     pub(super) fn failure(&self) -> Option<&Failure> {
         let failure = self.attempt.as_ref()?.failure.as_ref();
@@ -118,10 +129,7 @@ impl Tenant {
                 cause: Some(Cause::Overdue),
                 hint: retry(),
                 since_ms: Some(due_ms),
-                ..TenantStatus::new(
-                    State::Overdue,
-                    format!("lacks the delivery that was due at {}", time(due_ms)),
-                )
+                ..TenantStatus::new(State::Overdue, plan.describe_delay(due_ms))
             },
             (Some(failure), _) if !plan.is_received => {
                 TenantStatus::failed(State::NotFetched, failure.clone())
@@ -282,6 +290,9 @@ pub(super) fn retry_hint(plan: &PlanRecord, only: Option<&str>) -> String {
     match failure.map(|failure| &failure.hint) {
         Some(Some(hint)) => format!("{hint}; {run} tries again"),
         Some(None) => format!("{run} tries again"),
+        None if plan.freshness.is_some() => format!(
+            "{run} delivers now, and `souverain serve` repeats that; if rounds take too long, raise the plan's `max-age`"
+        ),
         None => format!("{run} delivers now"),
     }
 }

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, HashSet};
 
 use delivery::{
     periods,
-    roster::{Cause, Group, Severity, State, TenantStatus},
+    roster::{Cause, Group, PlanRecord, Severity, State, TenantStatus},
 };
+use jiff::Timestamp;
 use serde::Serialize;
 use snapshot::clock;
 
@@ -45,6 +46,9 @@ pub struct TenantState<'a> {
     pub cause: Option<&'static str>,
     pub text: &'a str,
     pub hint: Option<&'a str>,
+    /// Time up to which the deliveries of all plans with `every` are current.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub current: Option<Timestamp>,
     /// True if text output should list this tenant, although no [`TenantProblem`] includes it.
     #[serde(skip)]
     pub is_notable: bool,
@@ -76,7 +80,12 @@ impl Hosted {
             .map(|tenant| tenant.plan(plan)?.delivered_ms)
             .min()
             .flatten();
+        // A round that finds no change counts too. The roster judges each tenant that is behind.
+        let current = self
+            .tenants()
+            .filter_map(|tenant| tenant.plan(plan)?.current_ms());
         let oldest = oldest
+            .max(current.max())
             .map(periods::time)
             .filter(|time| !clock::is_ahead(*time, clock::now()));
         run.delivered = run.delivered.max(oldest.map(in_seconds));
@@ -123,6 +132,13 @@ impl<'a> Tenants<'a> {
             cause: status.cause.map(|cause| cause.name()),
             text: &status.text,
             hint: status.hint.as_deref(),
+            current: status
+                .tenant
+                .plans
+                .iter()
+                .filter_map(PlanRecord::current_ms)
+                .min()
+                .map(periods::time),
             is_notable: matches!(status.state, State::NoKey | State::NotFetched),
         });
         let problems = groups.iter().map(|group| TenantProblem {

@@ -35,9 +35,11 @@ metrics! {
     AGENT_RECEIVED_BYTES = Counter "agent_received_bytes" [tenant] "Bytes that the agent received";
     AGENT_SENT_BYTES = Counter "agent_sent_bytes" [tenant] "Bytes that the agent sent";
     DELIVERIES = Counter "deliveries" [tenant, plan] "Deliveries to a hosted tenant";
+    DELIVERY_CURRENT_TIMESTAMP_SECONDS = Gauge "delivery_current_timestamp_seconds" [tenant, plan] "Time up to which the newest delivery of frequent rounds is current";
     DELIVERY_LAST_RECEIPT_TIMESTAMP_SECONDS = Gauge "delivery_last_receipt_timestamp_seconds" [tenant, plan] "Time of the newest receipt";
     DELIVERY_LAST_TIMESTAMP_SECONDS = Gauge "delivery_last_timestamp_seconds" [tenant, plan] "Time of the newest delivery";
     DELIVERY_PROMISED_AGE_SECONDS = Gauge "delivery_promised_age_seconds" [tenant, plan] "Age that the newest delivery may reach";
+    DELIVERY_SHORT_PROMISE_SECONDS = Gauge "delivery_short_promise_seconds" [tenant, plan] "Age that the copy of a tenant may reach with frequent rounds";
     DELIVERY_STATE = Gauge "delivery_state" [tenant, state, cause] "1 for the state that a tenant has in the roster";
     DELIVERY_SUBSCRIBERS = Gauge "delivery_subscribers" [tenant, state] "Nodes that fetch deliveries, or wait for a confirmation";
     DELIVERY_TENANTS = Gauge "delivery_tenants" [state] "Tenants in the roster";

@@ -59,6 +59,14 @@ impl Metrics {
                     &catalogue::DELIVERY_LAST_RECEIPT_TIMESTAMP_SECONDS,
                     record.received_ms.map(|time| time / 1000),
                 ),
+                (
+                    &catalogue::DELIVERY_CURRENT_TIMESTAMP_SECONDS,
+                    record.current_ms().map(|time| time / 1000),
+                ),
+                (
+                    &catalogue::DELIVERY_SHORT_PROMISE_SECONDS,
+                    record.freshness.map(|one| one.max_age_s),
+                ),
             ] {
                 self.add(metric, &[name, &record.plan], value);
             }

@@ -39,7 +39,10 @@ impl RosterCheck {
             runs::delivers(&own, plan)
         })?;
         let is_running = |plan: &PlanStatus| {
-            plan.job.is_some() || operations::plan::is_running(&own.home, &plan.name)
+            // Frequent rounds have no end to wait for, and their promise is shorter than the wait.
+            (plan.job.is_some() || operations::plan::is_running(&own.home, &plan.name))
+                && !operations::plan::find(&own.home, &plan.name)
+                    .is_ok_and(|one| one.every.is_some())
         };
         if plans.iter().any(is_running)
             && self.waits_since.get_or_insert_with(Instant::now).elapsed() < ROUND_WAIT_MAX

@@ -27,6 +27,7 @@ export default {
   'No tenant matches.': 'Aucun client ne correspond.',
   'A request needs a confirmation': 'Une demande attend une confirmation',
   'Last 30 periods': '30 dernières périodes',
+  'Current as of': 'À jour',
   'Last delivery': 'Dernière livraison',
   'Name or id': 'Nom ou identifiant',
   'All states': 'Tous les états',

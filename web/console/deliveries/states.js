@@ -9,7 +9,7 @@ import { t } from '../text.js';
  * @typedef {'confirmed' | 'unconfirmed' | 'late' | 'missing'} PeriodState
  * @typedef {{id: string, plan: string, state: PeriodState, time: string, received: string?, snapshot: string?}} Period
  * @typedef {{name: string, id: string?, has_key: boolean, state: string, severity: string, cause: string?, plan: string?, failure: Failure?,
- *   delivered: string?, received: string?, pending: number, running: boolean, periods: Period[]}} Entry
+ *   delivered: string?, current: string?, received: string?, pending: number, running: boolean, periods: Period[]}} Entry
  * @typedef {{cause: string, plan: string?, severity: string, tenants: number, failure: Failure}} Cause
  * @typedef {{tenants: number, healthy: boolean, states: Record<string, number>, causes: Cause[], pending: number, plans: string[],
  *   running: boolean, notes: string[]}} Summary

@@ -56,7 +56,7 @@ function tenantPart(entries, summary) {
       ]],
       [t('Id in the database'), 'wide.c-tenant', ({ id }) => id],
       [t('Last 30 periods'), 'medium.c-long', strip],
-      [t('Last delivery'), 'num.medium.c-status', ({ delivered }) => age(delivered)],
+      [t('Last delivery'), 'num.medium.c-status', ({ delivered, current }) => [age(delivered), current && h('span.sub', t('Current as of'), ' ', age(current))]],
       [t('Receipt'), 'num.light.medium.c-size', ({ received }) => received && age(received)],
       [hidden(t('Actions')), 'actions', (entry) => remedies(entry, summary.plans)],
     ], { label: t('Tenants'), key: ({ name }) => name, below, indent: 1 }), legend()]);

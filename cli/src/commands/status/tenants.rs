@@ -10,7 +10,13 @@ use crate::{context::Context, output::ShortList};
 
 pub(super) fn print(context: &Context, all: &Tenants<'_>) -> Result<(), Error> {
     let ui = &context.ui;
-    ui.print_result("tenants", all, &all.summary)?;
+    let oldest = all.each.iter().filter_map(|one| one.current).min();
+    let current = oldest.map(|time| format!("; the oldest copy is current as of {time}"));
+    ui.print_result(
+        "tenants",
+        all,
+        format!("{}{}", all.summary, current.unwrap_or_default()),
+    )?;
     for problem in &all.problems {
         let mut text = problem.text.replace('\n', "; ");
         // The error has the hint of only one cause.

@@ -49,6 +49,8 @@ struct RosterEntry {
     since: Option<Time>,
     /// Time of the newest delivery.
     delivered: Option<Time>,
+    /// Time up to which the deliveries of all plans with `every` are current.
+    current: Option<Time>,
     /// Time of the newest receipt.
     received: Option<Time>,
     /// Number of nodes and keys that wait for a confirmation.
@@ -153,6 +155,12 @@ fn entry(roster: &Roster, running: &Running, status: &TenantStatus) -> Result<Ro
         plan: status.plan.clone(),
         since: status.since_ms.map(Time::from_ms),
         delivered: newest(|plan| plan.delivered_ms),
+        current: tenant
+            .plans
+            .iter()
+            .filter_map(PlanRecord::current_ms)
+            .min()
+            .map(Time::from_ms),
         received: newest(|plan| plan.received_ms),
         pending: tenant.pending,
         running: running.covers(status),
