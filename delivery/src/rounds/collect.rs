@@ -8,8 +8,8 @@ use tlog::{excerpt, now_ms};
 use super::{guard, own::Names, reading};
 use crate::{
     DeliveryError,
-    format::round::{Change, Label, Leaf, LeafOutcome, Leaves},
-    roster::{State, Tenant},
+    format::round::{Change, FreshPlans, Label, Leaf, LeafOutcome, Leaves},
+    roster::{Heads, State, Tenant},
 };
 
 pub(super) struct Collector<'a> {
@@ -17,6 +17,10 @@ pub(super) struct Collector<'a> {
     pub(super) origin: &'a str,
     pub(super) leaves: &'a Leaves,
     pub(super) names: &'a mut Names,
+    /// Homes that need not be opened.
+    pub(super) unchanged: Heads,
+    /// Short promises for the new leaves. A leaf without an entry keeps its own.
+    pub(super) fresh: BTreeMap<Label, FreshPlans>,
 }
 
 impl Collector<'_> {
@@ -59,6 +63,9 @@ impl Collector<'_> {
                 let change = changes
                     .entry(*label)
                     .or_insert_with(|| with_outcome(*label, leaf, outcome_of_others));
+                if change.outcome == LeafOutcome::Removed {
+                    self.fresh.insert(*label, FreshPlans::new());
+                }
                 if (change.root, change.outcome) == (leaf.root, leaf.outcome) {
                     changes.remove(label);
                 }
@@ -69,6 +76,10 @@ impl Collector<'_> {
 
     fn read(&mut self, tenant: &Tenant) -> Result<Option<Change>, DeliveryError> {
         let is_doubtful = tenant.defect.is_some() || tenant.is_behind || guard::is_restored(tenant);
+        if !is_doubtful && let Some(change) = self.repeat(tenant) {
+            self.fresh.insert(change.label, fresh_plans(tenant));
+            return Ok(Some(change));
+        }
         let Some(log) = tlog::open_own(&tenant.path)? else {
             return Ok(None);
         };
@@ -95,6 +106,14 @@ impl Collector<'_> {
             Some(leaf) if excerpt::contains(&log, leaf.size, &leaf.root)? => (leaf.size, false),
             leaf => (0, leaf.is_some()),
         };
+        let facts = reading::facts(&log, from..head.size)?;
+        // The times of the roster say nothing about a log that lacks its deliveries.
+        if !is_doubtful
+            && let Some(known) = &tenant.checkpoint
+            && excerpt::contains(&log, known.size, &known.root)?
+        {
+            self.fresh.insert(label, fresh_plans(tenant));
+        }
         Ok(Some(Change {
             label,
             size: head.size,
@@ -104,9 +123,20 @@ impl Collector<'_> {
             } else {
                 outcome(tenant)
             },
-            facts: reading::facts(&log, from..head.size)?,
+            facts,
             restarts,
         }))
+    }
+
+    /// Returns the last leaf with the present outcome, if the log and the name of the tenant are the same.
+    fn repeat(&self, tenant: &Tenant) -> Option<Change> {
+        let head = *self.unchanged.get(&tenant.path)?;
+        let known = tenant.checkpoint.as_ref()?;
+        let (label, name) = self.names.logs.get(origin(&known.note))?;
+        let label = label.parse().ok()?;
+        let leaf = self.leaf(&label)?;
+        (*name == tenant.name && head == (leaf.size, leaf.root) && known.root == leaf.root)
+            .then(|| with_outcome(label, leaf, outcome(tenant)))
     }
 
     /// Returns an empty leaf for a tenant whose label is lost with its home. It is removed when that is back.
@@ -137,6 +167,13 @@ impl Collector<'_> {
     fn label_of(&self, checkpoint: &[u8]) -> Option<Label> {
         self.names.logs.get(origin(checkpoint))?.0.parse().ok()
     }
+}
+
+fn fresh_plans(tenant: &Tenant) -> FreshPlans {
+    let promised = tenant.plans.iter().filter(|one| one.promise.is_some());
+    promised
+        .filter_map(|one| Some((one.plan.clone(), one.freshness?)))
+        .collect()
 }
 
 fn origin(checkpoint: &[u8]) -> &str {

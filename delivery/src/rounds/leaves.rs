@@ -1,36 +1,33 @@
 //! Stores the changes of each round, a spare copy of them in each directory of tenants, and a cache of the leaves of the newest.
 
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-};
+use std::{collections::BTreeSet, path::PathBuf};
 
 use serde_bytes::ByteArray;
-use tlog::statement::stored::digest;
 
-use super::{Replica, RoundLog, guard::SPARES, reading};
+use super::{Replica, RoundLog, change_files, guard::SPARES, reading};
 use crate::{
     DeliveryError, files,
     format::round::{Changes, Label, Leaf, Leaves, Map, Round},
     homes,
 };
 
-const FILES_PER_DIRECTORY: u64 = 1000;
+/// Number of frequent rounds for each write of the cache, which has all tenants.
+const ROUNDS_PER_CACHE: u64 = 16;
 /// Number that changes with the way in which facts give a leaf.
 const CACHE_VERSION: u8 = 2;
 
 impl RoundLog {
     /// Returns the file with the changes of a round. Takes a missing or damaged one back from a spare copy.
     pub fn changes(&self, round: &Round) -> Result<Option<Vec<u8>>, DeliveryError> {
-        if let Some(bytes) = read_changes(self.path(), round)? {
+        if let Some(bytes) = change_files::read(self.path(), round)? {
             return Ok(Some(bytes));
         }
         let spares = self.spare_directories(&homes::named_directories(self.server()));
         let found = spares
             .iter()
-            .find_map(|spare| read_changes(spare, round).ok()?);
+            .find_map(|spare| change_files::read(spare, round).ok()?);
         if let Some(bytes) = &found
-            && let Err(error) = files::write(&self.changes_file(round.seq), bytes)
+            && let Err(error) = change_files::write(self.path(), round.seq, bytes)
         {
             tracing::info!(%error, "cannot take back the leaves of a round");
         }
@@ -109,17 +106,16 @@ impl RoundLog {
 
     #[must_use]
     pub fn changes_file(&self, seq: u64) -> PathBuf {
-        changes_file(self.path(), seq)
+        change_files::path(self.path(), seq)
     }
 
     /// Copies the changes of a new round to each directory of tenants, with those since the last that it has.
     pub(super) fn keep_spare_changes(&self, directories: &[PathBuf], newest: u64) {
         for spare in self.spare_directories(directories) {
-            let last = (1..newest).rfind(|seq| changes_file(&spare, *seq).exists());
+            let last = (1..newest).rfind(|seq| change_files::has(&spare, *seq));
             let copy = |seq| {
-                files::read(&self.changes_file(seq))?.map_or(Ok(()), |bytes| {
-                    files::write(&changes_file(&spare, seq), &bytes)
-                })
+                change_files::read_unverified(self.path(), seq)?
+                    .map_or(Ok(()), |bytes| change_files::write(&spare, seq, &bytes))
             };
             if let Err(error) = (last.unwrap_or(0) + 1..=newest).try_for_each(copy) {
                 tracing::info!(%error, "cannot write a spare copy of the leaves");
@@ -134,6 +130,10 @@ impl RoundLog {
             .flat_map(|one| Replica::in_home(&one.join(SPARES), self.origin()))
             .map(|spare| spare.directory().to_owned())
             .collect()
+    }
+
+    pub(super) fn needs_cache(&self, seq: u64) -> bool {
+        seq.is_multiple_of(ROUNDS_PER_CACHE) || !self.cache_file().exists()
     }
 
     pub(super) fn cache(&self, leaves: &Leaves) -> Result<(), DeliveryError> {
@@ -167,17 +167,4 @@ impl RoundLog {
     fn cache_file(&self) -> PathBuf {
         self.path().join("leaves")
     }
-}
-
-/// Returns the changes of a round that a directory has, unless they are missing or damaged.
-pub(super) fn read_changes(
-    directory: &Path,
-    round: &Round,
-) -> Result<Option<Vec<u8>>, DeliveryError> {
-    Ok(files::read(&changes_file(directory, round.seq))?
-        .filter(|bytes| digest(bytes) == round.changes))
-}
-
-pub(super) fn changes_file(directory: &Path, seq: u64) -> PathBuf {
-    directory.join(format!("changes/{}/{seq}", seq / FILES_PER_DIRECTORY))
 }

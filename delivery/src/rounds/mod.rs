@@ -6,6 +6,8 @@
 //! ```
 
 pub mod audit;
+mod change_files;
+mod claims;
 mod collect;
 pub mod coverage;
 pub mod gossip;

@@ -11,8 +11,11 @@ use tlog::LogError;
 
 use crate::{
     DeliveryError,
-    format::round::{Fact, Label, Round, joined_log},
+    format::round::{Fact, FactKind, Label, Round, joined_log},
 };
+
+/// Number of entries that a search from the end reads first.
+const STEP: u64 = 8;
 
 /// Returns the label of a tenant's log in the log of rounds with an origin.
 pub fn label(rounds: &str, log: &LogReader) -> Result<Label, DeliveryError> {
@@ -32,8 +35,12 @@ pub fn facts(log: &LogReader, range: Range<u64>) -> Result<Vec<Fact>, DeliveryEr
 
 /// Returns the rounds from an index on, without revoked ones.
 pub fn rounds(log: &LogReader, from: u64) -> Result<Vec<Round>, DeliveryError> {
+    rounds_in(log, from..log.head().size)
+}
+
+pub(super) fn rounds_in(log: &LogReader, range: Range<u64>) -> Result<Vec<Round>, DeliveryError> {
     let keys = tlog::key_history(log)?;
-    pick(log, from..log.head().size, |entry| {
+    pick(log, range, |entry| {
         Round::of(entry.fields_unverified())
             .filter(|round| keys.validity(round.seq) == Validity::Valid)
     })
@@ -84,10 +91,49 @@ pub(super) fn joined(log: &LogReader) -> Result<Vec<String>, DeliveryError> {
 
 /// Returns the last round that is not revoked.
 pub fn newest_round(log: &LogReader) -> Result<Option<Round>, DeliveryError> {
-    match rounds(log, log.head().size.saturating_sub(1))?.pop() {
-        None => Ok(rounds(log, 0)?.pop()),
-        last => Ok(last),
+    newest_round_where(log, 0, |_| true)
+}
+
+pub(super) fn newest_round_where(
+    log: &LogReader,
+    from: u64,
+    is_wanted: impl Fn(&Round) -> bool,
+) -> Result<Option<Round>, DeliveryError> {
+    let keys = tlog::key_history(log)?;
+    pick_last(log, from..log.head().size, |entry| {
+        Round::of(entry.fields_unverified())
+            .filter(|round| keys.validity(round.seq) == Validity::Valid && is_wanted(round))
+    })
+}
+
+/// Returns the index of the last delivery of a plan among the first `size` entries.
+pub(super) fn last_delivery(
+    log: &LogReader,
+    wanted: &str,
+    size: u64,
+) -> Result<Option<u64>, DeliveryError> {
+    pick_last(log, 0..size, |entry| {
+        let fields = Some(entry.fields_unverified()).filter(|one| one.action == Action::DELIVER)?;
+        let fact = Fact::of(&entry.cid(), fields)?;
+        matches!(&fact.kind, FactKind::Delivery { plan, .. } if plan == wanted).then_some(fact.seq)
+    })
+}
+
+fn pick_last<T>(
+    log: &LogReader,
+    mut range: Range<u64>,
+    choose: impl Fn(&UnverifiedEntry) -> Option<T>,
+) -> Result<Option<T>, DeliveryError> {
+    let mut step = STEP;
+    while !range.is_empty() {
+        let first = range.end.saturating_sub(step).max(range.start);
+        if let Some(found) = pick(log, first..range.end, &choose)?.pop() {
+            return Ok(Some(found));
+        }
+        range.end = first;
+        step = BUNDLE_WIDTH;
     }
+    Ok(None)
 }
 
 fn pick<T>(

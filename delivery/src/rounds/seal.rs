@@ -1,13 +1,13 @@
 //! Ends a round: stores its changes, and only then signs its entry.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
 use protocol::log::{entry::Action, keys::ORIGIN_PREFIX};
 use tlog::{Event, OwnLog, now_ms, statement::stored::digest};
 
 use super::{
-    RoundLog,
+    RoundLog, change_files,
     collect::Collector,
     guard::{self, Hold},
     intent, reading,
@@ -17,7 +17,7 @@ use crate::{
     error::random,
     files,
     format::round::{Changes, FORMER_MAX, Round},
-    roster::{Roster, Tenant},
+    roster::{Heads, Roster, Tenant},
 };
 
 #[derive(Clone, Copy, Debug)]
@@ -43,19 +43,29 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
     let mut leaves = log.leaves()?;
     let old_names = log.read_names();
     let mut names = old_names.clone();
+    let mut plans = tenants.iter().flat_map(|tenant| &tenant.plans);
+    let is_frequent = plans.any(|plan| plan.freshness.is_some());
     let mut collector = Collector {
         origin: log.origin(),
         leaves: &leaves,
         names: &mut names,
+        unchanged: if is_frequent {
+            roster.unchanged_heads()?
+        } else {
+            Heads::new()
+        },
+        fresh: BTreeMap::new(),
     };
     let mut changes = Changes::new(random()?, collector.changes(&tenants));
+    let fresh = collector.fresh;
     let base = leaves.seq;
     if base == 0 {
         changes.former = former_logs(log, &tenants);
     }
     leaves.apply(seq, &changes)?;
+    changes.fresh = leaves.freshen(&fresh)?;
     let bytes = changes.encode();
-    files::write(&log.changes_file(seq), &bytes)?;
+    change_files::write(log.path(), seq, &bytes)?;
     if names != old_names {
         files::write_state(&log.names_file(), &names)?;
     }
@@ -70,7 +80,9 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
     )?;
     log.keep_spare_changes(&directories, seq);
     guard::update_spares(log, &directories);
-    if let Err(error) = log.cache(&leaves) {
+    if (!is_frequent || log.needs_cache(seq))
+        && let Err(error) = log.cache(&leaves)
+    {
         tracing::info!(%error, "cannot cache the leaves of a round");
     }
     Ok(Sealed::Round(round))

@@ -6,17 +6,13 @@ use snapshot::{home::Home, keys::Identities};
 use tlog::statement::stored::digest;
 
 use crate::{
-    Address, DeliveryError, files,
+    Address, DeliveryError,
     format::{
         audit::{PART_LEN, Query, Reply},
         round::{CHANGES_SIZE_MAX, Round},
         wire::Answer,
     },
-    rounds::{
-        Replica,
-        gossip::Dialer,
-        leaves::{changes_file, read_changes},
-    },
+    rounds::{Replica, change_files, gossip::Dialer},
 };
 
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -32,7 +28,7 @@ pub(super) struct Source<'a> {
 
 /// Returns the stored changes of a round, unless they are missing or damaged.
 pub(super) fn kept(replica: &Replica, round: &Round) -> Result<Option<Vec<u8>>, DeliveryError> {
-    read_changes(replica.directory(), round)
+    change_files::read(replica.directory(), round)
 }
 
 impl Source<'_> {
@@ -62,7 +58,7 @@ impl Source<'_> {
         if digest(&changes) != round.changes {
             return Ok(None);
         }
-        files::write(&changes_file(self.replica.directory(), round.seq), &changes)?;
+        change_files::write(self.replica.directory(), round.seq, &changes)?;
         Ok(Some(changes))
     }
 
