@@ -10,7 +10,7 @@ use serde_bytes::ByteBuf;
 use store::log::LogReader;
 use tlog::now_ms;
 
-use super::{Replica, coverage, reading};
+use super::{Replica, claims, coverage, reading};
 use crate::{
     DeliveryError, History,
     client::{Client, unexpected},
@@ -36,6 +36,7 @@ pub enum Notice {
     Stranger(String),
     Misdated(String),
     Unproven(String),
+    Weakened(String),
 }
 
 /// Answers of a server or a mirror.
@@ -197,6 +198,8 @@ impl Check<'_> {
             .map(|receipt| &receipt.node);
         let strangers =
             Vec::from_iter(signers.filter(|node| subscribers.iter().all(|one| one.node != **node)));
+        // Thinned deliveries take their receipts out of the history.
+        self.standing.strangers = self.standing.strangers.min(strangers.len());
         if let Some(node) = strangers.get(self.standing.strangers) {
             self.standing.strangers = strangers.len();
             self.notices.push(Notice::Stranger(format!("the operator's log has a receipt of {node}, which never subscribed; tell its auditors")));
@@ -305,6 +308,9 @@ impl Check<'_> {
         self.standing.round = Some(seq);
         self.standing.covered = leaf.size;
         self.standing.summary = summary;
+        let weakened = claims::take(self.subscription, &mut self.standing, leaf, log)?;
+        self.notices
+            .extend(weakened.into_iter().map(Notice::Weakened));
         Ok(None)
     }
 
@@ -361,11 +367,10 @@ impl Check<'_> {
         ) else {
             return Ok(());
         };
-        let new = reading::rounds(&log, last.rounds)?;
-        if let Some(round) = new
-            .iter()
-            .rfind(|round| last.time_ms.saturating_sub(round.time_ms) > SKEW_MAX_MS)
-        {
+        let found = reading::newest_round_where(&log, last.rounds, |round| {
+            last.time_ms.saturating_sub(round.time_ms) > SKEW_MAX_MS
+        })?;
+        if let Some(round) = found {
             self.standing.misdated = Some(round.seq);
             self.notices.push(Notice::Misdated(format!("round {} is dated {}, but the server did not have it at {}: it is backdated, unless a clock is wrong or its run was killed", round.seq, time(round.time_ms), time(last.time_ms))));
         }

@@ -1,10 +1,10 @@
 //! The place of a subscription in the log of rounds, as its last check found it.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
 use serde::{Deserialize, Serialize};
 
-use super::Problem;
+use super::{Problem, fresh::Claims};
 use crate::{DeliveryError, format::round::Summary, periods::time, replica::Replica};
 
 /// Result of the checks so far. Times are by the clock of the node.
@@ -40,6 +40,9 @@ pub struct Standing {
     /// Number of reported receipts whose signers never subscribed.
     pub(crate) strangers: usize,
     pub(crate) last: Option<Sight>,
+    /// Short promises, by plan.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) fresh: BTreeMap<String, Claims>,
 }
 
 /// Sizes of both logs, as the server itself showed them.

@@ -3,7 +3,7 @@
 use delivery::{
     Fingerprint, live_copy,
     periods::{OpenPromise, time},
-    subscription::{self, Problem},
+    subscription::{self, Problem, ShortPromise},
 };
 use jiff::Timestamp;
 use serde::Serialize;
@@ -34,6 +34,9 @@ pub struct Subscribed {
     /// Time at which the server last answered.
     pub checked: Option<Timestamp>,
     pub promises: Vec<OpenPromise>,
+    /// Promises of plans with `every`, which only the rounds have.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub short_promises: Vec<ShortPromise>,
     /// Error of the last attempt to get deliveries.
     pub error: Option<String>,
     pub problem: Option<String>,
@@ -71,6 +74,7 @@ pub(super) fn report(
             cid: newest.map(|one| one.root.clone()),
             received: newest.map(|one| time(one.time_ms)),
             checked: subscription.checked_ms.map(time),
+            short_promises: subscription.short_promises(&health.promises),
             promises: health.promises,
             error: subscription.error.clone(),
             rounds_key: subscription.standing.log.clone(),

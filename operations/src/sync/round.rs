@@ -26,6 +26,9 @@ impl Receiver<'_, '_> {
                 Notice::Misdated(text) => {
                     self.session.caution("round-misdated", Printable(&text))?
                 }
+                Notice::Weakened(text) => {
+                    self.session.caution("promise-changed", Printable(&text))?
+                }
                 Notice::Unproven(text) => {
                     self.session.caution("round-unproven", Printable(&text))?
                 }

@@ -194,6 +194,7 @@ fn print_subscription(context: &Context, subscription: &Subscribed) -> Result<()
         .promises
         .iter()
         .map(|promise| promise.due)
+        .chain(subscription.short_promises.iter().map(|one| one.due))
         .min();
     let state = match due {
         _ if subscription.pending => "NOT CONFIRMED".to_owned(),
@@ -218,6 +219,13 @@ fn print_subscription(context: &Context, subscription: &Subscribed) -> Result<()
         since(contact, subscription.checked),
         state,
     ];
+    let current = subscription.short_promises.iter().map(|one| one.current);
+    parts.extend(
+        current
+            .min()
+            .flatten()
+            .map(|time| format!("current as of {time}")),
+    );
     let error = subscription.error.iter().filter(|_| !subscription.pending);
     parts.extend(error.map(|error| format!("last attempt: {}", Printable(error))));
     context

@@ -1,0 +1,143 @@
+//! Judges the short promises, which only the rounds state. A time counts once its delivery has arrived.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use snapshot::clock::now_ms;
+
+use super::{Problem, Subscription};
+use crate::{
+    format::round::Freshness,
+    periods::{OpenPromise, time},
+};
+
+/// Short promise of a plan, as it stands in this home.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ShortPromise {
+    pub plan: String,
+    pub max_age_s: u64,
+    /// Time up to which the newest delivery in this home is current, if a round has stated one.
+    pub current: Option<Timestamp>,
+    /// Time at which the promise passes, or has passed.
+    pub due: Timestamp,
+}
+
+/// Statement of a leaf about one plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Claim {
+    pub(crate) stated: Freshness,
+    /// Index of the entry of the delivery.
+    pub(crate) delivery: u64,
+    /// Stated time by the clock of the node.
+    pub(crate) local_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Claims {
+    pub(crate) newest: Claim,
+    /// Last claim whose delivery had arrived, or else the first. It counts while that of the newest is on its way.
+    earlier: Claim,
+}
+
+impl Subscription {
+    /// Returns the age in the strictest short promise. The node must sync more often than that.
+    #[must_use]
+    pub fn short_promise_s(&self) -> Option<u64> {
+        self.standing
+            .fresh
+            .values()
+            .map(|one| one.newest.stated.max_age_s)
+            .min()
+    }
+
+    /// Returns the short promises of the plans whose promise in the log still holds, from their first arrival on.
+    #[must_use]
+    pub fn short_promises(&self, open: &[OpenPromise]) -> Vec<ShortPromise> {
+        // A mirror need not have each round.
+        let judged = open
+            .iter()
+            .filter(|one| self.has_server() && self.received.contains_key(&one.plan));
+        let promises = judged.filter_map(|OpenPromise { plan, .. }| {
+            let claims = self.standing.fresh.get(plan)?;
+            let claim = self.counting(plan, claims);
+            let local = Freshness {
+                current_ms: claim.local_ms,
+                ..claims.newest.stated
+            };
+            Some(ShortPromise {
+                plan: plan.clone(),
+                max_age_s: local.max_age_s,
+                current: self
+                    .holds(plan, &claim)
+                    .then(|| time(claim.stated.current_ms.min(claim.local_ms))),
+                due: time(local.due_ms()),
+            })
+        });
+        promises.collect()
+    }
+
+    /// Adds the claim of a new leaf to the earlier ones.
+    pub(crate) fn add_claim(&self, plan: &str, old: Option<&Claims>, mut newest: Claim) -> Claims {
+        // A repeated time does not get younger, unless the clock of this node was ahead.
+        if let Some(old) =
+            old.filter(|old| old.newest.stated.current_ms == newest.stated.current_ms)
+        {
+            newest.local_ms = old.newest.local_ms.min(now_ms());
+        }
+        Claims {
+            newest,
+            earlier: old.map_or(newest, |old| self.counting(plan, old)),
+        }
+    }
+
+    /// Says that a short promise has passed. Blames the operator only if its server, at a later time, had nothing newer.
+    pub(super) fn staleness(&self, open: &[OpenPromise]) -> Option<Problem> {
+        let mut promises = self.short_promises(open).into_iter();
+        let ShortPromise {
+            plan,
+            max_age_s,
+            due,
+            ..
+        } = promises.find(|one| one.due <= time(now_ms()))?;
+        let what = format!(
+            "since {due}, the copy for {} is older than the {max_age_s} seconds that the plan {plan} promises",
+            self.tenant
+        );
+        let has_asked = self
+            .standing
+            .last
+            .is_some_and(|sight| sight.time_ms <= now_ms() && time(sight.time_ms) >= due);
+        let has_all = self.holds(&plan, &self.standing.fresh.get(&plan)?.newest);
+        let (cause, hint) = match &self.error {
+            Some(error) => (
+                error.as_str(),
+                "`souverain sync` asks the server now; the deliveries in this home work without it",
+            ),
+            None if has_asked && has_all => (
+                "the operator's rounds have no later state",
+                "ask the operator; `souverain sync` checks its next round",
+            ),
+            None => (
+                "this home has not synced in time",
+                "`souverain sync` asks the server now, and `souverain agent run` follows each round",
+            ),
+        };
+        Some(Problem {
+            what: format!("{what}: {cause}"),
+            hint: hint.to_owned(),
+        })
+    }
+
+    fn counting(&self, plan: &str, claims: &Claims) -> Claim {
+        if self.holds(plan, &claims.newest) {
+            claims.newest
+        } else {
+            claims.earlier
+        }
+    }
+
+    fn holds(&self, plan: &str, claim: &Claim) -> bool {
+        self.received
+            .get(plan)
+            .is_some_and(|one| one.seq >= claim.delivery)
+    }
+}
