@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use protocol::log::policy::Policy;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tlog::WitnessedTimes;
 
 use crate::{
@@ -64,7 +64,7 @@ pub(super) struct Witnesses {
 }
 
 /// Rounds around a fact, by their positions among those that are not revoked.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Arrival {
     pub(super) round: usize,
     /// Round on which that one builds.
@@ -172,6 +172,11 @@ impl Calendar {
     /// Returns a time that had come by the round at a position.
     pub(super) fn certain_ms(&self, position: usize) -> u64 {
         self.dates[position].certain_ms
+    }
+
+    /// Returns true if the round at a position is dated before an earlier one.
+    pub(super) fn is_early(&self, position: usize) -> bool {
+        self.dates[position].time_ms < self.dates[position].claimed_ms
     }
 
     pub(super) fn dating(&self, stated_ms: u64, arrival: Arrival) -> Dating {

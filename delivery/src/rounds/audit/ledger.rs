@@ -2,40 +2,42 @@
 //!
 //! No later round takes a fact out of the ledger. Otherwise a restart of a leaf would erase its missed periods.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tlog::statement::stored::digest;
 
 use super::{
     calendar::{Arrival, TIME_MAX_MS},
+    lapses::ShortPromises,
     skipped::Skipped,
 };
 use crate::{
     DeliveryError, Promise,
     format::round::{
-        Change, Changes, Fact, FactKind, InvalidRound, Label, LeafOutcome, Leaves, Round,
+        Change, Changes, Fact, FactKind, FreshPlans, InvalidRound, Label, LeafOutcome, Leaves,
+        Round,
     },
     rounds::reading,
 };
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Ledger {
+    #[serde(with = "crate::format::pairs")]
     pub(super) tenants: BTreeMap<Label, Track>,
     pub(super) skipped: Skipped,
     /// See [`Changes::former`].
     pub(super) former: BTreeSet<Cid>,
+    /// Indices of the skipped rounds without changes.
+    pub(super) missing: BTreeSet<u64>,
     /// Number of rounds so far.
     rounds: usize,
     leaves: Leaves,
 }
 
 /// All that the rounds have said about one tenant.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Track {
     pub(super) items: Vec<Item>,
     /// Events with the positions of their rounds.
@@ -45,33 +47,39 @@ pub(super) struct Track {
     moves: Vec<usize>,
     /// Last round before the latest change that had the whole log.
     lacking: Option<usize>,
-    plans: BTreeSet<Arc<str>>,
+    /// Numbers of the plans, which count from 0.
+    pub(super) plans: BTreeMap<String, usize>,
+    pub(super) short: ShortPromises,
+    /// Index and time of the last delivery of each plan that was left out.
+    thinned: BTreeMap<String, (u64, u64)>,
     /// Positions in `items`, by the ids of the deliveries.
+    #[serde(with = "crate::format::pairs")]
     deliveries: BTreeMap<u64, usize>,
     /// Encodings of the other facts, which a restart states again.
     known: BTreeSet<Vec<u8>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Item {
     /// Index of the entry in the tenant's log.
     pub(super) seq: u64,
     pub(super) time_ms: u64,
-    pub(super) plan: Arc<str>,
+    pub(super) plan: usize,
     pub(super) arrival: Arrival,
     pub(super) kind: ItemKind,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) enum ItemKind {
     Promise(Option<Promise>),
     Delivery {
+        id: u64,
         received_ms: Option<u64>,
         is_withdrawn: bool,
     },
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EventKind {
     /// The label is new after the first round.
@@ -126,6 +134,7 @@ impl Ledger {
             match read(round)? {
                 None if is_skipped => {
                     self.skipped.lost.insert(round.seq);
+                    self.missing.insert(round.seq);
                 }
                 None => return Ok(Some(round)),
                 Some(bytes) if digest(&bytes) != round.changes => return Err(withheld(round)),
@@ -188,7 +197,20 @@ impl Ledger {
                 ..place
             };
             for fact in &change.facts {
+                if begins_again && track.has_thinned(fact) {
+                    continue;
+                }
                 track.add(fact, self.skipped.arrival(change.label, fact, arrival));
+                if let FactKind::Delivery { plan, .. } = &fact.kind
+                    && !begins_again
+                    && track.short.has(plan)
+                    && let Some(promise) = self.leaves.by_label[&change.label]
+                        .summary
+                        .promises
+                        .get(plan)
+                {
+                    track.thin(plan, *promise, round.time_ms);
+                }
             }
             let revokes = change
                 .facts
@@ -207,7 +229,26 @@ impl Ledger {
             }
             track.outcome = change.outcome;
         }
+        self.add_short_promises(round.time_ms.min(TIME_MAX_MS), place);
         Ok(())
+    }
+
+    fn add_short_promises(&mut self, time_ms: u64, place: Arrival) {
+        let none = FreshPlans::new();
+        let event = (place.round, EventKind::PromiseEnded);
+        // Each leaf has a track, and both are in the order of the labels.
+        let mut leaves = self.leaves.by_label.iter().peekable();
+        for (label, track) in &mut self.tenants {
+            let leaf = leaves.next_if(|(next, _)| *next == label);
+            let leaf = leaf.filter(|(_, leaf)| leaf.outcome != LeafOutcome::Removed);
+            let has_ended =
+                track
+                    .short
+                    .add(leaf.map_or(&none, |(_, leaf)| &leaf.fresh), time_ms, place);
+            if has_ended && leaf.is_some() && !track.events.contains(&event) {
+                track.events.push(event);
+            }
+        }
     }
 }
 
@@ -229,14 +270,16 @@ impl Track {
     }
 
     fn add(&mut self, fact: &Fact, arrival: Arrival) {
-        let fresh = ItemKind::Delivery {
-            received_ms: None,
-            is_withdrawn: false,
-        };
         match &fact.kind {
             FactKind::Delivery { plan, id } => {
+                let fresh = ItemKind::Delivery {
+                    id: *id,
+                    received_ms: None,
+                    is_withdrawn: false,
+                };
+                let number = self.plans.get(plan).copied();
                 let is_same =
-                    |item: &&mut Item| item.time_ms == fact.time_ms && *item.plan == **plan;
+                    |item: &&mut Item| item.time_ms == fact.time_ms && Some(item.plan) == number;
                 if let Some(item) = self.delivery(*id).filter(is_same) {
                     item.kind = fresh;
                 } else {
@@ -275,6 +318,52 @@ impl Track {
         }
     }
 
+    /// Leaves out the last delivery but one, if the promise in the log is well kept without it. So a day of minutes takes a few items.
+    fn thin(&mut self, plan: &str, promise: Promise, round_ms: u64) -> Option<()> {
+        let number = *self.plans.get(plan)?;
+        let mut recent = self
+            .items
+            .iter()
+            .enumerate()
+            .rev()
+            .filter(|(_, item)| item.plan == number);
+        let (_, last) = recent.next().filter(|(at, _)| at + 1 == self.items.len())?;
+        let (position, middle) = recent.next()?;
+        let (_, first) = recent.next()?;
+        let (last_id, _) = last.standing_delivery()?;
+        let (middle_id, is_received) = middle.standing_delivery()?;
+        let (_, was_received) = first.standing_delivery()?;
+        let end_ms = first.time_ms + promise.interval_s.min(promise.max_age_s) * 500;
+        let times = [
+            first.time_ms,
+            middle.time_ms,
+            last.time_ms,
+            round_ms.max(last.time_ms),
+            end_ms,
+        ];
+        if !times.is_sorted() || (is_received && !was_received) {
+            return None;
+        }
+        self.thinned
+            .insert(plan.to_owned(), (middle.seq, middle.time_ms));
+        self.items.swap_remove(position);
+        self.deliveries.remove(&middle_id);
+        self.deliveries.insert(last_id, position);
+        Some(())
+    }
+
+    /// Returns true for a delivery that was left out, and so is not new when a restart states it again.
+    fn has_thinned(&self, fact: &Fact) -> bool {
+        let FactKind::Delivery { plan, id } = &fact.kind else {
+            return false;
+        };
+        !self.deliveries.contains_key(id)
+            && self
+                .thinned
+                .get(plan)
+                .is_some_and(|(seq, time_ms)| fact.seq <= *seq && fact.time_ms <= *time_ms)
+    }
+
     /// Returns true if a fact is new, and then adds its event.
     fn note(&mut self, fact: &Fact, arrival: Arrival, event: Option<EventKind>) -> bool {
         let is_new = self.known.insert(fact.encode());
@@ -288,8 +377,8 @@ impl Track {
     }
 
     fn push(&mut self, fact: &Fact, plan: &str, arrival: Arrival, kind: ItemKind) {
-        let plan = self.plans.get(plan).cloned().unwrap_or_else(|| plan.into());
-        self.plans.insert(plan.clone());
+        let next = self.plans.len();
+        let plan = *self.plans.entry(plan.to_owned()).or_insert(next);
         self.items.push(Item {
             seq: fact.seq,
             time_ms: fact.time_ms.min(TIME_MAX_MS),
@@ -309,12 +398,27 @@ impl Track {
 
     /// Lets the promises of a leaf hold from its round on, whatever lost or revoked entries said.
     fn restate(&mut self, promises: &BTreeMap<String, Promise>, round: &Round, arrival: Arrival) {
-        self.items.extend(self.plans.iter().map(|plan| Item {
-            seq: 0,
-            time_ms: round.time_ms.min(TIME_MAX_MS),
-            plan: plan.clone(),
-            arrival,
-            kind: ItemKind::Promise(promises.get(&**plan).copied()),
-        }));
+        self.items
+            .extend(self.plans.iter().map(|(plan, number)| Item {
+                seq: 0,
+                time_ms: round.time_ms.min(TIME_MAX_MS),
+                plan: *number,
+                arrival,
+                kind: ItemKind::Promise(promises.get(plan).copied()),
+            }));
+    }
+}
+
+impl Item {
+    /// Returns the id of a delivery that is not withdrawn, and true if it has a receipt.
+    fn standing_delivery(&self) -> Option<(u64, bool)> {
+        match self.kind {
+            ItemKind::Delivery {
+                id,
+                received_ms,
+                is_withdrawn: false,
+            } => Some((id, received_ms.is_some())),
+            _ => None,
+        }
     }
 }

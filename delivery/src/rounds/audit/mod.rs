@@ -9,7 +9,9 @@ pub mod access;
 mod calendar;
 mod census;
 mod fetch;
+mod lapses;
 mod ledger;
+mod progress;
 mod reader;
 mod skipped;
 mod verdict;
@@ -19,6 +21,7 @@ mod writer;
 pub use self::{
     calendar::{RoundState, RoundsSummary, Span},
     census::Unaccounted,
+    lapses::{Lapse, ShortVerdict},
     ledger::EventKind,
     reader::{BundleReader, entries, is_bundle},
     verdict::{Audit, JudgedTenant, TenantEvent},

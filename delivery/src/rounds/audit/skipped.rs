@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::{Deserialize, Serialize};
+
 use super::calendar::Arrival;
 use crate::format::round::{
     Changes, Fact, FactKind, InvalidRound, Label, LeafOutcome, Leaves, Round,
@@ -12,18 +14,23 @@ use crate::format::round::{
 /// Maximum number of rounds whose leaves wait for a skipped round that builds on them.
 const BASES_MAX: usize = 16;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Skipped {
     /// Indices of the rounds whose roots could not be checked.
     pub(super) lost: BTreeSet<u64>,
     /// Index of the first round with each label.
+    #[serde(with = "crate::format::pairs")]
     pub(super) labels: BTreeMap<Label, u64>,
     /// First arrival of each fact, by its encoding.
+    #[serde(with = "crate::format::pairs")]
     arrivals: BTreeMap<(Label, Vec<u8>), Arrival>,
     /// Position of the last round that had the whole log of each tenant.
+    #[serde(with = "crate::format::pairs")]
     whole: BTreeMap<Label, usize>,
     /// Index of the last skipped round that builds on each round.
+    #[serde(with = "crate::format::pairs")]
     uses: BTreeMap<u64, u64>,
+    #[serde(with = "crate::format::pairs")]
     bases: BTreeMap<u64, Leaves>,
 }
 

@@ -1,6 +1,6 @@
 //! Judges the periods of one tenant at a time, so that those of all tenants are never in memory together.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 use cid::Cid;
 use jiff::Timestamp;
@@ -12,7 +12,9 @@ use super::{
     calendar::{Calendar, RoundsSummary, Witnesses},
     census::{self, Unaccounted},
     fetch,
+    lapses::ShortVerdict,
     ledger::{EventKind, ItemKind, Ledger, Track},
+    progress::{self, Progress},
     writer::no_rounds,
 };
 use crate::{
@@ -50,6 +52,7 @@ pub struct JudgedTenant {
     /// State in its last leaf. It excuses no period.
     pub outcome: LeafOutcome,
     pub events: Vec<TenantEvent>,
+    pub short: Vec<ShortVerdict>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -63,9 +66,26 @@ pub struct TenantEvent {
 impl Audit {
     /// Audits the rounds in the home of their server. `trusted` has the witnesses whose times count.
     pub fn of_server(log: &RoundLog, trusted: Option<&Policy>) -> Result<Self, DeliveryError> {
+        Self::read_own(log, trusted, None)
+    }
+
+    /// Works like [`Self::of_server`], but trusts the last audit in this home for the rounds that it has verified.
+    pub fn resume_at_server(
+        log: &RoundLog,
+        trusted: Option<&Policy>,
+    ) -> Result<Self, DeliveryError> {
+        Self::read_own(log, trusted, Some(&log.server().join(progress::FILE)))
+    }
+
+    fn read_own(
+        log: &RoundLog,
+        trusted: Option<&Policy>,
+        cache: Option<&Path>,
+    ) -> Result<Self, DeliveryError> {
         let own = OwnPolicy::read_home(log.path()).map_err(LogError::Policy)?;
         let audit = Self::read(
             &log.replica(),
+            cache,
             trusted,
             own.as_ref().map(OwnPolicy::policy),
             |round| log.changes(round),
@@ -87,6 +107,7 @@ impl Audit {
         };
         Self::read(
             replica,
+            Some(&replica.directory().join(progress::FILE)),
             trusted,
             replica.policy()?.as_ref(),
             |round| fetch::kept(replica, round),
@@ -173,19 +194,26 @@ impl Audit {
 
     fn read(
         replica: &Replica,
+        cache: Option<&Path>,
         trusted: Option<&Policy>,
         stated: Option<&Policy>,
         changes: impl Fn(&Round) -> Result<Option<Vec<u8>>, DeliveryError>,
         missing: impl Fn(&Round) -> DeliveryError,
     ) -> Result<Self, DeliveryError> {
         let log = replica.reader()?.ok_or_else(no_rounds)?;
-        let rounds = reading::rounds(&log, 0)?;
+        let has_changes = |round: &Round| matches!(changes(round), Ok(Some(_)));
+        let mut progress = cache
+            .and_then(|path| Progress::load(path, &log, has_changes))
+            .unwrap_or_default();
+        if let Some(round) = progress.advance(&log, log.head().size, changes)? {
+            return Err(missing(&round));
+        }
+        if let Some(path) = cache {
+            progress.save(path);
+        }
+        let Progress { ledger, rounds, .. } = progress;
         if rounds.is_empty() {
             return Err(no_rounds());
-        }
-        let mut ledger = Ledger::default();
-        if let Some(round) = ledger.advance(&rounds, changes)? {
-            return Err(missing(round));
         }
         let witnesses = Witnesses::policy(trusted, stated)
             .map(|(policy, are_trusted)| {
@@ -249,15 +277,17 @@ pub(super) fn judge(track: &Track, calendar: &Calendar, until_ms: Option<u64>) -
         until: time(complete_ms),
         outcome: track.outcome,
         events: events.collect(),
+        short: track.short.judge(calendar, complete_ms),
     }
 }
 
 /// Numbers the entries by their positions, because a restarted log uses indices again. Facts name no snapshot and no node.
 fn history(track: &Track, end_ms: u64) -> History {
     let mut history = History::default();
+    let plans = BTreeMap::from_iter(track.plans.iter().map(|(name, number)| (*number, name)));
     for (seq, item) in (0..).zip(&track.items) {
         let time_ms = item.time_ms;
-        let plan = item.plan.to_string();
+        let plan = plans[&item.plan].clone();
         match item.kind {
             ItemKind::Promise(promise) => history.promises.push(Promised {
                 seq,
@@ -266,6 +296,7 @@ fn history(track: &Track, end_ms: u64) -> History {
                 promise,
             }),
             ItemKind::Delivery { received_ms, .. } => history.deliveries.push(Delivery {
+                is_frequent: false,
                 seq,
                 entry: Cid::default(),
                 time_ms,

@@ -15,7 +15,9 @@ use delivery::{
 pub use delivery::{
     format::round::LeafOutcome,
     periods::{Doubt, OpenPromise, Period, State, TimeSource},
-    rounds::audit::{EventKind, RoundState, RoundsSummary, Span, TenantEvent, Unaccounted},
+    rounds::audit::{
+        EventKind, Lapse, RoundState, RoundsSummary, ShortVerdict, Span, TenantEvent, Unaccounted,
+    },
 };
 use jiff::Timestamp;
 use serde::Serialize;
@@ -95,6 +97,9 @@ pub struct Report {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<TenantEvent>,
     pub promises: Vec<OpenPromise>,
+    /// Promises of plans with `every`, which only the rounds have.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub short_promises: Vec<ShortVerdict>,
     #[serde(skip)]
     pub periods: Vec<Period>,
 }
@@ -197,6 +202,12 @@ impl Options {
 impl Report {
     fn is_removed_without_leaving(&self) -> bool {
         self.outcome == Some(LeafOutcome::Removed) && !self.left
+    }
+
+    /// Returns the number of times that a short promise was broken.
+    fn lapses(&self) -> usize {
+        let all = self.short_promises.iter().flat_map(|one| &one.lapses);
+        all.filter(|one| !one.unproven).count()
     }
 
     fn is_stalled(&self) -> bool {

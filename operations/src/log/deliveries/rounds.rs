@@ -111,6 +111,13 @@ impl AllTenants {
             let former = first_few(self.former_logs.iter().cloned());
             remarks.push(format!("This log replaces an earlier one, which can have had other tenants or a fork: {former}."));
         }
+        if self
+            .tenants
+            .iter()
+            .any(|one| !one.short_promises.is_empty())
+        {
+            remarks.push("That a delivery is still current is the operator's signed word. Of frequent deliveries, only a few of each day count as periods.".to_owned());
+        }
         if self.audit.has_earlier_deliveries() {
             remarks.push("Some deliveries are older than this log, so no round or witness confirms their times.".to_owned());
         }
@@ -185,6 +192,7 @@ impl AllTenants {
             left: judged.events.iter().any(|one| one.event == EventKind::Left),
             outcome: Some(judged.outcome),
             events: judged.events,
+            short_promises: judged.short,
             ..Report::counting(judged.report)
         };
         report
@@ -234,6 +242,7 @@ impl Options {
                 Reverse((
                     one.missing,
                     one.late,
+                    one.lapses(),
                     one.is_removed_without_leaving(),
                     one.is_stalled(),
                     one.doubtful,
@@ -305,7 +314,7 @@ impl Options {
         }
         let (audit, operator) = match &own {
             Some(log) => (
-                Audit::of_server(log, policy.as_ref())?,
+                Audit::resume_at_server(log, policy.as_ref())?,
                 operator_name(&home)?,
             ),
             None => {

@@ -6,10 +6,13 @@ use audit::output::html::escape;
 use delivery::{format::round::LeafOutcome, rounds::audit::EventKind};
 
 use super::{
-    AllTenants, Period, Report, State, Total, describe_promise,
+    AllTenants, Period, Report, ShortVerdict, State, Total, describe_promise,
     page::{PAGE_END, describe_state, describe_time, minute, page_start},
 };
 use crate::text::Printable;
+
+/// Maximum number of lapses of a promise that get a line each.
+const LAPSES_MAX: usize = 5;
 
 impl Report {
     /// Returns the start of the label, after the name if that is disclosed.
@@ -44,6 +47,7 @@ impl Report {
                 one.time.strftime("%FT%RZ")
             )
         }));
+        lines.extend(self.short_promises.iter().flat_map(describe_short_promise));
         let state = match self.outcome {
             Some(LeafOutcome::Failed) => Some("its delivery has failed or is overdue"),
             Some(LeafOutcome::Stopped) => {
@@ -91,7 +95,10 @@ pub(super) fn write(all: &AllTenants, out: &mut impl Write) -> io::Result<()> {
             out,
             "<tr><th scope=\"row\"><span class=\"st{}\">{}</span></th>\
              <td><details><summary>{}</summary>{}<p><code>{}</code></p></details>{}</td></tr>",
-            if tenant.periods.is_empty() && !tenant.is_removed_without_leaving() {
+            if tenant.periods.is_empty()
+                && tenant.lapses() == 0
+                && !tenant.is_removed_without_leaving()
+            {
                 ""
             } else {
                 " bad"
@@ -109,6 +116,40 @@ pub(super) fn write(all: &AllTenants, out: &mut impl Write) -> io::Result<()> {
         )?;
     }
     write!(out, "</tbody></table></div></section>\n{PAGE_END}")
+}
+
+fn describe_short_promise(verdict: &ShortVerdict) -> Vec<String> {
+    let ShortVerdict {
+        max_age_s,
+        weakest_age_s,
+        since,
+        current,
+        lapses,
+        ..
+    } = verdict;
+    let plan = Printable(&verdict.plan);
+    let verb = if verdict.holds {
+        "promises"
+    } else {
+        "promised"
+    };
+    let mut lines = vec![format!(
+        "{plan} {verb} a copy at most {max_age_s} seconds old, from {since}; current as of {current}"
+    )];
+    if weakest_age_s > max_age_s {
+        lines.push(format!(
+            "{plan}: at times, the promise was {weakest_age_s} seconds"
+        ));
+    }
+    let hidden = lapses.len().saturating_sub(LAPSES_MAX);
+    if hidden > 0 {
+        lines.push(format!("{plan}: `--json` has earlier lapses ({hidden})"));
+    }
+    lines.extend(lapses[hidden..].iter().map(|one| {
+        let state = if one.unproven { "unproven" } else { "TOO OLD" };
+        format!("{plan}: {state} from {} to {}", one.from, one.until)
+    }));
+    lines
 }
 
 /// Returns true if two periods can share a line. A late or missing one has its own.

@@ -18,7 +18,7 @@ use crate::{
 #[non_exhaustive]
 pub struct Total {
     pub tenants: usize,
-    /// Tenants with a late or missing period.
+    /// Tenants with a late or missing period, or a lapse.
     pub affected: usize,
     /// Tenants whose logs could not be judged.
     pub unchecked: usize,
@@ -30,6 +30,9 @@ pub struct Total {
     pub doubtful: u64,
     pub late: u64,
     pub missing: u64,
+    /// Number of times that a short promise was broken. `None` without such promises.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lapses: Option<usize>,
 }
 
 impl Total {
@@ -46,7 +49,10 @@ impl Total {
     pub(super) fn add(&mut self, report: &Report) {
         self.tenants += 1;
         self.removed += usize::from(report.is_removed_without_leaving());
-        self.affected += usize::from(report.late + report.missing > 0);
+        self.affected += usize::from(report.late + report.missing > 0 || report.lapses() > 0);
+        if !report.short_promises.is_empty() {
+            *self.lapses.get_or_insert(0) += report.lapses();
+        }
         self.unchecked += usize::from(report.error.is_some());
         self.confirmed += report.confirmed;
         self.unconfirmed += report.unconfirmed;
@@ -67,6 +73,11 @@ impl Total {
             "{confirmed} confirmed, {} without a receipt, {late} late, {missing} missing",
             self.unconfirmed - doubtful
         );
+        let text = match self.lapses {
+            Some(1) => format!("{text}, 1 lapse"),
+            Some(count) => format!("{text}, {count} lapses"),
+            None => text,
+        };
         if *doubtful == 0 {
             text
         } else {

@@ -20,7 +20,8 @@ use crate::{
             calendar::Calendar,
             census,
             fetch::{self, Source},
-            ledger::Ledger,
+            ledger::Track,
+            progress::{self, Progress},
             verdict::judge,
         },
         gossip::{Dialer, Followed},
@@ -41,7 +42,7 @@ pub struct Watcher {
 struct Watched {
     /// Size of the log at the last look, and its time.
     last: Option<(u64, Instant)>,
-    ledger: Ledger,
+    progress: Progress,
 }
 
 /// Updates the findings about one log, if the home follows it by its key.
@@ -141,8 +142,11 @@ impl Watched {
         let Some(log) = replica.reader()? else {
             return Ok(());
         };
-        let mut rounds = reading::rounds(&log, 0)?;
-        rounds.retain(|round| round.seq <= newest.seq);
+        let cache = replica.directory().join(progress::FILE);
+        if self.progress.rounds.is_empty() {
+            let has_changes = |round: &Round| matches!(fetch::kept(replica, round), Ok(Some(_)));
+            self.progress = Progress::load(&cache, &log, has_changes).unwrap_or_default();
+        }
         let read = |round: &Round| {
             let mut changes = fetch::kept(replica, round)?;
             for source in sources {
@@ -152,18 +156,20 @@ impl Watched {
             }
             Ok(changes)
         };
-        findings.fault = match self.ledger.advance(&rounds, read) {
+        findings.fault = match self.progress.advance(&log, newest.seq + 1, read) {
             Ok(Some(_)) => return Ok(()),
             Ok(None) => {
-                findings.tenants = Some(self.ledger.hosted_before(rounds.len()).len());
+                self.progress.save(&cache);
+                let Progress { ledger, rounds, .. } = &self.progress;
+                findings.tenants = Some(ledger.hosted_before(rounds.len()).len());
                 findings.at_risk = self.at_risk(
-                    &Calendar::new(&rounds, &self.ledger.skipped.lost, None),
+                    &Calendar::new(rounds, &ledger.skipped.lost, None),
                     findings.time_of(newest),
                 );
                 let mut revoked = reading::revoked_rounds(&log)?;
                 // Only the next round can state the tenants of a revoked one again.
                 revoked.retain(|round| round.seq < newest.seq);
-                let unaccounted = census::unaccounted(&self.ledger, &rounds, &revoked);
+                let unaccounted = census::unaccounted(ledger, rounds, &revoked);
                 let known = mem::replace(&mut findings.unaccounted, unaccounted.len());
                 unaccounted.get(known).map(ToString::to_string)
             }
@@ -177,7 +183,7 @@ impl Watched {
 
     /// `newest_ms` is the time of the newest round by the clock of the node.
     fn at_risk(&self, calendar: &Calendar, newest_ms: u64) -> Vec<(String, u64)> {
-        let tenants = self.ledger.tenants.iter().filter_map(|(label, track)| {
+        let logged_due_ms = |track: &Track| {
             let due = judge(track, calendar, None)
                 .report
                 .open
@@ -198,8 +204,24 @@ impl Watched {
                 }
                 Some(left_ms) => newest_ms + left_ms,
             };
-            Some((label.to_string(), due_ms))
-        });
+            Some(due_ms)
+        };
+        let tenants = self
+            .progress
+            .ledger
+            .tenants
+            .iter()
+            .filter_map(|(label, track)| {
+                let short_ms = track.short.due_ms().map(|due_ms| {
+                    due_ms
+                        .checked_sub(calendar.complete_ms)
+                        .map_or(0, |left_ms| newest_ms + left_ms)
+                });
+                Some((
+                    label.to_string(),
+                    logged_due_ms(track).into_iter().chain(short_ms).min()?,
+                ))
+            });
         tenants.collect()
     }
 }

@@ -1,0 +1,234 @@
+//! Short promises in the root, as the server, a tenant and an auditor judge them.
+
+use std::fs;
+
+use delivery::{
+    roster::{Current, Roster},
+    rounds::{self, RoundLog, reading},
+};
+use serde_json::Value;
+use souverain_tests::{
+    program::{CommandOutput, Sandbox, feed, of_type},
+    running::RunningAgent,
+};
+
+const DATABASE: &str = "
+CREATE TABLE tenants (id INTEGER PRIMARY KEY);
+CREATE TABLE notes (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants);
+INSERT INTO tenants VALUES (1), (2);
+INSERT INTO notes VALUES (1, 1), (2, 2);";
+const CHANGE: &str = "INSERT INTO notes (tenant_id) VALUES (1)";
+const PLAN: &str =
+    "plan add live sqlite:app.db --each-tenant tenants.id --every 1min --max-age 20min";
+const SESSION: [u8; 16] = 0x019b_7c5e_9d08_7cc3_98c4_dc0c_0c07_398f_u128.to_be_bytes();
+
+#[test]
+fn tenant_that_is_left_behind_is_overdue_and_has_a_lapse() {
+    let server = with_two_tenants();
+    at(&server, 15, "run live --only acme").succeeded();
+    at(&server, 16, "status").succeeded();
+    at(&server, 30, "run live --only acme").succeeded();
+    at(&server, 30, "status").exited(1, "birch: is current only as of");
+    at(&server, 40, "run live").succeeded();
+    at(&server, 40, "status").succeeded();
+    assert_eq!(lapses(&server), [("birch".into(), 1), ("acme".into(), 0)]);
+
+    at(&server, 90, "status").exited(1, "souverain run live");
+    // The end of a promise excuses nothing.
+    at(&server, 90, "plan remove live --yes").succeeded();
+    at(&server, 200, "status").succeeded();
+    assert_eq!(lapses(&server), [("birch".into(), 2), ("acme".into(), 1)]);
+}
+
+#[test]
+fn idle_round_ends_a_failure_and_no_other_snapshot_counts_as_current() {
+    let server = with_two_tenants();
+    fs::rename(server.path("app.db"), server.path("away.db")).expect("moves");
+    assert_eq!(at(&server, 0, "run live").code, Some(1));
+    fs::rename(server.path("away.db"), server.path("app.db")).expect("moves");
+    at(&server, 0, "run live").succeeded();
+    at(&server, 0, "status").succeeded();
+
+    let roster = Roster::open(&server.home()).expect("opens");
+    let before = roster.tenants().expect("reads");
+    let mut claims = all_current(&roster);
+    claims[0].root = claims[1].root;
+    claims[1].as_of_ms -= 3_600_000;
+    roster
+        .record_current("live", 1200, &claims)
+        .expect("records");
+    assert_eq!(roster.tenants().expect("reads"), before);
+}
+
+#[test]
+fn idle_rounds_are_small_and_an_audit_verifies_each_once() {
+    let server = with_two_tenants();
+    for _ in 0..4 {
+        server.sqlite("app.db", CHANGE);
+        at(&server, 0, "run live").succeeded();
+    }
+    let roster = Roster::open(&server.home()).expect("opens");
+    let log = RoundLog::open(&server.home())
+        .expect("opens")
+        .expect("exists");
+    let idle_round = || {
+        roster
+            .record_current("live", 1200, &all_current(&roster))
+            .expect("records");
+        rounds::seal(&log, &roster, SESSION).expect("seals");
+    };
+    (0..62).for_each(|_| idle_round());
+    let newest = reading::newest_round(&log.reader().expect("opens"))
+        .expect("reads")
+        .expect("a round");
+    assert!(log.changes(&newest).expect("reads").expect("exist").len() < 160);
+    assert_eq!(
+        fs::read_dir(log.path().join("changes"))
+            .expect("lists")
+            .count(),
+        1
+    );
+    assert_eq!(
+        audit(&server)[0]["unconfirmed"],
+        2,
+        "the first and the last of five deliveries"
+    );
+
+    idle_round();
+    let resumed = audit(&server);
+    fs::remove_file(server.home().join("audit.cache")).expect("exists");
+    // The spare copy returns the rest.
+    let pack = log.changes_file(1);
+    fs::write(&pack, &fs::read(&pack).expect("reads")[..6000]).expect("cuts");
+    assert_eq!(audit(&server), resumed);
+
+    fs::remove_file(pack).expect("removes");
+    fs::remove_dir_all(server.path("tenants/.rounds")).expect("removes");
+    assert_eq!(audit(&server), resumed);
+    at(&server, 0, "log verify --all-tenants").exited(1, "are lost");
+}
+
+#[test]
+fn node_counts_a_time_only_with_its_delivery_and_by_its_own_clock() {
+    let server = without_tenants();
+    let serve = "serve --tenants tenants --listen 127.0.0.1:0 --p2p /ip4/127.0.0.1/tcp/0";
+    let _serving = RunningAgent::run(&mut server.command(&Vec::from_iter(serve.split(' '))));
+    let node = Sandbox::empty();
+    let ticket = server.ok(&["tenant", "invite", "acme", "--id", "1"]);
+    CommandOutput::of(feed(
+        &mut node.command(&["subscribe", "-"]),
+        ticket.as_bytes(),
+    ))
+    .succeeded();
+    // The server would run a plan with `every` at times of its own.
+    at(
+        &server,
+        0,
+        "plan add live sqlite:app.db --each-tenant tenants.id",
+    )
+    .succeeded();
+    at(&server, 0, "run live").succeeded();
+    let roster = Roster::open(&server.home()).expect("opens");
+    let promise = |max_age_s| {
+        roster
+            .record_current("live", max_age_s, &all_current(&roster))
+            .expect("records");
+        rounds::seal_if_any(&roster, SESSION).expect("seals");
+    };
+    promise(1200);
+    at(&node, 0, "sync").succeeded();
+    assert!(node.ok(&["status"]).contains("current as of"));
+    at(&node, 25, "status").exited(1, "has not synced in time");
+    at(&node, 25, "sync").succeeded();
+    at(&node, 25, "status").exited(1, "rounds have no later state");
+    promise(1200);
+    at(&node, 25, "sync").succeeded();
+    at(&node, 25, "status").succeeded();
+
+    at(&node, 50, "sync").succeeded();
+    let held = delivery::subscription::list(&node.home())
+        .expect("reads")
+        .remove(0)
+        .received;
+    server.sqlite("app.db", CHANGE);
+    at(&server, 0, "run live").succeeded();
+    promise(1260);
+    at(&node, 50, "sync").exited(0, "1260 seconds old, instead of 1200");
+    at(&node, 50, "status").succeeded();
+    // This is the state after a download that has failed.
+    let mut subscription = delivery::subscription::list(&node.home())
+        .expect("reads")
+        .remove(0);
+    subscription.received = held;
+    subscription.save(&node.home()).expect("saves");
+    at(&node, 50, "status").exited(1, "older than the 1260 seconds");
+}
+
+fn without_tenants() -> Sandbox {
+    let server = Sandbox::empty();
+    server.ok(&["init"]);
+    server.sqlite("app.db", DATABASE);
+    fs::create_dir(server.path("tenants")).expect("creates");
+    server
+}
+
+fn with_two_tenants() -> Sandbox {
+    let server = without_tenants();
+    for line in [
+        "tenant add acme --id 1 --to home/recipients.txt",
+        "tenant add birch --id 2 --to home/recipients.txt",
+        PLAN,
+    ] {
+        at(&server, 0, &format!("{line} --tenants tenants")).succeeded();
+    }
+    at(&server, 0, "run live").succeeded();
+    server
+}
+
+/// Runs the program some minutes from now.
+fn at(home: &Sandbox, minutes: u32, line: &str) -> CommandOutput {
+    let args = Vec::from_iter(line.split(' '));
+    if minutes == 0 {
+        home.run(&args)
+    } else {
+        home.run_at(&format!("+{minutes}m"), &args)
+    }
+}
+
+fn all_current(roster: &Roster) -> Vec<Current> {
+    let as_of_ms = tlog::now_ms();
+    let tenants = roster.tenants().expect("reads").into_iter();
+    tenants
+        .map(|one| Current {
+            root: one.plans[0]
+                .cid
+                .as_ref()
+                .expect("a delivery")
+                .parse()
+                .expect("a CID"),
+            tenant: one.name,
+            as_of_ms,
+        })
+        .collect()
+}
+
+fn audit(server: &Sandbox) -> Vec<Value> {
+    of_type(
+        &server.objects(&["log", "deliveries", "--all-tenants", "--json"]),
+        "deliveries",
+    )
+}
+
+/// Returns the tenants, worst first, with the numbers of their proven lapses.
+fn lapses(server: &Sandbox) -> Vec<(Value, usize)> {
+    let count = |report: &Value| {
+        let all = report["short_promises"][0]["lapses"]
+            .as_array()
+            .expect("a list");
+        (
+            report["tenant"].clone(),
+            all.iter().filter(|one| one["unproven"] == false).count(),
+        )
+    };
+    audit(server).iter().map(count).collect()
+}
