@@ -24,6 +24,7 @@ mod row_set;
 pub(crate) mod row_tenants;
 pub(crate) mod schemas;
 pub(crate) mod scope;
+pub(crate) mod seed;
 pub(crate) mod select;
 pub(crate) mod settled;
 #[cfg(test)]
@@ -60,6 +61,7 @@ pub use owners::OwnerCount;
 pub use request::{Filter, ForeignRows, Request, Tenant};
 pub(crate) use row_set::RowSet;
 pub(crate) use scope::Scope;
+pub use seed::Seed;
 
 /// Selected rows of a table, or of all its partitions.
 #[derive(Clone, Debug, Serialize)]

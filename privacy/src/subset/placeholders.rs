@@ -2,18 +2,18 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use data_encoding::HEXLOWER as HEX;
 use tables::{
     rows::{Value, ValueKind},
     schema::{Condition, ConstraintKind, Schema, Table},
     values::{Type, TypeKind},
 };
-use zeroize::Zeroizing;
 
+use super::Seed;
 use crate::{
     PrivacyError, Problem,
     input::Row,
     model::{SecretKind, secrets},
-    sort::random_key,
 };
 
 /// Length of a random text.
@@ -28,7 +28,7 @@ pub(crate) struct Placeholders {
     forms: BTreeMap<usize, Vec<Form>>,
     checks: Vec<Condition>,
     /// Keeps random values the same in each pass.
-    key: Zeroizing<[u8; 32]>,
+    seed: Seed,
 }
 
 #[derive(Clone)]
@@ -77,11 +77,12 @@ impl Placeholders {
         schema: &Schema,
         table: &Table,
         columns: &[(usize, bool)],
+        seed: Option<&Seed>,
     ) -> Result<Self, PrivacyError> {
         let mut found = Self {
             forms: BTreeMap::new(),
             checks: Vec::new(),
-            key: random_key()?,
+            seed: Seed::or_random(seed)?,
         };
         for &(column, is_delicate) in columns {
             let own = &table.columns[column];
@@ -245,8 +246,7 @@ impl Placeholders {
     ) -> Result<Option<Value<'static>>, PrivacyError> {
         let own = &row.table.columns[column];
         let old = row.value(column)?;
-        let seed = [row.number.to_le_bytes(), (column as u64).to_le_bytes()];
-        let digits = || blake3::keyed_hash(&self.key, seed.as_flattened()).to_hex();
+        let digits = || HEX.encode(&self.seed.noise(row, column).bytes::<32>());
         // An application that keeps JSON in a text must be able to parse the placeholder.
         let ends = old
             .as_ref()

@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use serde::Serialize;
 
+use super::Seed;
 use crate::map::Map;
 
 /// The rows that the user asks for.
@@ -25,6 +26,9 @@ pub struct Request {
     /// The rows go to a database with other tenants, where no key may lead outside them.
     #[serde(skip)]
     pub is_moving: bool,
+    /// Without a seed, random placeholders differ in each export.
+    #[serde(skip)]
+    pub seed: Option<Seed>,
 }
 
 /// A tenant, as in `tenant_id=42` or `tenants.id=42`.

@@ -40,9 +40,11 @@ pub(crate) struct Scope {
     pub(crate) other_schemas: BTreeSet<String>,
     pub(crate) registry: Option<Registry>,
     /// The table of `registry`, if `--tenant` does not select its rows.
-    pub(super) by_schema_name: Option<usize>,
+    pub(crate) by_schema_name: Option<usize>,
     /// Schema of each table.
     pub(crate) schemas: Vec<String>,
+    /// True if the database has no schema but `public`.
+    pub(crate) has_one_schema: bool,
     /// Reasons for the tables that neither keys nor the map decide on.
     pub(crate) reasons: BTreeMap<usize, String>,
     /// Tables that [`Request::skips_unlinked_tables`] has excluded.
@@ -74,6 +76,7 @@ impl Scope {
             tenant: request.tenant.clone(),
             own_schema: request.tenant_schema.clone(),
             schemas: schemas.of_tables.clone(),
+            has_one_schema: schemas.is_empty(),
             ..Self::default()
         };
         scope.columns.by_table = vec![None; schema.tables.len()];

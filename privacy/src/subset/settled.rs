@@ -15,14 +15,12 @@ use super::{
     graph::Graph,
     ownership::key_domain,
     paths::{self, Path},
-    schemas::Schemas,
     undeclared,
 };
 use crate::{
     PrivacyError,
     input::Input,
     map::{Reference, ResolvedMap},
-    model::Model,
 };
 
 /// Part of a database that a selection sees.
@@ -66,8 +64,7 @@ impl Settled {
         let scope = Scope::settle(input, schema, &mut map, request)?;
         let paths = paths::find(schema, &map, &scope)?;
         let has_labels = schema.syntax.objects().is_some()
-            && (schema.tables.iter().any(|table| table.names.len() > 1)
-                || !Schemas::new(schema, &Model::new(schema, &request.map)?).is_empty());
+            && (schema.tables.iter().any(|table| table.names.len() > 1) || !scope.has_one_schema);
         Ok(Self {
             undeclared: undeclared::find(input, schema, &paths, request)?,
             labels: scope.columns.key.filter(|_| has_labels).map(|key| key.0),

@@ -177,7 +177,11 @@ impl Subset {
                 columns.map(|column| (column, self.scope.hides(table.index, column, Detail::All))),
             );
             if !columns.is_empty() {
-                all.insert(table.index, Placeholders::new(schema, table, &columns)?);
+                let seed = request.seed.as_ref();
+                all.insert(
+                    table.index,
+                    Placeholders::new(schema, table, &columns, seed)?,
+                );
             }
         }
         self.placeholders = all;
@@ -187,9 +191,13 @@ impl Subset {
         Ok(())
     }
 
+    pub(crate) fn has_placeholders(&self, table: &Table) -> bool {
+        self.placeholders.contains_key(&table.index)
+    }
+
     /// Returns true if [`Subset::read`] gives a placeholder for a value.
     pub(crate) fn hides(&self, table: &Table, position: u64, column: usize) -> bool {
-        self.placeholders.contains_key(&table.index)
+        self.has_placeholders(table)
             && self.scope.hides(
                 table.index,
                 column,

@@ -1,6 +1,6 @@
 //! Finds comparisons of a tenant column with the keys of other tenants.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tables::{
     schema::{Schema, Statement},
@@ -50,24 +50,13 @@ impl<'a> TenantTest<'a> {
 
     /// Returns true for a partial index, a simple view or a policy of a role that covers only the rows of other tenants.
     pub(super) fn covers_only_others(&self, statement: &Statement) -> bool {
-        let values = self
-            .schema
-            .limits_of_object(statement, &|name| self.is_column(name));
-        // A collation that the types do not show can ignore case.
-        let may_be_own =
-            |value: &String| value.eq_ignore_ascii_case(self.own) || self.is_own(value);
-        values.iter().any(|value| can_be_key(value)) && !values.iter().any(may_be_own)
+        let values = self.limits(statement);
+        values.iter().any(|value| can_be_key(value))
+            && !values.iter().any(|value| self.may_be_own(value))
     }
 
     pub(super) fn names_others(&self, statement: &Statement) -> bool {
-        let key = self
-            .key
-            .filter(|(table, _)| !statement.defines_columns() && statement.body.mentions(table));
-        let is_column = |name: &str| {
-            self.is_column(name) || key.is_some_and(|(_, key)| key.eq_ignore_ascii_case(name))
-        };
-        let values = self.schema.compared_with(statement, &is_column);
-        values
+        self.compared(statement)
             .iter()
             .any(|value| !value.is_empty() && !self.is_own(value))
     }
@@ -79,6 +68,36 @@ impl<'a> TenantTest<'a> {
             .into_iter()
             .flatten()
             .any(|key| can_be_key(key) && !self.is_own(key))
+    }
+
+    /// Returns all values that these tests compare with the tenant. Tenants that have none of them get the same answers.
+    pub(super) fn values(&self) -> BTreeSet<String> {
+        let mut values = BTreeSet::from_iter(self.mentioned.values().flatten().cloned());
+        for statement in self.schema.statements() {
+            values.extend(self.limits(statement));
+            values.extend(self.compared(statement).into_iter().map(str::to_owned));
+        }
+        values
+    }
+
+    pub(super) fn may_be_own(&self, value: &str) -> bool {
+        // A collation that the types do not show can ignore case.
+        value.eq_ignore_ascii_case(self.own) || self.is_own(value)
+    }
+
+    fn limits(&self, statement: &Statement) -> Vec<String> {
+        self.schema
+            .limits_of_object(statement, &|name| self.is_column(name))
+    }
+
+    fn compared<'s>(&self, statement: &'s Statement) -> Vec<&'s str> {
+        let key = self
+            .key
+            .filter(|(table, _)| !statement.defines_columns() && statement.body.mentions(table));
+        let is_column = |name: &str| {
+            self.is_column(name) || key.is_some_and(|(_, key)| key.eq_ignore_ascii_case(name))
+        };
+        self.schema.compared_with(statement, &is_column)
     }
 
     fn is_column(&self, name: &str) -> bool {

@@ -4,15 +4,21 @@ mod conditions;
 mod defaults;
 mod inline;
 mod partitions;
+mod removals;
 mod sequences;
 mod statements;
 mod unused;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::schema::{Edit, Schema};
+use protocol::manifest::ForeignKey;
+use tables::{
+    rows::TableDescription,
+    schema::{Edit, Schema},
+};
 
-pub(crate) use self::sequences::Sequences;
+use self::removals::Removals;
+pub(crate) use self::{removals::RemovalCache, sequences::Sequences};
 use crate::{
     PrivacyError, Problem,
     input::Input,
@@ -33,7 +39,7 @@ pub(crate) struct Concealment {
 }
 
 /// Objects of other tenants.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Hidden {
     schemas: BTreeSet<String>,
     /// Schemas that are left out only because the tenant does not use them. Their names can be ordinary words.
@@ -53,6 +59,7 @@ impl Concealment {
         schema: &Schema,
         model: &Model<'_>,
         subset: &mut Subset,
+        cache: Option<&RemovalCache>,
     ) -> Result<Self, PrivacyError> {
         let has_database = schema.name.is_some()
             && subset.scope.own_schema == schema.name
@@ -87,12 +94,12 @@ impl Concealment {
         subset
             .cautions
             .extend(defaults::naming_others(schema, &subset.scope));
-        let removal = statements::remove(schema, &subset.scope, &hidden)?;
-        subset.cautions.extend(removal.cautions);
-        let statements = schema.statements().iter().zip(&removal.is_removed);
-        let removed = statements.filter(|(_, is_removed)| **is_removed);
-        edits.extend(removed.map(|(statement, _)| statement.removal()));
-        let sequences = Sequences::new(schema, subset, &removal.is_removed, &mut edits);
+        let removals = match cache {
+            Some(cache) => cache.find(schema, &subset.scope, &hidden)?,
+            None => Removals::find(schema, &subset.scope, &hidden)?,
+        };
+        subset.cautions.extend(removals.cautions);
+        edits.extend(removals.edits);
         for table in &schema.tables {
             if hidden.schemas.contains(&subset.scope.schemas[table.index])
                 || hidden.tables.contains(table.own_name())
@@ -102,22 +109,37 @@ impl Concealment {
         }
         Ok(Self {
             edits,
-            sequences,
+            sequences: removals.sequences,
             hidden,
         })
     }
 
     /// Removes the foreign keys to the tables of other tenants from the descriptions for the manifest.
     pub(crate) fn remove_keys(&self, schema: &mut Schema) {
-        for table in 0..schema.tables.len() {
-            let mut keys = std::mem::take(&mut schema.tables[table].description.keys.foreign);
-            keys.retain(|key| {
-                let name = schema.syntax.plain_name(&key.table);
-                let home = name.split_once('.').map_or("public", |(home, _)| home);
-                !self.hidden.tables.contains(&name) && !self.hidden.schemas.contains(home)
-            });
-            schema.tables[table].description.keys.foreign = keys;
+        for (table, description) in self.descriptions(schema) {
+            schema.tables[table].description = description;
         }
+    }
+
+    /// Returns the descriptions that [`Concealment::remove_keys`] changes, by table.
+    pub(crate) fn descriptions(&self, schema: &Schema) -> BTreeMap<usize, TableDescription> {
+        let is_hidden = |key: &ForeignKey| {
+            let name = schema.syntax.plain_name(&key.table);
+            let home = name.split_once('.').map_or("public", |(home, _)| home);
+            self.hidden.tables.contains(&name) || self.hidden.schemas.contains(home)
+        };
+        let mut changed = BTreeMap::new();
+        if self.hidden.tables.is_empty() && self.hidden.schemas.is_empty() {
+            return changed;
+        }
+        for table in &schema.tables {
+            if table.description.keys.foreign.iter().any(is_hidden) {
+                let mut description = table.description.clone();
+                description.keys.foreign.retain(|key| !is_hidden(key));
+                changed.insert(table.index, description);
+            }
+        }
+        changed
     }
 }
 
@@ -144,10 +166,11 @@ fn other_schemas(
     subset: &Subset,
     model: &Model<'_>,
 ) -> Result<BTreeSet<String>, PrivacyError> {
-    let (scope, schemas) = (&subset.scope, Schemas::new(schema, model));
-    if scope.own_schema.is_some() || schemas.is_empty() {
+    let scope = &subset.scope;
+    if scope.own_schema.is_some() || scope.has_one_schema {
         return Ok(scope.other_schemas.clone());
     }
+    let schemas = Schemas::new(schema, model);
     let mut included = BTreeMap::<&str, u64>::new();
     for table in schema.user_tables().filter(|table| subset.has_table(table)) {
         *included.entry(&scope.schemas[table.index]).or_default() += subset.count(table);

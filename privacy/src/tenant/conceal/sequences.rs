@@ -11,7 +11,7 @@ use super::defaults::Defaults;
 use crate::{
     PrivacyError,
     input::{Input, Row},
-    subset::Subset,
+    subset::{Scope, Subset},
 };
 
 #[derive(Clone, Debug, Default)]
@@ -36,15 +36,15 @@ impl Sequences {
     /// Adds the edits that remove the values of all sequences, and reset their starts. `is_removed` has an entry for each statement.
     pub(super) fn new(
         schema: &Schema,
-        subset: &mut Subset,
+        scope: &Scope,
         is_removed: &[bool],
         edits: &mut Vec<Edit>,
+        cautions: &mut Vec<String>,
     ) -> Self {
         let mut defaults = Defaults::read(schema);
         let mut found = Self::default();
         let mut unclear = Vec::new();
         let mut unused = Vec::new();
-        let scope = &subset.scope;
         for source in schema.sequences() {
             if is_removed[source.statement] {
                 continue;
@@ -87,13 +87,13 @@ impl Sequences {
             });
         }
         if !unused.is_empty() {
-            subset.cautions.push(format!(
+            cautions.push(format!(
                 "sequences that start again, because no column shows which of their values the tenant has: {}",
                 unused.join(", ")
             ));
         }
         if !unclear.is_empty() {
-            subset.cautions.push(format!(
+            cautions.push(format!(
                 "sequences that may repeat values on the copy, because a default computes with them; set them after the import: {}",
                 unclear.join(", ")
             ));

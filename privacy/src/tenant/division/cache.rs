@@ -76,7 +76,12 @@ impl<'a> Cache<'a> {
             .expect("a whole pass stores its table"))
     }
 
-    pub(super) fn load_large_objects(&mut self, progress: &Progress) -> Result<(), PrivacyError> {
+    /// Reads all large objects, or at least those with the given ids.
+    pub(super) fn load_large_objects(
+        &mut self,
+        ids: Option<&BTreeSet<u32>>,
+        progress: &Progress,
+    ) -> Result<(), PrivacyError> {
         let database = (self.database.get_mut()).unwrap_or_else(PoisonError::into_inner);
         let Some(database) = database
             .as_mut()
@@ -84,6 +89,9 @@ impl<'a> Cache<'a> {
         else {
             return Ok(());
         };
+        if let Some(ids) = ids {
+            database.limit_large_objects(ids);
+        }
         let (mut writer, mut current) = (self.spool.writer(BLOCK_LEN_MAX), 0);
         let objects = &mut self.large_objects;
         Input::new(Box::new(&mut **database), progress).large_objects(true, |id, line| {

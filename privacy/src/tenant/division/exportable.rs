@@ -104,13 +104,14 @@ fn private_schemas(
     map: &Map,
     settled: &Settled,
 ) -> Result<BTreeSet<String>, PrivacyError> {
-    let (scope, schemas) = (
-        &settled.scope,
-        Schemas::new(schema, &Model::new(schema, map)?),
-    );
+    let scope = &settled.scope;
     let mut private = scope.other_schemas.clone();
     private.extend(scope.own_schema.clone());
-    if let Some((table, _)) = scope.columns.key.filter(|_| !schemas.is_empty()) {
+    if scope.has_one_schema {
+        return Ok(private);
+    }
+    let schemas = Schemas::new(schema, &Model::new(schema, map)?);
+    if let Some((table, _)) = scope.columns.key {
         let found = schemas.columns_with_names(input, &schema.tables[table])?;
         private.extend(found.into_iter().flat_map(|found| found.rows.into_keys()));
     }

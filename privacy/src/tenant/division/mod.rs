@@ -4,12 +4,14 @@
 //! database -> cache -> links -> search -> shares -> the rule of `--tenant`, on the excerpt of each tenant
 //! ```
 //!
-//! Each table is read once. Rows wait in a temporary file, encrypted with a key that exists only in memory.
+//! Each table is read once, unless indexes find the rows of a few tenants. Rows wait in a temporary file, encrypted with a key that exists only in memory.
 
 mod cache;
+pub(super) mod excerpts;
 mod exportable;
 mod links;
 mod numbering;
+mod read;
 mod search;
 mod shares;
 pub(super) mod spool;
@@ -17,7 +19,7 @@ mod survey;
 
 use std::{fmt, str::FromStr};
 
-use protocol::manifest::{SourceWarning, WarningKind};
+use protocol::manifest::SourceWarning;
 use snapshot::progress::Progress;
 use tables::{database::Database, schema::Schema};
 
@@ -26,14 +28,13 @@ pub use self::{
     exportable::ExportableTable,
     survey::{Survey, TableOwner},
 };
-use super::{TenantSource, holds_large_object, source_warnings};
+use super::{TenantSource, analysis::Analysis};
 use crate::{
     PrivacyError, Problem,
     input::Input,
-    map::Role,
     model::Model,
     subset::{
-        OwnerCount, Request, Tenant,
+        OwnerCount, Request, Seed, Tenant,
         schemas::Schemas,
         settled::{Extent, Settled},
     },
@@ -54,7 +55,11 @@ pub struct Division<'a> {
     request: Request,
     each: EachTenant,
     ids: Vec<String>,
-    /// `None` if each tenant has a schema.
+    /// For each id, true if the tenant can be selected.
+    is_wanted: Vec<bool>,
+    is_whole: bool,
+    analysis: Analysis,
+    /// `None` if each tenant has a schema, or if no tenant is wanted.
     shares: Option<Shares>,
     exportable: Vec<ExportableTable>,
     warnings: Vec<SourceWarning>,
@@ -92,10 +97,14 @@ impl EachTenant {
 
     /// Returns true if the ids are the names of schemas.
     fn names_schemas(&self, schemas: &Schemas<'_>, ids: &[String]) -> bool {
-        let column = self.0.rsplit('.').next().unwrap_or_default();
         self.0 == SCHEMA
-            || (column.to_ascii_lowercase().contains(SCHEMA)
+            || (self.may_name_schemas()
                 && schemas.names().any(|name| ids.iter().any(|id| id == name)))
+    }
+
+    fn may_name_schemas(&self) -> bool {
+        let column = self.0.rsplit('.').next().unwrap_or_default();
+        column.to_ascii_lowercase().contains(SCHEMA)
     }
 
     fn request_for(&self, common: &Request, id: &str, has_schema: bool) -> Request {
@@ -110,18 +119,21 @@ impl EachTenant {
     }
 
     /// Decides what holds for all tenants. With a schema for each, the first one that exists is the example.
-    fn settle(
+    pub(in crate::tenant) fn settle(
         &self,
         input: &mut Input<'_>,
         schema: &Schema,
         request: &Request,
         ids: &[String],
     ) -> Result<Settled, PrivacyError> {
-        let schemas = Schemas::new(schema, &Model::new(schema, &request.map)?);
-        if !self.names_schemas(&schemas, ids) {
+        let model = self
+            .may_name_schemas()
+            .then(|| Model::new(schema, &request.map));
+        let schemas = model.transpose()?.map(|model| Schemas::new(schema, &model));
+        let Some(schemas) = schemas.filter(|schemas| self.names_schemas(schemas, ids)) else {
             let id = ids.first().map_or(ANY_ID, String::as_str);
             return Settled::new(input, schema, &self.request_for(request, id, false));
-        }
+        };
         let mut first_error = None;
         let exists = |id: &&String| schemas.names().any(|name| name == *id);
         for id in ids.iter().filter(exists).chain(ids.first()) {
@@ -142,74 +154,36 @@ impl EachTenant {
     }
 }
 
-impl<'a> Division<'a> {
-    /// Reads the database, and finds the rows of the tenants with these ids. `request` names no tenant and has no filters.
-    ///
-    /// The transaction ends before this returns, unless each tenant has a schema.
-    pub fn read(
-        database: Box<dyn Database + 'a>,
-        request: Request,
-        each: &EachTenant,
-        ids: &[String],
-        progress: &Progress,
-    ) -> Result<Self, PrivacyError> {
-        assert!(
-            !request.has_tenant() && request.filters.is_empty(),
-            "the caller has checked its options"
-        );
-        let schema = Schema::read(database.description())?;
-        // Without an earlier round, nothing shows if an excluded table has only got another name.
-        for name in request
-            .map
-            .exclude
-            .iter()
-            .filter(|_| request.map.delivered.is_none() && request.map.is_lenient)
+impl Division<'_> {
+    /// Returns false if the warnings can lack rows without a tenant, because only some rows were read.
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
+        self.is_whole
+    }
+
+    /// Returns the tables with rows that have no tenant, and that the map does not explain. Each tenant is told of them.
+    #[must_use]
+    pub fn ownerless_tables(&self) -> Vec<String> {
+        let tables = &self.analysis.schema().tables;
+        let found = (self.shares.iter()).flat_map(|shares| &shares.settled.scope.unexplained);
+        found
+            .map(|&table| tables[table].own_name().to_owned())
+            .collect()
+    }
+
+    /// Adds the [`Division::ownerless_tables`] of an earlier division, unless this one is whole. No index finds an orphan.
+    pub fn assume_ownerless(&mut self, names: &[String]) {
+        if let Some(shares) = &mut self.shares
+            && !self.is_whole
         {
-            if schema.matching(name).is_empty() {
-                schema.find(name).map_err(|unknown| {
-                    request.map.places.locate("exclude", name, unknown.into())
-                })?;
-            }
+            let tables = self.analysis.schema().tables.iter();
+            let named = tables.filter(|table| names.iter().any(|name| name == table.own_name()));
+            shares
+                .settled
+                .scope
+                .unexplained
+                .extend(named.map(|table| table.index));
         }
-        let mut cache = Cache::new(database)?;
-        let mut input = cache.input(None, progress);
-        let mut settled = each.settle(&mut input, &schema, &request, ids)?;
-        let exportable = exportable::list(&mut input, &schema, &request.map, &settled)?;
-        drop(input);
-        let (mut warnings, mut cautions) = (source_warnings(&cache.description), Vec::new());
-        warnings.extend(settled.scope.undecided_warnings());
-        let mut columns = schema.tables.iter().flat_map(|table| &table.columns);
-        if columns.any(holds_large_object) {
-            cache.load_large_objects(progress)?;
-        } else if cache.description.has_large_objects {
-            let what = "all large objects are left out: no column has the type oid";
-            warnings.push(WarningKind::MissingRows.with(what));
-        }
-        let shares = if settled.scope.own_schema.is_some() {
-            let roles = request.map.resolve(&schema)?.roles;
-            for table in (0..roles.len()).filter(|&table| roles[table] != Role::Excluded) {
-                cache.load(table, progress)?;
-            }
-            None
-        } else {
-            cautions.append(&mut settled.scope.cautions);
-            let mut shares =
-                Shares::read(&cache, &schema, settled, ids, request.reads_all, progress)?;
-            warnings.append(&mut shares.warnings);
-            cautions.extend(shares.caution.take());
-            cache.close_database();
-            Some(shares)
-        };
-        Ok(Self {
-            cache,
-            request,
-            each: each.clone(),
-            ids: ids.to_vec(),
-            shares,
-            exportable,
-            warnings,
-            cautions,
-        })
     }
 
     /// Returns the warnings about the whole database. They are for the operator only.
@@ -245,7 +219,28 @@ impl<'a> Division<'a> {
         position: usize,
         progress: &Progress,
     ) -> Result<TenantSource<'_>, PrivacyError> {
-        let (id, shares) = (&self.ids[position], self.shares.as_ref());
+        self.source(position, None, progress)
+    }
+
+    /// Does the same as [`Division::select`]. Random placeholders are the same in each export with this secret [`Seed`].
+    pub fn select_seeded(
+        &self,
+        position: usize,
+        seed: &[u8; 32],
+        progress: &Progress,
+    ) -> Result<TenantSource<'_>, PrivacyError> {
+        self.source(position, Some(Seed::lasting(seed)), progress)
+    }
+
+    fn source(
+        &self,
+        position: usize,
+        seed: Option<Seed>,
+        progress: &Progress,
+    ) -> Result<TenantSource<'_>, PrivacyError> {
+        assert!(self.is_wanted[position], "the rows of the tenant were read");
+        let id = &self.ids[position];
+        let shares = self.shares.as_ref();
         let is_ambiguous = match shares {
             Some(shares) => shares.ambiguous.contains(&position),
             None => self.ids.iter().filter(|other| *other == id).count() > 1,
@@ -257,21 +252,20 @@ impl<'a> Division<'a> {
             )
             .into());
         }
-        let request = self.each.request_for(&self.request, id, shares.is_none());
-        let schema = Schema::read(&self.cache.description)?;
+        let mut request = self.each.request_for(&self.request, id, shares.is_none());
+        request.seed = seed;
+        let schema = self.analysis.schema();
         let excerpt = shares.map(|shares| shares.excerpt(position));
         let mut input = self.cache.input(excerpt, progress);
         let subset = match shares.map(|shares| (&shares.settled, shares.undisputed(position))) {
-            Some((settled, Some(rows))) => settled.accept(&mut input, &schema, &request, rows)?,
-            Some((settled, None)) => {
-                settled.select(&mut input, &schema, &request, Extent::Share)?
-            }
+            Some((settled, Some(rows))) => settled.accept(&mut input, schema, &request, rows)?,
+            Some((settled, None)) => settled.select(&mut input, schema, &request, Extent::Share)?,
             None => {
-                let settled = Settled::new(&mut input, &schema, &request)?;
-                settled.select(&mut input, &schema, &request, Extent::Whole)?
+                let settled = Settled::new(&mut input, schema, &request)?;
+                settled.select(&mut input, schema, &request, Extent::Whole)?
             }
         };
-        TenantSource::new(input, schema, subset, &request, true)
+        TenantSource::new(input, &self.analysis, subset, &request, true)
     }
 }
 

@@ -47,15 +47,30 @@ pub(super) struct Shares {
     pub(super) owner_counts: Vec<OwnerCount>,
 }
 
+/// Tenants for which a database is divided.
+#[derive(Clone, Copy)]
+pub(super) struct Recipients<'a> {
+    pub(super) ids: &'a [String],
+    /// For each id, true if its rows are needed.
+    pub(super) is_wanted: &'a [bool],
+    /// False if the cache may lack the rows of the others.
+    pub(super) is_whole: bool,
+}
+
 impl Shares {
     pub(super) fn read(
         cache: &Cache<'_>,
         schema: &Schema,
         mut settled: Settled,
-        ids: &[String],
+        recipients: Recipients<'_>,
         counts_owners: bool,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
+        let Recipients {
+            ids,
+            is_wanted,
+            is_whole,
+        } = recipients;
         let (mut input, mut tenants) = (cache.input(None, progress), TenantNumbers::new(ids));
         let mut links = Links::read(&mut input, schema, &settled, ids, &mut tenants)?;
         if let Some(table) = settled.labels {
@@ -88,7 +103,10 @@ impl Shares {
         let mut shares = Vec::with_capacity(ids.len());
         for (tenant, roots) in (0..).zip(search.roots(ids.len())) {
             stop_if_asked(progress)?;
-            shares.push(search.share(tenant, roots));
+            // The warnings about the whole database need a search for each tenant.
+            let is_wanted = is_wanted[tenant as usize];
+            let share = (is_wanted || is_whole).then(|| search.share(tenant, roots));
+            shares.push(share.filter(|_| is_wanted).unwrap_or_default());
         }
         let mut counts = vec![(tenants.similar, SIMILAR_ROWS.to_owned())];
         let referrers = search
@@ -98,10 +116,15 @@ impl Shares {
             .collect();
         if settled.scope.rules.is_none() {
             ownerless = search.ownerless(&with_tenant);
+            // The tenants that were not read can need these rows as parents.
+            let references = settled.map.references.iter().filter(|_| !is_whole);
+            let parents =
+                BTreeSet::from_iter(references.flat_map(|one| &one.parents).map(|key| key.table));
             counts.extend(
                 ownerless
                     .iter()
                     .zip(&schema.tables)
+                    .filter(|(_, table)| !parents.contains(&table.index))
                     .map(|(count, table)| (*count, ownerless_rows(table))),
             );
         }
@@ -119,7 +142,7 @@ impl Shares {
         let unused = links
             .unused
             .iter()
-            .filter(|_| settled.scope.rules.is_none())
+            .filter(|_| is_whole && settled.scope.rules.is_none())
             .map(|label| unused_reference(label));
         let is_divided = (0..settled.paths.len())
             .map(|table| settled.is_partial(table) && settled.labels != Some(table));
@@ -135,13 +158,7 @@ impl Shares {
             shares,
         };
         drop(links);
-        let block_len = (BUFFERS_LEN / ids.len().max(1)).clamp(BLOCK_LEN_MIN, BLOCK_LEN_MAX);
-        let mut writers = Vec::from_iter(ids.iter().map(|_| cache.spool.writer(block_len)));
-        for table in 0..schema.tables.len() {
-            if divided.is_divided[table] {
-                divided.copy_table(cache, table, &mut writers, progress)?;
-            }
-        }
+        divided.copy_tables(cache, progress)?;
         Ok(divided)
     }
 
@@ -185,6 +202,19 @@ impl Shares {
             found.rows.push(numbers);
         }
         Some(found)
+    }
+
+    fn copy_tables(&mut self, cache: &Cache<'_>, progress: &Progress) -> Result<(), PrivacyError> {
+        let with_rows = self.shares.iter().filter(|share| !share.rows.is_empty());
+        let block_len =
+            (BUFFERS_LEN / with_rows.count().max(1)).clamp(BLOCK_LEN_MIN, BLOCK_LEN_MAX);
+        let mut writers = Vec::from_iter(self.shares.iter().map(|_| cache.spool.writer(block_len)));
+        for table in 0..self.is_divided.len() {
+            if self.is_divided[table] {
+                self.copy_table(cache, table, &mut writers, progress)?;
+            }
+        }
+        Ok(())
     }
 
     /// Moves the rows of a table into the blocks of the tenants.

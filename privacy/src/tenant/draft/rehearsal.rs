@@ -107,7 +107,7 @@ impl Drafter<'_> {
             request,
             Extent::Whole,
         )?;
-        Blanks::new(input, self.schema, self.model, &request.map, &mut subset)?;
+        Blanks::new(input, self.schema, self.model, request, &mut subset)?;
         Ok(subset)
     }
 

@@ -40,7 +40,9 @@ impl Database for Excerpt<'_> {
             let _ = lines.iter().flatten().try_for_each(|line| visit(line));
             return Ok(());
         }
-        (self.database.read_matching(scan, terms, visit)).expect("each term was read before")
+        // Each term was read before, but together they can be too long for one query.
+        let read = self.database.read_matching(scan, terms, visit);
+        read.unwrap_or_else(|| self.database.read_rows(scan, visit))
     }
 
     fn limit_large_objects(&mut self, ids: &BTreeSet<u32>) {

@@ -1,13 +1,13 @@
-//! Lets the indexes of a live database find the excerpt of one tenant, as [`crate::subset::settled`] defines it.
+//! Lets the indexes of a live database find the excerpt of a tenant, as [`crate::subset::settled`] defines it.
 //!
 //! Rounds of queries lead from the rows that name the tenant to their children, and then from all rows to their parents. A
 //! query may return too many rows, but never too few. In any doubt, the export reads all rows.
 
 mod excerpt;
 mod rounds;
-mod terms;
+pub(super) mod terms;
 
-use tables::schema::Schema;
+use tables::{database::Database, schema::Schema};
 
 use self::excerpt::Excerpt;
 use crate::{
@@ -34,7 +34,8 @@ pub(super) fn select<'a>(
         && request.filters.is_empty()
         && request.tenant_schema.is_none()
         && (input.database.size_for_lookups()).is_some_and(|size| size >= size_min);
-    if is_useful && let Some(parts) = rounds::find(&mut input, schema, &settled)? {
+    if is_useful && let Some(parts) = rounds::find(&mut input, schema, &settled, &ids_in(request))?
+    {
         let (database, progress) = (input.database, input.progress);
         let mut excerpt = Excerpt { database, parts };
         let mut lent = Input::new(Box::new(&mut excerpt), &progress);
@@ -51,6 +52,29 @@ pub(super) fn select<'a>(
     Ok((input, subset))
 }
 
+/// Returns a database that shows at least the excerpts of some tenants, and the part of all rows that this is.
+pub(super) fn narrow<'a>(
+    mut input: Input<'a>,
+    schema: &Schema,
+    settled: &Settled,
+    ids: &[&str],
+) -> Result<(Box<dyn Database + 'a>, Extent), PrivacyError> {
+    let found = rounds::find(&mut input, schema, settled, ids)?;
+    let database = input.database;
+    match found {
+        Some(parts) => Ok((Box::new(Excerpt { database, parts }), Extent::Lookup)),
+        None => Ok((database, Extent::Whole)),
+    }
+}
+
+fn ids_in(request: &Request) -> Vec<&str> {
+    request
+        .tenant
+        .iter()
+        .map(|tenant| tenant.value.as_str())
+        .collect()
+}
+
 /// Selects on the excerpt alone, so that tests see its refusals. Returns `None` if the indexes cannot find it.
 #[cfg(test)]
 pub(super) fn try_excerpt(
@@ -59,7 +83,7 @@ pub(super) fn try_excerpt(
 ) -> Result<Option<Subset>, PrivacyError> {
     let schema = Schema::read(input.database.description())?;
     let settled = Settled::new(&mut input, &schema, request)?;
-    let Some(parts) = rounds::find(&mut input, &schema, &settled)? else {
+    let Some(parts) = rounds::find(&mut input, &schema, &settled, &ids_in(request))? else {
         return Ok(None);
     };
     let database = input.database;

@@ -1,7 +1,8 @@
-//! Asks the database for the rows of a tenant, their children and their parents, until no new key appears.
+//! Asks the database for the rows of some tenants, their children and their parents, until no new key appears.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet, HashSet},
     ops::{ControlFlow, Range},
     sync::atomic::Ordering,
 };
@@ -36,6 +37,9 @@ const LINES_LEN_MAX: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
 /// New terms, by table.
 type Round = BTreeMap<usize, Vec<Term>>;
 
+/// Position of a tenant column, the type of its key, and the canonical values of the tenants.
+type TenantColumn<'a> = (usize, &'a Type, BTreeSet<Cow<'a, str>>);
+
 /// Keys, of which some have not been used in a query.
 #[derive(Clone, Default)]
 struct KeySet {
@@ -50,6 +54,8 @@ struct Target {
     is_partial: bool,
     /// Children must be looked up by these keys.
     has_children: bool,
+    /// A key that is present needs no query for more parents.
+    is_unique: bool,
     /// Keys of the rows that may be the tenant's.
     owning: KeySet,
     /// Keys of all rows that were found.
@@ -63,8 +69,7 @@ struct Rounds<'a> {
     settled: &'a Settled,
     references: &'a [Reference],
     reader: KeyReader<'a>,
-    /// Tenant column of each table, with the type of the key and the canonical value of the tenant.
-    columns: Vec<Option<(usize, &'a Type, String)>>,
+    columns: Vec<Option<TenantColumn<'a>>>,
     targets: Vec<Target>,
     parts: Vec<Option<Part>>,
     key_count: usize,
@@ -74,14 +79,15 @@ struct Rounds<'a> {
     has_given_up: bool,
 }
 
-/// Returns the rows that the excerpt has of each table, or `None` if all rows must be read.
+/// Returns the rows that the excerpts of some tenants have of each table, or `None` if all rows must be read.
 pub(super) fn find(
     input: &mut Input<'_>,
     schema: &Schema,
     settled: &Settled,
+    ids: &[&str],
 ) -> Result<Option<Vec<Option<Part>>>, PrivacyError> {
     let references = settled.all_references();
-    let mut rounds = Rounds::new(schema, settled, &references);
+    let mut rounds = Rounds::new(schema, settled, &references, ids);
     let Some([mut round, mut ownerless]) = rounds.first_terms() else {
         return Ok(None);
     };
@@ -121,11 +127,19 @@ pub(super) fn find(
 }
 
 impl<'a> Rounds<'a> {
-    fn new(schema: &'a Schema, settled: &'a Settled, references: &'a [Reference]) -> Self {
-        let columns = settled.tenant_columns(schema).into_iter().enumerate();
-        let columns = columns.map(|(table, column)| {
-            let ((column, domain), value) = column.zip(settled.scope.value_in(table))?;
-            Some((column, domain, domain.canonical(value).into_owned()))
+    fn new(
+        schema: &'a Schema,
+        settled: &'a Settled,
+        references: &'a [Reference],
+        ids: &[&'a str],
+    ) -> Self {
+        let columns = settled.tenant_columns(schema).into_iter().map(|column| {
+            let (column, domain) = column?;
+            Some((
+                column,
+                domain,
+                BTreeSet::from_iter(ids.iter().map(|&id| domain.canonical(id))),
+            ))
         });
         let parts =
             (0..settled.paths.len()).map(|table| settled.is_partial(table).then(Part::default));
@@ -147,6 +161,9 @@ impl<'a> Rounds<'a> {
             let target = &mut rounds.targets[rounds.reader.targets[index]];
             target.has_children |= has_children;
             target.is_partial = (reference.parents.iter()).any(|key| settled.is_partial(key.table));
+            if rounds.reader.targets[index] == index {
+                target.is_unique = terms::has_one_parent(schema, reference);
+            }
         }
         rounds
     }
@@ -164,18 +181,19 @@ impl<'a> Rounds<'a> {
             && (self.columns[table].is_none() || settled.scope.columns.unproven.contains(&table))
     }
 
-    /// Returns the terms for the rows that name this tenant or none, and those for the children without a parent.
+    /// Returns the terms for the rows that name one of the tenants or none, and those for the children without a parent.
     fn first_terms(&self) -> Option<[Round; 2]> {
         let (mut named, mut ownerless) = (Round::new(), Round::new());
         let by_child = self.settled.map.by_child();
         for table in &self.schema.tables {
-            if let Some((column, key, value)) = &self.columns[table.index] {
+            if let Some((column, key, values)) = &self.columns[table.index] {
                 let own = &table.columns[*column].domain;
                 let tests = [terms::test(
                     own,
                     key,
-                    [value.as_str()]
-                        .into_iter()
+                    values
+                        .iter()
+                        .map(|value| &**value)
                         .chain(self.settled.scope.no_tenant(table.index, *column)),
                 )?]
                 .into_iter();
@@ -225,7 +243,7 @@ impl<'a> Rounds<'a> {
         let mut round = Round::new();
         for (reference, target) in self.references.iter().zip(&mut self.targets) {
             let mut keys = std::mem::take(&mut target.wanted.new);
-            if !keys.is_empty() && terms::has_one_parent(self.schema, reference) {
+            if target.is_unique {
                 keys.retain(|key| !target.present.contains(key));
             }
             for end in &reference.parents {
@@ -320,17 +338,18 @@ impl<'a> Rounds<'a> {
         mut descends: bool,
     ) -> Result<(), PrivacyError> {
         let row = Row::split(table, 0, line, &mut self.fields)?;
-        if let Some((column, domain, tenant)) = &self.columns[table.index] {
+        if let Some((column, domain, tenants)) = &self.columns[table.index] {
             descends &= self
                 .settled
                 .scope
                 .tenant_in(row, *column)?
-                .is_none_or(|own| domain.canonical(&own) == *tenant);
+                .is_none_or(|own| tenants.contains(&*domain.canonical(&own)));
         }
         self.reader.read(uses, row, |key| {
             let target = &mut self.targets[key.target];
             if target.is_partial && key.is_child {
-                self.key_count += usize::from(target.wanted.insert(key.bytes));
+                let is_found = target.is_unique && target.present.contains(key.bytes);
+                self.key_count += usize::from(!is_found && target.wanted.insert(key.bytes));
             } else if target.is_partial {
                 self.key_count += usize::from(target.present.insert(key.bytes.to_vec()));
                 if descends && target.has_children {

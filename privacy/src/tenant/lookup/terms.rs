@@ -38,7 +38,7 @@ fn family(domain: &Type) -> Option<Family> {
 }
 
 /// Returns the test for a column of the type `own`. The values are canonical in the type `key`.
-pub(super) fn test<'v>(
+pub(crate) fn test<'v>(
     own: &Type,
     key: &Type,
     values: impl IntoIterator<Item = &'v str>,
@@ -65,7 +65,7 @@ pub(super) fn test<'v>(
 }
 
 /// Returns a term for at least the rows that have one of some keys at one end of a reference.
-pub(super) fn with_keys(
+pub(crate) fn with_keys(
     schema: &Schema,
     reference: &Reference,
     end: &Key,
@@ -94,7 +94,7 @@ pub(super) fn with_keys(
 }
 
 /// Returns a term for at least the children of some keys.
-pub(super) fn children(schema: &Schema, reference: &Reference, keys: &[Vec<u8>]) -> Option<Term> {
+pub(crate) fn children(schema: &Schema, reference: &Reference, keys: &[Vec<u8>]) -> Option<Term> {
     if reference.path.is_some() {
         return None;
     }
@@ -119,7 +119,7 @@ pub(super) fn without_parents<'r>(
 }
 
 /// Returns true if no key of a reference can have a second parent.
-pub(super) fn has_one_parent(schema: &Schema, reference: &Reference) -> bool {
+pub(crate) fn has_one_parent(schema: &Schema, reference: &Reference) -> bool {
     let is_exact = |domain: &Type| {
         domain.is_strict || (domain.kind != TypeKind::Mixed && family(domain).is_some())
     };

@@ -7,7 +7,7 @@ use tables::{
 };
 
 use super::{Blank, Changes, refusal};
-use crate::{PrivacyError, input::Row, sort::random_key};
+use crate::{PrivacyError, input::Row, subset::seed::Noise};
 
 /// Characters of random values: those of hexadecimal tokens, of Base32, and of codes.
 const ALPHABETS: [&[u8]; 3] = [b"0123456789abcdef", b"ABCDEF234567", b"0123456789"];
@@ -82,6 +82,7 @@ impl Checks {
         changed: &Changes,
         old: &Value<'_>,
         preferred: Option<Value<'static>>,
+        noise: &mut Noise,
     ) -> Result<Option<Value<'static>>, PrivacyError> {
         if preferred.is_some() && self.accept(row, changed, preferred.as_ref())? {
             return Ok(preferred);
@@ -92,14 +93,14 @@ impl Checks {
             _ => Blank::Random,
         };
         let mut candidates = Vec::from_iter(self.can_be_null.then_some(None));
-        candidates.push(blank.value(domain, old)?);
+        candidates.push(blank.value(domain, old, noise));
         if domain.is_text() && old.kind == ValueKind::Text {
             for start in ["", self.public_start(&old.text)] {
                 let len = old.text[start.len()..].chars().count();
                 for alphabet in ALPHABETS.into_iter().filter(|_| len >= RANDOM_LEN_MIN) {
                     candidates.push(Some(Value::text(format!(
                         "{start}{}",
-                        random(alphabet, len)?
+                        random(alphabet, len, noise)
                     ))));
                 }
             }
@@ -167,15 +168,7 @@ impl Checks {
     }
 }
 
-fn random(alphabet: &[u8], len: usize) -> Result<String, PrivacyError> {
-    let mut text = String::new();
-    while text.len() < len {
-        text.extend(
-            random_key()?
-                .iter()
-                .map(|byte| char::from(alphabet[usize::from(*byte) % alphabet.len()])),
-        );
-    }
-    text.truncate(len);
-    Ok(text)
+fn random(alphabet: &[u8], len: usize, noise: &mut Noise) -> String {
+    let letter = |[byte]: [u8; 1]| char::from(alphabet[usize::from(byte) % alphabet.len()]);
+    (0..len).map(|_| letter(noise.bytes())).collect()
 }

@@ -1,18 +1,18 @@
 //! Secrets in rows that a tenant gets but does not own, such as the password of a user who is a member of several tenants.
 
 mod checked;
+mod replace;
 mod settings;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use data_encoding::HEXLOWER as HEX;
 use protocol::manifest::{SourceMeta, SourceWarning};
 use snapshot::blanks;
 use tables::{
-    rows::{Value, ValueKind},
+    rows::Value,
     schema::{Constraint, ConstraintKind, Schema, Table},
-    values::{Type, TypeKind},
+    values::TypeKind,
 };
 
 use self::checked::Checks;
@@ -22,16 +22,11 @@ pub(super) use self::{
 };
 use crate::{
     PrivacyError, Problem,
-    input::{Input, Row},
-    json::Json,
+    input::Input,
     map::{Map, Reference},
     model::{Model, SecretKind, TableKind},
-    sort::random_key,
-    subset::{Subset, columns::is_unique, withheld::Detail},
+    subset::{Request, Seed, Subset, columns::is_unique, withheld::Detail},
 };
-
-/// Number of the values that can replace a secret number.
-const NUMBERS: u32 = 1_000_000;
 
 /// New values of a row, by column.
 type Changes = BTreeMap<usize, Option<Value<'static>>>;
@@ -76,7 +71,6 @@ pub(super) enum Blank {
 }
 
 /// Columns with secrets, by table.
-#[derive(Default)]
 pub(super) struct Blanks {
     columns: BTreeMap<usize, Vec<(usize, Blank)>>,
     /// Secrets by table and column.
@@ -86,6 +80,7 @@ pub(super) struct Blanks {
     settings: BTreeMap<usize, Settings>,
     /// Constraints of the columns with [`Blank::Checked`], by table and column.
     checks: BTreeMap<(usize, usize), Checks>,
+    seed: Seed,
 }
 
 impl Finding {
@@ -161,35 +156,6 @@ impl Blank {
         }
         Checks::new(schema, table, column).map(|_| Self::Checked)
     }
-
-    fn value(self, domain: &Type, old: &Value<'_>) -> Result<Option<Value<'static>>, PrivacyError> {
-        let random = || Ok::<_, PrivacyError>(HEX.encode(&random_key()?[..16]));
-        let is_json = |start| old.text.starts_with(start) && Json::parse(&old.text).is_some();
-        Ok(Some(match (self, &domain.kind) {
-            (Self::Null, _) => return Ok(None),
-            _ if is_json("[") => Value::new(old.kind, "[]"),
-            _ if is_json("{") => Value::new(old.kind, "{}"),
-            // SQLite also stores JSON as a number or as bytes.
-            (Self::Empty, TypeKind::Json) if old.kind != ValueKind::Json => Value::text("{}"),
-            (Self::Empty, TypeKind::Json | TypeKind::Array(_)) => Value::new(old.kind, "{}"),
-            (Self::Empty, _) => Value::text(""),
-            (_, TypeKind::Integer { .. }) if old.kind != ValueKind::Binary => {
-                let number = getrandom::u32().map_err(|_| PrivacyError::Random)? % NUMBERS;
-                Value::new(
-                    old.kind,
-                    (i64::from(number) % domain.integer_max()).to_string(),
-                )
-            }
-            (_, kind) if *kind == TypeKind::Binary || old.kind == ValueKind::Binary => {
-                Value::new(old.kind, domain.binary(&random()?))
-            }
-            _ => {
-                let mut text = random()?;
-                text.truncate(domain.len_max().unwrap_or(usize::MAX));
-                Value::text(text)
-            }
-        }))
-    }
 }
 
 impl Blanks {
@@ -198,9 +164,10 @@ impl Blanks {
         input: &mut Input<'_>,
         schema: &Schema,
         model: &Model<'_>,
-        map: &Map,
+        request: &Request,
         subset: &mut Subset,
     ) -> Result<Self, PrivacyError> {
+        let map = &request.map;
         let keys = linked_columns(subset.references());
         let mut declared = BTreeMap::new();
         for name in &map.secret {
@@ -232,7 +199,14 @@ impl Blanks {
         if !in_own_rows.is_empty() {
             subset.cautions.push(format!("a tenant gets these secrets in its own rows, unless `withhold` in the map lists them: {}", Vec::from_iter(in_own_rows).join(", ")));
         }
-        let mut blanks = Self::default();
+        let mut blanks = Self {
+            columns: BTreeMap::new(),
+            found: BTreeMap::new(),
+            in_json: BTreeSet::new(),
+            settings: BTreeMap::new(),
+            checks: BTreeMap::new(),
+            seed: Seed::or_random(request.seed.as_ref())?,
+        };
         let mut problems = Vec::new();
         let mut undeclared = BTreeMap::<(String, bool), u64>::new();
         for table in schema.user_tables() {
@@ -333,42 +307,6 @@ impl Blanks {
             }
         }
         records
-    }
-
-    /// Writes a row without its secrets.
-    pub(super) fn write(&self, row: Row<'_>, out: &mut Vec<u8>) -> Result<(), PrivacyError> {
-        let (table, mut changed) = (row.table, Changes::new());
-        for &(column, blank) in self.columns(table) {
-            let Some(old) = row.value(column)?.filter(|old| !old.text.is_empty()) else {
-                continue;
-            };
-            let mut rest = None;
-            let id = (table.index, column);
-            if !self.found[&id].findings.contains(&Finding::Column) {
-                let Some(finding) = self.settings[&table.index].judge(row, column, &old.text)?
-                else {
-                    continue;
-                };
-                if finding == Finding::Members && self.in_json.contains(&id) {
-                    rest = without_secret_members(&old.text).map(|text| Value::new(old.kind, text));
-                }
-            }
-            let new = match self.checks.get(&(table.index, column)) {
-                Some(checks) => checks.replacement(row, &changed, &old, rest)?,
-                None if rest.is_some() => rest,
-                None => blank.value(&table.columns[column].domain, &old)?,
-            };
-            changed.insert(column, new);
-        }
-        table.codec.begin_row(out);
-        for position in 0..table.columns.len() {
-            match changed.get(&position) {
-                Some(new) => table.codec.write_value(position, new.as_ref(), out),
-                None => table.codec.write_field(position, row.field(position), out),
-            }
-        }
-        table.codec.end_row(out);
-        Ok(())
     }
 }
 

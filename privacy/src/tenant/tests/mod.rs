@@ -74,6 +74,35 @@ fn division_gives_each_tenant_the_rows_and_refusals_of_its_own_export() {
 }
 
 #[test]
+fn division_by_indexes_equals_that_of_all_rows() {
+    let progress = Progress::default();
+    let seeds = part::size(60, 600);
+    let mut by_indexes = 0_u32;
+    for seed in 0..u64::from(seeds) {
+        let sample = Sample::random(seed);
+        let policy = POLICIES[seed as usize % 3];
+        let wanted = &[0, 1, 2][seed as usize % 2..];
+        let Ok(whole) = sample.divide(&IDS, policy) else {
+            continue;
+        };
+        let part = sample.divide_some(&IDS, wanted, policy).unwrap();
+        by_indexes += u32::from(!part.is_whole());
+        for &position in wanted {
+            let [expected, found] = [&whole, &part].map(|division| {
+                let mut source = division.select(position, &progress);
+                let digest = source
+                    .as_mut()
+                    .ok()
+                    .map(|own| own.content_digest().unwrap());
+                (digest, outcome(source))
+            });
+            assert_eq!(found, expected, "seed {seed}: {}{}", sample.sql, sample.map);
+        }
+    }
+    assert!(by_indexes > seeds / 3, "{by_indexes}");
+}
+
+#[test]
 fn indexes_find_the_rows_and_refusals_of_a_pass_over_all_rows() {
     let (mut selections, mut refusals) = (0_u32, 0_u32);
     let seeds = part::size(150, 600);

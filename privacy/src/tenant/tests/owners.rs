@@ -307,12 +307,16 @@ fn map_gives_a_tenant_exactly_its_rows_in_a_round_by_indexes_and_from_all_rows()
             .divide(&["0", "1"], ForeignRows::Unspecified)
             .unwrap();
         assert!(division.warnings().is_empty(), "{context}");
+        let part = sample
+            .divide_some(&["0", "1"], &[1], ForeignRows::Unspecified)
+            .unwrap();
         let sources = [
             sample.select(&request, u64::MAX),
             sample.select(&request, 0),
             division.select(1, &Progress::default()),
+            part.select(1, &Progress::default()),
         ];
-        let [whole, indexed, divided] = sources.map(|source| {
+        let [whole, indexed, divided, partial] = sources.map(|source| {
             (
                 source.as_ref().unwrap().omissions().to_vec(),
                 outcome(source),
@@ -320,6 +324,7 @@ fn map_gives_a_tenant_exactly_its_rows_in_a_round_by_indexes_and_from_all_rows()
         });
         assert_eq!(indexed, whole, "{context}");
         assert_eq!(divided, whole, "{context}");
+        assert_eq!(partial, whole, "{context}");
     }
     assert!(lost[0] == 0 && lost[1] > 0, "{lost:?}");
 }

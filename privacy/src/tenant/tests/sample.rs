@@ -161,7 +161,27 @@ impl Sample {
         let input = Input::new(self.open(), &Progress::default());
         let schema = Schema::read(input.database.description())?;
         let (input, subset) = lookup::select(input, &schema, request, size_min)?;
-        TenantSource::new(input, schema, subset, request, false)
+        TenantSource::alone(input, schema, subset, request)
+    }
+
+    /// Divides the database by its indexes, for some of the ids.
+    pub(super) fn divide_some(
+        &self,
+        ids: &[&str],
+        wanted: &[usize],
+        policy: ForeignRows,
+    ) -> Result<Division<'_>, PrivacyError> {
+        let ids = Vec::from_iter(ids.iter().map(|id| (*id).to_owned()));
+        let each = "tenant_id".parse().unwrap();
+        let request = self.request(None, policy);
+        Division::read_some(
+            self.open(),
+            request,
+            &each,
+            &ids,
+            wanted,
+            &Progress::default(),
+        )
     }
 
     pub(super) fn divide(

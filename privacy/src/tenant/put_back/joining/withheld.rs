@@ -64,7 +64,7 @@ impl Plan<'_> {
             if columns.is_empty() {
                 continue;
             }
-            let placeholders = Placeholders::new(&layout.schema, table, &columns)?;
+            let placeholders = Placeholders::new(&layout.schema, table, &columns, None)?;
             let had_placeholders = wanted.columns_with_placeholders(group);
             for (number, row) in (0..).zip(rows[at].iter_mut().filter(|row| row.is_inserted())) {
                 let mut line = Vec::new();
