@@ -1,6 +1,6 @@
 //! Exports of one tenant of a large database, whose rows its indexes find.
 
-use super::{EXPORT, Service, assert_has_only_tenant_2};
+use super::{EXPORT, Service, assert_has_only_tenant_2, shares::Application};
 
 /// About 12 MB in rows of other tenants, with keys of all types that indexes can serve.
 const LARGE: &str = "
@@ -53,5 +53,12 @@ fn indexes_give_the_rows_of_a_pass_over_all_rows() {
         assert_eq!(found, dump(&stored.stdout));
         assert_eq!(found.lines().count(), rows);
     }
+    // With partitions and large objects.
+    let application = Application {
+        url: service.url.clone(),
+        each: "tenant_id",
+        map: MAP,
+    };
+    application.assert_indexes_agree(&[1, 2]);
     assert_has_only_tenant_2(&service, &service.restore(live));
 }

@@ -8,6 +8,7 @@ mod leaks;
 mod others;
 mod owners;
 mod periods;
+mod shares;
 
 use std::fs;
 
