@@ -15,6 +15,7 @@ mod event;
 mod invariants;
 mod live_copies;
 mod migration;
+mod minutes;
 mod model;
 mod night;
 mod rounds;
