@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use store::Store;
 
 use super::{CatalogError, ListedSnapshot, SourceId, change_circumstances, listed};
-use crate::clock;
+use crate::{clock, coverage::Coverage};
 
 /// Facts about a listed snapshot that its manifest does not contain. Records of earlier versions have none of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,6 +38,9 @@ pub(crate) struct Circumstances {
     /// Series of a delivery, and the index of its entry in the operator's log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) delivery: Option<(SourceId, u64)>,
+    /// Only for an export that builds on another in a chain. The log has the coverage of all others.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) coverage: Option<Coverage>,
 }
 
 impl Circumstances {

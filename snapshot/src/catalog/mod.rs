@@ -298,6 +298,12 @@ impl ListedSnapshot {
         self.number
     }
 
+    /// Returns the coverage of an export whose log entry has no details.
+    #[must_use]
+    pub fn coverage(&self) -> Option<&crate::coverage::Coverage> {
+        self.circumstances.coverage.as_ref()
+    }
+
     /// Returns the time in the record, unless it is unreadable.
     #[must_use]
     pub fn created(&self) -> Option<Timestamp> {

@@ -322,6 +322,20 @@ pub fn set_chunk(store: &Store, key: &ChunkKey, record: &ChunkRecord) -> Result<
     set(store, Table::Chunks, key, &record.encode())
 }
 
+/// Does what [`set_chunk`] does, and removes an older record under the [`own_key`], which would lead to outdated segments.
+pub(crate) fn set_whole_chunk(
+    store: &Store,
+    key: &ChunkKey,
+    source: u64,
+    record: &ChunkRecord,
+) -> Result<usize, StoreError> {
+    let own = own_key(key, source);
+    if store.value(Table::Chunks, &own)?.is_some() {
+        store.remove(Table::Chunks, &own)?;
+    }
+    set_chunk(store, key, record)
+}
+
 pub(crate) fn unit(store: &Store, key: &[u8; 32]) -> Result<Option<UnitRecord>, CatalogError> {
     decoded(store.value(Table::Units, key)?, "units", UnitRecord::decode)
 }
@@ -384,6 +398,9 @@ pub(crate) fn replace_outline(
     source: u64,
 ) -> Result<usize, CatalogError> {
     let before = outline(store, stream)?;
+    if before == chunks {
+        return Ok(0);
+    }
     // Stage the outline first: some changes may become durable earlier than others.
     let size = set_outline(store, stream, chunks)?;
     let still_used: HashSet<&ChunkKey> = chunks.iter().collect();

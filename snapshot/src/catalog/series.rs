@@ -116,9 +116,12 @@ pub fn begin(
 ) -> Result<Series, CatalogError> {
     let _turn = store.keep_turn()?;
     let mut history = History::read(store, source)?;
+    let before = history.series.clone();
     let series = history.take(selection);
     history.put(series.clone());
-    history.write(store, source)?;
+    if history.series != before {
+        history.write(store, source)?;
+    }
     store.commit()?;
     Ok(series)
 }

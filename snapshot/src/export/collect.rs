@@ -343,11 +343,11 @@ impl<'a, 'd> Collector<'a, 'd> {
                 ranges: ranges.iter().map(segment_range).collect(),
             };
             // Other sources can use whole segments only.
-            let key = match ranges.iter().all(StoredRange::is_whole) {
-                true => *key,
-                false => reuse::own_key(key, source),
-            };
-            self.uncommitted += reuse::set_chunk(store, &key, &record)? as u64;
+            self.uncommitted += if ranges.iter().all(StoredRange::is_whole) {
+                reuse::set_whole_chunk(store, key, source, &record)?
+            } else {
+                reuse::set_chunk(store, &reuse::own_key(key, source), &record)?
+            } as u64;
         }
         Ok(())
     }

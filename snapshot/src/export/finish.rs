@@ -12,11 +12,12 @@ use store::Store;
 use super::{
     Coverage, Destination, ExportError, ExportOptions, ExportReport, RecordedSource,
     collect::{Collected, RangeUse, merge_uses},
+    known::KnownData,
     shrinkage,
 };
 use crate::{
     catalog::{self, SnapshotRecord, circumstances::Circumstances, reuse},
-    keys::keyring::{ExportKeys, Keyring},
+    keys::keyring::Keyring,
 };
 
 /// Writes the rest of a snapshot whose segments and lists exist.
@@ -25,7 +26,7 @@ pub(super) fn finish(
     sources: Vec<SourceMeta>,
     recorded: Vec<RecordedSource>,
     snapshot: SnapshotMeta,
-    keys: &ExportKeys,
+    known: KnownData<'_>,
     sealer: &mut Sealer,
     options: &ExportOptions,
 ) -> Result<ExportReport, ExportError> {
@@ -36,6 +37,8 @@ pub(super) fn finish(
         mut report,
         sealed,
     } = collected;
+    let KnownData { keys, link, .. } = known;
+    report.built_on = link.as_ref().and_then(|link| link.previous);
     report.warnings = sources
         .iter()
         .flat_map(|source| source.warnings.iter().cloned())
@@ -76,6 +79,7 @@ pub(super) fn finish(
     let circumstances = Circumstances {
         lacks_data: !report.shrinkage.is_empty(),
         sizes: catalog::sizes::data_sizes(&manifest.sources, &manifest.streams),
+        coverage: report.built_on.map(|_| report.coverage.clone()),
         ..Circumstances::of_export(&manifest.snapshot, &record.source_ids, &listed)
     };
     let text = manifest.encode();
@@ -112,6 +116,7 @@ pub(super) fn finish(
             if options.keeps_summary {
                 catalog::summary::set_summary(store, &root, &manifest)?;
             }
+            link.map_or(Ok(()), |link| link.close(store, &root))?;
             catalog::add_snapshot(store, &root, &record, circumstances)?;
             store.commit()?;
         }

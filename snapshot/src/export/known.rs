@@ -7,7 +7,7 @@ use std::{
 
 use store::Store;
 
-use super::PurgeDeleted;
+use super::{ExportOptions, PurgeDeleted, chain::Link};
 use crate::{
     catalog::{
         self, CatalogError,
@@ -29,8 +29,9 @@ pub(super) fn unit_key(chunks_key: &[u8; 32], key: &[u8; 32]) -> [u8; 32] {
 /// Segments in the store, as far as an export may use them.
 pub(super) struct KnownData<'a> {
     store: Option<&'a Store>,
-    keys: &'a ExportKeys,
+    pub(super) keys: &'a ExportKeys,
     purge: PurgeDeleted,
+    pub(super) link: Option<Link>,
     /// Days since 1970.
     pub(super) today: u32,
     segments: Mutex<HashMap<[u8; 32], Option<SegmentRecord>>>,
@@ -40,16 +41,18 @@ impl<'a> KnownData<'a> {
     pub(super) fn new(
         store: Option<&'a Store>,
         keys: &'a ExportKeys,
-        purge: PurgeDeleted,
-        today: u32,
-    ) -> Self {
-        Self {
+        options: &ExportOptions,
+    ) -> Result<Self, CatalogError> {
+        let chain = options.chain.as_ref().zip(store);
+        let link = chain.map(|(chain, store)| chain.link(store, keys.epoch.number));
+        Ok(Self {
             store,
             keys,
-            purge,
-            today,
+            purge: options.purge_deleted,
+            link: link.transpose()?,
+            today: options.today,
             segments: Mutex::default(),
-        }
+        })
     }
 
     pub(super) fn store(&self) -> Option<&'a Store> {
@@ -58,7 +61,18 @@ impl<'a> KnownData<'a> {
 
     /// Returns true if an export can use parts of segments.
     pub(super) fn allows_parts(&self) -> bool {
-        self.purge != PurgeDeleted::Now
+        !self.purges_often() || self.link.iter().any(|link| !link.divisible.is_empty())
+    }
+
+    /// Returns true if this export, or one within a day, can use only whole segments.
+    pub(super) fn purges_often(&self) -> bool {
+        self.purge == PurgeDeleted::Now
+    }
+
+    /// Returns true if `source` can use a part of a segment.
+    pub(super) fn may_divide(&self, record: &SegmentRecord, source: u64) -> bool {
+        let is_in = |link: &Link| link.divisible.contains(&record.segment.block);
+        record.source == source && (!self.purges_often() || self.link.as_ref().is_some_and(is_in))
     }
 
     /// Returns a chunk that `source` can use again.
@@ -170,8 +184,7 @@ impl<'a> KnownData<'a> {
             offset: range.offset,
             len: range.len,
         };
-        let may_be_partial = segment.source == source && self.allows_parts();
-        Ok((may_be_partial || range.is_whole()).then_some(range))
+        Ok((range.is_whole() || self.may_divide(&segment, source)).then_some(range))
     }
 
     /// Returns a segment that this export can use: it is in the store, undamaged, readable with the keys of the
@@ -205,7 +218,7 @@ impl<'a> KnownData<'a> {
         match self.purge {
             PurgeDeleted::Default => record.is_expired(self.today),
             PurgeDeleted::AfterDays(days) => record.is_expired_after(days, self.today),
-            // Then only whole segments are used again: see `range`.
+            // Then `may_divide` keeps deleted data out.
             PurgeDeleted::Now => false,
         }
     }

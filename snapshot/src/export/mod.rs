@@ -48,6 +48,7 @@ use crate::{
     writing::SnapshotWriter,
 };
 
+mod chain;
 mod collect;
 mod commit;
 mod finish;
@@ -60,6 +61,7 @@ mod seal;
 mod shrinkage;
 
 pub use crate::coverage::Coverage;
+pub use chain::Chain;
 pub use full_read::FullRead;
 
 /// Capacity of the channels between threads.
@@ -110,6 +112,7 @@ pub struct ExportOptions {
     pub commit_every: u64,
     /// Time after which data that the source no longer has must not be in new snapshots.
     pub purge_deleted: PurgeDeleted,
+    pub chain: Option<Chain>,
     /// For each source, the time in milliseconds since 1970 at which a person was last erased from it. The export uses no
     /// parts of segments from before that time.
     pub last_erasures: Vec<Option<i64>>,
@@ -144,6 +147,7 @@ impl Default for ExportOptions {
             padded: false,
             commit_every: COMMIT_EVERY,
             purge_deleted: PurgeDeleted::Default,
+            chain: None,
             last_erasures: Vec::new(),
             today: clock::today(),
             is_reusable: true,
@@ -181,6 +185,8 @@ pub struct ExportReport {
     pub shrinkage: Vec<String>,
     /// Sizes of the sources. The caller decides whether [`series::accept_sizes`] accepts them.
     pub sizes: Vec<ExportedSize>,
+    /// Snapshot before this one in its [`Chain`], unless this one leaves out all deleted data.
+    pub built_on: Option<Cid>,
 }
 
 /// Errors of an export. Committed blocks are kept, and the next export reuses them.
@@ -243,7 +249,7 @@ pub fn export(
             source_identity(secrets, &**source, &recorded.series, last_erasure)
         })
         .collect();
-    let known = known::KnownData::new(store, keys, options.purge_deleted, options.today);
+    let known = known::KnownData::new(store, keys, options)?;
     let recognizer = recognize::Recognizer::new(&known, secrets, &identities);
     let private = ClassIdentity::derive(&secrets.private);
     let segment_sealer = seal::SegmentSealer {
@@ -341,7 +347,7 @@ pub fn export(
         metas,
         recorded,
         snapshot,
-        keys,
+        known,
         &mut sealer,
         options,
     )?;

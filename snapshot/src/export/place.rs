@@ -342,9 +342,11 @@ impl<'a> Placer<'a> {
         small_chunks: &[SmallChunk],
     ) -> Result<Place, Disconnected> {
         let len = u32::try_from(bytes.len()).expect("a chunk is smaller than 4 GiB");
-        let alone_from = match self.known.allows_parts() {
-            true => CHUNK_SIZE_MIN,
-            false => ALONE_SIZE_MIN,
+        let is_whole_chunk = hash.is_some();
+        let alone_from = if is_whole_chunk && self.known.purges_often() {
+            ALONE_SIZE_MIN
+        } else {
+            CHUNK_SIZE_MIN
         };
         if bytes.len() >= alone_from {
             let segment = self.next_number();

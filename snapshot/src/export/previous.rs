@@ -4,7 +4,7 @@
 //! each segment. While an export reads a stream, [`Previous`] moves along the outline, and has the fingerprints around
 //! the current position in memory.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 use protocol::{
     fingerprint::{FINGERPRINT_LEN, Fingerprint, SmallChunk},
@@ -28,6 +28,9 @@ const FINGERPRINTS_MAX: usize = 1 << 18;
 const SHARED_FINGERPRINTS_MAX: usize = FINGERPRINTS_MAX / 4;
 /// Minimum length in bytes of a range that is used again. A shorter one costs about as much as it saves.
 const RANGE_LEN_MIN: u32 = 192;
+/// Maximum number of segments with parts of one chunk in a chain. Each export adds one, and names them all in its lists. By then,
+/// these lists have cost about as much as the chunk.
+const CHAINED_SEGMENTS_MAX: usize = 64;
 
 /// Encrypts and decrypts the fingerprints of segments. They never leave the home, but every block is encrypted.
 pub(super) struct FingerprintFile;
@@ -203,6 +206,9 @@ impl Previous {
             last = place;
         }
         self.position = furthest;
+        if known.link.is_some() && count_segments(&parts) >= CHAINED_SEGMENTS_MAX {
+            return Ok(whole(chunks));
+        }
         Ok(without_short_ranges(parts, chunks))
     }
 
@@ -244,7 +250,8 @@ impl Previous {
                     continue;
                 }
                 let usable = known.segment(&range.block)?;
-                let Some(record) = usable.filter(|record| record.source == self.source) else {
+                let Some(record) = usable.filter(|record| known.may_divide(record, self.source))
+                else {
                     continue;
                 };
                 if let Some(chunks) = FingerprintFile::open(store, &mut opener, &record) {
@@ -286,6 +293,14 @@ impl Previous {
             position,
         });
     }
+}
+
+fn count_segments(parts: &[ChunkPart]) -> usize {
+    let blocks = parts.iter().filter_map(|part| match part {
+        ChunkPart::Stored(range) => Some(range.segment.segment.block),
+        ChunkPart::New { .. } => None,
+    });
+    blocks.collect::<HashSet<_>>().len()
 }
 
 fn follows(before: &StoredRange, next: &StoredRange) -> bool {

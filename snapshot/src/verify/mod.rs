@@ -143,6 +143,22 @@ impl ListedBlocks {
 
 const QUEUE_LEN: usize = 64;
 
+/// Returns the segments and lists of a snapshot, as far as its directories can be read.
+#[must_use]
+pub fn listed_objects(blocks: &dyn Blocks, root: &Cid) -> HashSet<[u8; 32]> {
+    let mut objects = HashSet::new();
+    let walked = walk(root, &mut |cid| blocks.block(cid), &mut |visit| {
+        if let Visit::Object(object) = visit {
+            objects.insert(object.block);
+        }
+        Ok::<(), BlocksError>(())
+    });
+    if let Err(error) = walked {
+        tracing::debug!(%error, %root, "cannot read the directories of a snapshot");
+    }
+    objects
+}
+
 /// Verifies each block of a snapshot against its CID, and the structure of the snapshot. Also returns the blocks
 /// that its directory names.
 ///
