@@ -9,6 +9,7 @@ use snapshot::home::Home;
 
 use super::{
     LogError,
+    absence::lacks_action,
     clear_details::{ClearDetails, HOLDER},
     open_own,
     prove::find_newest,
@@ -107,6 +108,9 @@ impl<'a> CopyEvent<'a> {
 
 /// Returns those of `roots` that a home has pinned elsewhere and not unpinned since, as far as its log tells.
 pub fn pinned(home: &Home, roots: &BTreeSet<Cid>) -> Result<BTreeSet<Cid>, LogError> {
+    if roots.is_empty() || lacks_action(home, &Action::PIN)? {
+        return Ok(BTreeSet::new());
+    }
     let pins = copies(home, roots)?.into_iter();
     let pins = pins.filter(|copy| copy.kind == CopyKind::Pinned);
     Ok(pins.map(|copy| copy.root).collect())

@@ -4,6 +4,7 @@
 //! `follower` keeps copies of the logs of other nodes. `protocol::log` defines and verifies the entries, and
 //! `store::log` manages the files.
 
+mod absence;
 mod archive;
 mod bundle;
 mod bundled_times;
@@ -60,7 +61,8 @@ pub use paths::{open_followed, open_own};
 pub use policy::{OwnPolicy, PolicyFileError, Witness};
 pub use prove::entries_with;
 pub use prove::{
-    ProveError, find, has_entry_of_run, has_exported, pick_newest, prove, prove_entry,
+    ProveError, find, has_entry_of_run, has_exported, pick_newest, pick_newest_since, prove,
+    prove_entry,
 };
 pub use publish::{PublishLogError, Published, publish, publish_rounds, published};
 pub use standalone::confirm_before_start;

@@ -1,4 +1,4 @@
-//! Keeps the sealed details of a hosted home in few files. With a file for each entry, a server would run out of inodes.
+//! Keeps the sealed details of a home with deliveries in few files. With a file for each entry, a disk would run out of inodes.
 //!
 //! `HOME/log/details/N.txt` has those that were stored while the log ended in bundle N: on each line a CID, and the block in Base64.
 

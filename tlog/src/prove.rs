@@ -150,6 +150,16 @@ pub fn has_entry_of_run(
 pub fn pick_newest<T>(
     home: &Home,
     action: &Action,
+    pick: impl FnMut(&EntryFields) -> Option<T>,
+) -> Result<Option<T>, LogError> {
+    pick_newest_since(home, action, 0, pick)
+}
+
+/// Does what [`pick_newest`] does, but only for the entries from the index `first` on.
+pub fn pick_newest_since<T>(
+    home: &Home,
+    action: &Action,
+    first: u64,
     mut pick: impl FnMut(&EntryFields) -> Option<T>,
 ) -> Result<Option<T>, LogError> {
     let Some(reader) = open_own(home.path())? else {
@@ -159,6 +169,9 @@ pub fn pick_newest<T>(
     let finder = Finder::new(action.as_str());
     let mut picked = None;
     find_newest(&reader, |index, bytes| {
+        if index < first {
+            return Ok(true);
+        }
         if finder.find(bytes).is_none() {
             return Ok(false);
         }

@@ -7,6 +7,9 @@ use protocol::log::entry::Action;
 use super::Account;
 use crate::{Address, DeliveryError, Promise, format::announcement};
 
+/// Number of entries after which the addresses are stated again, so that no search reads the whole log.
+const ANNOUNCEMENT_DISTANCE_MAX: u64 = 1 << 13;
+
 impl Account<'_> {
     /// States the promises again, which a recovery of the key may have revoked. The next run names the log of rounds again.
     pub fn restate_terms(&self) -> Result<(), DeliveryError> {
@@ -39,8 +42,13 @@ impl Account<'_> {
     /// States the addresses of the server, unless they are the newest ones in the log.
     pub(crate) fn announce(&self, addresses: &[Address]) -> Result<(), DeliveryError> {
         let subjects = announcement::subjects(addresses);
+        let first = self
+            .log()?
+            .head()
+            .size
+            .saturating_sub(ANNOUNCEMENT_DISTANCE_MAX);
         let is_stated = || {
-            let newest = tlog::pick_newest(self.home, &Action::ANNOUNCE, |entry| {
+            let newest = tlog::pick_newest_since(self.home, &Action::ANNOUNCE, first, |entry| {
                 Some(entry.subject == subjects)
             });
             newest.map(|is_same| is_same == Some(true))

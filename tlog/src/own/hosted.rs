@@ -18,6 +18,11 @@ pub fn is_hosted(home: &Path) -> bool {
     home.join(ACCOUNT_FILE).exists()
 }
 
+/// Returns true for a hosted home, and for that of a server or a subscriber. Their logs grow without a command of the user.
+pub(crate) fn has_deliveries(home: &Path) -> bool {
+    home.join(ACCOUNT_FILE).parent().is_some_and(Path::exists)
+}
+
 /// Returns the path of the file that pauses a log. The caller can keep the reasons in it.
 #[must_use]
 pub fn pause_file(home: &Path) -> PathBuf {

@@ -203,8 +203,11 @@ impl<'a> OwnLog<'a> {
         let details = details::salt(&event.details)?;
         let (sealed, error) = match details.by_name().is_empty() || self.home.lacks_recipients() {
             true => (None, None),
-            false => match details::store(self.home, &details, hosted::is_hosted(self.home.path()))
-            {
+            false => match details::store(
+                self.home,
+                &details,
+                hosted::has_deliveries(self.home.path()),
+            ) {
                 Ok(cid) => (Some(cid), None),
                 Err(error) => (None, Some(error)),
             },
