@@ -90,7 +90,9 @@ pub(super) fn read(store: &Store, log: &LogFacts) -> Result<Vec<Snapshot>, Audit
                 catalog::contains_undamaged(store, &script)
             })?,
             export: export.map(|(entry, _)| *entry),
-            coverage: export.and_then(|(_, facts)| Some(facts.as_ref()?.coverage.clone())),
+            coverage: export
+                .and_then(|(_, facts)| Some(facts.as_ref()?.coverage.clone()))
+                .or_else(|| listed.coverage().cloned()),
             capsule,
             listed,
         });

@@ -33,7 +33,7 @@ use crate::{
     Contents, DeliveryError, History, Promise,
     error::random,
     files,
-    format::entries::{Receipt, inline},
+    format::entries::{Receipt, frequent_mark, inline},
     history::Delivery,
     lost_erasures,
     roster::{Roster, guard},
@@ -51,6 +51,8 @@ pub struct Account<'a> {
     home: &'a Home,
     session: [u8; 16],
     actor: Option<&'a str>,
+    is_frequent: bool,
+    export: Option<&'a Event>,
 }
 
 impl<'a> Account<'a> {
@@ -61,6 +63,8 @@ impl<'a> Account<'a> {
             home,
             session,
             actor: None,
+            is_frequent: false,
+            export: None,
         }
     }
 
@@ -68,6 +72,21 @@ impl<'a> Account<'a> {
     #[must_use]
     pub fn by(self, actor: Option<&'a str>) -> Self {
         Self { actor, ..self }
+    }
+
+    /// Names the entry of an export, which [`Account::deliver`] appends together with its own.
+    #[must_use]
+    pub fn after(self, export: Option<&'a Event>) -> Self {
+        Self { export, ..self }
+    }
+
+    /// Marks the deliveries as those of a plan with `every`.
+    #[must_use]
+    pub fn frequent(self, is_frequent: bool) -> Self {
+        Self {
+            is_frequent,
+            ..self
+        }
     }
 
     pub fn state(&self) -> Result<State, DeliveryError> {
@@ -175,8 +194,10 @@ impl<'a> Account<'a> {
             Ok(state.selections.insert(selection))
         })?;
         self.change(|state| {
-            let subjects = [vec![root, contents], inline(plan.as_bytes())].concat();
-            let mut events = vec![self.event(Action::DELIVER, subjects)];
+            let mark = Vec::from_iter(self.is_frequent.then(frequent_mark));
+            let subjects = [vec![root, contents], inline(plan.as_bytes()), mark].concat();
+            let mut events = Vec::from_iter(self.export.cloned());
+            events.push(self.event(Action::DELIVER, subjects));
             if state.leaving.is_some() && state.promises.remove(plan).is_some() {
                 events.push(self.event(Action::PROMISE, Promise::subjects(None, plan)));
             }
@@ -206,7 +227,7 @@ impl<'a> Account<'a> {
     }
 
     pub fn history(&self) -> Result<History, DeliveryError> {
-        History::read(&self.log()?)
+        History::abridged(self.home.path(), &self.log()?)
     }
 
     /// Offers the list of erasures of the home to the subscribers, if it has changed.

@@ -6,9 +6,12 @@ mod car_file;
 mod census;
 mod csv;
 mod databases;
+mod divided;
 mod draft;
 mod each_tenant;
 mod encryption;
+mod entries;
+pub(crate) mod feed;
 mod folder;
 mod gaps;
 mod json_file;
@@ -23,6 +26,7 @@ pub(crate) mod spared;
 mod tenant;
 mod tenant_files;
 mod uploads;
+mod versions;
 
 use std::{sync::atomic::Ordering, time::Instant};
 
@@ -45,8 +49,9 @@ use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, tex
 
 pub(crate) use self::{
     before_import::{UNDO_TAG, save_before_import},
-    each_tenant::{Divided, TenantExport},
+    divided::{Divided, TenantExport},
     tenant_files::uploads,
+    versions::{Choice, Content, Digest, Reading, Surroundings, Tracking, Version},
 };
 pub use self::{
     csv::{DetectedDialect, DialectOptions, describe_dialect},
@@ -271,7 +276,9 @@ impl Options {
     ) -> Result<ExportReport, Error> {
         let snapshot = self.encryption.snapshot(session, home);
         let full_read = FullRead::of(&sources, secrets);
+        let purges = self.one_time.purge_deleted() == PurgeDeleted::Now;
         let options = ExportOptions {
+            chain: home.and_then(|home| session.chain(home, purges)),
             rereads: self.one_time.reread || self.reread.is_due(&full_read, &destination)?,
             last_erasures: last_erasures(session, home, &sources)?,
             level: self.level,
@@ -314,6 +321,7 @@ impl Options {
             progress,
         )?;
         drop(bar);
+        session.built_on.set(report.built_on);
         if let Some(store) = store.filter(|_| options.rereads) {
             full_read.record(store)?;
         }

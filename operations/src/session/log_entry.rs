@@ -121,6 +121,14 @@ impl LogEntry {
         self.pending.replace(entry);
     }
 
+    /// Returns the entry so far, for a caller that appends it itself.
+    pub(crate) fn without_details(&self) -> Option<Event> {
+        self.pending.borrow().as_ref().map(|pending| Event {
+            details: Vec::new(),
+            ..pending.event.clone()
+        })
+    }
+
     /// Adds a CID that the operation is about.
     pub(crate) fn add_subject(&self, cid: &Cid) {
         if let Some(pending) = &mut *self.pending.borrow_mut() {

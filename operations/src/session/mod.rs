@@ -1,5 +1,6 @@
 //! Everything that a use case needs: the home, the store, the observer, the log entry and the flag that stops it.
 
+mod frequent;
 mod held;
 mod listed;
 mod lock;
@@ -8,6 +9,7 @@ mod names;
 mod origin;
 mod read_holders;
 mod refill;
+mod round;
 mod running_export;
 mod tenant;
 
@@ -47,6 +49,7 @@ use crate::{
 
 pub use self::log_entry::LogEntry;
 pub(crate) use self::{
+    frequent::Frequent,
     held::{HeldBlocks, resolve_and_hold},
     log_entry::PendingEntry,
     tenant::TenantSessions,
@@ -64,6 +67,11 @@ pub struct Session {
     wait_time: Option<Duration>,
     is_job: bool,
     has_refilled: Cell<bool>,
+    /// Home of the command of which this session is a part.
+    server: Option<PathBuf>,
+    frequent: RefCell<Option<Frequent>>,
+    /// Snapshot on which the last export of this session builds.
+    pub(crate) built_on: Cell<Option<Cid>>,
     pub(crate) read_holders: RefCell<Vec<read_holders::ReadHolder>>,
     /// Id of this session, in all log entries and snapshots that it creates.
     pub id: Uuid,
@@ -121,6 +129,9 @@ impl Session {
             wait_time: options.wait_time,
             is_job: options.id.is_some(),
             has_refilled: Cell::default(),
+            server: None,
+            frequent: RefCell::default(),
+            built_on: Cell::default(),
             read_holders: RefCell::default(),
             id,
             log_entry: LogEntry::new(id, options.actor, reporter.clone()),

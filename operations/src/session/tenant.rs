@@ -1,7 +1,7 @@
 //! Sessions in the homes of tenants, as parts of one command of the operator.
 
 use std::{
-    path::Path,
+    path::{Path, PathBuf},
     sync::{
         Arc, Mutex, Weak,
         atomic::{AtomicBool, Ordering},
@@ -22,6 +22,7 @@ const WAIT_TIME: Duration = Duration::from_secs(600);
 /// Source of sessions for any thread. They have the id of the command, so that erasures and logs see its start.
 pub(crate) struct TenantSessions {
     id: Uuid,
+    server: Option<PathBuf>,
     actor: Option<String>,
     wait_time: Duration,
     is_job: bool,
@@ -47,6 +48,7 @@ impl TenantSessions {
     pub(crate) fn of(parent: &Session) -> Self {
         Self {
             id: parent.id,
+            server: parent.home.clone(),
             actor: parent.actor.clone(),
             wait_time: parent.wait_time.unwrap_or(WAIT_TIME),
             is_job: parent.is_job,
@@ -66,6 +68,7 @@ impl TenantSessions {
         };
         let mut session = Session::new(options, observer);
         session.is_job = self.is_job;
+        session.server.clone_from(&self.server);
         session.interrupted = self.interrupted.clone();
         session.log_entry.conceals_errors = true;
         let mut stops = self.stops.lock().expect("no panic while it is held");

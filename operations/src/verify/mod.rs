@@ -133,7 +133,7 @@ pub fn run(
 
 /// Verifies a new snapshot in the store that has written it, which saves opening the store twice more.
 ///
-/// Records only success. After an error, [`run`] finds the same damage, records it, and can repair it.
+/// Leaves out the segments of the snapshot that it builds on. Records only success. After an error, [`run`] finds the same damage, records it, and can repair it.
 pub(crate) fn run_in_store(
     session: &Session,
     options: &Options,
@@ -147,14 +147,43 @@ pub(crate) fn run_in_store(
         hosted: None,
         on_event: RefCell::new(on_event),
     };
-    verifier.verify_snapshot(store, root, &mut verifier.sample(), &mut Vec::new())?;
+    let mut sample = verifier.sample();
+    let earlier = verified_predecessor(session, store)?
+        .filter(|(_, known)| options.sample.is_some() || known.fully_verified.is_some());
+    if let Some((previous, _)) = &earlier {
+        sample.verified = snapshot::verify::listed_objects(store, previous);
+        // The new blocks are few, and all later deliveries of the day rely on them.
+        sample.share = 1.0;
+    }
+    verifier.verify_snapshot(store, root, &mut sample, &mut Vec::new())?;
+    let is_sample = options.sample.is_some() || earlier.is_some();
+    if let Some(time) = earlier.and_then(|(_, known)| known.fully_verified) {
+        // Each block was read at that time or later.
+        let _turn = store.keep_turn()?;
+        let mut known = catalog::history::history(store, &root)?;
+        known.fully_verified = Some(time);
+        catalog::history::set_history(store, &root, &known)?;
+    }
     let result = history::Verified {
         root,
         is_damaged: false,
-        is_complete: verifier.is_complete(),
-        is_sample: options.sample.is_some(),
+        is_complete: verifier.is_complete() && !is_sample,
+        is_sample,
     };
     history::record_verifications_in(session, store, &[result])
+}
+
+/// Returns the intact snapshot on which the export of this session builds, and its verifications.
+fn verified_predecessor(
+    session: &Session,
+    store: &Store,
+) -> Result<Option<(Cid, catalog::history::History)>, Error> {
+    let Some(previous) = session.built_on.get() else {
+        return Ok(None);
+    };
+    let known = catalog::history::history(store, &previous)?;
+    let is_intact = known.verified.as_ref().is_some_and(|last| !last.is_damaged);
+    Ok(is_intact.then_some((previous, known)))
 }
 
 impl Options {
