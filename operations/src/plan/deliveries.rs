@@ -20,6 +20,11 @@ const HOUR: u64 = 3600;
 const DAY: u64 = 24 * HOUR;
 /// Time in seconds that a promise allows for the run itself.
 const RUN_TIME: u64 = 2 * HOUR;
+/// Promise of a plan with `every` in the logs of the tenants, which get no entry while nothing changes.
+pub(super) const DAILY_PROMISE: Promise = Promise {
+    max_age_s: DAY + RUN_TIME,
+    interval_s: DAY,
+};
 
 /// Tenant in the database of a plan. It need not be hosted.
 #[derive(Clone, Debug, serde::Serialize)]
@@ -54,6 +59,9 @@ impl Plan {
     /// Returns the promise of a plan that delivers. With a schedule, this follows the schedule for a year.
     #[must_use]
     pub fn promise(&self) -> Option<Promise> {
+        if self.every.is_some() {
+            return Some(DAILY_PROMISE);
+        }
         let (max_age_s, interval_s) = self.delivers().then(|| self.promised_seconds())?;
         Some(Promise {
             max_age_s,
@@ -65,7 +73,8 @@ impl Plan {
     pub(crate) fn allowed_age(&self) -> Option<Age> {
         self.max_age.or_else(|| match self.delivers() {
             true => {
-                let seconds = i64::try_from(self.promised_seconds().0).ok()?;
+                let promise = self.short_promise().or_else(|| self.promise())?;
+                let seconds = i64::try_from(promise.max_age_s).ok()?;
                 Span::new().try_seconds(seconds).ok().map(Age)
             }
             false => self.scheduled_age(),
@@ -192,7 +201,7 @@ impl Plan {
 }
 
 /// Returns the length of an age if its months and years are the longest ones.
-fn longest_seconds(Age(span): Age) -> u64 {
+pub(super) fn longest_seconds(Age(span): Age) -> u64 {
     let parts = [
         (i64::from(span.get_years()), 366 * DAY),
         (i64::from(span.get_months()), 31 * DAY),

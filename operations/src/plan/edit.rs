@@ -12,7 +12,7 @@ use snapshot::{disk::durable_file, name::Name};
 use toml_edit::{Document, DocumentMut, Item, TableLike};
 
 use super::{
-    Plan, Setting, Stage, file, lines, select,
+    Plan, Setting, Stage, file, frequent, lines, select,
     setting::{quoted_key, spelling, split_key, table_of},
     split_source, state,
 };
@@ -26,6 +26,8 @@ pub struct Planned {
     plan: Plan,
     /// New text of the whole file.
     after: String,
+    /// Id of the session, if the change drops or lengthens a short promise.
+    ends_promise: Option<[u8; 16]>,
     _lock: File,
 }
 
@@ -101,7 +103,18 @@ pub fn prepare_set(
     })?;
     let (text, _) = lines::cut(&after, document_with(&path, &after, name)?.as_table(), name);
     let after = in_form_of(&path, &after);
-    let planned = Planned::checked(path, lock, name, text, after, "the changed plan")?;
+    let mut planned = Planned::checked(path, lock, name, text, after, "the changed plan")?;
+    let promised = super::find(home.path(), name)
+        .ok()
+        .and_then(|plan| plan.short_promise());
+    if let Some(old) = promised
+        && planned
+            .plan
+            .short_promise()
+            .is_none_or(|new| new.max_age_s > old.max_age_s)
+    {
+        planned.ends_promise = Some(session.id.into_bytes());
+    }
     let is_to = |one: &&Setting| one.stage == Some(Stage::Export) && one.key == "to";
     if let Some(to) = settings.iter().find(is_to) {
         session.recipients(&to.values)?;
@@ -143,6 +156,7 @@ impl Planned {
             path,
             text,
             after,
+            ends_promise: None,
             _lock: lock,
         })
     }
@@ -172,7 +186,13 @@ impl Planned {
                 map.as_os_str().as_encoded_bytes(),
             )?;
         }
-        write(&self.path, &self.after)
+        write(&self.path, &self.after)?;
+        self.ends_promise.map_or(Ok(()), |session| {
+            frequent::end_short_promise(&self.path.with_file_name(""), &self.plan.name, session)
+                .map_err(|error| {
+                    error.within("the plan is changed, but its promise only with the next run")
+                })
+        })
     }
 
     /// Warns of settings that are valid, but probably a mistake.

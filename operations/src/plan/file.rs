@@ -8,6 +8,7 @@ use toml_edit::{Document, TableLike};
 use super::{
     Plan,
     entry::{Origin, Table},
+    frequent::{Interval, ShortAge},
     stage::Stage,
 };
 pub(super) use crate::plans_file::{SIZE_MAX, path, text};
@@ -18,7 +19,7 @@ use crate::{
 };
 
 /// Keys of a plan, beside the tables of its stages.
-pub(super) static KEYS: [Key; 13] = [
+pub(super) static KEYS: [Key; 15] = [
     Key::new("sources", Kind::Text, true),
     Key::new("max-age", Kind::Text, false),
     Key::new("accept-warnings", Kind::Text, true),
@@ -29,6 +30,8 @@ pub(super) static KEYS: [Key; 13] = [
     Key::new("reference", Kind::Text, false),
     Key::new("schedule", Kind::Text, false),
     Key::new("time-zone", Kind::Text, false),
+    Key::new("every", Kind::Text, false),
+    Key::new("changes", Kind::Text, false),
     Key::new("agent", Kind::Flag, false),
     Key::new("restricted", Kind::Flag, false),
     Key::new("whole-database", Kind::Flag, false),
@@ -102,6 +105,11 @@ impl Origin<'_> {
             let key = key.replace('_', "-");
             match key.as_str() {
                 "sources" => plan.sources = entry.sources()?,
+                "every" => plan.every = Some(entry.parsed::<Interval>()?.0),
+                "changes" => plan.changes = entry.parsed()?,
+                "max-age" if table.contains_key("every") => {
+                    plan.max_age = Some(entry.parsed::<ShortAge>()?.0);
+                }
                 "max-age" => plan.max_age = Some(entry.parsed()?),
                 "accept-warnings" => plan.accepted_warnings = entry.texts()?,
                 "car" => plan.car = Some(entry.absolute_path()?),
@@ -148,7 +156,9 @@ impl Origin<'_> {
                 self.error(key.unwrap_or(&span).clone(), &error)
             })?;
         }
-        (plan.check_deliveries()).map_err(|error| self.error(span, &error))?;
+        plan.check_deliveries()
+            .and_then(|()| plan.check_interval())
+            .map_err(|error| self.error(span, &error))?;
         plan.export.tenant.references = references;
         Ok(plan)
     }

@@ -6,6 +6,7 @@ mod deliveries;
 mod edit;
 mod entry;
 mod file;
+pub(crate) mod frequent;
 mod lines;
 mod owners;
 pub(crate) mod promised;
@@ -29,6 +30,7 @@ pub(crate) use self::owners::UNDECIDED;
 pub use self::{
     deliveries::DatabaseTenant,
     edit::{Planned, prepare_add, prepare_set},
+    frequent::Changes,
     owners::{MigrationOptions, Owners, TableOwner},
     removal::{Removal, prepare_remove},
     rows::{bind_tenants, check_tenant, is_spelling_of_tenant},
@@ -64,6 +66,9 @@ pub struct Plan {
     /// Cron expression by which `souverain serve` runs the plan.
     pub schedule: Option<String>,
     pub time_zone: Option<String>,
+    /// Time between the starts of two rounds, which deliver only to the tenants that have changed.
+    pub every: Option<Duration>,
+    pub changes: Changes,
     /// Codes, and parts of texts, of warnings that do not make a run fail.
     pub accepted_warnings: Vec<String>,
     /// File that each run replaces by a copy of the new snapshot.
@@ -121,6 +126,8 @@ impl Plan {
             max_age: None,
             schedule: None,
             time_zone: None,
+            every: None,
+            changes: Changes::Auto,
             accepted_warnings: Vec::new(),
             car: None,
             before: None,

@@ -4,6 +4,9 @@
 //! `NAME.json` contains the result of the last run, and `NAME.dialects` the dialects of its CSV files. A plan that delivers
 //! also has `NAME.tables`, the exportable tables of its last run, `NAME.round`, its attempts that have not ended, and
 //! `NAME.tenants`, the directory of the tenants that have its promise.
+//!
+//! A plan with `every` has the caches `NAME.stamps` and `NAME.mirrored`. A continuous run locks `NAME.continuous.lock`. Each run
+//! then waits for `NAME.lock` with `NAME.queue.lock` locked, so that the next round cannot overtake it.
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -12,6 +15,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use protocol::manifest::is_tag;
 use serde::{Deserialize, Serialize};
 use snapshot::disk::durable_file;
 use store::file_lock::try_lock;
@@ -19,7 +23,11 @@ use store::file_lock::try_lock;
 use crate::{Error, Session};
 
 /// Extensions of the files with results of runs.
-pub(super) const RESULTS: [&str; 5] = ["json", "dialects", "tables", "round", "owners"];
+pub(super) const RESULTS: [&str; 7] = [
+    "json", "dialects", "tables", "round", "owners", "stamps", "mirrored",
+];
+const CONTINUOUS_LOCK: &str = "continuous.lock";
+const QUEUE_LOCK: &str = "queue.lock";
 
 /// Result of the last run of a plan.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -41,6 +49,33 @@ pub struct LastRun {
 }
 
 impl LastRun {
+    pub(crate) fn failed(error: String) -> Self {
+        Self {
+            time: snapshot::clock::now_text(),
+            error: Some(error),
+            is_job: false,
+            is_of_tenants: false,
+            delivered: None,
+        }
+    }
+
+    /// Records that a run could not start, or has died. Does nothing while another run has the plan.
+    pub fn record_failure(home: &Path, plan: &str, error: String) -> Result<(), Error> {
+        if !is_tag(plan) {
+            return Ok(());
+        }
+        create_directory(home)?;
+        let (file, true) = try_lock(&path(home, plan, "lock"))? else {
+            return Ok(());
+        };
+        let lock = PlanLock {
+            file,
+            result: path(home, plan, "json"),
+            killed: Vec::new(),
+        };
+        lock.record(Self::failed(error))
+    }
+
     /// Returns the result of the last run that ended or was killed.
     pub fn read(home: &Path, plan: &str) -> Result<Option<Self>, Error> {
         if let Some(time) = killed_run(&path(home, plan, "lock")) {
@@ -104,13 +139,7 @@ impl PlanLock {
         let cannot_lock = |cause: io::Error| {
             Error::failed(format!("cannot lock {}", path.display())).with_cause(&cause)
         };
-        let directory = home.join("plans");
-        if !directory.is_dir() {
-            let mut builder = DirBuilder::new();
-            // Another run can create the directory at the same time.
-            let created = builder.recursive(true).mode(0o700).create(&directory);
-            created.map_err(cannot_lock)?;
-        }
+        create_directory(home).map_err(cannot_lock)?;
         let mut file = wait(session, home, plan)?;
         let mut killed = Vec::new();
         file.read_to_end(&mut killed).map_err(cannot_lock)?;
@@ -150,7 +179,31 @@ fn rewrite(file: &File, bytes: &[u8]) -> io::Result<()> {
 /// Locks a plan, as soon as no run has its lock.
 pub(super) fn wait(session: &Session, home: &Path, plan: &str) -> Result<File, Error> {
     let other = format!("another run of the plan {plan}");
+    let _place = path(home, plan, CONTINUOUS_LOCK)
+        .exists()
+        .then(|| session.lock(&path(home, plan, QUEUE_LOCK), &other))
+        .transpose()?;
     session.lock(&path(home, plan, "lock"), &other)
+}
+
+/// Returns true if a command waits for the lock that a continuous run has.
+pub(crate) fn is_awaited(home: &Path, plan: &str) -> bool {
+    try_lock(&path(home, plan, QUEUE_LOCK)).is_ok_and(|(_, is_locked)| !is_locked)
+}
+
+/// Waits until the plan has no other continuous run, and keeps them away until the file is closed.
+pub(crate) fn lock_continuous(session: &Session, home: &Path, plan: &str) -> Result<File, Error> {
+    create_directory(home)?;
+    let other = format!("another continuous run of the plan {plan}");
+    session.lock(&path(home, plan, CONTINUOUS_LOCK), &other)
+}
+
+fn create_directory(home: &Path) -> io::Result<()> {
+    // With `recursive`, the directory may exist.
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(home.join("plans"))
 }
 
 /// Replaces a file of a plan, unless it has this content. Durable on return.

@@ -1,4 +1,4 @@
-//! Runs a plan every day, with systemd or cron.
+//! Runs a plan every day, or continuously, with systemd or cron.
 
 use std::{
     fs,
@@ -16,6 +16,7 @@ use crate::{
 
 /// First line of the files that this command writes, before the home. It never changes other files.
 const MARK: &str = "# Written by `souverain plan timer` for the home ";
+const CONTINUOUS: &str = "--continuous";
 
 /// Plan, and what to do with its timer.
 #[derive(Clone, Debug, clap::Args)]
@@ -24,8 +25,8 @@ pub struct Options {
     /// Name of the plan
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// Time of day in the time zone of the system, such as 03:15
-    #[arg(long, value_name = "HH:MM", value_parser = parse_time, required_unless_present = "remove")]
+    /// Time of day in the time zone of the system, such as 03:15; not for a plan with --every
+    #[arg(long, value_name = "HH:MM", value_parser = parse_time)]
     pub at: Option<Time>,
     /// Print a line for cron instead of installing a timer
     #[arg(long)]
@@ -79,6 +80,7 @@ pub enum Report {
     Installed {
         timer: String,
         files: [PathBuf; 2],
+        /// Midnight for a plan with `every`, whose timer starts the run whenever it has ended.
         at: Time,
     },
     /// The timer was removed, or would be in a dry run.
@@ -101,9 +103,13 @@ pub fn run(session: &Session, options: &Options, machine: &Machine) -> Result<Re
         return remove(&options.name, options.dry_run, &units);
     }
     let plan = super::find(&units.home, &options.name)?;
-    let at = options
-        .at
-        .ok_or_else(|| Error::usage("the time of day is missing"))?;
+    let at = options.at;
+    if at.is_none() && plan.every.is_none() {
+        return Err(Error::usage("the time of day is missing").with_hint("pass `--at HH:MM`"));
+    }
+    if at.is_some() && plan.every.is_some() {
+        return Err(Error::usage("a plan with `every` runs all day").with_hint("leave out `--at`"));
+    }
     let words = [
         &machine.program,
         Path::new("--home"),
@@ -112,13 +118,15 @@ pub fn run(session: &Session, options: &Options, machine: &Machine) -> Result<Re
         Path::new(&plan.name),
     ];
     let words: Option<Vec<&str>> = words.iter().map(|word| word.to_str()).collect();
-    let Some(words) = words.filter(|words| !words.concat().contains(char::is_control)) else {
+    let Some(mut words) = words.filter(|words| !words.concat().contains(char::is_control)) else {
         return Err(Error::failed(
             "the path of the home or of this program cannot be in a timer: it is not plain UTF-8",
         ));
     };
+    words.extend(plan.every.map(|_| CONTINUOUS));
     if options.cron || (!options.dry_run && !has_systemd()) {
-        return Ok(Report::Cron(cron_line(at, &words)));
+        let lock = units.home.join(format!("cron-{}.lock", plan.name));
+        return Ok(Report::Cron(cron_line(at, &lock, &words)));
     }
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     if !options.name.bytes().all(is_allowed) {
@@ -143,18 +151,22 @@ pub fn run(session: &Session, options: &Options, machine: &Machine) -> Result<Re
     systemctl(&["daemon-reload"])?;
     systemctl(&["enable", "--now", &units.timer()])?;
     let (timer, files) = (units.timer(), units.paths());
+    let at = at.unwrap_or_default();
     Ok(Report::Installed { timer, files, at })
 }
 
-fn cron_line(at: Time, words: &[&str]) -> String {
+/// Without a time, the line starts the command each minute, unless it still has the `lock`.
+fn cron_line(at: Option<Time>, lock: &Path, words: &[&str]) -> String {
+    let start = match at {
+        Some(at) => format!("{} {} * * *", at.minute(), at.hour()),
+        None => format!(
+            "* * * * * flock -n {}",
+            shell_quoted(&lock.to_string_lossy())
+        ),
+    };
     let words: Vec<String> = words.iter().map(|word| shell_quoted(word)).collect();
     // Cron treats `%` as the end of the command, even in quotes. It mails what is left of the output: warnings and errors.
-    let command = words.join(" ").replace('%', "\\%");
-    format!(
-        "{} {} * * * {command} -q >/dev/null",
-        at.minute(),
-        at.hour()
-    )
+    format!("{start} {} -q >/dev/null", words.join(" ")).replace('%', "\\%")
 }
 
 pub(super) fn remove(plan: &str, dry_run: bool, units: &Units) -> Result<Report, Error> {
@@ -169,6 +181,9 @@ pub(super) fn remove(plan: &str, dry_run: bool, units: &Units) -> Result<Report,
     units.refuse_foreign()?;
     if !dry_run {
         systemctl(&["disable", "--now", &units.timer()])?;
+        if fs::read_to_string(&paths[0]).is_ok_and(|text| text.contains(CONTINUOUS)) {
+            systemctl(&["stop", &format!("{}.service", units.name)])?;
+        }
         for path in &paths {
             match fs::remove_file(path) {
                 Err(cause) if cause.kind() != std::io::ErrorKind::NotFound => {
@@ -215,27 +230,31 @@ impl Units {
         format!("{MARK}{}", self.home.display())
     }
 
-    fn files(&self, at: Time, words: &[&str]) -> [(PathBuf, String); 2] {
+    fn files(&self, at: Option<Time>, words: &[&str]) -> [(PathBuf, String); 2] {
         let [service, timer] = self.paths();
         let mark = self.mark();
         let command: Vec<String> = words.iter().map(|word| unit_quoted(word)).collect();
         let command = command.join(" ");
         let name = &self.name;
+        // A timer does not start a service that still runs.
+        let (kind, time) = match at {
+            Some(at) => ("oneshot", at.strftime("%H:%M:%S").to_string()),
+            None => ("simple", "*:*:00".to_owned()),
+        };
         [
             (
                 service,
                 format!(
                     "{mark}\n[Unit]\nDescription={name}\n\n\
-                     [Service]\nType=oneshot\nExecStart={command}\n"
+                     [Service]\nType={kind}\nExecStart={command}\n"
                 ),
             ),
             (
                 timer,
                 format!(
                     "{mark}\n[Unit]\nDescription={name}\n\n\
-                     [Timer]\nOnCalendar=*-*-* {}\nPersistent=true\n\n\
-                     [Install]\nWantedBy=timers.target\n",
-                    at.strftime("%H:%M:%S")
+                     [Timer]\nOnCalendar=*-*-* {time}\nPersistent=true\n\n\
+                     [Install]\nWantedBy=timers.target\n"
                 ),
             ),
         ]
@@ -275,9 +294,15 @@ impl Units {
 fn refuse_edited(path: &Path, new: &str) -> Result<(), Error> {
     let old = fs::read_to_string(path).unwrap_or_default();
     let varies = |line: &str| {
-        [MARK, "ExecStart=", "OnCalendar="]
-            .iter()
-            .any(|start| line.starts_with(start))
+        [
+            MARK,
+            "ExecStart=",
+            "OnCalendar=",
+            "Type=oneshot",
+            "Type=simple",
+        ]
+        .iter()
+        .any(|start| line.starts_with(start))
     };
     match old.lines().position(|line| !varies(line) && !new.lines().any(|kept| kept == line)) {
         None => Ok(()),

@@ -17,13 +17,19 @@ struct PlanArgs {
     name: String,
     /// Let `souverain status` fail if the last good export is older than this, such as 26h
     #[arg(long, value_name = "AGE", default_value = "26h")]
-    max_age: Age,
+    max_age: String,
     /// Let `souverain serve` run the plan by this cron expression, such as '15 3 * * *'; the default of --max-age then follows from it
     #[arg(long, value_name = "CRON")]
     schedule: Option<String>,
     /// Read the schedule in this time zone, such as Europe/Paris [default: UTC]
     #[arg(long, value_name = "ZONE", requires = "schedule")]
     time_zone: Option<String>,
+    /// With --each-tenant, deliver this often to the tenants that have changed, such as 1min; the default of --max-age is then 3 intervals and 2 minutes
+    #[arg(long, value_name = "TIME", conflicts_with = "schedule")]
+    every: Option<String>,
+    /// Find the changes by sums over the rows, or by a temporary replication slot of PostgreSQL [default: auto]
+    #[arg(long, value_name = "HOW", requires = "every", value_parser = ["auto", "sums", "slot"])]
+    changes: Option<String>,
     /// Verify this random share of the segments of each new snapshot
     #[arg(long, value_name = "PERCENT", default_value = "5%")]
     sample: Percentage,
@@ -92,8 +98,9 @@ impl FromArgMatches for AddArgs {
                 .map(|value| value.to_string_lossy().into_owned())
                 .collect()
         };
-        // The default age is for daily runs. `status` computes the age for a schedule.
-        let has_default = |id| id == "sample" || (id == "max_age" && plan.schedule.is_none());
+        // The default age is for daily runs. `status` computes the age for a schedule or an interval.
+        let is_daily = plan.schedule.is_none() && plan.every.is_none();
+        let has_default = |id| id == "sample" || (id == "max_age" && is_daily);
         let given = |stage, key: &str, option: &str| {
             let arg = command
                 .get_arguments()
@@ -107,6 +114,8 @@ impl FromArgMatches for AddArgs {
             "max-age",
             "schedule",
             "time-zone",
+            "every",
+            "changes",
             "car",
             "before",
             "after",
@@ -158,6 +167,7 @@ impl AddArgs {
             (false, Some(_)) => {
                 format!("added to {path}; its schedule works while `souverain serve` runs")
             }
+            (false, None) if planned.plan().every.is_some() => format!("added to {path}"),
             (false, None) => format!("added to {path}; `souverain run {name}` runs the plan"),
         });
         Ok(())

@@ -1,8 +1,11 @@
 //! `souverain plan set` and `souverain plan remove`.
 
+use std::time::Duration;
+
 use operations::{
-    Error, ErrorCode,
-    plan::{self, Planned, Setting},
+    Error, ErrorCode, forget,
+    input::TimeLimit,
+    plan::{self, Plan, Planned, Setting},
     text::{Printable, printable_lines},
 };
 use serde_json::json;
@@ -134,5 +137,26 @@ pub(super) fn apply(
         json!({ "plan": name, "file": planned.path.display().to_string(), "text": planned.text });
     context
         .ui
-        .print_result(kind, &object, printable_lines(planned.text.trim_end()))
+        .print_result(kind, &object, printable_lines(planned.text.trim_end()))?;
+    explain_interval(context, planned.plan());
+    Ok(())
+}
+
+/// Prints what follows from `every`, and does not stand in the lines of the plan.
+fn explain_interval(context: &Context, plan: &Plan) {
+    let Some(promise) = plan.short_promise() else {
+        return;
+    };
+    let max_age = TimeLimit(Duration::from_secs(promise.max_age_s));
+    context.note(format!("the plan promises each tenant a copy that is at most {max_age} behind; `max-age` changes that"));
+    if plan.forget.is_none() {
+        context.note(format!(
+            "without `--keep-…`, the server keeps {}",
+            forget::describe_default_rules()
+        ));
+    }
+    context.note(format!(
+        "`souverain serve` or `souverain run {} --continuous` makes its rounds",
+        plan.name
+    ));
 }

@@ -17,6 +17,8 @@ use crate::context::Context;
 ///
 /// Installs a timer of systemd for the current user. After the machine was off at that time, the timer runs the plan as soon as
 /// possible. Without systemd, or with --cron, prints a line for `crontab -e`.
+///
+/// For a plan with --every, the timer keeps `souverain run --continuous` going.
 #[derive(Debug, clap::Args)]
 pub(crate) struct TimerArgs {
     #[command(flatten)]
@@ -62,7 +64,11 @@ impl TimerArgs {
                 context.note("nothing was changed");
             }
             Report::Installed { timer, files, at } => {
-                let text = format!("{timer} runs every day at {}", at.strftime("%H:%M"));
+                let text = if self.options.at.is_some() {
+                    format!("{timer} runs every day at {}", at.strftime("%H:%M"))
+                } else {
+                    format!("{timer} starts the plan within two minutes, and keeps it running")
+                };
                 print("timer", &files, None, &text)?;
                 if !lingers() {
                     context.note(
