@@ -28,6 +28,9 @@ fn print_tenant(context: &Context, report: &TenantReport) -> Result<(), Error> {
         Outcome::Delivered => format!("delivered {cid}  {rows}, written {written}"),
         Outcome::WouldDeliver => format!("would get {rows}, and write {written}"),
         Outcome::DeliveredBefore => format!("delivered {cid} before the interruption"),
+        // The summary counts these tenants.
+        Outcome::Current if !context.ui.is_json() => return Ok(()),
+        Outcome::Current => "current".to_owned(),
         Outcome::NoKey => "skipped: it has no key yet".to_owned(),
         Outcome::Suspended => "skipped: it is suspended".to_owned(),
         Outcome::Left => "skipped: it has left".to_owned(),

@@ -1,13 +1,15 @@
 //! `souverain run`: executes a plan.
 
+use std::collections::HashMap;
+
 use operations::{
     Error,
-    run::{self, Event, Report},
+    run::{self, Event, Report, deliver::Outcome},
     text::Printable,
 };
 
 use super::{car, copy, drill, each_tenant, export, forget, pin, verify};
-use crate::context::Context;
+use crate::context::{Context, signals};
 
 /// Run a plan: export, verify, copy the snapshot, drill, and forget old ones
 ///
@@ -18,13 +20,22 @@ use crate::context::Context;
 pub(crate) struct Args {
     #[command(flatten)]
     pub(super) options: run::Options,
+    /// Stop when standard input is closed, as `souverain serve` does when it ends
+    #[arg(long, hide = true, requires = "continuous")]
+    pub(super) supervised: bool,
 }
 
 impl Args {
     pub(crate) fn run(mut self, context: &Context) -> Result<(), Error> {
         self.options.skips_estimate = context.ui.is_quiet();
+        if self.supervised {
+            signals::stop_at_end_of_input(context.interrupted(), &context.progress.stop);
+        }
+        let prints_only_news = self.options.continuous && !context.ui.is_json();
+        let mut errors = HashMap::new();
         let mut print_pin = pin::printer(context);
         run::run(context, &self.options, &mut |event| match event {
+            event if prints_only_news && !is_news(event, &mut errors) => Ok(()),
             Event::Export(event) => export::print(context, event),
             Event::Verify(event) => verify::print(context, event),
             Event::Copy(event) => copy::print(context, event),
@@ -36,6 +47,16 @@ impl Args {
             event => each_tenant::print(context, event),
         })
     }
+}
+
+/// Returns true for a delivery, and for a failure that differs from the last one of its tenant in `errors`.
+fn is_news(event: Event<'_>, errors: &mut HashMap<String, Option<String>>) -> bool {
+    let Event::Tenant(report) = event else {
+        return false;
+    };
+    let last = errors.insert(report.tenant.clone(), report.error.clone());
+    report.outcome == Outcome::Delivered
+        || (report.error.is_some() && last.flatten() != report.error)
 }
 
 fn print(context: &Context, report: &Report) -> Result<(), Error> {

@@ -46,6 +46,8 @@ pub(super) fn includes(name: &str, is_hosted: bool) -> bool {
         | ["holders", _, "waiting" | "state.json"]
         | ["subjects", "downloads"]
         | [.., "log", "own", "paused"] => false,
+        // These are caches, and the stamps have the seeds of placeholders.
+        ["plans", file, ..] if file.contains(".stamps") || extension == "mirrored" => false,
         ["delivery", file] => !file.starts_with("roster."),
         ["serve", file] => ["p2p.key", "last-start.toml"].contains(&file),
         [
@@ -139,6 +141,7 @@ mod tests {
             "packs",
             "subjects/downloads",
             "serve/jobs",
+            "plans/live.stamps",
             "app.sqlite",
             ".pgpass",
         ] {

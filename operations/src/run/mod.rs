@@ -3,8 +3,10 @@
 //! Each stage calls its use case, which has its own entry in the log. After a stage that fails, or a warning that the plan does
 //! not accept, the run keeps all old snapshots and the old CAR file.
 
+mod continuous;
 pub mod deliver;
 mod dialects;
+mod repeats;
 mod report;
 mod stages;
 
@@ -12,12 +14,12 @@ use std::{path::PathBuf, time::Instant};
 
 use cid::Cid;
 use delivery::{roster::Cause, state::Extent};
-use holders::copies::{Address, Settings};
 use protocol::log::entry::Action;
 use snapshot::home::Home;
 
 use self::{
-    deliver::Round,
+    continuous::Carried,
+    deliver::{Continuity, Round},
     stages::{Stages, assess},
 };
 use crate::{
@@ -31,7 +33,6 @@ use crate::{
         self, LastRun, Plan,
         state::{self, PlanLock},
     },
-    prune, server_state,
 };
 
 pub use self::report::{Event, FinishedStage, Report};
@@ -52,6 +53,9 @@ pub struct Options {
     /// Deliver only to the tenant of this name; can be repeated
     #[arg(long, value_name = "NAME")]
     pub only: Vec<String>,
+    /// Make rounds until stopped, for a plan with --every
+    #[arg(long)]
+    pub continuous: bool,
     #[command(flatten)]
     pub one_time: OneTimeOptions,
     /// Keeps a dry run from finding out how much space would be freed, which takes as long as a prune.
@@ -64,6 +68,9 @@ type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
 /// Runs a plan of the home, and returns the first error. The output of its shell commands goes to standard error.
 pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
+    if options.continuous {
+        return continuous::run(session, options, on_event);
+    }
     session.reporter.counting_anew(|| {
         let home = session.open_home()?;
         let mut plan = plan::find(home.path(), &options.name)?;
@@ -74,23 +81,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         }
         // Otherwise one run could forget the snapshot that the other one still verifies or copies.
         let lock = PlanLock::take(session, home.path(), &plan.name)?;
-        session.reporter.accept_warnings(&plan.accepted_warnings);
-        // Taking the identity offline must not break the plans.
-        let no_key = home.identity_path().is_none().then_some("no-key");
-        session
-            .reporter
-            .expect_warnings(plan.expected_warnings().chain(no_key));
-        let mut run = Run {
-            session,
-            home: &home,
-            plan: &plan,
-            stages: Stages::new(session, &home, &plan, on_event),
-            lock,
-            began: Instant::now(),
-            exported: None,
-            has_delivered: false,
-            is_of_tenants: false,
-        };
+        let mut run = Run::new(session, &home, &plan, &lock, on_event);
         run.run_stages();
         run.finish()
     })
@@ -138,20 +129,56 @@ struct Run<'a> {
     session: &'a Session,
     home: &'a Home,
     plan: &'a Plan,
-    lock: PlanLock,
+    lock: &'a PlanLock,
+    /// `None` unless this is a round of a continuous run.
+    carried: Option<&'a mut Carried>,
     stages: Stages<'a>,
     began: Instant,
     exported: Option<ExportReport>,
     has_delivered: bool,
     /// See [`LastRun::is_of_tenants`].
     is_of_tenants: bool,
+    /// True if the daily pass of a plan with `every` has ended in this run.
+    is_daily: bool,
 }
 
-impl Run<'_> {
+impl<'a> Run<'a> {
+    /// Also makes the session accept the warnings that the plan accepts.
+    fn new(
+        session: &'a Session,
+        home: &'a Home,
+        plan: &'a Plan,
+        lock: &'a PlanLock,
+        on_event: OnEvent<'a>,
+    ) -> Self {
+        session.reporter.accept_warnings(&plan.accepted_warnings);
+        // Taking the identity offline must not break the plans.
+        let no_key = home.identity_path().is_none().then_some("no-key");
+        session
+            .reporter
+            .expect_warnings(plan.expected_warnings().chain(no_key));
+        Self {
+            session,
+            home,
+            plan,
+            lock,
+            carried: None,
+            stages: Stages::new(session, home, plan, on_event),
+            began: Instant::now(),
+            exported: None,
+            has_delivered: false,
+            is_of_tenants: false,
+            is_daily: false,
+        }
+    }
+
     fn run_stages(&mut self) {
         let (session, home, plan) = (self.session, self.home, self.plan);
         if plan.delivers() {
-            return self.deliver();
+            let carried = self.carried.take();
+            self.deliver(carried.as_ref().map(|carried| &carried.continuity));
+            self.carried = carried;
+            return;
         }
         if !self.before() {
             return;
@@ -185,9 +212,9 @@ impl Run<'_> {
     }
 
     /// Runs the stages in the home of each tenant.
-    fn deliver(&mut self) {
+    fn deliver(&mut self, continuity: Option<&Continuity>) {
         // The promise comes first, so that the tenants can see a night on which nothing else works.
-        let mut round = match Round::prepare(self.session, self.home, self.plan) {
+        let mut round = match Round::prepare(self.session, self.home, self.plan, continuity) {
             Ok(round) => round,
             Err(error) => {
                 self.stages.run("deliver", |_| Err(error));
@@ -201,6 +228,7 @@ impl Run<'_> {
             self.stages.error = Some(round.fail_all(Cause::Hook, error));
         }
         self.has_delivered = round.has_delivered();
+        self.is_daily = round.is_daily();
         self.is_of_tenants = round.is_explained();
         if let Err(error) = round.finish() {
             self.is_of_tenants &= self.stages.error.is_some();
@@ -253,6 +281,9 @@ impl Run<'_> {
         if self.stages.error.is_none() && warnings > 0 {
             self.stages.error = Some(self.unaccepted(warnings));
         }
+        if let Some(carried) = &mut self.carried {
+            carried.upkeep.is_daily_due |= self.is_daily;
+        }
         if let Some(command) = &plan.after {
             let hook = hook("after", command, plan.hook_timeout);
             let variables = self.outcome();
@@ -270,7 +301,11 @@ impl Run<'_> {
                 self.stages.add_error(error);
             }
         }
-        if let Err(error) = self.record() {
+        if self.carried.is_some() {
+            // A signal is the usual end of a continuous run, so the result of the last whole round stays.
+            session.stop_if_interrupted()?;
+        }
+        if let Err(error) = self.record_if_news() {
             self.is_of_tenants = false;
             self.stages.add_error(error);
         }
@@ -285,26 +320,18 @@ impl Run<'_> {
         self.stages.error.map_or(Ok(()), Err)
     }
 
-    /// Comes last, so that the state of the server has the whole run.
+    /// Comes last, so that the state of the server has the whole run. A continuous run has a thread for this.
     fn send_state(&self) -> Result<(), Error> {
+        if self.carried.is_some() {
+            return Ok(());
+        }
         let is_round = self.plan.delivers() && self.plan.export.tenant.only.is_empty();
-        let extent = if is_round {
+        let extent = if is_round && (self.plan.every.is_none() || self.is_daily) {
             Extent::All
         } else {
             Extent::Changes
         };
-        server_state::send(self.session, self.home.path(), extent)?;
-        // The home has the blocks of the states for peers.
-        let is_peer = |holder: &Settings| matches!(holder.address, Address::Peer(_));
-        if is_round
-            && delivery::state::holders(self.home.path())
-                .iter()
-                .any(is_peer)
-            && let Err(error) = prune::free_forgotten(self.session)
-        {
-            tracing::info!(%error, "cannot free the blocks of earlier states");
-        }
-        Ok(())
+        deliver::upkeep::send_state(self.session, self.home.path(), extent)
     }
 
     /// Keeps the result for `souverain status`.
@@ -375,6 +402,22 @@ impl Run<'_> {
             ("SOUVERAIN_CID", cid.unwrap_or_default()),
             ("SOUVERAIN_ERROR", error.unwrap_or_default()),
         ]
+    }
+
+    /// Logs the run. Of a continuous run, logs only the daily passes and each change of the outcome: the log of rounds has the rest.
+    fn record_if_news(&mut self) -> Result<(), Error> {
+        let success = Some(self.stages.error.is_none());
+        let logged = self
+            .carried
+            .as_ref()
+            .and_then(|carried| carried.logged_success);
+        if self.is_daily || logged != success {
+            self.record()?;
+        }
+        if let Some(carried) = &mut self.carried {
+            carried.logged_success = success;
+        }
+        Ok(())
     }
 
     /// Adds an entry for the whole run to the log. Each stage has its own entry before.

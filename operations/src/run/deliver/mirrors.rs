@@ -2,12 +2,15 @@
 
 use std::{
     collections::BTreeMap,
+    fs,
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     time::Instant,
 };
 
 use delivery::{
     mirror::{self, Publisher},
+    roster::Tenant,
     rounds::RoundLog,
 };
 use holders::copies::{CopyState, Depth, Records, Settings};
@@ -21,38 +24,129 @@ use crate::{
     Error, Session, Silent,
     copy::shared,
     hosted::Needs,
+    plan::{Plan, state},
     workers::{self, Lane, Worker},
 };
+
+/// Extension of the file of a plan with the [`Stamps`] at which the mirrors were last complete.
+const MIRRORED: &str = "mirrored";
+
+/// Stamp of the log of each tenant, by name.
+type Stamps = BTreeMap<String, u64>;
 
 /// Tenant of a round, with the holders that could not be updated.
 pub(super) struct Mirrored {
     name: String,
     home: PathBuf,
     is_stopped: bool,
+    /// Stamp of the log at the end of the round.
+    stamp: Option<u64>,
+    /// True if no holder still waits for the newest delivery.
+    is_complete: bool,
     failures: Vec<(Name, Error)>,
 }
 
 impl Mirrored {
     pub(super) fn of(turn: &Turn) -> Option<Self> {
-        let tenant = &turn.tenant;
+        Self::new(&turn.tenant)
+    }
+
+    /// Notes the state of the log at the end of a round. Later entries need another update, with the proof of their round.
+    pub(super) fn as_sealed(tenant: &Tenant) -> Option<Self> {
+        Some(Self {
+            stamp: log_stamp(&tenant.path),
+            ..Self::new(tenant)?
+        })
+    }
+
+    fn new(tenant: &Tenant) -> Option<Self> {
         Needs::Holders.check(tenant).is_ok().then(|| Self {
             name: tenant.name.to_string(),
             home: tenant.path.clone(),
             is_stopped: tenant.obstacle().is_some(),
+            stamp: None,
+            is_complete: false,
             failures: Vec::new(),
         })
     }
 }
 
 /// Warns once for each holder that fails. Those with an `outdated` state of the server get nothing.
+///
+/// A plan with `every` leaves out the tenants whose logs have not changed.
 pub(super) fn update(
+    session: &Session,
+    server: &Path,
+    plan: &Plan,
+    outdated: &[String],
+    mut tenants: Vec<Mirrored>,
+) -> Result<(), Error> {
+    let mut complete = Stamps::new();
+    if plan.every.is_none() {
+        return publish(
+            session,
+            server,
+            &plan.name,
+            outdated,
+            tenants,
+            &mut complete,
+        );
+    }
+    if let Ok(json) = fs::read(state::path(server, &plan.name, MIRRORED)) {
+        // Damage only costs an update of all mirrors.
+        complete = serde_json::from_slice(&json).unwrap_or_default();
+    }
+    let mut earlier = if plan.export.tenant.only.is_empty() {
+        std::mem::take(&mut complete)
+    } else {
+        complete.clone()
+    };
+    tenants.retain_mut(|tenant| {
+        tenant.stamp = tenant.stamp.or_else(|| log_stamp(&tenant.home));
+        let unchanged = earlier
+            .remove_entry(&tenant.name)
+            .filter(|(_, stamp)| Some(*stamp) == tenant.stamp);
+        let is_due = unchanged.is_none();
+        complete.extend(unchanged);
+        is_due
+    });
+    publish(
+        session,
+        server,
+        &plan.name,
+        outdated,
+        tenants,
+        &mut complete,
+    )?;
+    let json = serde_json::to_vec(&complete).expect("plain structures serialize");
+    state::keep(server, &plan.name, MIRRORED, &json)
+}
+
+fn log_stamp(home: &Path) -> Option<u64> {
+    let file = tlog::paths::own_dir(home)
+        .join("checkpoint")
+        .metadata()
+        .ok()?;
+    let time = (file.ctime() << 30) ^ file.ctime_nsec();
+    Some(time.cast_unsigned() ^ file.ino().rotate_left(44))
+}
+
+/// Updates the mirrors of these tenants, and adds those that then lack nothing to `complete`.
+fn publish(
     session: &Session,
     server: &Path,
     plan: &str,
     outdated: &[String],
     mut tenants: Vec<Mirrored>,
+    complete: &mut Stamps,
 ) -> Result<(), Error> {
-    tenants.retain(|tenant| Settings::names(&tenant.home).is_ok_and(|names| !names.is_empty()));
+    tenants.retain(|tenant| match Settings::names(&tenant.home) {
+        Ok(names) if names.is_empty() => {
+            complete.extend(tenant.stamp.map(|stamp| (tenant.name.clone(), stamp)));
+            false
+        }
+        names => names.is_ok(),
+    });
     if tenants.is_empty() {
         return Ok(());
     }
@@ -62,7 +156,10 @@ pub(super) fn update(
         let session = worker.open(&tenant.home, Silent);
         // The round has reported a home that cannot be read.
         let home = Home::open(&tenant.home).ok()?;
-        for holder in due_holders(&session, &home, plan, tenant.is_stopped).ok()? {
+        let due = due_holders(&session, &home, plan, tenant.is_stopped).ok()?;
+        tenant.is_complete =
+            Settings::names(&tenant.home).is_ok_and(|names| names.len() == due.len());
+        for holder in due {
             let is_shared = !shared::is_overridden(&home, &holder.name);
             if is_shared && silences.is_given_up(&holder.name) {
                 tenant
@@ -99,6 +196,9 @@ pub(super) fn update(
         tenants.into_iter().map(|tenant| (Lane::Remote, tenant)),
         step,
         |tenant| {
+            if tenant.is_complete && tenant.failures.is_empty() {
+                complete.extend(tenant.stamp.map(|stamp| (tenant.name.clone(), stamp)));
+            }
             for (holder, error) in tenant.failures {
                 failed
                     .entry(holder)

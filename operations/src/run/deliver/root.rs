@@ -44,7 +44,12 @@ pub(super) fn save(session: &Session, server: &Home) -> Vec<String> {
     {
         tracing::info!(%error, "cannot copy the state before the mirrors");
     }
-    let mut copies = state::last_copies(server.path());
+    outdated_holders(server.path(), began_ms)
+}
+
+/// Returns the holders that have only an earlier state, because the update that began at this time has failed.
+pub(super) fn outdated_holders(server: &Path, began_ms: u64) -> Vec<String> {
+    let mut copies = state::last_copies(server);
     copies.retain(|_, copy| {
         copy.problem.is_some() && copy.time_ms.is_some_and(|time_ms| time_ms < began_ms)
     });
