@@ -9,6 +9,7 @@ mod agents;
 mod alerts;
 mod api;
 mod config;
+mod continuous;
 mod copies;
 mod database;
 pub mod deliveries;

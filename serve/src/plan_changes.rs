@@ -193,7 +193,10 @@ fn authorize(
 /// Fails if a plan does more than the caller may.
 fn check_scopes(caller: &Token, plan: &PlanSettings) -> Result<()> {
     let needs = [
-        (Scope::Run, plan.schedule.is_some()),
+        (
+            Scope::Run,
+            plan.schedule.is_some() || plan.every().is_some(),
+        ),
         (Scope::Share, plan.agent),
         (Scope::Pin, plan.pin.has_one_for_tenants()),
         // A tag puts snapshots under the rules of the plan with that name.

@@ -18,7 +18,9 @@ use crossbeam_channel::{Receiver, RecvTimeoutError};
 pub(crate) use self::runs::{apply_change, check_tasks, synchronize};
 use self::{homes::Homes, roster::RosterCheck};
 use crate::{
-    Service, agents, subjects,
+    Service, agents,
+    continuous::{self, ContinuousRuns},
+    subjects,
     tenants::{OWN_TENANT, Tenant},
 };
 
@@ -29,14 +31,15 @@ const SCAN_INTERVAL_PER_TENANT: Duration = Duration::from_millis(10);
 /// Interval for the checks of the server that depend on time, such as the expiry of tokens.
 const SERVER_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Watches until the sender of `stop` is dropped. Then stops the agents.
+/// Watches until the sender of `stop` is dropped. Then stops the agents and the continuous runs.
 pub(crate) fn run(service: &Service, stop: &Receiver<()>) {
     let mut monitor = Monitor::default();
     loop {
         let deadline = Instant::now() + TICK;
         monitor.tick(service, deadline);
         if stop.recv_deadline(deadline) == Err(RecvTimeoutError::Disconnected) {
-            return agents::supervise(service, &[]);
+            agents::supervise(service, &[]);
+            return monitor.continuous.stop();
         }
     }
 }
@@ -49,6 +52,9 @@ struct Monitor {
     /// Tenants that the present scan has not reached.
     waiting: VecDeque<Arc<Tenant>>,
     with_agents: Vec<Arc<Tenant>>,
+    continuous: ContinuousRuns,
+    /// Hosted tenants that have a plan with `every`.
+    with_intervals: Vec<Arc<Tenant>>,
     tenant_count: usize,
     next_scan: Option<Instant>,
     next_server_check: Option<Instant>,
@@ -76,6 +82,8 @@ impl Monitor {
         self.homes.promises.refresh(service);
         if let Ok(own) = service.tenants.find(OWN_TENANT) {
             self.homes.check_if_changed(service, &own);
+            let tenants = [vec![own], self.with_intervals.clone()].concat();
+            self.continuous.supervise(service, &tenants);
         }
         while let Some(tenant) = self.waiting.pop_front() {
             self.roster.is_stale |= self.homes.check_if_changed(service, &tenant);
@@ -114,5 +122,10 @@ impl Monitor {
         self.with_agents = with_agents.cloned().collect();
         self.waiting = tenants.into();
         self.waiting.retain(|tenant| tenant.name != OWN_TENANT);
+        let with_intervals = self
+            .waiting
+            .iter()
+            .filter(|tenant| continuous::plans(tenant).next().is_some());
+        self.with_intervals = with_intervals.cloned().collect();
     }
 }

@@ -99,7 +99,7 @@ groups! {
         "keep_last", "keep_hourly", "keep_daily", "keep_weekly", "keep_monthly", "keep_yearly", "keep_within",
     ]);
     /// Options of `souverain run`.
-    RunOptions = all::<run::Options>(&["name", "dry-run", "tenants"]).for_tenants(&["accept_smaller", "accept_gap"]);
+    RunOptions = all::<run::Options>(&["name", "dry-run", "tenants", "continuous"]).for_tenants(&["accept_smaller", "accept_gap"]);
     /// Options of `souverain pull`.
     PullOptions = all::<pull::Options>(&["snapshot", "redirect-within", "limit-download"]).for_tenants(&["peer", "gateway"]);
     /// Options of `souverain share`.

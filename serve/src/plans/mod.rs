@@ -73,7 +73,7 @@ fn read_settings(table: &Value) -> Result<PlanSettings, String> {
         other => other.clone(),
     };
     let mut keys = json!(PlanSettings::default());
-    for name in ["car", "hook_timeout"] {
+    for name in ["car", "hook_timeout", "every", "changes"] {
         if !member(table, name).is_null() {
             keys[name] = Value::Null;
         }

@@ -21,6 +21,22 @@ pub(crate) struct PlanSettings {
     pub(crate) schedule: Option<String>,
     /// Time zone of the schedule, such as `Europe/Paris`. The default is UTC.
     pub(crate) time_zone: Option<String>,
+    /// Time between rounds, such as `1min`, for a plan with `each_tenant` and without a schedule. It stays unless PUT names it.
+    #[serde(
+        default,
+        deserialize_with = "named",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(value_type = Option<String>)]
+    pub(crate) every: Kept,
+    /// Method by which a plan with `every` finds changes: `auto`, `sums` or `slot`. It stays unless PUT names it.
+    #[serde(
+        default,
+        deserialize_with = "named",
+        skip_serializing_if = "Option::is_none"
+    )]
+    #[schema(value_type = Option<String>)]
+    pub(crate) changes: Kept,
     /// Age of the last good snapshot at which an alert is sent, such as `26h`.
     pub(crate) max_age: Option<String>,
     /// Keeps the peer-to-peer node of the tenant running.
@@ -77,6 +93,10 @@ impl PlanSettings {
             ("drill", &mut self.drill),
             ("forget", &mut self.forget),
         ]
+    }
+
+    pub(crate) fn every(&self) -> Option<&str> {
+        self.every.as_ref()?.as_deref()
     }
 
     /// Returns true if the plan delivers to each tenant.

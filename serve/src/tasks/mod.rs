@@ -324,7 +324,7 @@ pub(crate) fn plan_statuses(
                 && !tenant.settings.suspended
                 && max_age_seconds.is_some_and(|limit| age.abs() > limit),
             max_age_seconds,
-            interval_seconds: task.interval,
+            interval_seconds: plan.settings.every().and_then(seconds_in).or(task.interval),
             next_run: task.due,
             job: job.map(|job| job.id),
             failed_for_tenants,

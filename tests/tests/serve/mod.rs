@@ -6,6 +6,7 @@ mod all_tenants;
 mod audits;
 mod bucket;
 mod bucket_variables;
+mod continuous;
 mod contract;
 mod copies;
 mod databases;

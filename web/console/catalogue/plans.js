@@ -27,6 +27,10 @@ export default {
   'Schedule': 'Planification',
   'Cron expression': 'Expression cron',
   'Time zone': 'Fuseau horaire',
+  'Deliver changes every': 'Intervalle de livraison des changements',
+  'Such as `1min`, instead of a schedule': 'Par exemple `1min`, à la place d’une planification',
+  'Find changes by': 'Détection des changements',
+  '`auto`, `sums` or `slot`': '`auto`, `sums` ou `slot`',
   'Age limit': 'Âge limite',
   'Accepted warnings': 'Avertissements acceptés',
   'One part of a warning on each line. Other warnings make a run fail.':

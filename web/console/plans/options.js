@@ -162,6 +162,8 @@ const ipfs = () => [
 ];
 
 const others = () => [
+  text('every', t('Deliver changes every'), { note: t('Such as `1min`, instead of a schedule') }),
+  text('changes', t('Find changes by'), { note: t('`auto`, `sums` or `slot`') }),
   text('before', t('Command before the export'), { note: t('Runs in a shell on the server'), attributes: { class: 'mono' } }),
   text('after', t('Command at the end'), { note: t('Runs in a shell on the server'), attributes: { class: 'mono' } }),
   text('hook_timeout', t('Time limit of these commands'), suchAs('10m')),
