@@ -1,0 +1,1 @@
+"""The scenarios of bench/every.py, and their parts."""
