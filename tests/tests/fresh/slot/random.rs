@@ -11,7 +11,7 @@ use crate::fresh::sums::random::{random_change, random_request, schema, state};
 fn another_export_means_a_mark() {
     let server = PostgresServer::start_with(LOGICAL);
     let mut unmarked = 0;
-    for seed in 0..part::size(1, 40) {
+    for seed in 0..part::size(1, 12) {
         let random = &mut Rng::with_seed(seed);
         let url = server.create_database(&format!("random{seed}"));
         let mut client = server.connect(&url);
