@@ -165,8 +165,11 @@ impl Stored<'_> {
         let mut bytes = Vec::new();
         if !ranges.is_empty() {
             let Delivery { blocks, snapshot } = self.delivery;
+            // The reader expects the size of the excerpt.
+            let mut stream = self.stream.clone();
+            stream.meta.bytes = size(ranges);
             let excerpt = Excerpt {
-                stream: self.stream,
+                stream: &stream,
                 ranges: Some(ranges),
             };
             import::read_excerpt(blocks, snapshot, excerpt, self.progress, |content| {
