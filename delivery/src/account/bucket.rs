@@ -1,6 +1,6 @@
 //! The tenant's own bucket: a holder of its hosted home that gets each delivery, and the log.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 use cid::Cid;
 use holders::copies::{
@@ -10,17 +10,25 @@ use privacy::subject::ErasureList;
 use protocol::log::{bundle::BUNDLE_ENTRIES_MAX, entry::Action};
 use secrecy::{ExposeSecret, SecretString};
 use snapshot::name::Name;
+use store::log::LogReader;
 use tlog::{Event, Inclusions, LogError, clear_details::HOLDER};
 use zeroize::Zeroizing;
 
-use crate::{Account, DeliveryError, account::State, error::random, files, lost_erasures};
+use crate::{Account, DeliveryError, History, account::State, error::random, files, lost_erasures};
 
 /// Names of the files beside the copies, in the folder of the tenant's home.
 pub const LOG_FILE: &str = "log.car";
+/// Bundle of the entries that [`LOG_FILE`] does not have yet.
+pub const LOG_END_FILE: &str = "log-end.car";
 pub const ERASURES_FILE: &str = "erasures.txt";
 pub const DEPARTURE_FILE: &str = "departure.txt";
 /// Number of bytes at the start of the bundle that contain its checkpoint.
 pub(crate) const LOG_START_LEN: u64 = 64 << 10;
+/// Number of entries up to which a log is always sent as a whole.
+const SHORT_LOG_MAX: u64 = 128;
+/// Maximum number of entries in [`LOG_END_FILE`].
+const LOG_END_MAX: u64 = 1024;
+const TIMEOUT: Duration = Duration::from_secs(20);
 const HOLDER_NAME: &str = Settings::TENANT_BUCKET;
 const VALUE_LEN_MAX: usize = 256;
 
@@ -112,7 +120,13 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
     crate::roster::guard::check(home)?;
     let log = tlog::open_own(home)?.ok_or(LogError::Empty)?;
     let (size, mut bundle) = (log.head().size, Vec::new());
-    let range = size.saturating_sub(BUNDLE_ENTRIES_MAX)..=size - 1;
+    let environment = &Environment::new([]);
+    let caller = Caller {
+        environment,
+        ..caller
+    };
+    let end = recent_end(caller, &settings, &log);
+    let range = end.unwrap_or(size.saturating_sub(BUNDLE_ENTRIES_MAX))..=size - 1;
     let cosignatures = Inclusions {
         home: Some(home),
         ..Inclusions::default()
@@ -125,7 +139,7 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
         sent.extend(erasures.map(|list| (ERASURES_FILE.to_owned(), list.encode().into_bytes())));
     }
     let state = State::read(home)?;
-    for plan in state.promises.keys() {
+    for plan in state.promises.keys().filter(|_| end.is_none()) {
         if let Some(newest) = Account::new(caller.home, caller.session).newest(plan)? {
             let name = contents_file(&newest.root);
             sent.extend(files::kept(home, &newest.contents)?.map(|bytes| (name, bytes)));
@@ -134,13 +148,33 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
     let statement = state.left().map(|left| left.statement.clone().into_bytes());
     sent.extend(statement.map(|bytes| (DEPARTURE_FILE.to_owned(), bytes)));
     // Last, so that a reader finds the files that the log names.
-    sent.push((LOG_FILE.to_owned(), bundle));
-    let environment = &Environment::new([]);
-    let caller = Caller {
-        environment,
-        ..caller
-    };
+    sent.push((end.map_or(LOG_FILE, |_| LOG_END_FILE).to_owned(), bundle));
     Ok(settings.put_files(caller, sent)?)
+}
+
+/// Returns the last index in the bucket's [`LOG_FILE`], if that large file can stay: it lacks only some frequent deliveries of its day.
+fn recent_end(caller: Caller<'_>, settings: &Settings, log: &LogReader) -> Option<u64> {
+    let size = Some(log.head().size).filter(|size| *size > SHORT_LOG_MAX)?;
+    let history = History::abridged(caller.home.path(), log)
+        .ok()
+        .filter(History::has_frequent)?;
+    let start = settings
+        .read_file_start(caller, LOG_FILE, LOG_START_LEN, TIMEOUT)
+        .ok()?;
+    let sent = tlog::claimed_log_size(&start)?;
+    let (old, new) = history
+        .deliveries
+        .split_at(history.deliveries.partition_point(|one| one.seq < sent));
+    let day = old.last()?.day();
+    let others = [history.erasures, history.left]
+        .into_iter()
+        .flatten()
+        .map(|(seq, _)| seq);
+    let can_stay = size.checked_sub(sent)? < LOG_END_MAX
+        && !new.is_empty()
+        && new.iter().all(|one| one.is_frequent && one.day() == day)
+        && others.chain(history.resumed).all(|seq| seq < sent);
+    can_stay.then(|| sent - 1)
 }
 
 pub(crate) fn contents_file(root: &Cid) -> String {

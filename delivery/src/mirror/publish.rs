@@ -103,7 +103,7 @@ impl Publisher {
             home,
             // The roster numbers equal names, as in `acme@2`. A reader takes only the name.
             tenant: tenant.split('@').next().unwrap_or(tenant).to_owned(),
-            history: History::read(&log)?,
+            history: History::abridged(home, &log)?,
             log,
             rounds: self.rounds.as_ref().map(RoundLog::replica),
             leaf: leaf.map(|proof| proof.encode()),
@@ -176,12 +176,16 @@ fn write_plain(
         ("log/checkpoint", log.head().note.clone()),
         (PLAIN_HEAD, head.encode()),
     ];
+    // Otherwise the list of tables of each thinned delivery would stay for ever.
+    let is_thinned = |name: &&String| name.starts_with("files/") && stock.history.has_frequent();
+    let thinned: BTreeSet<String> = upload.former().filter(is_thinned).cloned().collect();
     // Readers of `tlog-tiles` can rely on a partial tile until the full one exists.
     upload.finish(changing, &stock.history, |name| {
         let path = name
             .strip_prefix("log/")
             .and_then(|path| path.parse::<TilePath>().ok());
-        path.is_some_and(|path| !path.is_full() && path.full().is_in(head.size()))
+        thinned.contains(name)
+            || path.is_some_and(|path| !path.is_full() && path.full().is_in(head.size()))
     })
 }
 

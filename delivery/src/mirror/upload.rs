@@ -140,6 +140,14 @@ impl Upload {
         Ok(self.faults)
     }
 
+    /// Iterates over the files of the last upload that this one has not provided so far.
+    pub(super) fn former(&self) -> impl Iterator<Item = &String> {
+        self.before
+            .checksums
+            .keys()
+            .filter(|name| !self.after.checksums.contains_key(*name))
+    }
+
     fn holder_has(&self, name: &str, sum: &str) -> bool {
         self.writer
             .read(name, FILE_SIZE_MAX)

@@ -28,19 +28,20 @@ fn ask(home: &Path, bucket: &Settings, session: [u8; 16]) -> Result<(), Delivery
         environment: &Environment::new([]),
         progress: &Progress::default(),
     };
-    let read = |len| bucket.read_file_start(caller, bucket::LOG_FILE, len, TIMEOUT);
-    let claimed = tlog::claimed_log_size(&read(bucket::LOG_START_LEN)?);
-    // The tenant can write anything there, so an invalid file is no failure.
-    let longer = if claimed > Some(own_log(home)?.head().size) {
-        tlog::read_excerpt(&read(u64::MAX)?[..]).ok()
-    } else {
-        None
-    };
-    if longer.is_none() && !is_stopped(home)? {
+    let size = own_log(home)?.head().size;
+    let mut longer = Vec::new();
+    for name in [bucket::LOG_FILE, bucket::LOG_END_FILE] {
+        let read = |len| bucket.read_file_start(caller, name, len, TIMEOUT);
+        // The tenant can write anything there, so an invalid file is no failure.
+        if tlog::claimed_log_size(&read(bucket::LOG_START_LEN)?) > Some(size) {
+            longer.extend(tlog::read_excerpt(&read(u64::MAX)?[..]).ok());
+        }
+    }
+    if longer.is_empty() && !is_stopped(home)? {
         return Ok(());
     }
     let mut restore = Restore::lock(home, session)?;
-    if let Some(copy) = &longer {
+    for copy in &longer {
         restore.take(copy)?;
     }
     if is_stopped(home)? {
