@@ -47,8 +47,15 @@ impl Options {
             || (self.plan.is_some() && tlog::hosted::is_hosted(session.open_home()?.path()));
         let widened = are_deliveries.then(|| series::widened(&listed, &rules));
         let grouped = widened.as_ref().unwrap_or(&listed);
-        doubts::warn_of_clock(session, &rules, grouped, labels, command)?;
-        let reasons = rules.apply(grouped, now, &TimeZone::system());
+        let mut reasons = if let Some(thinning) = self.default_rules() {
+            thinning.default_reasons(&session.home()?, &listed)?
+        } else {
+            doubts::warn_of_clock(session, &rules, grouped, labels, command)?;
+            rules.apply(grouped, now, &TimeZone::system())
+        };
+        if let Some(thinning) = &self.thinning {
+            thinning.keep_days(&self.rules, &listed, &mut reasons);
+        }
         let covered = listed.into_iter().zip(reasons);
         let covered = covered.filter(|(snapshot, _)| rules.covers(snapshot));
         let (snapshots, mut reasons): (Vec<_>, Vec<_>) = covered.unzip();

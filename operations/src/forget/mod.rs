@@ -13,6 +13,7 @@ mod options;
 mod pins;
 mod rules;
 mod series;
+mod thinning;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,8 +30,10 @@ use snapshot::{
 };
 use store::Store;
 
+pub(crate) use self::thinning::Thinning;
 pub use self::{
     copies::OutsideCopy, decision::Decision, options::Options, pins::Unpinned, rules::RuleOptions,
+    thinning::describe_default_rules,
 };
 use self::{erase::Erasure, pins::Pins};
 use crate::{Error, Session, copy, erased_keys, prune, share, text::snapshots};
@@ -137,7 +140,8 @@ impl<'a> Planned<'a> {
                 Work::Erase(erasure) => self.erase(erasure, on_event)?,
             }
             copy::release_due(session, home, options.dry_run)?;
-            match options.prune && !options.dry_run {
+            let is_idle = options.default_rules().is_some() && self.roots.is_empty();
+            match options.prune && !options.dry_run && !is_idle {
                 true => prune::free(session, home, &options.of_prune(), &mut |event| {
                     on_event(Event::Prune(event))
                 }),

@@ -1,6 +1,6 @@
 //! The options of `forget`, and their checks.
 
-use super::RuleOptions;
+use super::{RuleOptions, Thinning};
 use crate::{
     input::{CID_START, KeyOptions, SnapshotRef},
     pin::KuboOptions,
@@ -70,12 +70,16 @@ pub struct Options {
     #[arg(skip)]
     #[serde(skip)]
     pub(crate) retired: std::collections::BTreeSet<snapshot::catalog::SourceId>,
+    /// Deliveries of which some are frequent. Without `rules`, the default rules apply to those.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) thinning: Option<Thinning>,
 }
 
 impl Options {
     /// Refuses options that choose no snapshots, or that may choose other ones than were meant.
     pub fn check(&self) -> Result<(), InvalidOption> {
-        let has_rules = !self.rules.is_empty();
+        let has_rules = !self.rules.is_empty() || self.thinning.is_some();
         if self.snapshots.is_empty() && !has_rules {
             return Err(InvalidOption::new("", "no CID and no rule was passed")
                 .with_hint("name snapshots to forget, or pass a rule for those to keep, such as `--keep-last 3`"));
@@ -92,6 +96,10 @@ impl Options {
             .iter()
             .try_for_each(check_snapshot)
             .map_err(|message| InvalidOption::new("snapshots", message))
+    }
+
+    pub(super) fn default_rules(&self) -> Option<&Thinning> {
+        self.thinning.as_ref().filter(|_| self.rules.is_empty())
     }
 
     pub(super) fn of_prune(&self) -> prune::Options {

@@ -2,17 +2,36 @@
 //!
 //! A pattern without any match, as for a disk that is not mounted, shows only after all exports.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::{
+    collections::HashSet,
+    path::Path,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
-use delivery::roster::{Cause, Tenant};
+use delivery::{
+    History,
+    rollback::LostDeliveries,
+    roster::{Cause, Tenant},
+    state::refill,
+};
+use holders::copies::{Records, Settings};
 use snapshot::catalog;
 
 use super::turn::{Step, Turn};
-use crate::{Error, Session, copy, export::spared, forget, plan::Plan, prune, workers::Worker};
+use crate::{
+    Error, Session, copy,
+    export::spared,
+    forget::{self, Thinning},
+    plan::Plan,
+    prune,
+    workers::Worker,
+};
 
 pub(super) struct Retention<'a> {
     plan: &'a Plan,
     pub(super) knowledge: Knowledge,
+    /// Start of the last daily pass without a warning, in a plan with `every`.
+    pub(super) clean_ms: u64,
     has_files: AtomicBool,
 }
 
@@ -33,6 +52,7 @@ impl<'a> Retention<'a> {
         Self {
             plan,
             knowledge: Knowledge::Pending,
+            clean_ms: 0,
             has_files: AtomicBool::new(false),
         }
     }
@@ -57,7 +77,8 @@ impl<'a> Retention<'a> {
             return;
         }
         turn.next = Step::Done;
-        if self.knowledge == Knowledge::LacksData || turn.unaccepted().is_some() {
+        let lacks_data = self.knowledge == Knowledge::LacksData || turn.unaccepted().is_some();
+        if lacks_data && self.plan.every.is_none() {
             return;
         }
         let is_in_doubt = self.knowledge == Knowledge::Partial
@@ -66,25 +87,83 @@ impl<'a> Retention<'a> {
             && !export.one_time.accept_smaller;
         turn.in_session(worker, self.plan, |turn, session| {
             let apply = || -> Result<(), Error> {
-                if is_in_doubt && self.warn_of_lost_files(session, &turn.tenant)? {
-                    return Ok(());
+                let is_complete = !(lacks_data
+                    || (is_in_doubt && self.warn_of_lost_files(session, &turn.tenant)?)
+                    || turn.lacks_files);
+                let home = &turn.tenant.path;
+                if self.plan.every.is_some() {
+                    return self.thin(session, home, is_complete);
                 }
-                let Some(rules) = rules.filter(|_| !turn.lacks_files) else {
-                    return Ok(());
-                };
-                let mut rules = rules.clone();
-                rules.retired = spared::retired_sources(session, &self.plan.name, export)?;
-                forget(session, &rules)?;
-                // No data is at risk, and the next run tries again.
-                if let Err(error) = copy::lost::forget(session, &turn.tenant.path, &self.plan.name)
-                {
-                    tracing::info!(%error, "cannot forget the copies of lost deliveries");
-                }
-                Ok(())
+                rules
+                    .filter(|_| is_complete)
+                    .map_or(Ok(()), |rules| self.enforce(session, home, rules.clone()))
             };
             let applied = apply();
             turn.check(session, Cause::Forget, applied);
         });
+    }
+
+    fn enforce(
+        &self,
+        session: &Session,
+        home: &Path,
+        mut rules: forget::Options,
+    ) -> Result<(), Error> {
+        rules.retired = spared::retired_sources(session, &self.plan.name, &self.plan.export)?;
+        forget(session, &rules)?;
+        // No data is at risk, and the next run tries again.
+        if let Err(error) = copy::lost::forget(session, home, &self.plan.name) {
+            tracing::info!(%error, "cannot forget the copies of lost deliveries");
+        }
+        Ok(())
+    }
+
+    /// Applies the rules to frequent deliveries, if it is time. The default rules also go on while data is missing: they keep
+    /// each day, and the last delivery before a loss.
+    fn thin(&self, session: &Session, home: &Path, is_complete: bool) -> Result<(), Error> {
+        let name = &self.plan.name;
+        let log = tlog::open_own(home)?.ok_or(tlog::LogError::Empty)?;
+        let history = History::abridged(home, &log)?;
+        let mut options = self.plan.forget.clone().unwrap_or_else(|| forget::Options {
+            tag: Some(name.clone()),
+            plan: Some(name.clone()),
+            prune: true,
+            ..forget::Options::default()
+        });
+        let is_due =
+            |one: &Thinning| options.accept_gap || one.is_due(&history, name, &options.rules);
+        let Some(thinning) = Thinning::of(&history, Some(name)).filter(is_due) else {
+            return Ok(());
+        };
+        let applies = if options.rules.is_empty() {
+            thinning.has_surplus()
+        } else {
+            is_complete
+        };
+        if !options.rules.is_empty() {
+            // Later deliveries can lack rows that have lost their owner. Only the next pass warns of that.
+            let checked = (history.deliveries.iter())
+                .find(|one| one.plan == *name && one.time_ms >= self.clean_ms);
+            let reason = "the deliveries of a daily pass without warnings";
+            options
+                .spared
+                .extend(checked.map(|one| (one.root, reason.to_owned())));
+        }
+        if applies {
+            options.thinning = Some(thinning);
+            self.enforce(session, home, options)?;
+        }
+        // After the history: a snapshot is listed before its entry.
+        let listed = catalog::listed(&session.open_store_to_read("run")?)?;
+        let mut held: HashSet<_> = listed.iter().map(|one| one.root).collect();
+        for holder in Settings::names(home)? {
+            held.extend(Records::read(home, &holder)?.copies().map(|(root, _)| root));
+        }
+        let lost = LostDeliveries::read(home)?.entries;
+        let is_partial = refill::is_needed(home);
+        Ok(history.abridge(home, &log, name, |one| {
+            is_partial || held.contains(&one.root) || lost.contains(&one.seq)
+        })?)
     }
 
     /// Warns and returns true if a tenant without files had files in an earlier snapshot. A retry for single

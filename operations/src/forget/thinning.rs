@@ -1,0 +1,197 @@
+//! Rules for frequent deliveries, which plans with `every` make.
+//!
+//! Only a neighbour in the log replaces a delivery, and only one with the same date. So no clock, and no date that an
+//! operator invents, removes the delivery of an earlier day.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    path::Path,
+};
+
+use cid::Cid;
+use delivery::{History, history::Delivery, periods::time};
+use holders::copies::{Records, Settings};
+use snapshot::{
+    catalog::{ListedSnapshot, delivered},
+    retention::Reason,
+};
+
+use super::RuleOptions;
+use crate::Error;
+
+/// Number of the newest deliveries that the default rules keep.
+const LAST: usize = 30;
+/// Number of hours of which they keep one delivery.
+const HOURS: usize = 24;
+/// Maximum number of frequent deliveries between two applications of the rules, which read all snapshots of the home.
+const BATCH_MAX: usize = 30;
+const HOUR_MS: u64 = 3_600_000;
+
+/// Describes the rules for the deliveries of a plan with `every`, which hold unless the user has given others.
+#[must_use]
+pub fn describe_default_rules() -> String {
+    format!(
+        "the last {LAST} deliveries, one of each of the last {HOURS} hours, and one of each day"
+    )
+}
+
+/// Deliveries in the order of their log, of which some are frequent.
+#[derive(Clone, Debug)]
+pub(crate) struct Thinning(Vec<Delivery>);
+
+/// A delivery, and the position of its snapshot.
+type Placed<'a> = (&'a Delivery, usize);
+
+impl Thinning {
+    /// Takes the deliveries of one plan, or of all. Returns `None` if none is frequent.
+    pub(crate) fn of(history: &History, plan: Option<&str>) -> Option<Self> {
+        let own = history
+            .deliveries
+            .iter()
+            .filter(|one| plan.is_none_or(|plan| one.plan == plan));
+        own.clone()
+            .any(|one| one.is_frequent)
+            .then(|| Self(own.cloned().collect()))
+    }
+
+    /// Returns true if enough has happened since the rules of a scope were last applied.
+    pub(crate) fn is_due(&self, history: &History, scope: &str, rules: &RuleOptions) -> bool {
+        let applied = history.thinned.get(scope).copied().unwrap_or(0);
+        let (old, new) = self
+            .0
+            .split_at(self.0.partition_point(|one| one.seq < applied));
+        let day = old.last().map(Delivery::day);
+        new.len() >= batch(rules)
+            || new
+                .iter()
+                .any(|one| !one.is_frequent || Some(one.day()) != day)
+            || history.erasures.is_some_and(|(seq, _)| seq >= applied)
+    }
+
+    /// Returns false if the default rules keep everything.
+    pub(crate) fn has_surplus(&self) -> bool {
+        self.0.iter().filter(|one| one.is_frequent).count() > LAST
+    }
+
+    /// Returns the reasons of the default rules to keep each snapshot.
+    pub(super) fn default_reasons(
+        &self,
+        home: &Path,
+        snapshots: &[ListedSnapshot],
+    ) -> Result<Vec<Vec<Reason>>, Error> {
+        let mut holders = Vec::new();
+        for name in Settings::names(home)? {
+            holders.push(Records::read(home, &name)?);
+        }
+        let mut reasons = vec![vec![Reason::Period("not frequent".to_owned())]; snapshots.len()];
+        // A delivery replaces only one that is as good, and in the same places.
+        let mut classes = BTreeMap::<_, Vec<Placed<'_>>>::new();
+        for (one, place) in self.newest_first(snapshots) {
+            let snapshot = &snapshots[place];
+            if one.is_frequent && !snapshot.record.source_ids.is_empty() {
+                let has_it = |records: &Records| {
+                    records
+                        .get(&one.root)
+                        .is_some_and(|copy| copy.since.is_some())
+                };
+                let copies = Vec::from_iter(holders.iter().map(has_it));
+                let class = (
+                    &one.plan,
+                    &snapshot.record.source_ids,
+                    snapshot.is_damaged,
+                    snapshot.lacks_data(),
+                    copies,
+                );
+                classes.entry(class).or_default().push((one, place));
+            }
+        }
+        for class in classes.values() {
+            thin(class, snapshots, &mut reasons);
+        }
+        Ok(reasons)
+    }
+
+    /// Lets `keep-last` and `keep-hourly` reach as far back as they do with one delivery a day. Otherwise an operator that
+    /// begins to deliver each minute would turn the week that a tenant keeps into seven minutes.
+    pub(super) fn keep_days(
+        &self,
+        rules: &RuleOptions,
+        snapshots: &[ListedSnapshot],
+        reasons: &mut [Vec<Reason>],
+    ) {
+        let days = rules.keep_last.max(rules.keep_hourly).unwrap_or(0);
+        let mut plans = HashMap::new();
+        for (one, place) in self.newest_first(snapshots) {
+            if !snapshots[place].is_good() {
+                continue;
+            }
+            let (count, day) = plans.entry(&one.plan).or_insert((0, None));
+            let is_new_day = day.replace(one.day()) != Some(one.day());
+            if *count < days && (is_new_day || !one.is_frequent) {
+                *count += 1;
+                if reasons[place].is_empty() {
+                    reasons[place].push(period(one, "day %F"));
+                }
+            }
+        }
+    }
+
+    /// Takes only the first entry of each snapshot: an operator can deliver an old one again, with another date.
+    fn newest_first(&self, snapshots: &[ListedSnapshot]) -> Vec<Placed<'_>> {
+        let mut places: HashMap<Cid, usize> =
+            snapshots.iter().map(|one| one.root).zip(0..).collect();
+        let mut placed = Vec::from_iter(
+            self.0
+                .iter()
+                .filter_map(|one| Some((one, places.remove(&one.root)?))),
+        );
+        placed.reverse();
+        placed
+    }
+}
+
+/// Sets the reasons of the deliveries of one class, which come newest first.
+fn thin(class: &[Placed<'_>], snapshots: &[ListedSnapshot], reasons: &mut [Vec<Reason>]) {
+    let (mut later, mut later_place) = class[0];
+    let mut hours = 1;
+    for (number, &(one, place)) in (1..).zip(class) {
+        let is_new_hour = one.time_ms / HOUR_MS != later.time_ms / HOUR_MS;
+        let reason = if number <= LAST {
+            Reason::Period(format!("last {number}"))
+        } else if one.day() != later.day() {
+            period(one, "day %F")
+        } else if is_new_hour && hours < HOURS {
+            period(one, "hour %F %H:00 UTC")
+        } else if delivered::has_shrunk(&snapshots[later_place], &snapshots[place]) {
+            Reason::Newest("the larger deliveries of its day".to_owned())
+        } else {
+            reasons[place].clear();
+            continue;
+        };
+        reasons[place] = vec![reason];
+        hours += usize::from(is_new_hour);
+        later = one;
+        later_place = place;
+    }
+}
+
+fn period(delivery: &Delivery, format: &str) -> Reason {
+    Reason::Period(time(delivery.time_ms).strftime(format).to_string())
+}
+
+/// Returns the number of deliveries after which rules apply again. A home has at most twice as many as they keep.
+fn batch(rules: &RuleOptions) -> usize {
+    if rules.is_empty() || rules.keep_within.is_some() {
+        return BATCH_MAX;
+    }
+    let counts = [
+        rules.keep_last,
+        rules.keep_hourly,
+        rules.keep_daily,
+        rules.keep_weekly,
+        rules.keep_monthly,
+        rules.keep_yearly,
+    ];
+    let kept = counts.into_iter().flatten().fold(0, u32::saturating_add);
+    (kept as usize).clamp(1, BATCH_MAX)
+}
