@@ -70,6 +70,7 @@ impl Args {
                 Printable(&report.mirrors.join(" and "))
             );
             print("subscription", &report, text)?;
+            note_rules(context, &report);
             context.note("`souverain sync` gets the deliveries");
             Ok(())
         } else if !self.options.is_empty() {
@@ -100,6 +101,7 @@ impl Args {
         };
         let text = format!("{state} to {tenant} with the fingerprint {fingerprint}");
         context.ui.print_result("subscription", &report, text)?;
+        note_rules(context, &report);
         if report.pending {
             return context.caution("subscription-pending", format!(
                 "{tenant} has a key already, so this home gets nothing until the operator runs `souverain tenant confirm {tenant} {fingerprint}`, \
@@ -108,6 +110,14 @@ impl Args {
         }
         context.note("`souverain agent run` gets each delivery at once; `souverain sync` gets those that are ready");
         Ok(())
+    }
+}
+
+fn note_rules(context: &Context, report: &Report) {
+    if let Some(rules) = &report.default_rules {
+        context.note(format!(
+            "of a plan with `--every`, this home keeps {rules}; of other plans, all"
+        ));
     }
 }
 

@@ -26,7 +26,7 @@ use zeroize::Zeroizing;
 pub use self::from_mirror::{MirrorOptions, from_mirror};
 use crate::{
     Error, ErrorCode, Session,
-    forget::RuleOptions,
+    forget::{RuleOptions, describe_default_rules},
     init,
     input::KeyOptions,
     live_copy::{self, LiveOptions},
@@ -51,7 +51,7 @@ pub struct Options {
     pub mirrors: MirrorOptions,
     #[command(flatten)]
     pub live: LiveOptions,
-    /// Rules that forget old deliveries. Without any, all stay.
+    /// Rules that forget old deliveries. Without any, only those of a plan with `--every` are thinned.
     #[command(flatten)]
     pub rules: RuleOptions,
 }
@@ -70,6 +70,8 @@ pub struct Report {
     pub addresses: Vec<Address>,
     pub mirrors: Vec<String>,
     pub keep: Settings,
+    /// The frequent deliveries that stay, if `keep` is empty and not all do.
+    pub default_rules: Option<String>,
 }
 
 /// Finds the ticket in a text, such as a saved mail.
@@ -389,6 +391,8 @@ impl Report {
                 .map(ToString::to_string)
                 .collect(),
             keep: subscription.keep.clone(),
+            default_rules: (subscription.thins && subscription.keep.is_empty())
+                .then(describe_default_rules),
         }
     }
 }

@@ -92,7 +92,9 @@ pub(super) fn follow(
         on_event(Event::LiveCopy(report))
     });
     session.stop_if_interrupted()?;
-    if subscription.keep.is_empty() || (!has_changed && subscription.received == *known) {
+    if (!has_changed && subscription.received == *known)
+        || !retention::is_due(subscription, &subscription.history(home.path())?)?
+    {
         return updated;
     }
     updated.and(session.logged(|| {

@@ -1,5 +1,6 @@
 //! Gets the new deliveries and erasures of the subscriptions of a home, and confirms them.
 
+mod backlog;
 mod fallback;
 mod live;
 mod lost;
@@ -149,6 +150,7 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
     let mut backoff = Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
     let mut last_error = None;
     let mut cautions = Cautions::new();
+    let mut rounds = 0;
     while subscription.reload(home.path())? && subscription.addresses == addresses {
         if routes != subscription.routes() {
             routes = subscription.routes();
@@ -180,10 +182,22 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
         last_error = error;
         // The pause also keeps a server that answers at once from getting a flood of requests.
         pause(session, backoff.next_delay())?;
+        // Only the rounds say that the newest of the frequent deliveries is still current.
+        let follows_rounds = is_at_server
+            && subscription
+                .history(home.path())
+                .is_ok_and(|history| history.has_frequent());
+        let mut wait = |subscription: &Subscription| {
+            if follows_rounds {
+                follow::wait_for_round(subscription, &client, &mut rounds)
+            } else {
+                follow::wait(subscription, &client)
+            }
+        };
         while is_at_server
             && began.elapsed() < RECORD_INTERVAL
             && keys == subscribed_keys::wanted(&home, &subscription)
-            && matches!(follow::wait(&subscription, &client), Ok(false))
+            && matches!(wait(&subscription), Ok(false))
             && subscription.reload(home.path())?
         {
             pause(session, RETRY_DELAY_MIN)?;

@@ -6,7 +6,8 @@ use cid::Cid;
 use delivery::{
     Contents, DeliveryError, History, MirrorError,
     client::Client,
-    fetch, follow,
+    fetch::{self, Fetched},
+    follow,
     format::{
         contents::{Loss, Shrinkage},
         wire::Refusal,
@@ -20,7 +21,12 @@ use snapshot::{catalog, clock::now_ms, home::Home};
 use store::Store;
 
 use super::{Event, OnEvent, Received, live, news, retention, sizes};
-use crate::{Error, Session, input::KeyOptions, mirrors, subscribed_keys, text::Printable};
+use crate::{
+    Error, ErrorCode, Session, input::KeyOptions, mirrors, subscribed_keys, text::Printable,
+};
+
+/// Number of times that a node turns to a later delivery, because the server has thinned the one that it was fetching.
+const OVERTAKEN_MAX: usize = 8;
 
 pub(super) struct Receiver<'a, 'e> {
     pub(super) session: &'a Session,
@@ -32,10 +38,22 @@ pub(super) struct Receiver<'a, 'e> {
 
 impl Receiver<'_, '_> {
     pub(super) fn catch_up(&mut self) -> Result<(), Error> {
+        for _ in 0..OVERTAKEN_MAX {
+            match self.attempt() {
+                Err(error)
+                    if error.code() == ErrorCode::NoSuchSnapshot
+                        && self.is_overtaken().unwrap_or(false) => {}
+                done => return done,
+            }
+        }
+        self.attempt()
+    }
+
+    fn attempt(&mut self) -> Result<(), Error> {
         let (home, asked_ms) = (self.home.path(), now_ms());
         let (log, since) = follow::update(home, self.subscription, self.client)
             .inspect_err(|error| self.give_back_rounds(error))?;
-        let history = History::read(&log)?;
+        let history = History::abridged(home, &log)?;
         // A mirror cannot show that the log is complete.
         if self.client.is_at_server() {
             self.subscription.is_pending = false;
@@ -94,6 +112,7 @@ impl Receiver<'_, '_> {
         }
         self.subscription.handled = size;
         if deliveries > 0 {
+            self.subscription.logged = tlog::open_own(home)?.map_or(0, |log| log.head().size);
             // This adds the receipts to the copy of the log. The next attempt reports a lasting error.
             let _ = follow::update(home, self.subscription, self.client);
         }
@@ -111,43 +130,30 @@ impl Receiver<'_, '_> {
 
     /// Returns the number of deliveries that have arrived. One that the server cannot send does not hold up later ones.
     fn receive_all(&mut self, history: &History, from: u64) -> Result<usize, Error> {
-        let (mut count, mut gone) = (0, 0);
         let missed = self.subscription.mirrors.missed.clone();
-        for delivery in history
-            .deliveries
-            .iter()
-            .filter(|one| one.seq >= from || missed.contains(&one.seq))
-        {
+        let is_wanted = |one: &&Delivery| one.seq >= from || missed.contains(&one.seq);
+        let mut wanted = Vec::from_iter(history.deliveries.iter().filter(is_wanted));
+        self.skip_thinned(&mut wanted);
+        let ahead = self.receive_newest(history, &wanted)?;
+        let mut count = ahead.accepted.len();
+        let mut gone = 0;
+        for delivery in wanted {
+            if ahead.accepted.contains(&delivery.seq) {
+                self.subscription.move_past(history, delivery, false);
+                continue;
+            }
             let is_newest = history
                 .deliveries
                 .last()
                 .is_some_and(|last| last.seq == delivery.seq);
-            let step = self.session.step("receiving");
             let store = self.session.open_store_to_write("sync")?;
-            let fetched =
-                fetch::snapshot(self.client, &store, delivery.root, &self.session.progress)
-                    .and_then(|fetched| {
-                        let contents =
-                            fetch::contents(self.client, self.home.path(), &delivery.contents);
-                        Ok((fetched, contents?))
-                    });
-            drop(step);
-
+            let fetched = self.fetch(&store, delivery);
             let is_missed = fetched.is_err() && !self.client.is_at_server();
             match fetched {
                 Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
                     count += 1;
-                    (self.on_event)(Event::Received(&Received {
-                        tenant: self.subscription.tenant.clone(),
-                        plan: delivery.plan.clone(),
-                        cid: delivery.root,
-                        delivered: time(delivery.time_ms),
-                        tables: contents.tables,
-                        withheld: contents.withheld,
-                        omissions: contents.omissions,
-                        blocks: fetched.blocks,
-                        bytes: fetched.bytes,
-                    }))?;
+                    let fetched = ahead.fetched.get(&delivery.seq).unwrap_or(&fetched);
+                    self.announce(delivery, contents, *fetched)?;
                 }
                 Ok(_) => {}
                 Err(DeliveryError::Refused(Refusal::Gone))
@@ -188,8 +194,99 @@ impl Receiver<'_, '_> {
         Ok(count)
     }
 
+    pub(super) fn fetch(
+        &self,
+        store: &Store,
+        delivery: &Delivery,
+    ) -> Result<(Fetched, Contents), DeliveryError> {
+        let _step = self.session.step("receiving");
+        let fetched = fetch::snapshot(self.client, store, delivery.root, &self.session.progress)?;
+        let contents = fetch::contents(self.client, self.home.path(), &delivery.contents)?;
+        Ok((fetched, contents))
+    }
+
+    pub(super) fn announce(
+        &mut self,
+        delivery: &Delivery,
+        contents: Contents,
+        fetched: Fetched,
+    ) -> Result<(), Error> {
+        (self.on_event)(Event::Received(&Received {
+            tenant: self.subscription.tenant.clone(),
+            plan: delivery.plan.clone(),
+            cid: delivery.root,
+            delivered: time(delivery.time_ms),
+            tables: contents.tables,
+            withheld: contents.withheld,
+            omissions: contents.omissions,
+            blocks: fetched.blocks,
+            bytes: fetched.bytes,
+        }))
+    }
+
     /// Records a complete delivery, and sends its receipt. Returns false if the key of the home does not open it.
-    fn accept(
+    pub(super) fn accept(
+        &mut self,
+        store: Store,
+        history: &History,
+        delivery: &Delivery,
+        contents: &Contents,
+    ) -> Result<bool, Error> {
+        let session = self.session;
+        let home = self.home;
+        let root = &delivery.root;
+        let later = self
+            .subscription
+            .good
+            .get(&delivery.plan)
+            .filter(|seq| **seq > delivery.seq);
+        let later = later.and_then(|seq| history.deliveries.iter().rfind(|one| one.seq == *seq));
+        let is_readable = if let Some(good) = later {
+            let accepted = self.accept_earlier(&store, delivery, good);
+            drop(store);
+            accepted?
+        } else {
+            self.compare(store, history, delivery, contents)?
+        };
+        if !is_readable {
+            let text = format!(
+                "the key of this home does not open the delivery {root}, so it gets no receipt"
+            );
+            return session.warn("delivery-unreadable", text).map(|()| false);
+        }
+        session.account(home).settle_log()?;
+        let is_it = |subject: &[Cid]| subject.contains(&delivery.entry);
+        let logged = tlog::pick_newest(home, &Action::RECEIVE, |entry| {
+            let time_ms = is_it(&entry.subject).then_some(entry.time_ms);
+            (time_ms.is_some() || entry.seq < self.subscription.logged).then_some(time_ms)
+        })?
+        .flatten();
+        if logged.is_none() {
+            let own = home.peer_id().to_string();
+            if delivery.receipts.iter().any(|one| one.node == own) {
+                let text = format!(
+                    "a copy of this home has already confirmed the delivery {root}; unless this home was restored, give each machine its own ticket"
+                );
+                session.caution("other-subscriber", text)?;
+            }
+            session.log_entry.begin(home, Action::RECEIVE)?;
+            session.log_entry.add_subject(root);
+            session.log_entry.add_subject(&delivery.entry);
+            session.log_entry.record_success()?;
+        }
+        let (seq, time_ms) = (delivery.seq, logged.unwrap_or_else(now_ms));
+        let root = root.to_string();
+        let received = subscription::Received { seq, root, time_ms };
+        let newest = &mut self.subscription.received;
+        if newest.get(&delivery.plan).is_none_or(|one| one.seq <= seq) {
+            newest.insert(delivery.plan.clone(), received);
+        }
+        self.confirm(delivery, time_ms)?;
+        Ok(true)
+    }
+
+    /// Records whether a delivery has lost data since the last good one. Returns false if the key of the home does not open it.
+    fn compare(
         &mut self,
         store: Store,
         history: &History,
@@ -265,43 +362,12 @@ impl Receiver<'_, '_> {
                 )));
             }
         }
-        if !is_readable {
-            let text = format!(
-                "the key of this home does not open the delivery {root}, so it gets no receipt"
-            );
-            return session.warn("delivery-unreadable", text).map(|()| false);
-        }
-        session.account(home).settle_log()?;
-        let is_it = |subject: &[Cid]| subject.contains(&delivery.entry);
-        let logged = tlog::pick_newest(home, &Action::RECEIVE, |entry| {
-            is_it(&entry.subject).then_some(entry.time_ms)
-        })?;
-        if logged.is_none() {
-            let own = home.peer_id().to_string();
-            if delivery.receipts.iter().any(|one| one.node == own) {
-                let text = format!(
-                    "a copy of this home has already confirmed the delivery {root}; unless this home was restored, give each machine its own ticket"
-                );
-                session.caution("other-subscriber", text)?;
-            }
-            session.log_entry.begin(home, Action::RECEIVE)?;
-            session.log_entry.add_subject(root);
-            session.log_entry.add_subject(&delivery.entry);
-            session.log_entry.record_success()?;
-        }
-        let (seq, time_ms) = (delivery.seq, logged.unwrap_or_else(now_ms));
-        let root = root.to_string();
-        let received = subscription::Received { seq, root, time_ms };
-        self.subscription
-            .received
-            .insert(delivery.plan.clone(), received);
-        self.confirm(delivery, time_ms)?;
-        Ok(true)
+        Ok(is_readable)
     }
 
     /// Stages what the manifest says, and returns the gaps that are new since the last `good` delivery.
     /// Returns `None` if the home has a key that should open the snapshot, and does not.
-    fn describe(
+    pub(super) fn describe(
         &self,
         store: &Store,
         root: &Cid,

@@ -7,7 +7,21 @@ use delivery::{History, live_copy::LiveCopies, subscription::Subscription};
 use snapshot::{catalog, home::Home};
 
 use super::{Event, OnEvent};
-use crate::{Error, Session, forget, settings, text::Printable};
+use crate::{
+    Error, Session,
+    forget::{self, Thinning},
+    settings,
+    text::Printable,
+};
+
+/// Returns true if [`forget()`] has work. Frequent deliveries wait until there are several.
+pub(super) fn is_due(subscription: &Subscription, history: &History) -> Result<bool, Error> {
+    let Some(thinning) = Thinning::of(history, None) else {
+        return Ok(!subscription.keep.is_empty());
+    };
+    let options: forget::Options = settings::read(&subscription.keep)?;
+    Ok(thinning.is_due(history, subscription.origin(), &options.rules))
+}
 
 /// Applies the rules. Keeps the deliveries that live copies have, because later erasures and repairs need them.
 pub(super) fn forget(
@@ -18,12 +32,13 @@ pub(super) fn forget(
     on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
     // Deliveries for other keys must not replace those that the tenant can open.
-    if subscription.keep.is_empty() || subscription.keys.are_wrong() {
+    if subscription.keys.are_wrong() || !is_due(subscription, history)? {
         return Ok(());
     }
     let mut options: forget::Options = settings::read(&subscription.keep)?;
     options.tag = Some(tag(subscription));
     options.prune = true;
+    options.thinning = Thinning::of(history, None);
     let series = history
         .deliveries
         .iter()
@@ -44,10 +59,21 @@ pub(super) fn forget(
     for root in BTreeSet::from_iter(live.held().map(|held| &held.root)) {
         spare(root, "a live copy".to_owned());
     }
-    forget::run(session, &options, &mut |event| {
-        on_event(Event::Forget(event))
-    })?;
+    let has_surplus = options.thinning.as_ref().is_some_and(Thinning::has_surplus);
+    if !subscription.keep.is_empty() || (subscription.thins && has_surplus) {
+        forget::run(session, &options, &mut |event| {
+            on_event(Event::Forget(event))
+        })?;
+    } else if has_surplus {
+        session.caution("deliveries-pile-up", format!(
+            "{} gets many deliveries a day, and this home keeps all; `souverain subscribe --name {} --keep-hourly 24 --keep-daily 36500` forgets all but one of each day and recent hour",
+            subscription.tenant, subscription.fingerprint
+        ))?;
+    }
     let store = session.open_store_to_read("sync")?;
+    if history.has_frequent() {
+        subscription.abridge(home.path(), &store)?;
+    }
     Ok(subscription.trim_brought(home.path(), &store)?)
 }
 

@@ -1,0 +1,192 @@
+//! Lets the newest frequent delivery pass those that a node has missed.
+//!
+//! Its blocks always come first. It is accepted at once only if no data is lost on the way to it. Otherwise each delivery is
+//! compared with the one before it, so that the last good one is found.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use delivery::{
+    Contents, DeliveryError, History, Table,
+    fetch::{self, Fetched},
+    follow,
+    format::{
+        contents::Loss,
+        wire::{Answer, Ask, Refusal},
+    },
+    history::Delivery,
+};
+use snapshot::catalog::{self, ListedSnapshot, circumstances, delivered};
+use store::Store;
+
+use super::{receive::Receiver, retention, sizes};
+use crate::{Error, mirrors, omissions, text::Printable};
+
+/// Deliveries that have come before their turn, by the indexes of their entries.
+#[derive(Default)]
+pub(super) struct Ahead {
+    pub(super) fetched: BTreeMap<u64, Fetched>,
+    pub(super) accepted: BTreeSet<u64>,
+}
+
+impl Receiver<'_, '_> {
+    /// Removes the frequent deliveries that the other side has replaced by a later one. This saves a request for each.
+    pub(super) fn skip_thinned(&self, wanted: &mut Vec<&Delivery>) {
+        if wanted.iter().filter(|one| one.is_frequent).count() < 2 {
+            return;
+        }
+        let Ok(Answer::Kept(roots)) = self.client.ask(Ask::Kept) else {
+            return;
+        };
+        let roots: HashSet<_> = roots.into_iter().collect();
+        let kept = wanted.iter().filter(|one| roots.contains(&one.root));
+        let newest: BTreeMap<_, _> = kept.map(|one| (one.plan.clone(), one.seq)).collect();
+        wanted.retain(|one| {
+            !one.is_frequent || roots.contains(&one.root) || newest.get(&one.plan) < Some(&one.seq)
+        });
+    }
+
+    /// Fetches the newest delivery of each plan, if it is frequent and others wait before it.
+    pub(super) fn receive_newest(
+        &mut self,
+        history: &History,
+        wanted: &[&Delivery],
+    ) -> Result<Ahead, Error> {
+        let mut ahead = Ahead::default();
+        let plans: BTreeMap<_, _> = wanted.iter().skip(1).map(|one| (&one.plan, *one)).collect();
+        for newest in plans.into_values().filter(|one| one.is_frequent) {
+            let store = self.session.open_store_to_write("sync")?;
+            let (fetched, contents) = match self.fetch(&store, newest) {
+                // The attempt in its turn reports this, after the others have arrived.
+                Err(
+                    DeliveryError::Refused(_)
+                    | DeliveryError::Invalid(_)
+                    | DeliveryError::Mirror(_),
+                ) => continue,
+                fetched => fetched?,
+            };
+            ahead.fetched.insert(newest.seq, fetched);
+            let good = self.subscription.good_before(history, newest);
+            let since = wanted.iter().copied().filter(|one| {
+                one.plan == newest.plan && good.is_none_or(|good| good.seq < one.seq)
+            });
+            if self.keeps_sizes(&store, good, newest)?
+                && self.keeps_rows(good.into_iter().chain(since), &contents)
+                && self.accept(store, history, newest, &contents)?
+            {
+                ahead.accepted.insert(newest.seq);
+                self.subscription.save(self.home.path())?;
+                self.announce(newest, contents, fetched)?;
+            }
+        }
+        Ok(ahead)
+    }
+
+    /// Records a delivery that is older than the last `good` one. Returns false if the key of the home does not open it.
+    pub(super) fn accept_earlier(
+        &mut self,
+        store: &Store,
+        delivery: &Delivery,
+        good: &Delivery,
+    ) -> Result<bool, Error> {
+        let root = &delivery.root;
+        let gaps = self.describe(store, root, Some(good))?;
+        let series = self.subscription.series(delivery);
+        let tag = retention::tag(self.subscription);
+        delivered::join_series(store, root, (&series, tag), delivery.seq, false)?;
+        store.commit()?;
+        let mut listed = catalog::listed(store)?;
+        listed.retain(|one| delivered::is_in_series(&one.record, &series));
+        let Some(place) = listed.iter().position(|one| one.root == *root) else {
+            return Ok(gaps.is_some());
+        };
+        let own = &listed[place];
+        let before = listed[..place].iter().rfind(|one| one.is_good());
+        let lacks_data = gaps.as_ref().is_none_or(|gaps| !gaps.is_empty())
+            || before.is_some_and(|before| delivered::has_shrunk(own, before));
+        circumstances::set_lacks_data(store, root, lacks_data)?;
+        store.commit()?;
+        // Files that came and went while the node was away show only here.
+        let has_lost =
+            |one: &ListedSnapshot| one.root == good.root && delivered::has_shrunk(one, own);
+        if listed.iter().any(has_lost) {
+            let name = own.record.sources.join(", ");
+            let text = format!(
+                "in the delivery {}, a source is gone, or has less than half of its size in {root} ({name}); that one stays until you run `souverain sync --accept-smaller`",
+                good.root
+            );
+            let table = Table {
+                name,
+                rows: u64::MAX,
+            };
+            self.subscription
+                .spare_for(delivery, &[Loss { table, rows: None }]);
+            self.session.warn("delivery-smaller", Printable(&text))?;
+        }
+        Ok(gaps.is_some())
+    }
+
+    /// Returns true if the server has made a frequent delivery since the node last asked for the log.
+    pub(super) fn is_overtaken(&self) -> Result<bool, DeliveryError> {
+        let home = self.home.path();
+        let newest = |history: History| {
+            history
+                .deliveries
+                .iter()
+                .rfind(|one| one.is_frequent)
+                .map(|one| one.seq)
+        };
+        let known = newest(self.subscription.history(home)?);
+        if known.is_none() {
+            return Ok(false);
+        }
+        follow::update(home, self.subscription, self.client)?;
+        Ok(newest(self.subscription.history(home)?) > known)
+    }
+
+    fn keeps_sizes(
+        &self,
+        store: &Store,
+        good: Option<&Delivery>,
+        newest: &Delivery,
+    ) -> Result<bool, Error> {
+        if let Ok(identities) =
+            mirrors::keys(self.subscription).load_without_prompt(Some(self.home))
+            && let Ok(open) = snapshot::open::open(store, &newest.root, &identities, None)
+        {
+            delivered::describe(store, &newest.root, &open.manifest)?;
+            store.commit()?;
+        }
+        let listed = catalog::listed(store)?;
+        Ok(good
+            .is_none_or(|good| sizes::still_smaller(&listed, &good.root, &newest.root).is_none()))
+    }
+
+    /// Returns true if no delivery of a chain has data that the next one or the newest lacks.
+    fn keeps_rows<'d>(&self, chain: impl Iterator<Item = &'d Delivery>, newest: &Contents) -> bool {
+        let mut previous = None;
+        for one in chain {
+            let contents = match fetch::contents(self.client, self.home.path(), &one.contents) {
+                Ok(contents) => contents,
+                Err(DeliveryError::Refused(Refusal::Gone)) => continue,
+                Err(_) => return false,
+            };
+            if loses(newest, &contents)
+                || previous
+                    .as_ref()
+                    .is_some_and(|previous| loses(&contents, previous))
+            {
+                return false;
+            }
+            previous = Some(contents);
+        }
+        true
+    }
+}
+
+fn loses(later: &Contents, earlier: &Contents) -> bool {
+    let mut missing = later
+        .omissions
+        .iter()
+        .filter(|one| omissions::is_loss(one) || omissions::is_gap(one));
+    !later.compare(earlier).lost.is_empty() || missing.any(|one| !earlier.omissions.contains(one))
+}

@@ -1,0 +1,260 @@
+//! Subscribers of a plan with `every`: the order of arrival, the rules, and the live copy.
+
+use std::{fs, sync::LazyLock};
+
+use protocol::log::entry::Action;
+use serde_json::Value;
+use souverain_tests::{
+    federation::wait_until,
+    program::{CommandOutput, Sandbox, of_type, program},
+    running::RunningAgent,
+};
+
+use super::service::{Service, notes, run, sync};
+
+static START_MS: LazyLock<u64> = LazyLock::new(tlog::now_ms);
+
+/// Returns a service whose server is stopped, and a subscriber that has one nightly delivery.
+fn start(sql: &str) -> (Service, Sandbox) {
+    let mut service = Service::start();
+    service.operator.write("uploads/1/scan.bin", "small");
+    service.operator.sqlite("app.db", sql);
+    let acme = service.acme();
+    service.deliver();
+    sync(&acme);
+    pause(&mut service);
+    (service, acme)
+}
+
+/// Gives the plan `every`, and stops the server, which would make rounds of its own.
+fn pause(service: &mut Service) {
+    service.server = None;
+    run(&service.operator, "plan set nightly every=1h").succeeded();
+}
+
+fn resume(service: &mut Service, tenant: &Sandbox) {
+    run(&service.operator, "plan set nightly --unset every").succeeded();
+    service.restart();
+    service.redirect(tenant);
+}
+
+/// Adds a note in a round, and returns the delivery. `time` begins with the number of days from today.
+fn round(service: &Service, time: &str) -> String {
+    service.add_note(time);
+    let (days, hour) = time.split_once(' ').expect("two parts");
+    let later_ms = days.parse::<u64>().expect("a number") * 86_400_000;
+    let day = delivery::periods::time(*START_MS + later_ms).strftime("%F");
+    let clock = format!("@{day} {hour}:00");
+    let mut command = service.operator.command_at(&clock, &["run", "nightly"]);
+    let output = command.env("TZ", "UTC").output().expect("runs");
+    assert!(output.status.success(), "{output:?}");
+    hosted(service).pop().expect("a delivery")
+}
+
+fn hosted(service: &Service) -> Vec<String> {
+    let listed = service
+        .operator
+        .objects(&["--home", "tenants/acme", "list", "--json"]);
+    cids(&of_type(&listed, "snapshot"))
+}
+
+fn cids(objects: &[Value]) -> Vec<String> {
+    Vec::from_iter(
+        objects
+            .iter()
+            .map(|one| one["cid"].as_str().expect("text").to_owned()),
+    )
+}
+
+fn subscription(tenant: &Sandbox) -> delivery::subscription::Subscription {
+    delivery::subscription::list(&tenant.home())
+        .expect("reads")
+        .remove(0)
+}
+
+#[test]
+fn newest_comes_first_unless_rows_were_lost_on_the_way() {
+    let (mut service, acme) = start("SELECT 1");
+    let made = ["01 10:00", "01 10:01", "01 10:02"].map(|time| round(&service, time));
+    resume(&mut service, &acme);
+    assert_eq!(cids(&sync(&acme)), [&*made[2], &*made[0], &*made[1]]);
+    assert!(notes(&acme, "latest").ends_with("10:02"));
+    assert_eq!(subscription(&acme).received["nightly"].root, made[2]);
+
+    pause(&mut service);
+    let good = round(&service, "01 10:03");
+    service.operator.sqlite("app.db", "DELETE FROM notes");
+    let smaller = round(&service, "01 10:04");
+    resume(&mut service, &acme);
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    let arrived = of_type(&run(&acme, "sync --json").objects(), "delivery");
+    assert_eq!(cids(&arrived), [&*good, &*smaller]);
+    assert!(acme.snapshot_cids().contains(&good));
+}
+
+#[test]
+fn waiting_node_checks_a_round_without_a_delivery() {
+    let (mut service, acme) = start("SELECT 1");
+    service.deliver();
+    service.restart();
+    service.redirect(&acme);
+    let _agent = RunningAgent::start(&acme, &[]);
+    wait_until("the delivery", || {
+        (acme.snapshot_cids().len() > 1).then_some(())
+    });
+    for _ in 0..3 {
+        let before = subscription(&acme).standing.round;
+        service.deliver();
+        wait_until("the round", || {
+            (subscription(&acme).standing.round > before).then_some(())
+        });
+    }
+}
+
+#[test]
+fn live_copy_reads_only_the_changed_parts_of_a_large_table() {
+    let (mut service, acme) = start(
+        "WITH RECURSIVE s(n) AS (SELECT 10 UNION ALL SELECT n + 1 FROM s WHERE n < 6000)
+         INSERT INTO notes SELECT n, 1, hex(randomblob(200)) FROM s",
+    );
+    round(&service, "01 10:00");
+    resume(&mut service, &acme);
+    run(&acme, "subscribe --into sqlite:live.db").succeeded();
+    sync(&acme);
+
+    pause(&mut service);
+    let change =
+        "UPDATE notes SET text = 'new' WHERE id % 700 = 1; DELETE FROM notes WHERE id % 900 = 2";
+    service.operator.sqlite("app.db", change);
+    round(&service, "01 10:01");
+    resume(&mut service, &acme);
+    let synced = acme
+        .run_with(
+            &[(
+                "SOUVERAIN_LOG",
+                "souverain_connectors=debug,connectors=debug",
+            )],
+            &["sync"],
+        )
+        .succeeded();
+    synced.assert_stderr_has("compared only the changed extents");
+    let query = "SELECT * FROM notes WHERE tenant_id = 1 ORDER BY id";
+    assert_eq!(
+        acme.sqlite("live.db", query),
+        service.operator.sqlite("app.db", query)
+    );
+}
+
+/// Slow, because the default rules begin after 30 rounds.
+#[test]
+fn default_rules_keep_each_day_and_spare_earlier_subscriptions() {
+    let (mut service, acme) = start("SELECT 1");
+    let nightly = acme.snapshot_cids().remove(0);
+    let [earlier, weekly] = [(); 2].map(|()| {
+        let copy = Sandbox::empty();
+        let mut command = souverain_tests::child::command("cp");
+        assert!(
+            command
+                .arg("-aT")
+                .args([acme.home(), copy.home()])
+                .status()
+                .expect("runs")
+                .success()
+        );
+        copy
+    });
+    let mut state = subscription(&earlier);
+    state.thins = false;
+    state.save(&earlier.home()).expect("saves");
+    run(&weekly, "subscribe --keep-last 7").succeeded();
+    let serve = |service: &mut Service| {
+        resume(service, &acme);
+        for node in [&acme, &earlier, &weekly] {
+            service.redirect(node);
+            node.run_at("+4d", &["sync"]).succeeded();
+        }
+        pause(service);
+    };
+
+    let times = ["01 10:00", "01 10:01", "01 10:02", "02 09:00", "02 09:01"];
+    let old = times.map(|time| round(&service, time));
+    serve(&mut service);
+    let mut kept = vec![nightly, old[2].clone(), old[4].clone()];
+    round(&service, "02 10:00");
+    kept.extend((1..30).map(|minute| round(&service, &format!("02 10:{minute:02}"))));
+    kept.push(round(&service, "03 08:00"));
+    serve(&mut service);
+
+    assert_eq!(hosted(&service), kept);
+    assert_eq!(acme.snapshot_cids(), kept);
+    assert_eq!(earlier.snapshot_cids()[1..6], old);
+    assert_eq!(
+        weekly.snapshot_cids(),
+        [&kept[..2], &kept[kept.len() - 7..]].concat()
+    );
+    for home in [acme.home(), service.operator.path("tenants/acme")] {
+        let files = fs::read_dir(home.join("delivery/files")).expect("reads");
+        assert_eq!(files.count(), kept.len());
+    }
+
+    // The history also has the first delivery of each day. Without its cache, it has all.
+    let known = || {
+        subscription(&acme)
+            .history(&acme.home())
+            .expect("reads")
+            .deliveries
+            .len()
+    };
+    assert_eq!(known(), kept.len() + 2);
+    for cache in fs::read_dir(acme.home().join("cache/history")).expect("reads") {
+        fs::write(cache.expect("reads").path(), [7; 99]).expect("writes");
+    }
+    assert_eq!(known(), kept.len() + 4);
+}
+
+/// Slow, because both sides read the long log once.
+#[test]
+fn sync_reads_only_the_end_of_a_long_log() {
+    let (mut service, acme) = start("SELECT 1");
+    let bytes_read = |service: &mut Service, time| {
+        round(service, time);
+        resume(service, &acme);
+        let script = r#""$0" --home "$1" sync >&2 && sed -n 's/rchar: //p' /proc/$$/io"#;
+        let mut shell = souverain_tests::child::command("sh");
+        let output = CommandOutput::run(shell.args(["-c", script]).args([program(), acme.home()]));
+        pause(service);
+        output
+            .succeeded()
+            .stdout
+            .trim()
+            .parse::<u64>()
+            .expect("a number")
+    };
+    let short = bytes_read(&mut service, "01 10:00");
+
+    // Entries of deliveries that the server has thinned.
+    let home = snapshot::home::Home::open(&service.operator.path("tenants/acme")).expect("opens");
+    let last = tlog::pick_newest(&home, &Action::DELIVER, |entry| {
+        Some((entry.subject.clone(), entry.time_ms))
+    });
+    let (mut subject, time_ms) = last.expect("reads").expect("a delivery");
+    subject[..2].fill(tlog::statement::stored::digest(b"thinned"));
+    for _ in 0..80 {
+        let events = Vec::from_iter((0..256).map(|_| tlog::Event {
+            subject: subject.clone(),
+            ..tlog::Event::success(Action::DELIVER)
+        }));
+        let session = subscription(&acme)
+            .history(&acme.home())
+            .expect("reads")
+            .deliveries[0]
+            .session;
+        tlog::OwnLog::new(&home, session)
+            .record(time_ms, &events)
+            .expect("appends");
+    }
+    bytes_read(&mut service, "01 10:01");
+    let long = bytes_read(&mut service, "01 10:02");
+    souverain_tests::program::note(format!("sync has read {short} and {long} bytes"));
+    assert!(long < 2 * short, "{long} bytes after {short}");
+}
