@@ -57,9 +57,14 @@ test('a download that is cut off, or needs another key, is named beside the one 
     souverain export sqlite:app.sqlite --car unpacked/delivery.car; zip -qr newer.zip unpacked`);
   const reader = await Reader.start(PHONE);
   await reader.page.setInputFiles('#snapshotFile', ['cut.zip', KEY, 'newer.zip', 'good.zip'].map(path));
+  await reader.sees('effacements plus récents');
+  await reader.button('Afficher les données sans les effacements').click();
   await reader.verdict('est intact.');
   await reader.alert(/cut\.zipLe téléchargement est incomplet.*unpackedCe n’est pas la bonne clé.*peut-être plus récent/);
   await reader.checkAccessibility();
+  await reader.page.reload();
+  await reader.page.setInputFiles('#snapshotFile', [KEY, 'newer.zip', 'good.zip'].map(path));
+  await reader.verdict('est intact.');
   await reader.choose('Un autre téléchargement, ou une ancienne clé', 'new/identity.txt');
   await reader.page.locator('#otherFile:focus ~ .chosen', { hasText: 'good.car' }).waitFor();
 });

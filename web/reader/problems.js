@@ -83,6 +83,11 @@ export const PROBLEMS = {
   ]],
 
   'erasures-bad-list': ['The list of erasures is damaged, or is another kind of file, so the tables stay hidden.', 'La liste des effacements est endommagée, ou n’en est pas une : les tables restent masquées.', NEW_LIST],
+  'erasures-unread': [
+    'A damaged download may have newer erasures, so the data stays hidden.',
+    'Un téléchargement endommagé peut contenir des effacements plus récents : les données restent masquées.',
+    ['Download it again, and add it here.', 'Téléchargez-le à nouveau, et ajoutez-le ici.'],
+  ],
   'erasures-undecryptable': ['Your key does not open the erasures, so the tables stay hidden.', 'Votre clé n’ouvre pas les effacements : les tables restent masquées.', NEW_LIST],
   'erasures-later-version': ['This reader does not understand an erasure, so the tables stay hidden.', 'Ce lecteur ne comprend pas un effacement : les tables restent masquées.', NEWER],
   'erasures-unsupported': ['This reader cannot apply an erasure exactly, so the tables stay hidden.', 'Ce lecteur ne peut pas appliquer un effacement exactement : les tables restent masquées.', PROGRAM],

@@ -38,7 +38,7 @@ export async function readZip(archive, budget = { bytes: INFLATED_BYTES_MAX }) {
   const entries = [...parseDirectory(await readRange(archive, start, start + size))];
   // Some writers let the count of 16 bits overflow.
   ensureIntact((entries.length - count) % 0x10000 === 0, 'its number of members is wrong');
-  return entries.map((entry) => toMember(archive, entry, budget)).filter(({ path }) => !path.endsWith('/'));
+  return entries.map((entry) => toMember(archive, entry, budget)).filter(({ path, file }) => !path.endsWith('/') || file.size > 0);
 }
 
 /** @param {Ranges} archive */

@@ -123,6 +123,7 @@ test('a download that cannot be read says why, also beside an intact one', async
   for (const [name, code] of Object.entries(codes)) assert.equal((await open(`${name}.zip`, KEY)).place.problem.code, code, name);
   const session = await open('week1.zip', 'half.zip', KEY);
   assert.deepEqual(faults(session), ['half.zip: zip-truncated']);
+  assert.deepEqual([session.maySaveTables, session.erasures.result.refusal.code], [false, 'erasures-unread']);
   assert.equal((await add(session, 'app.sqlite')).refusal.code, 'unknown-file');
   assert.deepEqual([faults(await add(session, 'week2.zip')), session.mayCompare], [[], true]);
 });
@@ -135,6 +136,17 @@ test('a change in any member is reported, and one in the erasures hides both del
     assert.equal(session.maySaveTables, member !== 'erasures.txt');
     if (!session.maySaveTables) assert.throws(compared);
     assert.deepEqual([(await add(session, 'week2.zip')).mayCompare, await emails(compared().older)], [true, BOB]);
+  }
+});
+
+test('a damaged name does not hide the erasures', async () => {
+  for (const [at, letter] of [[0, 'd'], [10, 'y'], [11, '/']]) {
+    const zip = Buffer.from(scratch.read('week2.zip'));
+    zip.write(letter, zip.lastIndexOf('erasures.txt') + at);
+    scratch.write('renamed.zip', zip);
+    const session = await open('renamed.zip', 'week1.zip', KEY);
+    assert.equal(session.maySaveTables, false, letter);
+    assert.equal((await add(session, 'week2.zip')).mayCompare, true);
   }
 });
 

@@ -13,6 +13,8 @@ import { isClutter, kindByName, nameOf, readLogKey, recognise } from '../recogni
 /** Files of a snapshot's folder, or of a copy on a disk. */
 const OF_PLACE = /(^|\/)(s\/[a-z2-7]{2}\/\w+|packs\/[0-9a-f]{32}\.car|snapshots\/bafy\w+\.json|(manifest|capsule)\.age|recover\.sh)$/;
 const OF_DOWNLOAD = /\.(zip|car|txt)$|(^|\/)reader\.html$/i;
+const LIST_NAME = 'erasures.txt';
+const NAMES_AS_LONG = ['LISEZMOI.txt', 'delivery.car'];
 const FILES_MAX = 4096;
 /** Somebody may have zipped several downloads together. */
 const ZIP_DEPTH_MAX = 2;
@@ -30,6 +32,8 @@ export class Contents {
   logKeys = [];
   /** @type {Fault[]} */
   faults = [];
+  /** True if a ZIP file may have a list of erasures that is not in `lists`. */
+  mayLackList = false;
   #budget = { bytes: INFLATED_BYTES_MAX };
   #filesLeft = FILES_MAX;
   #signal;
@@ -91,7 +95,11 @@ export class Contents {
    */
   async #addZip({ path, file }, depth) {
     if (depth === ZIP_DEPTH_MAX) throw new ReadError('zip-unsupported', 'the ZIP files are nested too deeply');
-    const members = await readZip(file, this.#budget);
+    const members = await readZip(file, this.#budget).catch((error) => {
+      this.mayLackList = true;
+      throw error;
+    });
+    await this.#checkNames(members);
     const holdsSnapshot = members.some((member) => OF_PLACE.test(member.path) || kindByName(member.path) !== 'other');
     // A folder can have other archives beside the downloads.
     if (!holdsSnapshot && path.includes('/')) return;
@@ -99,6 +107,15 @@ export class Contents {
     const before = found();
     if (holdsSnapshot) await this.addAll(members.map((member) => ({ ...member, path: `${path}/${member.path}` })), depth + 1);
     if (found() === before) throw new ReadError('not-a-snapshot', 'the ZIP file has no delivery');
+  }
+
+  /**
+   * Opens each member that could be the list of erasures under a damaged name. No checksum covers the names, but each is there twice.
+   * @param {FolderFile[]} members
+   */
+  async #checkNames(members) {
+    const others = members.filter(({ path }) => path.length === LIST_NAME.length && ![LIST_NAME, ...NAMES_AS_LONG].includes(path));
+    for (const { file } of others) await readRange(file, 0, 1).catch(() => (this.mayLackList = true));
   }
 
   /** @param {FolderFile & {crc?: number}} member */

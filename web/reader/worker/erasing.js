@@ -24,6 +24,7 @@ const DAMAGED = ['bad-list', 'zip-changed'];
  * @returns {Promise<Erased>}
  */
 export async function applyLists(snapshot, { erasures, ignoreErasures }, context) {
+  if (!ignoreErasures && mayLackList(erasures)) return refused('unread', 'a ZIP file cannot be searched for its list of erasures');
   try {
     const entries = ignoreErasures ? [] : (await readLists(erasures)).flatMap((list) => list.entries);
     const { changes, deleted, overwritten, warnings, refusals } = await applyErasures(entries, toInput(snapshot, allKeys(), context));
@@ -58,6 +59,16 @@ export async function readLists(given = []) {
     }
   }
   return lists;
+}
+
+/**
+ * Returns true if a download is too damaged to show its list, and the user has chosen no delivery or list since.
+ * @param {Lent[]} given
+ */
+function mayLackList(given = []) {
+  const all = allContents();
+  const choices = [...all.filter(({ places }) => places.length > 0).map(({ choice }) => choice), ...given.map(({ id }) => id)];
+  return all.some((contents) => contents.mayLackList && choices.every((choice) => choice <= contents.choice));
 }
 
 /** @type {(code: string, message: string) => Erased} */

@@ -69,7 +69,8 @@ export async function erase(lists, context) {
   const state = current();
   state.lists = state.other = undefined;
   const erased = await applyLists(state.snapshot, lists, context);
-  await hideUnconfirmedFiles(state.snapshot, erased.changed > 0 || erased.refusal ? state.later : undefined, context);
+  const later = erased.refusal?.code === 'erasures-unread' ? [] : state.later;
+  await hideUnconfirmedFiles(state.snapshot, erased.changed > 0 || erased.refusal ? later : undefined, context);
   context.signal.throwIfAborted();
   if (!erased.refusal) state.lists = lists;
   return { ...erased, hiddenFiles: countHiddenFiles(state.snapshot) };
