@@ -15,6 +15,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use cid::Cid;
+use delivery::history::Delivery;
 use operations::car_part;
 use protocol::log::{bundle::BUNDLE_ENTRIES_MAX, entry::Action};
 use snapshot::home::Home;
@@ -32,6 +33,8 @@ use crate::{
     tenants::Tenant,
 };
 
+/// Number of log entries that a page gets of a tenant with frequent deliveries. It checks the signature of each.
+pub(crate) const FREQUENT_ENTRIES_MAX: u64 = 1024;
 const BINARY: &str = "application/octet-stream";
 /// Number of bytes of a download to read at once.
 const CHUNK_SIZE: u64 = 64 << 10;
@@ -144,8 +147,13 @@ impl Drop for CarPart {
     }
 }
 
-/// Writes the newest entries of the log as `log bundle` does, without any details. Returns the key of the log.
-pub(crate) fn write_log(tenant: &Tenant, out: &mut impl Write) -> Result<String> {
+/// Writes the newest entries of the log as `log bundle` does, without any details, or those around a frequent or very old delivery.
+/// Returns the key of the log.
+pub(crate) fn write_log(
+    tenant: &Tenant,
+    delivery: Option<&Delivery>,
+    out: &mut impl Write,
+) -> Result<String> {
     let log = tlog::open_own(&tenant.home)?.ok_or(LogError::Missing)?;
     let (key, size) = (tlog::key_history(&log)?.key().to_string(), log.head().size);
     let policy = OwnPolicy::read_home(&tenant.home).map_err(unavailable)?;
@@ -154,7 +162,14 @@ pub(crate) fn write_log(tenant: &Tenant, out: &mut impl Write) -> Result<String>
         policy: policy.map(|policy| policy.text().to_owned()),
         ..Inclusions::default()
     };
-    let entries = size.saturating_sub(BUNDLE_ENTRIES_MAX)..=size.saturating_sub(1);
+    let is_frequent = delivery.is_some_and(|one| one.is_frequent);
+    let count = if is_frequent {
+        FREQUENT_ENTRIES_MAX
+    } else {
+        BUNDLE_ENTRIES_MAX
+    };
+    let end = delivery.map_or(size, |one| size.min(one.seq + count));
+    let entries = end.saturating_sub(count)..=end.saturating_sub(1);
     tlog::write_bundle(&log, entries, &inclusions, &mut *out).map_err(unavailable)?;
     out.flush()?;
     Ok(key)
@@ -163,7 +178,7 @@ pub(crate) fn write_log(tenant: &Tenant, out: &mut impl Write) -> Result<String>
 pub(crate) fn log_bundle(tenant: &Tenant) -> Result<Response> {
     // A long log would take much memory for as long as a slow client reads.
     let mut file = tempfile::tempfile()?;
-    let key = write_log(tenant, &mut BufWriter::new(&file))?;
+    let key = write_log(tenant, None, &mut BufWriter::new(&file))?;
     let len = file.stream_position()?;
     file.rewind()?;
     let headers = [

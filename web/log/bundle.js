@@ -37,7 +37,7 @@ export async function verifyBundle(file, { key, policy } = {}) {
   const checkpoint = parseCheckpoint(root.checkpoint);
   const history = await verifyKeys(root, checkpoint, controls, range);
   const entries = await verifyRange(root, history, range, blocks.slice(controls.length));
-  await verifyTree(root, checkpoint, controls, range);
+  const before = await verifyTree(root, checkpoint, controls, range);
   const epoch = Number(await history.signerOf(checkpoint));
   const changes = /** @type {Required<Fields>[]} */ (history.changes);
   const keys = await Promise.all(changes.map((change) => keyText(checkpoint.origin, change.control.key)));
@@ -57,6 +57,7 @@ export async function verifyBundle(file, { key, policy } = {}) {
     trusted: trusted !== undefined,
     size: checkpoint.size,
     first: root.first,
+    before,
     entries,
     witnessed: policy === undefined ? undefined : await witnessedAt(checkpoint, policy),
     forks: root.forks.length,
@@ -125,6 +126,7 @@ async function verifyRange({ first }, history, range, blocks) {
 }
 
 /**
+ * Returns the roots of the subtrees before the range.
  * @param {Root} root
  * @param {Checkpoint} checkpoint
  * @param {Fields[]} controls
@@ -148,6 +150,7 @@ async function verifyTree(root, checkpoint, controls, range) {
   };
   const isIncluded = end <= checkpoint.size && equal(await subtree(0, checkpoint.size), checkpoint.root) && hashes.length === 0;
   ensure(isIncluded, 'the entries are not in the tree of the checkpoint');
+  return splitHashes(root.range).slice(0, root.first.toString(2).replaceAll('0', '').length).map((hash) => hash.slice());
 }
 
 /** @param {Uint8Array} bytes */

@@ -120,9 +120,10 @@ async function open(overview, period) {
 /** @param {Overview} overview */
 export function promise({ promises, now }) {
   /** @param {Overview['promises'][0]} one */
-  const describe = ({ plan, max_age_seconds: seconds, due }) => element('p', {},
+  const describe = ({ plan, max_age_seconds: seconds, due, current, stale }) => element('p', {},
     promises.length > 1 ? t('promiseOfPlan', { plan, duration: duration(seconds) }) : t('promiseText', { duration: duration(seconds) }), ' ',
-    due && (due < now ? status('bad', t('promiseBroken', { time: time(due) })) : element('span', { class: 'quiet' }, t('nextDue', { time: time(due) }))));
+    current && status(stale ? 'bad' : 'ok', t('current', { time: time(current) })),
+    !current && due && (due < now ? status('bad', t('promiseBroken', { time: time(due) })) : element('span', { class: 'quiet' }, t('nextDue', { time: time(due) }))));
   return promises.length > 0 && part('promise', 'promiseNote', ...promises.map(describe));
 }
 

@@ -2,7 +2,6 @@
 
 import { fromBase64 } from '../common/verifier/bytes.js';
 import { element, fill, status } from '../common/dom.js';
-import { ENTRIES_MAX } from '../log/decode.js';
 import { VerifyError, findInRound, verifyBundle } from '../log/index.js';
 import { part } from './components.js';
 import { call, fetchFile } from './session.js';
@@ -10,14 +9,13 @@ import { t, time } from './text.js';
 
 /** @import { Inclusion, Log } from '../log/types.js' */
 /** @import { Evidence, Overview } from './types.js' */
-/** @typedef {Inclusion | { state: 'checking' | 'long' | 'unchecked' } | { state: 'failed', reason: string }} Result */
+/** @typedef {Inclusion | { state: 'checking' | 'unchecked' } | { state: 'failed', reason: string }} Result */
 
 /** Shape, title and text of each result but a success. */
 const SENTENCES = /** @type {const} */ ({
   checking: ['running', 'roundChecking', 'roundText'],
   waiting: ['none', 'roundWaiting', 'roundText'],
   restored: ['warn', 'roundUnchecked', 'roundRestored'],
-  long: ['none', 'roundUnchecked', 'roundLong'],
   unchecked: ['warn', 'roundUnchecked', 'roundRetry'],
   failed: ['bad', 'roundFailed', 'roundFailedText'],
 });
@@ -81,11 +79,15 @@ export class RoundCheck {
    * @param {string} key
    * @returns {Promise<Result>}
    */
-  async #verify({ proof, bundle, behind, log_size: size }, key) {
+  async #verify({ proof, bundle, behind, log_size: size, excerpt }, key) {
     if (bundle === null) return { state: 'waiting' };
-    if (size > ENTRIES_MAX) return { state: 'long' };
+    const evidence = { rounds: await verifyBundle(fromBase64(bundle)), proof: proof === null ? undefined : fromBase64(proof), behind };
+    if (excerpt) {
+      const [end, join] = await Promise.all([excerpt.end, excerpt.join].map((text) => verifyBundle(fromBase64(text), { key })));
+      return findInRound(end, { ...evidence, earlier: join.entries });
+    }
     if (this.#log?.size !== size) this.#log = await verifyBundle(new Uint8Array(await (await fetchFile('log')).arrayBuffer()), { key });
-    return findInRound(this.#log, { rounds: await verifyBundle(fromBase64(bundle)), proof: proof === null ? undefined : fromBase64(proof), behind });
+    return findInRound(this.#log, evidence);
   }
 
   #draw() {
@@ -104,6 +106,8 @@ function describe(result) {
   return [
     element('p', {}, status('ok', t('roundIncluded', { round: String(result.round), time: time(result.time) }))),
     result.later > 0 && element('p', {}, status('none', t('roundLater', { count: result.later }))),
+    ...(result.fresh ?? []).map(({ plan, currentMs }) => element('p', {}, t('roundCurrent', { plan, time: time(currentMs) }))),
+    result.isPartial && element('p', {}, status('none', t('roundLong'))),
     quiet(t('roundText')),
     element('details', {}, element('summary', {}, t('roundCompare')),
       quiet(t('roundKey')), element('code', {}, result.key), quiet(t('roundLabel')), element('code', {}, result.label)),

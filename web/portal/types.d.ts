@@ -59,7 +59,7 @@ export interface Overview {
   suspended: boolean;
   recipients: string[];
   subscribers: Subscriber[];
-  promises: { plan: string; max_age_seconds: number; due: string | null; next_run: string | null }[];
+  promises: { plan: string; max_age_seconds: number; due: string | null; next_run: string | null; current: string | null; stale: boolean }[];
   periods: Period[];
   orders: { running: boolean; failed: boolean; again: string | null };
   log_key: string;
@@ -76,4 +76,6 @@ export interface Evidence {
   bundle: string | null;
   behind: boolean;
   log_size: number;
+  /** Bundles that stand for a long log. */
+  excerpt?: { end: string; join: string };
 }

@@ -22,6 +22,9 @@ export function verdict(overview) {
   if (!recipients.length) return { title: t('noKey'), text: t('noKeyText') };
   const due = earliest(promises.map((promise) => promise.due));
   if (due && due < now) return { title: t('overdue'), text: t('overdueText', { time: time(due) }), kind: 'bad' };
+  const current = earliest(promises.map((promise) => promise.current));
+  const stale = promises.find((promise) => promise.stale)?.current;
+  if (stale) return { title: t('lagging'), text: t('laggingText', { time: time(stale) }), kind: 'bad' };
   if (orders.running) return { title: t('running'), text: t('runningText') };
   const planned = earliest(promises.map((promise) => promise.next_run));
   const newest = periods.find((period) => period.snapshot);
@@ -32,6 +35,7 @@ export function verdict(overview) {
   const count = periods.reduce((sum, period) => sum + (['late', 'missing'].includes(period.state) ? period.count : 0), 0);
   const promised = due ? t('nextDue', { time: time(due) }) : t('noPlan');
   const text = [count ? t('someMissed', { count }) : t('noneMissed'), planned ? t('nextPlanned', { time: time(planned) }) : promised];
+  if (current) text[1] = t('current', { time: time(current) });
   const warning = copyWarning(overview);
   if (overview.may_lack_data && warning) return { ...warning, text: [warning.text, t('incomplete'), t('incompleteText')].join(' ') };
   if (overview.may_lack_data) return { title: t('incomplete'), text: t('incompleteText'), kind: 'warn' };

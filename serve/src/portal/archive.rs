@@ -59,7 +59,7 @@ impl Archive {
         )?;
         // The log comes first, so that the list has each erasure that the log names.
         let mut log = Vec::new();
-        let log_key = downloads::write_log(tenant, &mut log)?;
+        let log_key = downloads::write_log(tenant, Some(&delivery), &mut log)?;
         let erasures = erasures(tenant)?;
         let time = Time::from_ms(delivery.time_ms);
         let date = time.timestamp().strftime("%F").to_string();

@@ -59,6 +59,10 @@ struct Promise {
     /// `None` until the log of the tenant has the promise.
     due: Option<Time>,
     next_run: Option<Time>,
+    /// Time up to which the newest delivery is current, if the plan has a short promise.
+    current: Option<Time>,
+    /// True if that promise is broken.
+    stale: bool,
 }
 
 #[derive(Serialize)]
@@ -107,7 +111,7 @@ impl Overview {
             suspended: tenant.settings.suspended,
             recipients: recipients(tenant)?,
             subscribers: tenant.subscribers(),
-            promises: promises(service, &report.open)?,
+            promises: promises(service, &report.open, &copy)?,
             periods: list(service, tenant, report.periods)?,
             orders: Orders::of(&jobs, tenant, &history),
             log_key: tlog::key_history(&log)?.key().to_string(),
@@ -132,7 +136,7 @@ fn recipients(tenant: &Tenant) -> Result<Vec<String>> {
 }
 
 /// Returns the promises in the log, and those of the plans that have not stated theirs yet.
-fn promises(service: &Service, stated: &[OpenPromise]) -> Result<Vec<Promise>> {
+fn promises(service: &Service, stated: &[OpenPromise], copy: &OwnCopy) -> Result<Vec<Promise>> {
     let mut all = match watch::promises(service) {
         // The error of an invalid plan is for the operator.
         Err(ServeError::Refused(Refusal::Conflict, _)) => Default::default(),
@@ -146,9 +150,17 @@ fn promises(service: &Service, stated: &[OpenPromise]) -> Result<Vec<Promise>> {
         Err(_) => Vec::new(),
     };
     let describe = |(plan, promise): (String, delivery::Promise)| Promise {
-        max_age_seconds: promise.max_age_s,
+        max_age_seconds: copy
+            .freshness(&plan)
+            .map_or(promise.max_age_s, |one| one.max_age_s),
         due: (stated.iter().find(|open| open.plan == plan)).map(|open| Time(open.due.as_second())),
         next_run: (plans.iter().find(|one| one.name == plan)).and_then(|one| one.next_run),
+        current: copy
+            .freshness(&plan)
+            .map(|one| Time::from_ms(one.current_ms)),
+        stale: copy
+            .freshness(&plan)
+            .is_some_and(|one| one.due_ms() <= tlog::now_ms()),
         plan,
     };
     Ok(all.into_iter().map(describe).collect())

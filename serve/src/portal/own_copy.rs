@@ -1,6 +1,7 @@
 //! Finds the newest data that a tenant has itself: by a download, on a node, or in its bucket.
 
 use delivery::{
+    format::round::Freshness,
     history::Delivery,
     periods::Period,
     roster::{Cause, PlanRecord, Roster},
@@ -27,6 +28,7 @@ struct PlanCopy {
     delivered: Option<Time>,
     copy: Option<Time>,
     may_lack_data: bool,
+    freshness: Option<Freshness>,
 }
 
 impl OwnCopy {
@@ -73,6 +75,7 @@ impl OwnCopy {
             all.push(PlanCopy {
                 may_lack_data: failure.is_some_and(|one| one.cause == Cause::Incomplete),
                 plan: record.plan.clone(),
+                freshness: record.freshness,
                 delivered,
                 copy: downloaded.map(Time::from_ms).max(automatic),
             });
@@ -94,6 +97,11 @@ impl OwnCopy {
     /// Returns true if the last run of a plan was incomplete. Its reason can name other tenants.
     pub(crate) fn may_lack_data(&self) -> bool {
         self.0.iter().any(|one| one.may_lack_data)
+    }
+
+    /// Returns the short promise of a plan, with the time up to which its newest delivery is current.
+    pub(crate) fn freshness(&self, plan: &str) -> Option<Freshness> {
+        self.0.iter().find(|one| one.plan == plan)?.freshness
     }
 
     pub(crate) fn has_several_plans(&self) -> bool {

@@ -146,7 +146,7 @@ impl TenantSource<'_> {
                 let common_start = start_of(&text);
                 keys.extend(targets.iter().filter_map(|target| {
                     if !pattern.has_wildcards() {
-                        return Some(path_key(seed, &pattern.path(tree, target)?));
+                        return pattern.path(tree, target).map(|path| path_key(seed, &path));
                     }
                     let start = start_of(&target.text());
                     let word = index.word_key(seed, &text, target);
