@@ -14,7 +14,7 @@ impl TenantSource<'_> {
     /// Returns a hash of the SQL, the rows, the large objects and the records, but not of files. It reads all selected rows.
     ///
     /// It ignores all that can differ although no data of the tenant does: the order of rows, the values of placeholders and
-    /// sequences, and the record of rows without a tenant. It has no key, so it can confirm a guess of the content.
+    /// shared sequences, and the record of rows without a tenant. It has no key, so it can confirm a guess of the content.
     pub fn content_digest(&mut self) -> Result<[u8; 32], PrivacyError> {
         let uncounted = self.input.progress.uncounted();
         let progress = std::mem::replace(&mut self.input.progress, uncounted);
@@ -27,6 +27,10 @@ impl TenantSource<'_> {
         let mut hasher = blake3::Hasher::new_derive_key("souverain content of a tenant v1");
         for text in self.scripts.iter().chain([&self.digest]) {
             add_part(&mut hasher, text.as_bytes());
+        }
+        for sequence in self.sequences.own() {
+            hasher.update(&sequence.value.to_le_bytes());
+            hasher.update(&[u8::from(sequence.is_called)]);
         }
         let source = &self.input.database.description().source;
         let mut records = self.blanks.records(&self.schema, source);

@@ -30,6 +30,8 @@ struct Counter {
     last: Option<i64>,
     /// Next value, if the tenant has used none.
     first: i64,
+    /// True if the tenant gets its real value.
+    is_own: bool,
 }
 
 impl Sequences {
@@ -83,6 +85,7 @@ impl Sequences {
             found.all.push(Counter {
                 last: (is_own && source.is_called).then_some(source.value),
                 first,
+                is_own,
                 source,
             });
         }
@@ -166,6 +169,12 @@ impl Sequences {
         Ok(())
     }
 
+    /// Returns the sequences whose values do not follow from the rows.
+    pub(crate) fn own(&self) -> impl Iterator<Item = &Sequence> {
+        let own = self.all.iter().filter(|counter| counter.is_own);
+        own.map(|counter| &counter.source)
+    }
+
     /// Returns the statements that set the sequences.
     pub(crate) fn to_sql(&self, syntax: RowSyntax) -> String {
         let set =
@@ -173,6 +182,7 @@ impl Sequences {
                  source,
                  last,
                  first,
+                 ..
              }: &Counter| source.set(syntax, last.unwrap_or(*first), last.is_some());
         self.all.iter().filter_map(set).collect()
     }
