@@ -69,6 +69,10 @@ impl Divided<'_> {
         }
     }
 
+    pub(crate) fn has_all_rows(&self) -> bool {
+        matches!(&self.shares, Shares::Rows(division) if division.is_whole())
+    }
+
     /// Returns the tables that have rows without an owner.
     pub(crate) fn ownerless(&self) -> Vec<String> {
         match &self.shares {

@@ -153,14 +153,15 @@ impl Options {
                 bindings.first_doubts(&name, &census).report(session)?;
                 let wanted = match reading {
                     Reading::Whole => None,
-                    Reading::Indexed => Some(Vec::from_iter(0..ids.len())),
                     Reading::Chosen(choice) => {
                         let mut versions =
                             tenant.versions(session, &mut *database, &request, ids, choice)?;
                         for (version, id) in versions.iter_mut().zip(ids) {
                             version.sum = version.sum.filter(|_| !bindings.is_stopped(id));
                         }
-                        Some((choice.choose)(&versions)).filter(|_| !choice.is_whole)
+                        let chosen = (choice.choose)(&versions);
+                        let has_last = choice.leaving.iter().any(|at| chosen.contains(at));
+                        (!choice.is_whole && !has_last).then_some(chosen)
                     }
                 };
                 if wanted.as_ref().is_some_and(Vec::is_empty) {

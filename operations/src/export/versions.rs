@@ -39,6 +39,8 @@ pub(crate) struct Choice<'a> {
     pub(crate) sums: Option<&'a [Digest]>,
     /// Tables in which the last whole reading has found rows without an owner.
     pub(crate) ownerless: Vec<String>,
+    /// Positions of the tenants that get their last delivery. It needs all rows, because no full pass follows it.
+    pub(crate) leaving: Vec<usize>,
     /// Takes the version of each id, and returns the positions of the wanted ones.
     pub(crate) choose: &'a dyn Fn(&[Version]) -> Vec<usize>,
 }
@@ -46,8 +48,6 @@ pub(crate) struct Choice<'a> {
 /// Extent to which a round reads the database.
 pub(crate) enum Reading<'a> {
     Whole,
-    /// Finds the rows of each id by indexes.
-    Indexed,
     Chosen(Choice<'a>),
 }
 

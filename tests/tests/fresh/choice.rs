@@ -9,6 +9,7 @@ use std::{
 use serde_json::Value;
 use souverain_tests::{
     federation::wait_until,
+    postgres::PostgresServer,
     program::{CommandOutput, Sandbox, of_type, tree},
 };
 
@@ -21,6 +22,14 @@ const DATABASE: &str = "
     INSERT INTO versions VALUES (7);
     INSERT INTO tenants VALUES (1), (2), (3);
     INSERT INTO notes SELECT id, id, 'first', NULL FROM tenants;";
+/// Makes the database large enough for lookups by indexes.
+const LARGE: &str = "
+    CREATE TABLE remarks (id INTEGER PRIMARY KEY, note_id INT NOT NULL REFERENCES notes);
+    CREATE INDEX by_note ON remarks (note_id);
+    CREATE INDEX by_tenant ON notes (tenant_id);
+    CREATE TABLE padding AS SELECT zeroblob(9000000);
+    DROP TABLE padding;";
+const ORPHAN: &str = "INSERT INTO remarks VALUES (1, 99)";
 const STAMPS: &str = "home/plans/live.stamps";
 
 struct Service(Sandbox);
@@ -59,6 +68,11 @@ impl Service {
     #[track_caller]
     fn round(&self, code: i32) -> String {
         delivered(&self.0.run(&["run", "live", "--json"]), code)
+    }
+
+    fn is_told_of_orphans(&self, tenant: &str) -> bool {
+        let line = format!("--home tenants/{tenant} show latest --json -i home/identity.txt");
+        self.ok(&line).contains("rows without a tenant")
     }
 
     fn assert_status(&self, code: i32) {
@@ -271,4 +285,84 @@ fn slow_tenant_does_not_hold_up_the_next_rounds() {
         service.0.sqlite("copy.db", "SELECT body FROM notes").trim(),
         "third"
     );
+}
+
+#[test]
+fn delivery_to_one_tenant_of_a_nightly_plan_sees_orphans() {
+    let service = Service::new();
+    service.sql(&[LARGE, ORPHAN].concat());
+    service.ok(
+        "plan add night sqlite:app.db --each-tenant tenants.id --tenants tenants --map map.toml",
+    );
+    let run = service.0.run(&["run", "night", "--only", "acme", "--json"]);
+    assert_eq!(delivered(&run, 1), "acme");
+    assert!(service.is_told_of_orphans("acme"));
+}
+
+#[test]
+fn last_delivery_sees_orphans_and_later_ones_remember_them() {
+    let service = Service::new();
+    service.sql(LARGE);
+    service.begin("");
+    service.sql(ORPHAN);
+    let leave = "tenant leave acme --tenants tenants --without-receipt";
+    let left = service.0.run(&Vec::from_iter(leave.split(' ')));
+    assert!(service.is_told_of_orphans("acme"), "{}", left.stderr);
+    let run = service.0.run(&["run", "live", "--only", "bolt", "--json"]);
+    assert_eq!(delivered(&run, 1), "bolt");
+    assert!(service.is_told_of_orphans("bolt"));
+    service.assert_status(1);
+}
+
+#[test]
+fn erasure_renews_the_deliveries_that_can_hold_deleted_rows() {
+    let service = Service::new();
+    service.sql(
+        "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT REFERENCES tenants, email TEXT);
+         INSERT INTO users VALUES (1, 1, 'alice@example.org'), (2, 1, 'bob@example.org')",
+    );
+    service.ok("subject map sqlite:app.db --not-personal notes");
+    service.begin("");
+    service.sql("UPDATE users SET tenant_id = 2 WHERE id = 1");
+    assert_eq!(service.round(0), "acme bolt");
+    service.ok("subject erase alice@example.org --yes");
+    assert_eq!(service.round(0), "acme bolt");
+    assert_eq!(service.round(0), "");
+}
+
+#[test]
+fn sequence_in_the_schema_of_a_tenant_chooses_it() {
+    let server = PostgresServer::start();
+    let url = server.create_database("app");
+    for id in 1..=3 {
+        let sql =
+            format!(r#"CREATE SCHEMA "{id}" CREATE TABLE notes (id int) CREATE SEQUENCE invoices"#);
+        server.psql(&url, &sql);
+    }
+    let service = Service::new();
+    service.ok(&format!(
+        "plan add live {url} --each-tenant schema --tenants tenants --every 1s"
+    ));
+    assert_eq!(service.round(0), ALL);
+    // The first call changes only `is_called`.
+    for _ in 0..2 {
+        server.psql(&url, r#"SELECT nextval('"2".invoices')"#);
+        assert_eq!(service.round(0), "bolt");
+    }
+}
+
+#[test]
+fn rules_keep_the_delivery_of_the_last_clean_pass() {
+    let service = Service::new();
+    service.sql(&format!("{LARGE} INSERT INTO remarks VALUES (1, 1)"));
+    service.begin("--keep-last 1");
+    let list = || service.ok("--home tenants/acme list --json");
+    let first: Value = serde_json::from_str(&list()).expect("is one object");
+    let complete = first["cid"].as_str().expect("has a CID");
+    service.sql("UPDATE remarks SET note_id = 99");
+    assert_eq!(service.round(0), "acme");
+    assert!(list().contains(complete));
+    service.sql("UPDATE remarks SET note_id = 1");
+    service.0.run_at("+24h", &["run", "live"]).succeeded();
+    assert!(!list().contains(complete));
 }

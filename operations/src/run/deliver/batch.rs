@@ -223,6 +223,10 @@ impl Batch {
         self.ledger().stamps.day().ownerless.clone()
     }
 
+    pub(super) fn clean_ms(&self) -> u64 {
+        self.ledger().stamps.day().clean_ms
+    }
+
     /// Keeps the findings of a full pass for the rounds until the next one.
     pub(super) fn keep_findings(&self, warnings: &[&'static str], ownerless: Vec<String>) {
         let mut ledger = self.ledger();
@@ -230,6 +234,24 @@ impl Batch {
         ledger.stamps.change_day(|day| {
             day.has_warnings = !warnings.is_empty();
             day.ownerless = ownerless;
+            if warnings.is_empty() && day.passed_ms.is_none() {
+                day.clean_ms = self.seen.day_ms;
+            }
+        });
+    }
+
+    /// Keeps the rows without an owner in mind until the next full pass. Rounds that ask the indexes cannot see them.
+    pub(super) fn add_ownerless(&self, warnings: &[&'static str], mut tables: Vec<String>) {
+        let mut ledger = self.ledger();
+        tables.retain(|table| !ledger.stamps.day().ownerless.contains(table));
+        if tables.is_empty() {
+            return;
+        }
+        ledger.warnings.retain(|code| !warnings.contains(code));
+        ledger.warnings.extend(warnings);
+        ledger.stamps.change_day(|day| {
+            day.has_warnings |= !warnings.is_empty();
+            day.ownerless.extend(tables);
         });
     }
 
@@ -277,7 +299,10 @@ impl Batch {
         }
         let retried = last.filter(|stamp| seen.start.retries(tenant, &seen.plan, stamp.served_ms));
         let is_old = last.is_none_or(|stamp| stamp.day_ms != seen.day_ms);
+        // An erasure does not reach a tenant that has the person only in deleted rows.
+        let before_erasure = last.filter(|stamp| stamp.erasures != seen.erasures);
         let must_renew = last.is_none()
+            || before_erasure.is_some_and(|stamp| stamp.has_leftovers)
             || seen.is_forced
             || tenant.is_leaving
             || Store::has_seen_damage(&tenant.path);
@@ -306,7 +331,7 @@ impl Batch {
                 is_marked: unchanged.is_none(),
                 // A tenant that is marked in each round gets nothing from the full pass.
                 is_required: is_required || is_old,
-                renews: must_renew || is_old,
+                renews: must_renew || is_old || before_erasure.is_some(),
                 is_checked: ledger.has_served(&tenant.name),
                 seed: last.map_or([0; 32], |stamp| stamp.seed),
             }),
@@ -380,10 +405,13 @@ impl Batch {
         // A disk that was away only during the export leaves the same sum. A large loss is retried anyway.
         let is_sure = content.files.is_some() && (!turn.lacks_files || turn.large_loss.is_some());
         let watch = content.watch.as_ref().filter(|_| is_sure);
+        let kept = task.last.as_ref().filter(|last| last.root == *root);
         let stamp = Stamp {
             root: root.clone(),
             terms: seen.tenants[position].1,
             settings: seen.settings,
+            erasures: seen.erasures,
+            has_leftovers: kept.map_or(!task.renews, |last| last.has_leftovers),
             version,
             watch: watch.map(|watch| (watch.clone(), seen.surroundings.files.sum(watch))),
             content: Digest::of(&(task.seed, content.rows)),

@@ -46,6 +46,8 @@ pub(super) struct Observation {
     pub(super) tenants: Vec<(Tenant, Digest)>,
     pub(super) ids: Vec<String>,
     pub(super) settings: Digest,
+    /// Changes with each erasure in the home of the server.
+    pub(super) erasures: Digest,
     pub(super) surroundings: Surroundings,
     /// Sum of each tenant, if a slot knows them.
     pub(super) sums: Option<Vec<Digest>>,
@@ -131,6 +133,7 @@ impl Observation {
         continuity: Option<&Continuity>,
         turns: &mut [Turn],
     ) -> Result<Self, Error> {
+        let erasures = Digest::of(&file_identity(&ErasureList::path(home.path())));
         let ids = super::turn::number(turns);
         let numbered = turns.iter().filter(|turn| turn.position.is_some());
         let tenants = numbered
@@ -181,10 +184,18 @@ impl Observation {
             tenants,
             ids,
             settings,
+            erasures,
             surroundings,
             sums,
             day_ms,
         })
+    }
+
+    /// Returns the positions of the tenants that wait for their last delivery.
+    pub(super) fn leaving(&self) -> Vec<usize> {
+        (0..self.tenants.len())
+            .filter(|&at| self.tenants[at].0.is_leaving)
+            .collect()
     }
 
     /// Returns true if all rows must be read: once a day, and to see whether the cause of a warning has ended.
@@ -239,7 +250,7 @@ impl Observation {
     }
 }
 
-pub(super) fn last_cause(tenant: &Tenant, plan: &str) -> Option<Cause> {
+fn last_cause(tenant: &Tenant, plan: &str) -> Option<Cause> {
     Some(tenant.plan(plan)?.attempt.as_ref()?.failure.as_ref()?.cause)
 }
 

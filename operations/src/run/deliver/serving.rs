@@ -2,13 +2,10 @@
 
 use std::mem;
 
-use delivery::roster::Cause;
-
 use super::{
     Attempts, Round,
     batch::{Batch, Scope},
     is_run,
-    observation::last_cause,
     promise::FirstPass,
     retention::Knowledge,
     tenant::SecondPass,
@@ -29,12 +26,7 @@ impl Round<'_> {
     pub(super) fn read_and_serve(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
         let Some(batch) = self.batch.clone() else {
             let ids = turn::number(&mut self.turns);
-            let reading = if self.can_use_indexes() {
-                Reading::Indexed
-            } else {
-                Reading::Whole
-            };
-            return self.read(&ids, &reading, on_event);
+            return self.read(&ids, &Reading::Whole, on_event);
         };
         if batch.seen.ids.is_empty() {
             batch.choose(&[]);
@@ -45,20 +37,10 @@ impl Round<'_> {
             is_whole: batch.is_whole(),
             sums: batch.seen.sums.as_deref(),
             ownerless: batch.ownerless(),
+            leaving: batch.seen.leaving(),
             choose: &|versions: &[Version]| batch.choose(versions),
         };
         self.read(&batch.seen.ids, &Reading::Chosen(choice), on_event)
-    }
-
-    /// Returns true for `--only`, unless a warning about the whole database could keep old deliveries or an alarm.
-    fn can_use_indexes(&self) -> bool {
-        let plan = self.plan;
-        let is_incomplete =
-            |turn: &Turn| last_cause(&turn.tenant, &plan.name) == Some(Cause::Incomplete);
-        is_run(plan)
-            && !plan.export.tenant.only.is_empty()
-            && plan.forget.is_none()
-            && !self.turns.iter().any(is_incomplete)
     }
 
     fn read(
@@ -105,9 +87,12 @@ impl Round<'_> {
             .filter(|(batch, _)| batch.is_whole() && is_for_all);
         if let Some((batch, divided)) = full_pass {
             batch.keep_findings(&self.tally.common_warnings, divided.ownerless());
+        } else if let Some((batch, divided)) = batch.zip(divided.filter(|one| one.has_all_rows())) {
+            batch.add_ownerless(&self.tally.common_warnings, divided.ownerless());
         }
         let may_see_all = batch.is_none_or(|batch| batch.scope == Scope::Whole);
         pass.batch = batch;
+        pass.retention.clean_ms = batch.map_or(0, Batch::clean_ms);
         pass.has_warnings = !self.tally.common_warnings.is_empty();
         if pass.has_warnings {
             pass.retention.knowledge = Knowledge::LacksData;

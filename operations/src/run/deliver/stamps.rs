@@ -29,6 +29,10 @@ pub(super) struct Stamp {
     pub(super) terms: Digest,
     /// Digest of the plan and the version of the program.
     pub(super) settings: Digest,
+    /// State of the server's erasures before the rows were read.
+    pub(super) erasures: Digest,
+    /// True if the segments of the delivery can hold deleted rows.
+    pub(super) has_leftovers: bool,
     pub(super) version: Version,
     /// Places of its files, with their sum. Without them, each round examines the tenant.
     pub(super) watch: Option<(FileWatch, u64)>,
@@ -61,6 +65,8 @@ pub(super) struct Day {
     pub(super) has_warnings: bool,
     /// Tables in which that pass has found rows without an owner.
     pub(super) ownerless: Vec<String>,
+    /// Start of the last day whose first pass had no such warning.
+    pub(super) clean_ms: u64,
 }
 
 #[derive(Default)]
