@@ -56,6 +56,10 @@ impl Hosted {
         let Some(roster) = Roster::current(home)? else {
             return Ok(None);
         };
+        // A view must also work on a full disk.
+        if let Err(error) = delivery::rounds::recall_short_promises(&roster) {
+            tracing::info!(%error, "cannot recall the short promises");
+        }
         let overview = roster.overview(clock::now_ms())?;
         let is_empty = overview.tenants.is_empty() && overview.groups.is_empty();
         Ok((!is_empty).then_some(Self { roster, overview }))

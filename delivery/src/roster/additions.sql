@@ -9,7 +9,7 @@ CREATE TABLE IF NOT EXISTS lost_settings (
     is_missing BOOLEAN NOT NULL
 );
 
--- Short promises, and the time up to which the newest delivery is current. Each round finds that again, so no backup has it.
+-- Short promises, and the time up to which the newest delivery is current. The rounds state both, so no backup has them.
 CREATE TABLE IF NOT EXISTS freshness (
     tenant TEXT NOT NULL REFERENCES tenants ON UPDATE CASCADE ON DELETE CASCADE,
     plan TEXT NOT NULL,
@@ -17,3 +17,6 @@ CREATE TABLE IF NOT EXISTS freshness (
     current_ms BIGINT NOT NULL,
     PRIMARY KEY (tenant, plan)
 );
+
+-- Tenants whose short promises the roster has compared with the rounds. No backup has them either.
+CREATE TABLE IF NOT EXISTS recalled (tenant TEXT PRIMARY KEY REFERENCES tenants ON UPDATE CASCADE ON DELETE CASCADE);

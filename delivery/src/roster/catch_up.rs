@@ -15,6 +15,7 @@ use super::{
     guard, intake, lost_row,
     places::{self, Place, local_name},
     reading::{self, Reading},
+    recall,
     sql::Sql,
 };
 use crate::{DeliveryError, homes};
@@ -117,10 +118,12 @@ impl Roster {
             ));
         };
         self.write_durably(|sql| {
+            let newest = recall::newest_deliveries(sql, name)?;
             intake::rewind(sql, name, &facts.account)?;
             let log = facts.log.as_ref().map(|(identity, _)| identity);
             sql.run("DELETE FROM removals WHERE log = ?1", [log])?;
-            intake::take(sql, name, stamp.as_deref(), &reading)
+            intake::take(sql, name, stamp.as_deref(), &reading)?;
+            recall::doubt_lost(sql, name, &newest)
         })
     }
 

@@ -12,7 +12,7 @@ use super::{
 use crate::format::entries::SECONDS_MAX;
 
 /// Plans and tenants to which a short promise can hold.
-const PROMISED: &str = "FROM plans JOIN tenants ON name = plans.tenant
+pub(super) const PROMISED: &str = "FROM plans JOIN tenants ON name = plans.tenant
     WHERE plans.max_age_s IS NOT NULL AND has_key AND NOT is_suspended AND NOT has_left";
 
 /// Finding of a round that a delivery has all that was committed before a time.

@@ -61,7 +61,6 @@ pub(super) fn rewind(sql: Sql<'_>, name: &str, account: &State) -> Result<()> {
     for statement in [
         "DELETE FROM deliveries WHERE tenant = ?1",
         "DELETE FROM promises WHERE tenant = ?1",
-        "DELETE FROM freshness WHERE tenant = ?1",
         "UPDATE plans SET deliveries = 0, delivered_seq = NULL, delivered_ms = NULL, cid = NULL, is_received = FALSE,
             received_ms = NULL WHERE tenant = ?1",
     ] {

@@ -20,6 +20,7 @@ mod overview;
 mod places;
 mod queries;
 mod reading;
+pub(crate) mod recall;
 mod records;
 mod spare;
 mod sql;

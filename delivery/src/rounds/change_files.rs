@@ -4,7 +4,7 @@
 //! does no harm: the round is signed afterwards, and a reader checks the digest in its entry.
 
 use std::{
-    fs::File,
+    fs::{self, File},
     io,
     os::unix::fs::FileExt,
     path::{Path, PathBuf},
@@ -32,10 +32,7 @@ pub(super) fn read(directory: &Path, round: &Round) -> Result<Option<Vec<u8>>, D
 }
 
 /// Returns the bytes that were last written for an index.
-pub(super) fn read_unverified(
-    directory: &Path,
-    seq: u64,
-) -> Result<Option<Vec<u8>>, DeliveryError> {
+pub fn read_unverified(directory: &Path, seq: u64) -> Result<Option<Vec<u8>>, DeliveryError> {
     match read_packed(directory, seq)? {
         None => files::read(&single_path(directory, seq)),
         packed => Ok(packed),
@@ -58,7 +55,7 @@ pub(super) fn path(directory: &Path, seq: u64) -> PathBuf {
 }
 
 /// Durable on return.
-pub(super) fn write(directory: &Path, seq: u64, bytes: &[u8]) -> Result<(), DeliveryError> {
+pub fn write(directory: &Path, seq: u64, bytes: &[u8]) -> Result<(), DeliveryError> {
     if !uses_packs(directory, seq) && !Changes::parse(bytes).is_ok_and(|one| !one.fresh.is_empty())
     {
         return files::write(&single_path(directory, seq), bytes);
@@ -77,6 +74,15 @@ pub(super) fn write(directory: &Path, seq: u64, bytes: &[u8]) -> Result<(), Deli
         file.sync_data()
     };
     append().map_err(DeliveryError::io("write", &path))
+}
+
+/// Returns true if any round has had a short promise.
+pub(crate) fn has_packs(directory: &Path) -> bool {
+    let mut entries = fs::read_dir(directory.join("changes"))
+        .into_iter()
+        .flatten()
+        .flatten();
+    entries.any(|entry| entry.path().extension().is_some_and(|one| one == "pack"))
 }
 
 fn uses_packs(directory: &Path, seq: u64) -> bool {

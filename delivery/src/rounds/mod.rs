@@ -6,7 +6,7 @@
 //! ```
 
 pub mod audit;
-mod change_files;
+pub mod change_files;
 mod claims;
 mod collect;
 pub mod coverage;
@@ -19,6 +19,7 @@ mod own;
 mod peers;
 mod prover;
 pub mod reading;
+mod recall;
 mod seal;
 pub mod standing;
 pub mod witness;
@@ -27,6 +28,7 @@ pub use self::{
     key_change::change_key,
     own::RoundLog,
     prover::Prover,
+    recall::recall_short_promises,
     seal::{Sealed, seal, seal_if_any},
 };
 pub use crate::replica::Replica;

@@ -11,6 +11,7 @@ use super::{
     collect::Collector,
     guard::{self, Hold},
     intent, reading,
+    recall::recall_short_promises,
 };
 use crate::{
     DeliveryError,
@@ -31,6 +32,7 @@ pub enum Sealed {
 pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed, DeliveryError> {
     let _lock = log.lock()?;
     let time_ms = now_ms();
+    recall_short_promises(roster)?;
     let tenants = roster.tenants()?;
     let directories = roster.directories()?;
     if let Some(hold) = guard::check(log, &tenants, &directories, session)? {

@@ -141,6 +141,7 @@ pub(crate) fn end_short_promise(home: &Path, plan: &str, session: [u8; 16]) -> R
     let Some(roster) = Roster::current(home)? else {
         return Ok(());
     };
+    rounds::recall_short_promises(&roster)?;
     let tenants = roster.tenants()?;
     let mut records = tenants.iter().filter_map(|tenant| tenant.plan(plan));
     if records.any(|record| record.freshness.is_some()) {

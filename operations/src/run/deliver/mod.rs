@@ -35,7 +35,7 @@ pub(super) mod upkeep;
 use std::{mem, sync::Arc};
 
 use delivery::roster::{Cause, Roster};
-use delivery::rounds::RoundLog;
+use delivery::rounds::{RoundLog, recall_short_promises};
 use snapshot::home::Home;
 
 pub(super) use self::lanes::Continuity;
@@ -342,6 +342,7 @@ impl<'a> Round<'a> {
             roster.record_current(&plan.name, promise.max_age_s, &current)?;
             start.ledger.lock().stamps.tidy();
         } else if is_run(plan) {
+            recall_short_promises(roster)?;
             roster.end_short_promise(&plan.name)?;
         }
         Ok(())
