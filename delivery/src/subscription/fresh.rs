@@ -10,6 +10,9 @@ use crate::{
     periods::{OpenPromise, time},
 };
 
+/// Time without an agent after which a single `sync` shows that a timer has taken its place.
+const AGENT_ABSENCE_MAX_MS: u64 = 24 * 3_600_000;
+
 /// Short promise of a plan, as it stands in this home.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ShortPromise {
@@ -19,6 +22,8 @@ pub struct ShortPromise {
     pub current: Option<Timestamp>,
     /// Time at which the promise passes, or has passed.
     pub due: Timestamp,
+    /// False if `due` fails nothing, because the node has no agent, and has not tried to sync since then.
+    pub applies: bool,
 }
 
 /// Statement of a leaf about one plan.
@@ -38,15 +43,45 @@ pub(crate) struct Claims {
     earlier: Claim,
 }
 
+impl Claims {
+    /// Returns the time at which the newest promise passes for a claim, by the clock of the node.
+    fn due(&self, claim: &Claim) -> Timestamp {
+        let local = Freshness {
+            current_ms: claim.local_ms,
+            ..self.newest.stated
+        };
+        time(local.due_ms())
+    }
+}
+
 impl Subscription {
-    /// Returns the age in the strictest short promise. The node must sync more often than that.
+    /// Notes an attempt to sync. A node without an agent judges its short promises as of the last one.
+    pub fn record_attempt(&mut self, began_ms: u64, is_agent: bool) {
+        let standing = &mut self.standing;
+        standing.attempt_ms = (!standing.fresh.is_empty()).then_some(began_ms);
+        standing.agent_ms = if is_agent {
+            standing.attempt_ms
+        } else {
+            standing
+                .agent_ms
+                .filter(|last_ms| last_ms.abs_diff(began_ms) <= AGENT_ABSENCE_MAX_MS)
+        };
+    }
+
+    /// Returns true if a short promise has passed since the last attempt. Another one shows who is late.
     #[must_use]
-    pub fn short_promise_s(&self) -> Option<u64> {
+    pub fn has_unchecked_lapse(&self) -> bool {
+        let mut dues = self.standing.fresh.values().map(|one| one.due(&one.newest));
+        dues.any(|due| due <= time(now_ms()) && !self.has_tried_since(due))
+    }
+
+    /// Returns true if the last leaf speaks of a delivery after the first `size` entries.
+    #[must_use]
+    pub fn expects_delivery_after(&self, size: u64) -> bool {
         self.standing
             .fresh
             .values()
-            .map(|one| one.newest.stated.max_age_s)
-            .min()
+            .any(|one| one.newest.delivery >= size)
     }
 
     /// Returns the short promises of the plans whose promise in the log still holds, from their first arrival on.
@@ -59,17 +94,15 @@ impl Subscription {
         let promises = judged.filter_map(|OpenPromise { plan, .. }| {
             let claims = self.standing.fresh.get(plan)?;
             let claim = self.counting(plan, claims);
-            let local = Freshness {
-                current_ms: claim.local_ms,
-                ..claims.newest.stated
-            };
+            let due = claims.due(&claim);
             Some(ShortPromise {
                 plan: plan.clone(),
-                max_age_s: local.max_age_s,
+                max_age_s: claims.newest.stated.max_age_s,
                 current: self
                     .holds(plan, &claim)
                     .then(|| time(claim.stated.current_ms.min(claim.local_ms))),
-                due: time(local.due_ms()),
+                due,
+                applies: self.standing.agent_ms.is_some() || self.has_tried_since(due),
             })
         });
         promises.collect()
@@ -97,7 +130,7 @@ impl Subscription {
             max_age_s,
             due,
             ..
-        } = promises.find(|one| one.due <= time(now_ms()))?;
+        } = promises.find(|one| one.applies && one.due <= time(now_ms()))?;
         let what = format!(
             "since {due}, the copy for {} is older than the {max_age_s} seconds that the plan {plan} promises",
             self.tenant
@@ -116,8 +149,12 @@ impl Subscription {
                 "the operator's rounds have no later state",
                 "ask the operator; `souverain sync` checks its next round",
             ),
+            None if self.has_tried_since(due) => (
+                "the server has answered, but has proven no later state, as after a restore",
+                "ask the operator; `souverain sync` checks its next round",
+            ),
             None => (
-                "this home has not synced in time",
+                "the operator's next round is late, or this home has not synced in time",
                 "`souverain sync` asks the server now, and `souverain agent run` follows each round",
             ),
         };
@@ -125,6 +162,12 @@ impl Subscription {
             what: format!("{what}: {cause}"),
             hint: hint.to_owned(),
         })
+    }
+
+    fn has_tried_since(&self, due: Timestamp) -> bool {
+        self.standing
+            .attempt_ms
+            .is_some_and(|attempt_ms| attempt_ms <= now_ms() && time(attempt_ms) >= due)
     }
 
     fn counting(&self, plan: &str, claims: &Claims) -> Claim {

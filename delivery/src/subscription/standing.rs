@@ -43,6 +43,12 @@ pub struct Standing {
     /// Short promises, by plan.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) fresh: BTreeMap<String, Claims>,
+    /// Start of the last attempt to sync under a short promise.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) attempt_ms: Option<u64>,
+    /// Start of the agent's last attempt, unless a timer has taken its place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) agent_ms: Option<u64>,
 }
 
 /// Sizes of both logs, as the server itself showed them.

@@ -23,7 +23,7 @@ use delivery::{client::Client, follow, subscription::Subscription};
 use jiff::Timestamp;
 use network::retry::Backoff;
 use serde::Serialize;
-use snapshot::{catalog, home::Home};
+use snapshot::{catalog, clock::now_ms, home::Home};
 
 pub use self::live::keep_copies_current;
 use self::{
@@ -94,6 +94,12 @@ pub struct Received {
     pub bytes: u64,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Caller {
+    Command,
+    Agent,
+}
+
 type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 
 /// Asks each server once, and the mirrors if it fails. Then updates the live copies. Goes on after a failure, and returns the first error.
@@ -113,6 +119,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             &mut subscription,
             &client,
             &mut Cautions::new(),
+            Caller::Command,
             on_event,
         ) {
             Err(error) if first.is_some() => session.warn("sync-failed", error)?,
@@ -165,6 +172,7 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
                 &mut subscription,
                 &client,
                 &mut cautions,
+                Caller::Agent,
                 on_event,
             ),
         );
@@ -196,6 +204,7 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
         };
         while is_at_server
             && began.elapsed() < RECORD_INTERVAL
+            && !subscription.has_unchecked_lapse()
             && keys == subscribed_keys::wanted(&home, &subscription)
             && matches!(wait(&subscription), Ok(false))
             && subscription.reload(home.path())?
@@ -245,6 +254,7 @@ fn once(
     subscription: &mut Subscription,
     client: &Client,
     cautions: &mut Cautions,
+    caller: Caller,
     on_event: OnEvent<'_>,
 ) -> Result<(), Error> {
     let _lock = subscribe::lock(session, home)?;
@@ -252,6 +262,7 @@ fn once(
         return Ok(());
     }
     let before = subscription.clone();
+    let began_ms = now_ms();
     let mut is_complete = false;
     let on_event = &mut |event: Event<'_>| {
         on_event(event)?;
@@ -285,6 +296,7 @@ fn once(
         cautions.clear();
     }
     if session.stop_if_interrupted().is_ok() {
+        subscription.record_attempt(began_ms, caller == Caller::Agent);
         subscription.error = server_error.or_else(|| done.as_ref().err().map(ToString::to_string));
     }
     let saved = match *subscription == before {

@@ -66,6 +66,14 @@ impl Receiver<'_, '_> {
         }
         // No fault of a round keeps data from the tenant.
         let checked = self.check_round(&log, &history);
+        // A round has ended meanwhile. Without its delivery, a node on a timer would be overdue until its next sync.
+        if self.subscription.expects_delivery_after(log.head().size) {
+            let (longer, since) = follow::update(home, self.subscription, self.client)?;
+            let history = History::abridged(home, &longer)?;
+            return self
+                .handle(longer.head().size, &history, since)
+                .and(checked);
+        }
         self.handle(log.head().size, &history, since).and(checked)
     }
 

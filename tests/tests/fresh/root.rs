@@ -1,6 +1,6 @@
 //! Short promises in the root, as the server, a tenant and an auditor judge them.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use delivery::{
     roster::{Current, Roster},
@@ -8,6 +8,7 @@ use delivery::{
 };
 use serde_json::Value;
 use souverain_tests::{
+    federation::wait_until,
     program::{CommandOutput, Sandbox, feed, of_type},
     running::RunningAgent,
 };
@@ -110,9 +111,116 @@ fn idle_rounds_are_small_and_an_audit_verifies_each_once() {
 
 #[test]
 fn node_counts_a_time_only_with_its_delivery_and_by_its_own_clock() {
+    let (server, _serving, node) = with_node();
+    promise(&server, 1200);
+    at(&node, 0, "sync").succeeded();
+    assert!(node.ok(&["status"]).contains("current as of"));
+    // Between the syncs of a timer, the daily promise decides.
+    assert!(!at(&node, 25, "status").stdout.contains("OVERDUE"));
+    at(&node, 25, "status").succeeded();
+    at(&node, 27 * 60, "status").exited(1, "was due at");
+    at(&node, 25, "sync").succeeded();
+    at(&node, 25, "status").exited(1, "rounds have no later state");
+    promise(&server, 1200);
+    at(&node, 25, "sync").succeeded();
+    at(&node, 25, "status").succeeded();
+
+    at(&node, 50, "sync").succeeded();
+    let held = delivery::subscription::list(&node.home())
+        .expect("reads")
+        .remove(0)
+        .received;
+    server.sqlite("app.db", CHANGE);
+    at(&server, 0, "run live").succeeded();
+    promise(&server, 1260);
+    at(&node, 50, "sync").exited(0, "1260 seconds old, instead of 1200");
+    at(&node, 50, "status").succeeded();
+    // This is the state after a download that has failed.
+    let mut subscription = delivery::subscription::list(&node.home())
+        .expect("reads")
+        .remove(0);
+    subscription.received = held;
+    subscription.save(&node.home()).expect("saves");
+    at(&node, 50, "status").exited(1, "older than the 1260 seconds");
+}
+
+#[test]
+fn node_with_an_agent_is_strict_and_one_with_a_timer_judges_its_last_attempt() {
+    let (server, serving, node) = with_node();
+    promise(&server, 1200);
+    let agent = RunningAgent::start(&node, &["--listen", "/ip4/127.0.0.1/tcp/0"]);
+    wait_until("the agent has synced", || {
+        at(&node, 0, "status --json")
+            .stdout
+            .contains(r#""applies":true"#)
+            .then_some(())
+    });
+    agent.stop();
+    at(&node, 0, "sync").succeeded();
+    at(&node, 25, "status").exited(1, "has not synced in time");
+
+    let next_day = 24 * 60 + 10;
+    at(&node, next_day, "sync").succeeded();
+    promise(&server, 1200);
+    at(&node, next_day, "sync").succeeded();
+    serving.stop();
+    at(&node, next_day + 5, "sync").exited(1, "cannot reach");
+    at(&node, next_day + 25, "status").succeeded();
+    at(&node, next_day + 25, "sync").exited(1, "cannot reach");
+    at(&node, next_day + 26, "status").exited(1, "older than the 1200 seconds");
+}
+
+#[test]
+fn short_promise_outlives_the_roster_until_the_plan_ends_it() {
+    let server = with_two_tenants();
+    let lose_roster =
+        || fs::remove_file(server.home().join("delivery/roster.sqlite")).expect("removes");
+    lose_roster();
+    at(&server, 15, "run live --only acme").succeeded();
+    at(&server, 16, "status").succeeded();
+    lose_roster();
+    at(&server, 30, "status").exited(1, "birch: is current only as of");
+    at(&server, 30, "plan set live --unset every --unset max-age").succeeded();
+    lose_roster();
+    at(&server, 90, "status").succeeded();
+}
+
+#[test]
+fn forced_restore_keeps_the_short_promise_but_not_the_time_of_a_lost_delivery() {
+    let server = with_two_tenants();
+    let home = server.path("tenants/acme");
+    let backup = server.path("backup");
+    assert!(
+        Command::new("cp")
+            .arg("-a")
+            .args([&home, &backup])
+            .status()
+            .expect("runs")
+            .success()
+    );
+    server.sqlite("app.db", CHANGE);
+    at(&server, 15, "run live").succeeded();
+    fs::remove_dir_all(&home).expect("removes");
+    fs::rename(backup, home).expect("moves");
+    assert_eq!(at(&server, 16, "run live").code, Some(1));
+    at(
+        &server,
+        16,
+        "tenant confirm-restore acme --force --yes --tenants tenants",
+    )
+    .succeeded();
+    let status = at(&server, 25, "status");
+    assert_eq!(status.code, Some(1));
+    assert!(status.stdout.contains("acme: is current only as of"));
+    at(&server, 25, "run live").succeeded();
+    at(&server, 26, "status").succeeded();
+}
+
+/// Returns a running server with one delivery, and a node that has not fetched it.
+fn with_node() -> (Sandbox, RunningAgent, Sandbox) {
     let server = without_tenants();
     let serve = "serve --tenants tenants --listen 127.0.0.1:0 --p2p /ip4/127.0.0.1/tcp/0";
-    let _serving = RunningAgent::run(&mut server.command(&Vec::from_iter(serve.split(' '))));
+    let serving = RunningAgent::run(&mut server.command(&Vec::from_iter(serve.split(' '))));
     let node = Sandbox::empty();
     let ticket = server.ok(&["tenant", "invite", "acme", "--id", "1"]);
     CommandOutput::of(feed(
@@ -128,40 +236,16 @@ fn node_counts_a_time_only_with_its_delivery_and_by_its_own_clock() {
     )
     .succeeded();
     at(&server, 0, "run live").succeeded();
-    let roster = Roster::open(&server.home()).expect("opens");
-    let promise = |max_age_s| {
-        roster
-            .record_current("live", max_age_s, &all_current(&roster))
-            .expect("records");
-        rounds::seal_if_any(&roster, SESSION).expect("seals");
-    };
-    promise(1200);
-    at(&node, 0, "sync").succeeded();
-    assert!(node.ok(&["status"]).contains("current as of"));
-    at(&node, 25, "status").exited(1, "has not synced in time");
-    at(&node, 25, "sync").succeeded();
-    at(&node, 25, "status").exited(1, "rounds have no later state");
-    promise(1200);
-    at(&node, 25, "sync").succeeded();
-    at(&node, 25, "status").succeeded();
+    (server, serving, node)
+}
 
-    at(&node, 50, "sync").succeeded();
-    let held = delivery::subscription::list(&node.home())
-        .expect("reads")
-        .remove(0)
-        .received;
-    server.sqlite("app.db", CHANGE);
-    at(&server, 0, "run live").succeeded();
-    promise(1260);
-    at(&node, 50, "sync").exited(0, "1260 seconds old, instead of 1200");
-    at(&node, 50, "status").succeeded();
-    // This is the state after a download that has failed.
-    let mut subscription = delivery::subscription::list(&node.home())
-        .expect("reads")
-        .remove(0);
-    subscription.received = held;
-    subscription.save(&node.home()).expect("saves");
-    at(&node, 50, "status").exited(1, "older than the 1260 seconds");
+/// Signs a round in which all tenants are current.
+fn promise(server: &Sandbox, max_age_s: u64) {
+    let roster = Roster::open(&server.home()).expect("opens");
+    roster
+        .record_current("live", max_age_s, &all_current(&roster))
+        .expect("records");
+    rounds::seal_if_any(&roster, SESSION).expect("seals");
 }
 
 fn without_tenants() -> Sandbox {

@@ -190,11 +190,12 @@ fn print_subject(
 fn print_subscription(context: &Context, subscription: &Subscribed) -> Result<(), Error> {
     let since =
         |what, time: Option<Timestamp>| event(what, time.map(|time| time.to_string()).as_deref());
+    let short = subscription.short_promises.iter().filter(|one| one.applies);
     let due = subscription
         .promises
         .iter()
         .map(|promise| promise.due)
-        .chain(subscription.short_promises.iter().map(|one| one.due))
+        .chain(short.map(|one| one.due))
         .min();
     let state = match due {
         _ if subscription.pending => "NOT CONFIRMED".to_owned(),

@@ -236,7 +236,7 @@ impl Findings {
                     missed.len()
                 ),
                 format!(
-                    "`souverain log deliveries --origin {origin}` prints their periods; a round that delivers to them ends this alarm"
+                    "`souverain log deliveries --origin {origin}` prints their periods, with `--until now` also after the last round; a round that delivers to them ends this alarm"
                 ),
             ));
         }
