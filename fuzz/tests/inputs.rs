@@ -77,10 +77,12 @@ tests! {
     paths
     plain
     plan
+    portal_zip
     postgres
     profiles
     round_bundle
     round_changes
+    round_files
     round_entry
     round_part
     round_proof

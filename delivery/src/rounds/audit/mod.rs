@@ -23,6 +23,7 @@ pub use self::{
     census::Unaccounted,
     lapses::{Lapse, ShortVerdict},
     ledger::EventKind,
+    progress::reencode_cache,
     reader::{BundleReader, entries, is_bundle},
     verdict::{Audit, JudgedTenant, TenantEvent},
     writer::{Disclosed, write_bundle},

@@ -55,12 +55,13 @@ impl Progress {
         let (_, bytes) = file
             .split_first_chunk()
             .filter(|(hash, bytes)| **hash == sha256(bytes))?;
-        let (version, mark, outlines, ledger): (u8, Mark, Vec<Outline>, Ledger) =
-            serde_ipld_dagcbor::from_slice(bytes).ok()?;
+        let (version, mark, outlines, ledger) = decode(bytes)?;
         let mut rounds = Vec::with_capacity(outlines.len());
         for [seq, time_ms, base, max_age_s] in outlines {
             rounds.push(if ledger.skipped.lost.contains(&seq) {
-                let round = reading::rounds_in(log, seq..seq + 1).ok()?.pop();
+                let round = reading::rounds_in(log, seq..seq.checked_add(1)?)
+                    .ok()?
+                    .pop();
                 round.filter(|one| !(ledger.missing.contains(&seq) && has_changes(one)))?
             } else {
                 Round {
@@ -160,4 +161,14 @@ impl Progress {
         let skips_none = bases.zip(&new).all(|(base, next)| next.base == base.seq);
         Ok(skips_none.then_some(new))
     }
+}
+
+/// Decodes an `audit.cache` without its checksum, and encodes it again. The fuzz target needs this.
+#[must_use]
+pub fn reencode_cache(bytes: &[u8]) -> Option<Vec<u8>> {
+    serde_ipld_dagcbor::to_vec(&decode(bytes)?).ok()
+}
+
+fn decode(bytes: &[u8]) -> Option<(u8, Mark, Vec<Outline>, Ledger)> {
+    serde_ipld_dagcbor::from_slice(bytes).ok()
 }
