@@ -29,7 +29,7 @@ struct Follower {
 
 impl Follower {
     fn start(server: &PostgresServer, url: &str, map: &str) -> Self {
-        let mut map = Map::parse(map, "map.toml".as_ref()).unwrap();
+        let mut map = Map::parse(map, "map.toml".as_ref()).expect("parses");
         map.is_lenient = true;
         Self::with_request(
             server,
@@ -44,7 +44,7 @@ impl Follower {
     fn with_request(server: &PostgresServer, url: &str, request: Request) -> Self {
         Self {
             client: server.connect(url),
-            marks: marks(url, &request).unwrap(),
+            marks: marks(url, &request).expect("succeeds"),
             request,
             ids: IDS.map(str::to_owned).into(),
         }
@@ -72,7 +72,7 @@ impl Follower {
     fn check(&mut self, changes: &[(&str, &str)]) {
         let mut wrong = Vec::new();
         for &(sql, expected) in changes {
-            self.client.batch_execute(sql).unwrap();
+            self.client.batch_execute(sql).expect("runs");
             let marked = self.poll();
             if marked != expected {
                 wrong.push(format!("{sql}: [{marked}] instead of [{expected}]"));
@@ -92,7 +92,7 @@ fn options(idle_timeout: Duration) -> FeedOptions {
 
 fn marks(url: &str, request: &Request) -> Result<Marks, PrivacyError> {
     let feed = connectors::database::open_feed(url, &options(Duration::from_secs(600)))?;
-    let each = "orgs.id".parse().unwrap();
+    let each = "orgs.id".parse().expect("parses");
     Marks::new(
         feed,
         request,
@@ -105,7 +105,7 @@ fn marks(url: &str, request: &Request) -> Result<Marks, PrivacyError> {
 fn cause(error: &(dyn Error + 'static)) -> String {
     iter::successors(Some(error), |&error| error.source())
         .last()
-        .unwrap()
+        .expect("exists")
         .to_string()
 }
 
@@ -122,7 +122,7 @@ fn wait_for(server: &PostgresServer, url: &str, condition: &str) {
     souverain_tests::federation::wait_until(condition, || {
         let row = client
             .query_one(&format!("SELECT {condition}"), &[])
-            .unwrap();
+            .expect("runs");
         row.get::<_, bool>(0).then_some(())
     });
 }

@@ -22,8 +22,8 @@ fn postgres<'a>(server: &'a PostgresServer, name: &str) -> Application<'a> {
             let mut client = server.connect(&url);
             client
                 .batch_execute("SET session_replication_role = replica")
-                .unwrap();
-            client.batch_execute(sql).unwrap();
+                .expect("runs");
+            client.batch_execute(sql).expect("runs");
         }),
     }
 }

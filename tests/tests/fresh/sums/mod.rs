@@ -21,13 +21,13 @@ struct Application<'a> {
 
 impl Application<'_> {
     fn sqlite() -> Self {
-        let file = tempfile::NamedTempFile::new().unwrap();
+        let file = tempfile::NamedTempFile::new().expect("succeeds");
         Self {
             url: format!("sqlite:{}", file.path().display()),
             execute: Box::new(move |sql| {
                 let sql = format!("PRAGMA foreign_keys = OFF; PRAGMA synchronous = OFF; {sql}");
                 rusqlite::Connection::open(file.path())
-                    .unwrap()
+                    .expect("opens")
                     .execute_batch(&sql)
                     .unwrap();
             }),
@@ -39,7 +39,7 @@ impl Application<'_> {
     }
 
     fn open(&self) -> Box<dyn Database> {
-        connectors::open_database(self.url.as_ref()).unwrap()
+        connectors::open_database(self.url.as_ref()).expect("opens")
     }
 
     fn sums(&self, map: &str, each: &str, ids: &[&str]) -> Vec<[u8; 32]> {
@@ -48,11 +48,11 @@ impl Application<'_> {
         sums(
             &mut *self.open(),
             &request,
-            &each.parse().unwrap(),
+            &each.parse().expect("parses"),
             &ids,
             &Progress::default(),
         )
-        .unwrap()
+        .expect("parses")
     }
 
     /// Runs each change, and compares the tenants whose sums differ with the expected ones.
@@ -74,7 +74,7 @@ impl Application<'_> {
 }
 
 pub(super) fn request(map: &str, foreign_rows: ForeignRows) -> Request {
-    let mut map = Map::parse(map, "map.toml".as_ref()).unwrap();
+    let mut map = Map::parse(map, "map.toml".as_ref()).expect("parses");
     map.is_lenient = true;
     Request {
         map,

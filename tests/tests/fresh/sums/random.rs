@@ -89,18 +89,18 @@ pub(super) fn compare(application: &mut Application<'_>, seed: u64, steps: usize
 
 pub(crate) fn state(database: &mut dyn Database, request: &Request) -> State {
     let ids = IDS.map(str::to_owned);
-    let each = "orgs.id".parse().unwrap();
+    let each = "orgs.id".parse().expect("parses");
     let progress = &Progress::default();
-    let sums = sums(database, request, &each, &ids, progress).unwrap();
-    let division =
-        Division::read(Box::new(database), request.clone(), &each, &ids, progress).unwrap();
+    let sums = sums(database, request, &each, &ids, progress).expect("succeeds");
+    let division = Division::read(Box::new(database), request.clone(), &each, &ids, progress)
+        .expect("succeeds");
     let export = |at| {
         Some(
             division
                 .select(at, progress)
                 .ok()?
                 .content_digest()
-                .unwrap(),
+                .expect("succeeds"),
         )
     };
     State {
@@ -112,12 +112,12 @@ pub(crate) fn state(database: &mut dyn Database, request: &Request) -> State {
 pub(crate) fn schema() -> String {
     let mut sql = String::new();
     for (table, references) in TABLES {
-        write!(sql, "CREATE TABLE {table} (id INTEGER PRIMARY KEY, title VARCHAR(20), body TEXT NOT NULL, kind VARCHAR(20)").unwrap();
+        write!(sql, "CREATE TABLE {table} (id INTEGER PRIMARY KEY, title VARCHAR(20), body TEXT NOT NULL, kind VARCHAR(20)").expect("succeeds");
         for (column, _) in references {
-            write!(sql, ", {column} INT").unwrap();
+            write!(sql, ", {column} INT").expect("succeeds");
         }
         for (column, parent) in references.iter().filter(|(_, parent)| !parent.is_empty()) {
-            write!(sql, ", FOREIGN KEY ({column}) REFERENCES {parent} (id)").unwrap();
+            write!(sql, ", FOREIGN KEY ({column}) REFERENCES {parent} (id)").expect("succeeds");
         }
         let row = |id| {
             format!(
@@ -130,15 +130,19 @@ pub(crate) fn schema() -> String {
             "); INSERT INTO {table} VALUES {};",
             Vec::from_iter((1..=ROWS).map(row)).join(", ")
         )
-        .unwrap();
+        .expect("succeeds");
     }
     sql
 }
 
 pub(crate) fn random_change(random: &mut Rng, step: usize) -> String {
-    let (table, references) = random.choice(TABLES).unwrap();
+    let (table, references) = random.choice(TABLES).expect("exists");
     let id = random.usize(1..=ROWS);
-    let key = |random: &mut Rng| random.choice(["1", "2", "3", "4", "5", "NULL"]).unwrap();
+    let key = |random: &mut Rng| {
+        random
+            .choice(["1", "2", "3", "4", "5", "NULL"])
+            .expect("exists")
+    };
     let assignment = match (random.u8(..12), random.choice(references)) {
         (0, _) if table != "orgs" => return format!("DELETE FROM {table} WHERE id = {id};\n"),
         (1 | 2, _) => {
@@ -151,9 +155,12 @@ pub(crate) fn random_change(random: &mut Rng, step: usize) -> String {
         (3..8, Some((column, _))) => format!("{column} = {}", key(random)),
         (8, _) => format!(
             "kind = '{}'",
-            random.choice(["Card", "User", "New"]).unwrap()
+            random.choice(["Card", "User", "New"]).expect("exists")
         ),
-        (9 | 10, _) => format!("body = '{}'", random.choice(["[1]", "{}", "text"]).unwrap()),
+        (9 | 10, _) => format!(
+            "body = '{}'",
+            random.choice(["[1]", "{}", "text"]).expect("exists")
+        ),
         _ => format!("title = 'step {step}'"),
     };
     format!("UPDATE {table} SET {assignment} WHERE id = {id};\n")
@@ -204,7 +211,7 @@ pub(crate) fn random_request(random: &mut Rng, has_owners: bool) -> (String, Req
     let mut map = Vec::from_iter(
         lines
             .into_iter()
-            .map(|choices| *random.choice(choices).unwrap()),
+            .map(|choices| *random.choice(choices).expect("exists")),
     )
     .join("\n");
     map += "\n[links]\n'remarks.target' = { type = 'kind', types = { Board = 'boards.id', Card = 'cards.id', User = 'users.id' } }\n";
@@ -217,8 +224,8 @@ pub(crate) fn random_request(random: &mut Rng, has_owners: bool) -> (String, Req
         if has_owners && random.bool() {
             let foreign = random
                 .choice(["unlink", "key", "omit", "include", "refuse"])
-                .unwrap();
-            writeln!(map, "'{link}' = {{ foreign = '{foreign}' }}").unwrap();
+                .expect("exists");
+            writeln!(map, "'{link}' = {{ foreign = '{foreign}' }}").expect("succeeds");
         }
     }
     let policy = random
@@ -227,7 +234,7 @@ pub(crate) fn random_request(random: &mut Rng, has_owners: bool) -> (String, Req
             ForeignRows::Unlink,
             ForeignRows::Include,
         ])
-        .unwrap();
+        .expect("exists");
     (format!("{map}{policy:?}"), request(&map, policy))
 }
 
