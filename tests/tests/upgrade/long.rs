@@ -29,7 +29,25 @@ struct Service {
 #[test]
 #[ignore = "long: builds the program of 1f65b96e"]
 fn old_program_and_old_reader_in_chromium_open_new_deliveries_and_erasures() {
+    open_deliveries_and_erasures(&Service::start());
+}
+
+#[test]
+#[ignore = "long: builds the program of 1f65b96e"]
+fn old_program_and_old_reader_in_chromium_open_frequent_deliveries() {
     let service = Service::start();
+    service.today("plan set nightly every=1h");
+    open_deliveries_and_erasures(&service);
+    // These deliveries use parts of earlier segments, and the last round delivers nothing.
+    for text in ["adze", "awl", "auger", "auger"] {
+        let change = format!("UPDATE notes SET text = '{text}' WHERE id = 7");
+        service.files.sqlite("app.sqlite", &change);
+        service.deliver();
+        assert_eq!(service.notes("acme", "latest"), ["anvil", text]);
+    }
+}
+
+fn open_deliveries_and_erasures(service: &Service) {
     service.subscribe("acme", 1, service.server.tcp());
     service.subscribe("birch", 2, &service.server.url(""));
     service.deliver();
