@@ -40,6 +40,11 @@ fn page_lists_every_code() {
     let of_sources = kinds.split(" => \"").skip(1);
     codes.extend(of_sources.filter_map(|rest| Some(rest.split_once('"')?.0.to_owned())));
 
+    // A round adds this one to the warnings of a tenant whose session has ended.
+    let batch = read("operations/src/run/deliver/batch.rs");
+    let missed = batch.split("CHANGE_MISSED: &str = \"").skip(1);
+    codes.extend(missed.filter_map(|rest| Some(rest.split_once('"')?.0.to_owned())));
+
     let page = read("docs/warnings.md");
     let rows = page.split("\n| `").skip(1);
     let listed: BTreeSet<_> = rows

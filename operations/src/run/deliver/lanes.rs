@@ -233,8 +233,12 @@ impl Inbox {
         let messages = mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         for message in messages {
             match message {
-                Message::Warning(one) if one.is_serious => session.warn(one.code, one.text)?,
-                Message::Warning(one) => session.caution(one.code, one.text)?,
+                Message::Warning(Warning {
+                    code,
+                    text,
+                    is_serious: true,
+                }) => session.warn(code, text)?,
+                Message::Warning(Warning { code, text, .. }) => session.caution(code, text)?,
                 Message::Note(text) => session.note(text),
                 Message::Tenant(report) if report.outcome == Outcome::Current => {
                     outcomes.entry(report.tenant).or_insert(Outcome::Current);

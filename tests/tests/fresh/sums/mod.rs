@@ -29,7 +29,7 @@ impl Application<'_> {
                 rusqlite::Connection::open(file.path())
                     .expect("opens")
                     .execute_batch(&sql)
-                    .unwrap();
+                    .expect("runs");
             }),
         }
     }
