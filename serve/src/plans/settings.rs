@@ -21,7 +21,7 @@ pub(crate) struct PlanSettings {
     pub(crate) schedule: Option<String>,
     /// Time zone of the schedule, such as `Europe/Paris`. The default is UTC.
     pub(crate) time_zone: Option<String>,
-    /// Time between rounds, such as `1min`, for a plan with `each_tenant` and without a schedule. It stays unless PUT names it.
+    /// Time between rounds, such as `1min`, with `each_tenant` and no schedule. Only for the operator. It stays unless PUT names it.
     #[serde(
         default,
         deserialize_with = "named",
@@ -29,7 +29,7 @@ pub(crate) struct PlanSettings {
     )]
     #[schema(value_type = Option<String>)]
     pub(crate) every: Kept,
-    /// Method by which a plan with `every` finds changes: `auto`, `sums` or `slot`. It stays unless PUT names it.
+    /// Method by which a plan with `every` finds changes: `auto`, `sums` or `slot`. Only for the operator. It stays unless PUT names it.
     #[serde(
         default,
         deserialize_with = "named",
