@@ -49,7 +49,7 @@ use crate::{
 /// Maximum time that a request waits for a new entry. Transports give up after 30 s.
 const WAIT_MAX: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(1500);
-/// The same for a subscriber with frequent deliveries.
+/// Interval of the polls for a subscriber with frequent deliveries.
 const NEWS_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of requests that read or write homes at the same time. Further ones wait.
 const WORKING_MAX: usize = 8;

@@ -287,10 +287,13 @@ impl Divided<'_> {
 fn contents_of(source: &TenantSource<'_>) -> Contents {
     let mut contents = Contents::default();
     for table in source.tables() {
-        let (name, rows) = (table.name, table.rows);
-        match table.is_withheld {
-            true => contents.withheld.push(name),
-            false => contents.tables.push(Table { name, rows }),
+        if table.is_withheld {
+            contents.withheld.push(table.name);
+        } else {
+            contents.tables.push(Table {
+                name: table.name,
+                rows: table.rows,
+            });
         }
     }
     contents.omissions.extend(

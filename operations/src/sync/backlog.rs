@@ -1,6 +1,6 @@
 //! Lets the newest frequent delivery pass those that a node has missed.
 //!
-//! Its blocks always come first. It is accepted at once only if no data is lost on the way to it. Otherwise each delivery is
+//! The node fetches the newest first, and accepts it at once only if no data was lost in between. Otherwise each delivery is
 //! compared with the one before it, so that the last good one is found.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};

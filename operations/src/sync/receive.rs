@@ -282,7 +282,8 @@ impl Receiver<'_, '_> {
             session.log_entry.add_subject(&delivery.entry);
             session.log_entry.record_success()?;
         }
-        let (seq, time_ms) = (delivery.seq, logged.unwrap_or_else(now_ms));
+        let seq = delivery.seq;
+        let time_ms = logged.unwrap_or_else(now_ms);
         let root = root.to_string();
         let received = subscription::Received { seq, root, time_ms };
         let newest = &mut self.subscription.received;

@@ -13,7 +13,7 @@ struct RowSum([u128; 4]);
 impl TenantSource<'_> {
     /// Returns a hash of the SQL, the rows, the large objects and the records, but not of files. It reads all selected rows.
     ///
-    /// It ignores all that can differ although no data of the tenant does: the order of rows, the values of placeholders and
+    /// The hash ignores all that can differ although no data of the tenant does: the order of rows, the values of placeholders and
     /// shared sequences, and the record of rows without a tenant. It has no key, so it can confirm a guess of the content.
     pub fn content_digest(&mut self) -> Result<[u8; 32], PrivacyError> {
         let uncounted = self.input.progress.uncounted();

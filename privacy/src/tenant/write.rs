@@ -69,7 +69,8 @@ impl Rows<'_> {
     ) -> Result<(), PrivacyError> {
         let has_secrets = !self.blanks.columns(table).is_empty();
         let is_plain = !has_secrets && !self.sequences.concern(table);
-        let (mut fields, mut blanked) = (Vec::new(), Vec::new());
+        let mut fields = Vec::new();
+        let mut blanked = Vec::new();
         let read = self.subset.read(input, table, None, |number, line| {
             if is_plain {
                 return Ok(stream.write(line)?);

@@ -23,7 +23,7 @@ pub(super) struct Routes<'a> {
     pub(super) schema: &'a Schema,
     pub(super) settled: &'a Settled,
     pub(super) references: &'a [Reference],
-    /// One for each reference.
+    /// Step of each reference, in the same order.
     pub(super) steps: Vec<Step>,
     /// `None` for a table that no tenant depends on.
     pub(super) tables: Vec<Option<Route<'a>>>,
@@ -41,7 +41,7 @@ pub(super) struct Step {
 
 pub(super) struct Route<'a> {
     pub(super) table: &'a Table,
-    /// Its columns are all that decide on the tenants of a row, and those of `identity`.
+    /// Columns that decide on the tenants of a row, and those of `identity`.
     pub(super) uses: Uses<'a>,
     pub(super) tenant: Option<TenantColumn<'a>>,
     /// Columns by which the log names a row.

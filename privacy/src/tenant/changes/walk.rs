@@ -66,7 +66,7 @@ enum Origin {
 /// Reason why a row is in an excerpt.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reach {
-    /// Its children are there too.
+    /// The row may be the tenant's own, so the excerpt has its children too.
     Own,
     Needed,
 }

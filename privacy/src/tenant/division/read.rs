@@ -53,7 +53,7 @@ impl<'a> Division<'a> {
 
     /// Does the same as [`Division::read`] for the ids at the `wanted` positions. Only these can be selected.
     ///
-    /// It asks the indexes for all of them at once. It reads all rows in any doubt, and where that is faster.
+    /// Asks the indexes for all these tenants at once. Reads all rows in any doubt, and where that is faster.
     pub fn read_some(
         mut database: Box<dyn Database + 'a>,
         request: Request,

@@ -1,6 +1,6 @@
 //! Notices that the files of a tenant have changed, without its rows and without their content.
 //!
-//! One walk gives each path a sum over the sizes and times of all that is at or below it. An export notes the paths that
+//! Each path gets a sum over the sizes and times of all that is at or below it. An export notes the paths that
 //! its patterns and rows name, even absent ones. For a wildcard, it notes a word that each match must contain.
 
 use std::{
@@ -23,7 +23,7 @@ use crate::{PrivacyError, tenant::TenantSource};
 
 /// Time after a write within which another one can leave the same times.
 const RACY_MS: u64 = 20;
-/// The same for a file system whose times have whole seconds.
+/// Value of [`RACY_MS`] for a file system whose times have whole seconds.
 const COARSE_RACY_MS: u64 = 2000;
 
 /// State of the files of all tenants at one time.

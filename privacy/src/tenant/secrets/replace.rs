@@ -15,7 +15,7 @@ const NUMBERS: u32 = 1_000_000;
 /// Value with a secret in it.
 pub(in crate::tenant) struct Secret<'r> {
     pub(in crate::tenant) column: usize,
-    /// The same JSON without its secret members.
+    /// JSON value without its secret members.
     pub(in crate::tenant) rest: Option<Value<'static>>,
     old: Value<'r>,
     blank: Blank,

@@ -1,6 +1,6 @@
 //! Follows the changes of a database by logical decoding. It needs no publication, and leaves nothing on the server.
 //!
-//! One session holds the slot. Each state is a transaction in another session, which needs no `pg_dump`: any change of the
+//! The slot has its own session. Each state is a transaction in another session, which needs no `pg_dump`: any change of the
 //! schema ends the feed.
 
 pub(crate) mod event;
