@@ -15,6 +15,7 @@ mod attempts;
 mod batch;
 mod copies;
 mod failure;
+mod findings;
 mod homes;
 mod lanes;
 mod ledger;
