@@ -22,6 +22,8 @@ pub(crate) mod code {
     pub(crate) const NO_SUCH_TABLE: u16 = 1146;
     /// The binary log has statements, and this one may give another result on a replica.
     pub(crate) const UNSAFE_FOR_REPLICAS: u16 = 1592;
+    /// The server has no prepared statements, not for this query, or no room for another one.
+    pub(crate) const CANNOT_PREPARE: &[u16] = &[1047, 1235, 1295, 1461];
     /// Access to a database, table, column, routine or view is denied.
     pub(crate) const DENIED: &[u16] = &[1044, 1142, 1143, NEEDS_PRIVILEGE, 1345, 1370];
     /// A table, routine, trigger or event does not exist.

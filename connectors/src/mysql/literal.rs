@@ -3,6 +3,7 @@
 use std::{borrow::Cow, io::Write, ops::Range};
 
 use data_encoding::{HEXUPPER, HEXUPPER_PERMISSIVE};
+use tables::values::number::write_float;
 
 /// Well-formed field of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,9 +89,7 @@ pub(crate) fn put_text(text: &str, out: &mut Vec<u8>) {
 /// Appends bytes as a text if they are UTF-8, and otherwise as a binary constant.
 #[inline]
 pub(crate) fn put_bytes(text: &[u8], out: &mut Vec<u8>) {
-    // Without an early exit, the compiler tests many bytes at once.
-    let is_special = |byte: u8| (byte.cast_signed() < 0x20) | (byte == b'\'') | (byte == b'\\');
-    if !text.iter().fold(false, |any, &byte| any | is_special(byte)) {
+    if is_plain(text) {
         return put_quoted(text, out);
     }
     if std::str::from_utf8(text).is_err() {
@@ -116,6 +115,30 @@ pub(crate) fn put_bytes(text: &[u8], out: &mut Vec<u8>) {
     out.push(b'\'');
 }
 
+/// Returns true for ASCII that needs no escapes.
+#[inline]
+fn is_plain(text: &[u8]) -> bool {
+    const BLOCK_LEN: usize = 16;
+    let is_special = |byte: u8| (byte.cast_signed() < 0x20) | (byte == b'\'') | (byte == b'\\');
+    // Without an early exit, the compiler tests a whole block at once.
+    let passes = |bytes: &[u8]| {
+        !bytes
+            .iter()
+            .fold(false, |any, &byte| any | is_special(byte))
+    };
+    match text.last_chunk::<BLOCK_LEN>() {
+        Some(last) => {
+            passes(last)
+                && text
+                    .as_chunks::<BLOCK_LEN>()
+                    .0
+                    .iter()
+                    .all(|block| passes(block))
+        }
+        None => passes(text),
+    }
+}
+
 #[inline]
 fn put_quoted(text: &[u8], out: &mut Vec<u8>) {
     out.reserve(text.len() + 2);
@@ -138,7 +161,7 @@ pub(crate) fn put_double(number: f64, out: &mut Vec<u8>) {
     // Without an exponent, the server reads a decimal, which has no negative zero.
     match number == 0.0 && number.is_sign_negative() {
         true => out.extend_from_slice(b"-0e0"),
-        false => write!(out, "{number:?}").expect("a vector takes all text"),
+        false => write_float(number, out),
     }
 }
 

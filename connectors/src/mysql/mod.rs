@@ -37,6 +37,7 @@ const ENGINE: Engine = Engine::named("mysql");
 pub fn decode_all(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
     client::packet::decode_all(input);
+    client::binary::decode_all(input);
     address::decode_all(&text);
     drop(live::types::allowed(&text, true));
     drop(catalog::grant::Grant::parse(&text));

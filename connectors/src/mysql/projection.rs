@@ -1,9 +1,14 @@
 //! Selects the exact values of columns, and writes them as fields.
 
 use protocol::manifest::Column;
+use tables::values::number::{write_integer, write_unsigned};
 
 use crate::mysql::{
-    client::Reader,
+    client::{
+        Reader,
+        binary::{BinaryRow, Value},
+        packet::unexpected,
+    },
     column::Kind,
     failure::Failure,
     literal::{self, quote},
@@ -56,25 +61,62 @@ impl Projection {
         separator: u8,
         out: &mut Vec<u8>,
     ) -> Result<(), Failure> {
+        let next = || Some(row.value().ok()?.map_or(Value::Null, Value::Bytes));
+        self.write_values(next, separator, out)
+    }
+
+    /// Appends the same fields as [`Projection::write`].
+    pub(crate) fn write_binary(
+        &self,
+        mut row: BinaryRow<'_>,
+        separator: u8,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Failure> {
+        self.write_values(|| row.value(), separator, out)?;
+        (row.unread_len() == 0).then_some(()).ok_or_else(unexpected)
+    }
+
+    fn write_values<'a>(
+        &self,
+        mut next: impl FnMut() -> Option<Value<'a>>,
+        separator: u8,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Failure> {
         for (position, &form) in self.forms.iter().enumerate() {
             if position > 0 {
                 out.push(separator);
             }
             let (form, value) = match form {
-                Form::Unused => (form, None),
-                Form::TextOrBytes | Form::LabelOrNumber => match (row.value()?, row.value()?) {
-                    (text, None) => (Form::Text, text),
+                Form::Unused => (form, Some(Value::Null)),
+                Form::TextOrBytes | Form::LabelOrNumber => match (next(), next()) {
+                    (text @ None, _) | (text, Some(Value::Null)) => (Form::Text, text),
                     (_, exact) => (form, exact),
                 },
-                _ => (form, row.value()?),
+                _ => (form, next()),
             };
-            match (form, value) {
-                (_, None) | (Form::Unused, _) => out.extend_from_slice(b"NULL"),
-                (Form::Number | Form::LabelOrNumber, Some(digits)) => out.extend_from_slice(digits),
-                (Form::Text, Some(text)) => literal::put_bytes(text, out),
-                (Form::Binary | Form::TextOrBytes, Some(bytes)) => literal::put_binary(bytes, out),
-                (Form::Float, Some(digits)) => literal::put_float(real(digits)? as f32, out),
-                (Form::Double, Some(digits)) => literal::put_double(real(digits)?, out),
+            match (form, value.ok_or_else(unexpected)?) {
+                (_, Value::Null) => out.extend_from_slice(b"NULL"),
+                (Form::Number | Form::LabelOrNumber, Value::Bytes(digits)) => {
+                    out.extend_from_slice(digits)
+                }
+                (Form::Number | Form::LabelOrNumber, Value::Signed(number)) => {
+                    write_integer(number, out)
+                }
+                (Form::Number | Form::LabelOrNumber, Value::Unsigned(number)) => {
+                    write_unsigned(number, out)
+                }
+                (Form::Text, Value::Bytes(text)) => literal::put_bytes(text, out),
+                (Form::Text, Value::Time(time)) => {
+                    out.push(b'\'');
+                    time.put(out).ok_or_else(unexpected)?;
+                    out.push(b'\'');
+                }
+                (Form::Binary | Form::TextOrBytes, Value::Bytes(bytes)) => {
+                    literal::put_binary(bytes, out)
+                }
+                (Form::Float, value) => literal::put_float(real(value)? as f32, out),
+                (Form::Double, value) => literal::put_double(real(value)?, out),
+                _ => return Err(unexpected()),
             }
         }
         Ok(())
@@ -114,10 +156,15 @@ fn select(column: &Column) -> (Form, String) {
     }
 }
 
-fn real(digits: &[u8]) -> Result<f64, Failure> {
-    let number = std::str::from_utf8(digits)
-        .ok()
-        .and_then(|text| text.parse().ok());
+#[inline]
+fn real(value: Value<'_>) -> Result<f64, Failure> {
+    let number = match value {
+        Value::Double(number) => Some(number),
+        Value::Bytes(digits) => str::from_utf8(digits)
+            .ok()
+            .and_then(|text| text.parse().ok()),
+        _ => return Err(unexpected()),
+    };
     let number = number.filter(|number: &f64| number.is_finite());
     number.ok_or_else(|| {
         Failure::new(

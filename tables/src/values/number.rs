@@ -4,17 +4,27 @@ use std::io::Write;
 
 /// Length of nine digits, a point and six digits.
 const SHORT_LEN_MAX: usize = 16;
+const INTEGER_LEN_MAX: usize = 20;
 
 #[inline]
 pub fn write_integer(integer: i64, out: &mut Vec<u8>) {
-    let (mut digits, mut start, mut rest) = ([0; 20], 20, integer.unsigned_abs());
-    while rest > 0 || start == digits.len() {
-        start -= 1;
-        digits[start] = b'0' + (rest % 10) as u8;
-        rest /= 10;
+    if integer < 0 {
+        out.push(b'-');
     }
-    out.extend((integer < 0).then_some(b'-'));
-    out.extend_from_slice(&digits[start..]);
+    write_unsigned(integer.unsigned_abs(), out);
+}
+
+#[inline]
+pub fn write_unsigned(mut integer: u64, out: &mut Vec<u8>) {
+    let start = out.len();
+    let len = integer.checked_ilog10().unwrap_or(0) as usize + 1;
+    // A copy of a constant length needs no call.
+    out.extend_from_slice(&[0; INTEGER_LEN_MAX]);
+    out.truncate(start + len);
+    for digit in out[start..].iter_mut().rev() {
+        *digit = b'0' + (integer % 10) as u8;
+        integer /= 10;
+    }
 }
 
 /// Returns the shortest decimal of a positive number such as a price, much faster than the formatter. It has a decimal point.
@@ -43,7 +53,7 @@ pub fn short_decimal(size: f64, buffer: &mut [u8; SHORT_LEN_MAX]) -> Option<&[u8
 }
 
 /// Appends the shortest decimal that means a finite number.
-pub(crate) fn write_float(float: f64, out: &mut Vec<u8>) {
+pub fn write_float(float: f64, out: &mut Vec<u8>) {
     match short_decimal(float.abs(), &mut Default::default()) {
         Some(text) => {
             out.extend((float < 0.0).then_some(b'-'));

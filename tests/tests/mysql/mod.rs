@@ -5,6 +5,7 @@ mod connections;
 mod consistency;
 mod failures;
 mod managed;
+mod protocols;
 mod rights;
 mod round_trip;
 mod versions;

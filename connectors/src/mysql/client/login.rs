@@ -46,6 +46,7 @@ impl Client {
             sequence: 0,
             long: Vec::new(),
             is_ready: false,
+            is_direct: false,
             version: String::new(),
             id: 0,
             query_len_max: usize::MAX,

@@ -1,11 +1,13 @@
-//! Client for the text protocol of MySQL and MariaDB.
+//! Client for the protocol of MySQL and MariaDB.
 //!
 //! A query is one statement, except in [`Client::execute_all`]. The client has no code that sends a file, so a server cannot ask
 //! for one.
 
+pub(crate) mod binary;
 mod login;
 pub(crate) mod packet;
 mod password;
+mod prepared;
 mod session;
 mod tls;
 
@@ -17,7 +19,7 @@ use std::{
 
 use tables::rows::memory;
 
-use self::packet::{BODY_LEN_MAX, unexpected};
+use self::packet::{BODY_LEN_MAX, is_end, unexpected};
 pub(crate) use self::packet::{Outcome, Reader};
 use super::failure::{Failure, RAISE_PACKET_SIZE, code};
 pub(crate) use crate::wire::Stop;
@@ -42,6 +44,8 @@ pub(crate) struct Client {
     long: Vec<u8>,
     /// False while a result is unread, and after the connection has failed.
     is_ready: bool,
+    /// False behind a proxy, which can convert the rows of a prepared statement, or keep all of them in its memory.
+    is_direct: bool,
     /// Version without the name of the build, such as `8.4.2` or `10.11.6-MariaDB`.
     pub(crate) version: String,
     /// Number of the session, for `KILL`.
@@ -185,7 +189,6 @@ impl Client {
     }
 
     fn result(&mut self, visit: &mut RowVisitor<'_>) -> Result<Outcome, Failure> {
-        let is_end = |packet: &[u8]| packet.len() < 9 && packet.starts_with(&[0xfe]);
         let outcome = match self.receive()? {
             packet @ [0, ..] => Outcome::parse(packet),
             [0xfb, ..] => {

@@ -14,8 +14,14 @@ pub(super) const FRAMING: Framing = Framing {
     },
 };
 
-pub(super) fn unexpected() -> Failure {
+pub(crate) fn unexpected() -> Failure {
     FRAMING.unexpected().into()
+}
+
+/// Returns true for the packet after the columns or the rows of a result.
+#[inline]
+pub(super) fn is_end(packet: &[u8]) -> bool {
+    packet.len() < 9 && packet.starts_with(&[0xfe])
 }
 
 /// Unread part of a packet.
@@ -30,10 +36,14 @@ impl<'a> Reader<'a> {
             self.0 = rest;
             return Ok(None);
         }
-        let value = self
-            .length()
-            .and_then(|len| self.take(len.try_into().ok()?));
-        value.map(Some).ok_or_else(unexpected)
+        self.bytes().map(Some).ok_or_else(unexpected)
+    }
+
+    /// Reads a length, and that many bytes.
+    #[inline]
+    pub(super) fn bytes(&mut self) -> Option<&'a [u8]> {
+        let len = self.length()?;
+        self.take(len.try_into().ok()?)
     }
 
     #[inline]
@@ -42,6 +52,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads an integer of `len` bytes.
+    #[inline]
     pub(super) fn integer(&mut self, len: usize) -> Option<u64> {
         let bytes = self.take(len)?.iter().rev();
         Some(bytes.fold(0, |sum, byte| sum << 8 | u64::from(*byte)))

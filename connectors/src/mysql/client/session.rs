@@ -63,6 +63,10 @@ impl Client {
         } {
             client.attempt(&format!("SET {setting}"))?;
         }
+        client.is_direct = match client.value::<u64>("SELECT @@pseudo_thread_id") {
+            Err(failure) if !client.is_usable() => return Err(failure),
+            id => id.is_ok_and(|id| id == client.id),
+        };
         Ok(client)
     }
 

@@ -3,7 +3,7 @@
 //! A transaction keeps the definition of each table that it has touched from changing. It first touches all tables, and then
 //! reads its first row, which fixes the state that it sees.
 
-use std::ops::ControlFlow;
+use std::{io, ops::ControlFlow};
 
 use protocol::manifest::SourceMeta;
 use snapshot::source::SourceError;
@@ -12,6 +12,7 @@ use tables::{
     rows::memory,
 };
 
+use super::database::STORED_ORDER;
 use crate::{
     fault::Fault,
     gaps,
@@ -189,25 +190,51 @@ impl Transaction {
                 ),
             ));
         }
-        let (prefix_len, mut is_done) = (line.len(), false);
-        let read = self.client.for_each_row(sql, &mut |mut row| {
-            line.truncate(prefix_len);
-            if row.0.len() > LONG_ROW_LEN {
-                memory::reserve(&mut line, 2 * row.0.len() + LONG_ROW_LEN)?;
-            }
-            projection.write(&mut row, b',', &mut line)?;
+        let prefix_len = line.len();
+        let mut is_done = false;
+        let mut end_line = |line: &mut Vec<u8>| {
             line.extend_from_slice(SUFFIX);
-            is_done = is_done || visit(&line).is_break();
-            Ok(match is_done && scan.limit.is_none() {
-                true => ControlFlow::Break(()),
-                false => ControlFlow::Continue(()),
-            })
+            is_done = is_done || visit(line).is_break();
+            if is_done && scan.limit.is_none() {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            }
+        };
+        // Preparing takes a round trip, which a few rows are not worth.
+        let prepared = if clauses == STORED_ORDER && scan.limit.is_none() {
+            self.client.prepare(&sql)
+        } else {
+            Ok(None)
+        };
+        let read = prepared.and_then(|prepared| match prepared {
+            Some(statement) => self.client.for_each_binary_row(statement, |row| {
+                begin_line(&mut line, prefix_len, row.unread_len())?;
+                projection.write_binary(row, b',', &mut line)?;
+                Ok(end_line(&mut line))
+            }),
+            None => self
+                .client
+                .for_each_row(sql, &mut |mut row| {
+                    begin_line(&mut line, prefix_len, row.0.len())?;
+                    projection.write(&mut row, b',', &mut line)?;
+                    Ok(end_line(&mut line))
+                })
+                .map(drop),
         });
         let failed = failed(format!("cannot read table {}", table.name));
-        read.map(drop)
-            .map_err(Failure::without_value)
-            .map_err(failed)
+        read.map_err(Failure::without_value).map_err(failed)
     }
+}
+
+/// Cuts a line back to its prefix. For a long row, it fails if there is too little memory, instead of aborting later.
+#[inline]
+pub(super) fn begin_line(line: &mut Vec<u8>, prefix_len: usize, row_len: usize) -> io::Result<()> {
+    line.truncate(prefix_len);
+    if row_len > LONG_ROW_LEN {
+        memory::reserve(line, 2 * row_len + LONG_ROW_LEN)?;
+    }
+    Ok(())
 }
 
 /// Begins the transaction, and begins again if other sessions change the schema before it is read.

@@ -4,7 +4,7 @@ use protocol::manifest::Column;
 use snapshot::source::SourceError;
 use tables::database::{VersionScan, VersionVisitor, parse_version};
 
-use super::{Transaction, database::STORED_ORDER};
+use super::{Transaction, database::STORED_ORDER, transaction::begin_line};
 use crate::mysql::{
     column::Kind,
     failure::{Failure, failed},
@@ -69,7 +69,7 @@ impl Transaction {
                     "check that the server has the function SHA2",
                 )
             })?;
-            line.truncate(prefix_len);
+            begin_line(&mut line, prefix_len, row.0.len())?;
             projection.write(&mut row, b',', &mut line)?;
             line.extend_from_slice(SUFFIX);
             Ok(visit(&line, version))
