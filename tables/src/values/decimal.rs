@@ -67,6 +67,17 @@ impl<'a> Decimal<'a> {
         })
     }
 
+    /// Returns true if the text is a number of JSON, faster than [`Decimal::parse`].
+    #[inline]
+    pub fn is_valid(text: &[u8]) -> bool {
+        match split_digits(text.strip_prefix(b"-").unwrap_or(text)) {
+            None | Some(([b'0', _, ..], _)) => false,
+            Some((_, [])) => true,
+            Some((_, [b'.', rest @ ..])) if matches!(split_digits(rest), Some((_, []))) => true,
+            Some(_) => Decimal::parse(text).is_some(),
+        }
+    }
+
     /// Parses a text that may be a number. With an exponent beyond 32 bits, it is rather a code.
     #[inline]
     pub fn of_text(text: &'a str) -> Option<Self> {
@@ -270,9 +281,11 @@ mod tests {
             number.put_plain(scale, &mut out);
             assert_eq!(String::from_utf8(out).unwrap(), plain);
             assert_eq!(number.fits_double(), survives, "{text}");
+            assert!(Decimal::is_valid(text.as_bytes()), "{text}");
         }
         for text in ["", "-", "01", "1.", ".5", "1e", "1e+", "+1", "1 ", "NaN"] {
             assert!(Decimal::parse(text.as_bytes()).is_none(), "{text}");
+            assert!(!Decimal::is_valid(text.as_bytes()), "{text}");
         }
     }
 }

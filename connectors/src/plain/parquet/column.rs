@@ -11,6 +11,7 @@ use parquet::{
 };
 use tables::values::Value;
 
+use super::GROUP_SIZE_MAX;
 use crate::plain::fields::{Cell, Field, Kind, Typing};
 
 /// Number of rows that the library gets at once.
@@ -51,7 +52,7 @@ impl Column {
         Self {
             levels: Vec::with_capacity(self.levels.len()),
             numbers: Vec::with_capacity(self.numbers.len()),
-            bytes: Vec::new(),
+            bytes: Vec::with_capacity(self.bytes.len().min(GROUP_SIZE_MAX)),
             ..*self
         }
     }

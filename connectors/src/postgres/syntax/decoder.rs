@@ -5,12 +5,15 @@ use tables::{
     rows::{
         TypedRows,
         decode::{RowError, Values},
-        tab_separated::escaped,
+        tab_separated::{escaped, split_at_tabs},
     },
     values::{Decimal, Value},
 };
 
 use super::cells::Kind;
+
+/// Maximum length of a row that is split before it is checked. Its positions can take 16 times as much memory.
+const SPLIT_LEN_MAX: usize = 64 << 10;
 
 pub(super) fn read_row(
     table: &mut TypedRows,
@@ -20,6 +23,15 @@ pub(super) fn read_row(
     let [row @ .., b'\n'] = line else {
         return Err(RowError::Malformed);
     };
+    if let Some(text) = split_unescaped(table, row) {
+        for (domain, field) in table.types.iter().zip(&table.fields) {
+            match &text[field.clone()] {
+                "\\N" => out.value(Value::Null),
+                field => put_value(Kind::of(domain), field, &mut table.buffers.text, out),
+            }
+        }
+        return Ok(());
+    }
     let mut rest = Some(row).filter(|row| !row.is_empty() || !table.types.is_empty());
     for domain in &table.types {
         let row = rest.ok_or(RowError::Malformed)?;
@@ -28,13 +40,34 @@ pub(super) fn read_row(
         rest = after.get_mut(1..);
         match &*field {
             b"\\N" => out.value(Value::Null),
-            _ => put_value(Kind::of(domain), unescape(field)?, out),
+            _ => put_value(
+                Kind::of(domain),
+                unescape(field)?,
+                &mut table.buffers.text,
+                out,
+            ),
         }
     }
     match rest {
         None => Ok(()),
         Some(_) => Err(RowError::Malformed),
     }
+}
+
+/// Finds the fields of a well-formed row whose only escapes are NULL. One check of the row is faster than one of each field.
+fn split_unescaped<'a>(table: &mut TypedRows, row: &'a [u8]) -> Option<&'a str> {
+    if row.len() > SPLIT_LEN_MAX {
+        return None;
+    }
+    let is_null = |at: usize| {
+        matches!(row[..at], [] | [.., b'\t']) && matches!(row[at + 1..], [b'N'] | [b'N', b'\t', ..])
+    };
+    memchr::memchr_iter(b'\\', row).all(is_null).then_some(())?;
+    table.fields.clear();
+    split_at_tabs(row, &mut table.fields);
+    str::from_utf8(row)
+        .ok()
+        .filter(|_| table.fields.len() == table.types.len())
 }
 
 /// Returns the text of a field. Decodes it in place, because it can have a gigabyte.
@@ -56,41 +89,45 @@ fn unescape(field: &mut [u8]) -> Result<&str, RowError> {
     }
 }
 
-fn put_value(kind: Kind, text: &str, out: &mut dyn Values) {
+#[inline(always)]
+fn put_value(kind: Kind, text: &str, buffer: &mut String, out: &mut dyn Values) {
     let value = match kind {
         // NaN and infinity are text in JSON.
         Kind::Integer | Kind::Numeric { .. } | Kind::Float { .. }
-            if Decimal::parse(text.as_bytes()).is_some() =>
+            if Decimal::is_valid(text.as_bytes()) =>
         {
             Value::Decimal(text)
         }
         Kind::Boolean if text == "t" => Value::Boolean(true),
         Kind::Boolean if text == "f" => Value::Boolean(false),
         Kind::Json(_) if serde_json::from_str::<IgnoredAny>(text).is_ok() => Value::Json(text),
-        Kind::Timestamp => return put_timestamp(text, out),
+        Kind::Timestamp => Value::Text(iso_timestamp(text, buffer)),
         _ => Value::Text(text),
     };
     out.value(value);
 }
 
-/// Writes a timestamp as in ISO 8601. Infinity and years before 1 stay as PostgreSQL writes them.
-fn put_timestamp(text: &str, out: &mut dyn Values) {
+/// Returns a timestamp as in ISO 8601. Infinity and years before 1 stay as PostgreSQL writes them.
+fn iso_timestamp<'a>(text: &'a str, buffer: &'a mut String) -> &'a str {
     /// Length of the longest timestamp: `294276-12-31 23:59:59.999999+00`.
     const LEN_MAX: usize = 31;
-    let mut buffer = [0; LEN_MAX + 3];
     let is_iso = text.len() <= LEN_MAX && text.is_ascii() && !text.ends_with("BC");
-    let Some((date, time)) = text.split_once(' ').filter(|_| is_iso) else {
-        return out.value(Value::Text(text));
+    let Some(space) = text
+        .bytes()
+        .position(|byte| byte == b' ')
+        .filter(|_| is_iso)
+    else {
+        return text;
     };
+    buffer.clear();
+    buffer.push_str(&text[..space]);
+    buffer.push('T');
+    buffer.push_str(&text[space + 1..]);
     // Exports use the time zone UTC.
-    let minutes = if time.ends_with("+00") { ":00" } else { "" };
-    let mut len = 0;
-    for part in [date, "T", time, minutes] {
-        buffer[len..len + part.len()].copy_from_slice(part.as_bytes());
-        len += part.len();
+    if text.ends_with("+00") {
+        buffer.push_str(":00");
     }
-    let iso = std::str::from_utf8(&buffer[..len]).expect("it is ASCII");
-    out.value(Value::Text(iso));
+    buffer
 }
 
 #[cfg(test)]
