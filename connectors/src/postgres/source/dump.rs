@@ -90,10 +90,14 @@ impl Dumper {
             let sql = capture(command, &archive, SCRIPT_SIZE_MAX)?;
             Ok::<_, Failure>(strip_settings(&charset.decode(&sql)))
         };
-        Ok(Schema {
-            pre_data: section(&["--section=pre-data", "--no-owner", "--no-privileges"])?,
-            post_data: section(&["--section=post-data", "--no-owner", "--no-privileges"])?,
-            with_grants: section(&["--schema-only", "--no-comments"])?,
+        thread::scope(|scope| {
+            let [pre_data, post_data] = ["--section=pre-data", "--section=post-data"]
+                .map(|part| scope.spawn(move || section(&[part, "--no-owner", "--no-privileges"])));
+            Ok(Schema {
+                with_grants: section(&["--schema-only", "--no-comments"])?,
+                pre_data: pre_data.join().expect("it does not panic")?,
+                post_data: post_data.join().expect("it does not panic")?,
+            })
         })
     }
 
