@@ -6,7 +6,8 @@
 use bytes::Bytes;
 use cid::Cid;
 use multihash::Multihash;
-use ring::digest::{SHA256, digest};
+
+pub use crate::hashes::{sha256, sha256_each};
 
 /// Multicodec of raw bytes.
 pub const CODEC_RAW: u64 = 0x55;
@@ -200,13 +201,6 @@ pub fn check(cid: &Cid, bytes: &[u8]) -> Result<(), BlockError> {
     } else {
         Err(BlockError::HashMismatch { cid: *cid })
     }
-}
-
-/// Hashes with `ring`, whose assembly is also fast on processors without SHA instructions.
-#[must_use]
-pub fn sha256(bytes: &[u8]) -> [u8; 32] {
-    let hash = digest(&SHA256, bytes);
-    hash.as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
 /// Returns the CIDv1 of a raw block with this SHA-256 digest.

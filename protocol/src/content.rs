@@ -11,6 +11,11 @@ use std::{
 
 use zeroize::{Zeroize, ZeroizeOnDrop};
 
+use crate::hashes::keyed_hashes;
+
+/// Number of lines that are hashed together.
+const BATCH_LINES: usize = 512;
+
 /// Sum of the hashes of some items, modulo 2^256.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ContentHash([u64; 4]);
@@ -116,14 +121,35 @@ impl ContentKey {
     #[must_use]
     pub fn lines(&self, bytes: &[u8], begins_in_line: bool) -> ContentHash {
         let mut sum = ContentHash::default();
-        let mut start = 0;
-        for newline in memchr::memchr_iter(b'\n', bytes) {
-            if start > 0 || !begins_in_line {
-                sum += self.item(&bytes[start..=newline]);
+        let mut is_whole = !begins_in_line;
+        self.for_each_line(bytes, |_, hash| {
+            if std::mem::replace(&mut is_whole, true) {
+                sum += ContentHash::from_bytes(hash);
             }
-            start = newline + 1;
-        }
+        });
         sum
+    }
+
+    /// Calls `visit` with each line that ends in a newline, and its hash.
+    pub(crate) fn for_each_line<'a>(
+        &self,
+        bytes: &'a [u8],
+        mut visit: impl FnMut(&'a [u8], &[u8; 32]),
+    ) {
+        let mut start = 0;
+        let mut lines = memchr::memchr_iter(b'\n', bytes)
+            .map(|newline| &bytes[std::mem::replace(&mut start, newline + 1)..=newline]);
+        let mut batch = Vec::new();
+        loop {
+            batch.clear();
+            batch.extend(lines.by_ref().take(BATCH_LINES));
+            for (line, hash) in batch.iter().zip(&keyed_hashes(&self.0, &batch)) {
+                visit(line, hash);
+            }
+            if batch.len() < BATCH_LINES {
+                return;
+            }
+        }
     }
 
     /// Returns a hasher for an item that is not in memory as a whole.

@@ -4,9 +4,14 @@
 //! small chunks (whole rows of about 512 bytes, or about 2 KiB of a file tree) are still in segments of the previous
 //! snapshot, and only the others are encrypted. Fingerprints never leave the home of the node.
 
+use std::ops::Range;
+
 use zeroize::{Zeroize, ZeroizeOnDrop};
 
-use crate::content::{ContentHash, ContentKey};
+use crate::{
+    content::{ContentHash, ContentKey},
+    hashes::keyed_hashes,
+};
 
 /// Length of a fingerprint in bytes.
 pub const FINGERPRINT_LEN: usize = 16;
@@ -28,6 +33,8 @@ const TREE_SIZE_MAX: usize = 8 << 10;
 const TREE_MASK: u64 = !(u64::MAX >> 9);
 /// Number of bytes that determine a boundary in a file tree.
 const TREE_WINDOW: usize = 32;
+/// Size in bytes of the hashes of lines from which the fingerprints of their small chunks are computed together.
+const BATCH_SIZE: usize = 64 << 10;
 
 /// Small chunk of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,42 +95,44 @@ impl Fingerprinter {
         let mut rest = bytes;
         if begins_in_line {
             let end = memchr::memchr(b'\n', bytes).map_or(bytes.len(), |at| at + 1);
-            out.push(self.of_bytes(&bytes[..end]));
+            self.push_bytes(&[&bytes[..end]], out);
             rest = &bytes[end..];
         }
-        // A small chunk is identified by the hashes of its lines, which are needed anyway.
-        let (mut hashes, mut start, mut at) = (Vec::with_capacity(64 * ContentHash::LEN), 0, 0);
-        // `certain` is the length of the rows that the small chunk needs in any case.
-        let (mut last_line, mut certain) = (&[][..], 0);
-        while let Some(newline) = memchr::memchr(b'\n', &rest[at..]) {
-            let end = at + newline + 1;
-            let hash = key.item(&rest[at..end]);
-            total += hash;
-            let hash = hash.to_bytes();
-            hashes.extend_from_slice(&hash);
-            let line = &rest[at..end];
+        let mut batch = LineBatch::default();
+        let mut last_line = &[][..];
+        // `len` is the length of the small chunk so far, and `certain` that of the rows that it needs in any case.
+        let mut len = 0;
+        let mut certain = 0;
+        key.for_each_line(rest, |line, hash| {
+            total += ContentHash::from_bytes(hash);
+            batch.hashes.extend_from_slice(hash);
             let previous = std::mem::replace(&mut last_line, line);
-            at = end;
-            if end - start < ROWS_SIZE_MIN {
-                certain = end - start;
-                continue;
+            len += line.len();
+            if len < ROWS_SIZE_MIN {
+                certain = len;
+                return;
             }
-            let draw = match end - start < ROWS_SIZE_LARGE {
-                true => self.draw(line, previous),
-                false => u32::from_le_bytes([hash[0], hash[1], hash[2], hash[3]]).into(),
+            let draw = if len < ROWS_SIZE_LARGE {
+                self.draw(line, previous)
+            } else {
+                u32::from_le_bytes([hash[0], hash[1], hash[2], hash[3]]).into()
             };
             // The chance is proportional to the length, so that rows of any length give similar chunks.
             if draw * ((ROWS_SIZE_MEAN - certain) as u64) < (line.len() as u64) << 32 {
-                out.push(small_chunk(&self.lines_key, &hashes, end - start));
-                hashes.clear();
-                (start, certain) = (end, 0);
+                batch.end_chunk(len);
+                (len, certain) = (0, 0);
+                if batch.hashes.len() >= BATCH_SIZE {
+                    batch.flush(&self.lines_key, out);
+                }
             }
+        });
+        if len > 0 {
+            batch.end_chunk(len);
         }
-        if start < at {
-            out.push(small_chunk(&self.lines_key, &hashes, at - start));
-        }
-        if at < rest.len() {
-            out.push(self.of_bytes(&rest[at..]));
+        batch.flush(&self.lines_key, out);
+        let end = memchr::memrchr(b'\n', rest).map_or(0, |at| at + 1);
+        if end < rest.len() {
+            self.push_bytes(&[&rest[end..]], out);
         }
         total
     }
@@ -147,16 +156,18 @@ impl Fingerprinter {
 
     /// Divides a part of a file tree. Each of `marks`, in ascending order, begins a small chunk.
     pub fn tree(&self, bytes: &[u8], marks: &[u32], out: &mut Vec<SmallChunk>) {
+        let mut chunks = Vec::new();
         let mut start = 0;
         for mark in marks.iter().map(|&mark| mark as usize).chain([bytes.len()]) {
             let mut part = &bytes[start..mark];
             while !part.is_empty() {
                 let (chunk, rest) = part.split_at(self.tree_len(part));
-                out.push(self.of_bytes(chunk));
+                chunks.push(chunk);
                 part = rest;
             }
             start = mark;
         }
+        self.push_bytes(&chunks, out);
     }
 
     fn tree_len(&self, bytes: &[u8]) -> usize {
@@ -165,24 +176,53 @@ impl Fingerprinter {
         }
         let bytes = &bytes[..bytes.len().min(TREE_SIZE_MAX)];
         let mut hash = 0u64;
-        for (at, &byte) in bytes.iter().enumerate().skip(TREE_SIZE_MIN - TREE_WINDOW) {
+        let mut roll = |&byte: &u8| {
             hash = (hash << 1).wrapping_add(self.gear[usize::from(byte)]);
-            if at + 1 >= TREE_SIZE_MIN && hash & TREE_MASK == 0 {
-                return at + 1;
-            }
+            hash & TREE_MASK == 0
+        };
+        for byte in &bytes[TREE_SIZE_MIN - TREE_WINDOW..TREE_SIZE_MIN - 1] {
+            roll(byte);
         }
-        bytes.len()
+        let found = bytes[TREE_SIZE_MIN - 1..].iter().position(roll);
+        found.map_or(bytes.len(), |at| TREE_SIZE_MIN + at)
     }
 
-    fn of_bytes(&self, bytes: &[u8]) -> SmallChunk {
-        small_chunk(&self.bytes_key, bytes, bytes.len())
+    fn push_bytes(&self, chunks: &[&[u8]], out: &mut Vec<SmallChunk>) {
+        for (hash, chunk) in keyed_hashes(&self.bytes_key, chunks).iter().zip(chunks) {
+            out.push(small_chunk(hash, chunk.len()));
+        }
     }
 }
 
-/// Returns the small chunk of `len` bytes that `identity` identifies.
-fn small_chunk(key: &[u8; 32], identity: &[u8], len: usize) -> SmallChunk {
-    let hash = blake3::keyed_hash(key, identity);
-    let (halves, _) = hash.as_bytes().as_chunks::<FINGERPRINT_LEN>();
+/// Small chunks that wait for their fingerprints. They are identified by the hashes of their lines, which are needed anyway.
+#[derive(Default)]
+struct LineBatch {
+    hashes: Vec<u8>,
+    /// Range in `hashes` and length in bytes of each small chunk.
+    chunks: Vec<(Range<usize>, usize)>,
+}
+
+impl LineBatch {
+    fn end_chunk(&mut self, len: usize) {
+        let start = self.chunks.last().map_or(0, |(range, _)| range.end);
+        self.chunks.push((start..self.hashes.len(), len));
+    }
+
+    fn flush(&mut self, key: &[u8; 32], out: &mut Vec<SmallChunk>) {
+        let inputs = self
+            .chunks
+            .iter()
+            .map(|(range, _)| &self.hashes[range.clone()]);
+        let hashes = keyed_hashes(key, &Vec::from_iter(inputs));
+        for (hash, (_, len)) in hashes.iter().zip(self.chunks.drain(..)) {
+            out.push(small_chunk(hash, len));
+        }
+        self.hashes.clear();
+    }
+}
+
+fn small_chunk(hash: &[u8; 32], len: usize) -> SmallChunk {
+    let (halves, _) = hash.as_chunks::<FINGERPRINT_LEN>();
     SmallChunk {
         fingerprint: halves[0],
         len: u32::try_from(len).expect("a chunk is smaller than 4 GiB"),

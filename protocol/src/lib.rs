@@ -14,6 +14,7 @@ pub mod dialect;
 pub mod fingerprint;
 pub mod format1;
 pub mod gateway;
+mod hashes;
 pub mod keys;
 pub mod list;
 pub mod log;
