@@ -7,12 +7,12 @@ use std::{
     env,
     error::Error,
     hint::black_box,
-    io::Write,
     time::{Duration, Instant},
 };
 
 use protocol::{
     chunker::{Boundary, CHUNK_SIZE_MAX, Chunker},
+    keys::{ClassIdentity, KeyKind},
     seal::{LEVEL_DEFAULT, Sealer},
 };
 
@@ -35,10 +35,9 @@ impl Kernel {
 #[expect(clippy::print_stdout, reason = "the measurement is the output")]
 fn main() -> Result<(), Box<dyn Error>> {
     let chunker = Chunker::new(&[7; 32]);
-    let recipient = age::x25519::Identity::generate().to_public();
-    let mut compressor = Sealer::new(Box::new(recipient.clone()), LEVEL_DEFAULT, false)?;
-    let [mut cut, mut hash, mut compress, mut encrypt, mut digest]: [Kernel; 5] =
-        Default::default();
+    let recipient = ClassIdentity::generate(KeyKind::X25519).to_public();
+    let mut sealer = Sealer::new(Box::new(recipient), LEVEL_DEFAULT, false)?;
+    let [mut cut, mut hash, mut seal, mut digest]: [Kernel; 4] = Default::default();
     for path in env::args().skip(1) {
         let data = std::fs::read(path)?;
         let mut rest = data.as_slice();
@@ -55,22 +54,14 @@ fn main() -> Result<(), Box<dyn Error>> {
             let (piece, later) = rest.split_at(len);
             rest = later;
             hash.run(len, || blake3::hash(piece));
-            let frame = compress.run(len, || compressor.compress(piece))?;
-            let sealed = encrypt.run(frame.len(), || -> Result<_, Box<dyn Error>> {
-                let recipients = std::iter::once(&recipient as &dyn age::Recipient);
-                let out = Vec::with_capacity(frame.len() + 4096);
-                let mut writer = age::Encryptor::with_recipients(recipients)?.wrap_output(out)?;
-                writer.write_all(&frame)?;
-                Ok(writer.finish()?)
-            })?;
+            let sealed = seal.run(len, || sealer.seal(piece))?.into_bytes();
             digest.run(sealed.len(), || protocol::block::sha256(&sealed));
         }
     }
     let kernels = [
         ("cut", cut),
         ("blake3", hash),
-        ("zstd", compress),
-        ("age", encrypt),
+        ("zstd+age", seal),
         ("sha256", digest),
     ];
     let mut sum = 0.0;

@@ -14,6 +14,7 @@ use secrecy::{ExposeSecret, SecretString};
 use zeroize::Zeroizing;
 
 pub mod hybrid;
+mod x25519;
 
 const X25519_HRP: Hrp = Hrp::parse_unchecked("age-secret-key-");
 
@@ -108,7 +109,7 @@ impl fmt::Debug for ClassIdentity {
 impl age::Identity for ClassIdentity {
     fn unwrap_stanza(&self, stanza: &Stanza) -> Option<Result<FileKey, age::DecryptError>> {
         match self {
-            Self::X25519(identity) => identity.unwrap_stanza(stanza),
+            Self::X25519(identity) => x25519::unwrap(identity, stanza).transpose(),
             Self::Hybrid(identity) => identity.unwrap_stanza(stanza),
         }
     }
@@ -156,7 +157,9 @@ impl age::Recipient for ClassRecipient {
         file_key: &FileKey,
     ) -> Result<(Vec<Stanza>, HashSet<String>), age::EncryptError> {
         match self {
-            Self::X25519(recipient) => recipient.wrap_file_key(file_key),
+            Self::X25519(recipient) => {
+                Ok((vec![x25519::wrap(recipient, file_key)?], HashSet::new()))
+            }
             Self::Hybrid(recipient) => recipient.wrap_file_key(file_key),
         }
     }

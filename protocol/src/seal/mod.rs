@@ -3,6 +3,8 @@
 //! A sealed object is one age file. Its plaintext is a zstd frame that states its content size and window. With
 //! padding, a skippable frame of zeros follows, which `zstd -d` ignores.
 
+mod payload;
+
 use std::io::{Read, Write};
 
 use zstd::zstd_safe::CParameter;
@@ -121,9 +123,18 @@ pub enum OpenError {
     Trailing,
 }
 
+impl OpenError {
+    fn of_header(error: age::DecryptError) -> Self {
+        match error {
+            age::DecryptError::NoMatchingKeys => Self::NoMatchingIdentity,
+            error => Self::Decrypt(error),
+        }
+    }
+}
+
 /// Compresses, pads and encrypts chunks to the recipient of one erasure class.
 pub struct Sealer {
-    recipients: Vec<Box<dyn age::Recipient + Send + Sync>>,
+    recipient: Box<dyn age::Recipient + Send + Sync>,
     compressor: zstd::bulk::Compressor<'static>,
     padded: bool,
 }
@@ -153,7 +164,7 @@ impl Sealer {
                 .map_err(SealError::Compress)?;
         }
         Ok(Self {
-            recipients: vec![recipient],
+            recipient,
             compressor,
             padded,
         })
@@ -174,14 +185,11 @@ impl Sealer {
     /// Compresses, pads and encrypts a chunk.
     pub fn seal(&mut self, chunk: &[u8]) -> Result<Sealed, SealError> {
         let framed = self.compress(chunk)?;
-        encrypt(
-            self.recipients.iter().map(|r| &**r as &dyn age::Recipient),
-            &framed,
-        )
+        payload::encrypt(&*self.recipient, &framed).map(Sealed)
     }
 }
 
-/// Encrypts bytes to an age file.
+/// Encrypts keys or other short secrets to an age file. Unlike `ring`, `age` wipes the key of the payload from memory.
 pub(crate) fn encrypt<'a>(
     recipients: impl Iterator<Item = &'a dyn age::Recipient>,
     plain: &[u8],
@@ -200,10 +208,9 @@ pub(crate) fn decrypt<'a>(
     sealed: &[u8],
 ) -> Result<Vec<u8>, OpenError> {
     let decryptor = age::Decryptor::new_buffered(sealed).map_err(OpenError::Decrypt)?;
-    let mut reader = decryptor.decrypt(identities).map_err(|err| match err {
-        age::DecryptError::NoMatchingKeys => OpenError::NoMatchingIdentity,
-        err => OpenError::Decrypt(err),
-    })?;
+    let mut reader = decryptor
+        .decrypt(identities)
+        .map_err(OpenError::of_header)?;
     // The plaintext is always shorter than the sealed bytes. The vector never grows, which would leave copies of
     // the plaintext in memory.
     let mut plain = Vec::with_capacity(sealed.len());
@@ -265,10 +272,7 @@ impl<'a> Opener<'a> {
     }
 
     fn decrypt(&self, sealed: &[u8]) -> Result<Vec<u8>, OpenError> {
-        decrypt(
-            self.identities.iter().map(|i| i as &dyn age::Identity),
-            sealed,
-        )
+        payload::decrypt(self.identities, sealed)
     }
 
     fn unframe(&mut self, framed: &[u8], len: usize) -> Result<Vec<u8>, OpenError> {
