@@ -302,3 +302,47 @@ fn unreadable_blocks_are_not_reported_as_damaged() {
         assert!(matches!(first, Err(BlocksError::Io { .. })), "{first:?}");
     }
 }
+
+#[test]
+fn names_exactly_the_damaged_segments_of_a_long_stream() {
+    let node = Node::new();
+    let store = node.store();
+    // Long rows are quick to export. With this many segments, the reader hashes them in groups and waits for room.
+    let table = (0..3000).flat_map(|n| [rows(n, 1), vec![b'x'; 20_000], vec![b'\n']]);
+    let report = node.export(&store, Rows::new(&[("t", &Vec::from_iter(table).concat())]));
+    let snapshot = node.open(&store, &report);
+    let read = || {
+        let streams = Vec::from_iter(&snapshot.manifest.streams);
+        let progress = Progress::default();
+        let mut found = Vec::new();
+        reading::read_streams(
+            &store,
+            &snapshot.identities,
+            &streams,
+            &|_, _| true,
+            &progress,
+            |items| {
+                while let Some(item) = items.next_item().expect("reads") {
+                    match item {
+                        Item::Data { part, .. } => found.push((part.segment.cid(), None)),
+                        Item::Damaged(damage) => found.push((damage.cid, Some(damage.reason))),
+                        _ => {}
+                    }
+                }
+            },
+        );
+        found
+    };
+    let mut expected = read();
+    assert!(expected.len() > 60 && expected.iter().all(|(_, damage)| damage.is_none()));
+    let path = first_pack(&node.home());
+    let mut pack = fs::read(&path).expect("reads");
+    for (cid, damage) in expected.iter_mut().step_by(7) {
+        let block = store.get(cid).expect("reads").expect("stored").bytes;
+        let start = memchr::memmem::find(&pack, &block).expect("in the pack");
+        pack[start + block.len() - 1] ^= 1;
+        *damage = Some("the block does not match its CID".to_owned());
+    }
+    fs::write(path, pack).expect("writes");
+    assert_eq!(read(), expected);
+}

@@ -159,6 +159,10 @@ impl Blocks for PlaceBlocks {
         shared.start_requests(&mut state);
     }
 
+    fn is_distant(&self) -> bool {
+        true
+    }
+
     fn is_checked(&self) -> bool {
         true
     }

@@ -33,6 +33,11 @@ pub trait Blocks: Debug + Sync {
     /// Announces blocks that the caller reads soon, in this order. A distant source begins to fetch them.
     fn prefetch(&self, _cids: &[Cid]) {}
 
+    /// Returns true if the source fetches announced blocks ahead.
+    fn is_distant(&self) -> bool {
+        false
+    }
+
     /// Returns true if each block was already checked against its CID, so that a reader need not hash it again.
     fn is_checked(&self) -> bool {
         false

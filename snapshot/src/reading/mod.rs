@@ -8,6 +8,7 @@ pub(crate) mod content;
 mod error;
 mod planner;
 mod recent;
+mod worker;
 
 use std::{collections::HashMap, fmt, iter, ops::Range, sync::atomic::Ordering, thread, vec};
 
@@ -22,8 +23,11 @@ use protocol::{
 };
 
 pub use self::error::ContentsError;
-use self::planner::{Job, Planner, Position, Step};
 pub(crate) use self::{cache::SegmentKey, recent::SharedSegments};
+use self::{
+    planner::{Job, Planner, Position, Step},
+    worker::Worker,
+};
 use crate::{
     blocks::{Blocks, BlocksError},
     progress::Progress,
@@ -31,11 +35,15 @@ use crate::{
 
 /// Maximum number of segments that are decrypted before the reader needs them.
 const SEGMENTS_AHEAD_MAX: usize = 32;
-/// Maximum number of the planner's messages that wait for the reader. Each segment begins a new one.
-const MESSAGES_AHEAD_MAX: usize = 2 * SEGMENTS_AHEAD_MAX;
+/// Maximum number of further segments that wait for a worker.
+const JOBS_MAX: usize = 2 * worker::GROUP_LEN_MAX;
+/// Replaces [`JOBS_MAX`] for a distant source, which must know its next blocks at least a round trip before their turn.
+const DISTANT_JOBS_MAX: usize = 96;
 
 /// Maximum length in bytes of a short stream. Its segments are likely to contain other streams too.
 pub(crate) const SHORT_STREAM_LEN_MAX: u64 = 1 << 20;
+
+const WRONG_CID: &str = "the block does not match its CID";
 
 /// Result of a worker.
 enum Opened {
@@ -244,7 +252,7 @@ impl PartReader {
             match step {
                 Step::Receive(slot, result) => {
                     let Ok(opened) = result.recv() else { break };
-                    // The planner has taken a permit for this segment.
+                    // The worker has taken a permit for this segment.
                     let _ = self.permits.try_recv();
                     self.slots.insert(slot, opened?);
                 }
@@ -304,35 +312,36 @@ pub fn read_streams<'s, R>(
     progress: &Progress,
     body: impl FnOnce(&mut PartReader) -> R,
 ) -> R {
-    let (jobs, todo) = bounded::<Job>(SEGMENTS_AHEAD_MAX);
+    let jobs_max = if blocks.is_distant() {
+        DISTANT_JOBS_MAX
+    } else {
+        JOBS_MAX
+    };
+    let (jobs, todo) = bounded::<Job>(jobs_max);
     let (permits, taken) = bounded(SEGMENTS_AHEAD_MAX);
-    let (steps, planned) = bounded(MESSAGES_AHEAD_MAX);
+    // Each segment begins a new message.
+    let (steps, planned) = bounded(2 * SEGMENTS_AHEAD_MAX + jobs_max);
     let excerpts: Vec<Excerpt<'s>> = streams.iter().map(|&stream| stream.into()).collect();
     thread::scope(|scope| {
         let workers = thread::available_parallelism()
             .map_or(1, usize::from)
             .min(64);
-        for _ in 0..workers {
-            let todo = todo.clone();
-            scope.spawn(move || {
-                let mut opener = Opener::new(identities).ok();
-                for job in todo {
-                    let plain = open_segment(blocks, opener.as_mut(), &job.segment, progress);
-                    let opened = plain.map(|plain| Opened::new(plain, job.parts));
-                    if job.result.send(opened).is_err() {
-                        return;
-                    }
-                }
-            });
+        let worker = Worker {
+            blocks,
+            identities,
+            progress,
+            jobs: todo,
+            permits,
+        };
+        for worker in iter::repeat_n(worker, workers) {
+            scope.spawn(move || worker.run(workers));
         }
-        drop(todo);
         let planner = Planner {
             blocks,
             identities,
             is_wanted,
             progress,
             jobs,
-            permits,
             steps,
             unsent: Vec::new(),
         };
@@ -354,12 +363,16 @@ pub(crate) fn open_segment(
 ) -> Result<Result<Vec<u8>, String>, BlocksError> {
     let (cid, len) = (segment.cid(), segment.len as usize);
     let opened = open_object(blocks, opener, &cid, len, progress)?;
-    Ok(opened.and_then(|bytes| {
-        let matches = *blake3::hash(&bytes).as_bytes() == segment.hash;
-        matches
-            .then_some(bytes)
-            .ok_or_else(|| "the plaintext does not match its hash".to_owned())
-    }))
+    Ok(opened.and_then(|plain| with_hash(plain, segment)))
+}
+
+/// Returns the plaintext if it has the hash of the segment.
+fn with_hash(plain: Vec<u8>, segment: &Segment) -> Result<Vec<u8>, String> {
+    if *blake3::hash(&plain).as_bytes() == segment.hash {
+        Ok(plain)
+    } else {
+        Err("the plaintext does not match its hash".to_owned())
+    }
 }
 
 /// Fetches, checks and decrypts one sealed object. The inner error describes the damage.
@@ -368,6 +381,20 @@ fn open_object(
     opener: Option<&mut Opener<'_>>,
     cid: &Cid,
     len: usize,
+    progress: &Progress,
+) -> Result<Result<Vec<u8>, String>, BlocksError> {
+    Ok(fetch(blocks, cid, progress)?.and_then(|sealed| {
+        if !blocks.is_checked() && protocol::block::check(cid, &sealed).is_err() {
+            return Err(WRONG_CID.to_owned());
+        }
+        decrypt(opener, &sealed, len)
+    }))
+}
+
+/// Returns the unverified bytes of a block. The inner error says that it is missing.
+fn fetch(
+    blocks: &dyn Blocks,
+    cid: &Cid,
     progress: &Progress,
 ) -> Result<Result<Vec<u8>, String>, BlocksError> {
     let Some(unverified) = blocks.block(cid)? else {
@@ -380,13 +407,12 @@ fn open_object(
     progress
         .bytes_read
         .fetch_add(unverified.bytes.len() as u64, Ordering::Relaxed);
-    if !blocks.is_checked() && protocol::block::check(cid, &unverified.bytes).is_err() {
-        return Ok(Err("the block does not match its CID".into()));
-    }
+    Ok(Ok(unverified.bytes))
+}
+
+fn decrypt(opener: Option<&mut Opener<'_>>, sealed: &[u8], len: usize) -> Result<Vec<u8>, String> {
     let opener = opener.expect("zstd makes a decompressor unless memory ran out");
-    Ok(opener
-        .open(&unverified.bytes, len)
-        .map_err(|err| error_chain(&err)))
+    opener.open(sealed, len).map_err(|err| error_chain(&err))
 }
 
 /// Fetches, checks and decrypts a segment list. The inner error describes the damage.

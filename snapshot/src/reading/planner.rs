@@ -26,7 +26,7 @@ const BATCH_LISTS_MAX: usize = 1 << 9;
 /// Maximum number of steps in one message. A message for each step would wake a thread for every few kilobytes.
 const MESSAGE_STEPS_MAX: usize = 256;
 /// Number of segments that are announced together, so that a distant source can fetch neighbours with one request.
-const SEGMENTS_ANNOUNCED: usize = 16;
+const SEGMENTS_ANNOUNCED: usize = 128;
 /// Number of lists that are announced together.
 const LISTS_ANNOUNCED: usize = 32;
 
@@ -67,7 +67,6 @@ pub(super) struct Planner<'a> {
     pub(super) is_wanted: &'a PartFilter<'a>,
     pub(super) progress: &'a Progress,
     pub(super) jobs: Sender<Job>,
-    pub(super) permits: Sender<()>,
     pub(super) steps: Sender<Vec<Step>>,
     /// Steps for the next message.
     pub(super) unsent: Vec<Step>,
@@ -274,9 +273,8 @@ impl Planner<'_> {
         segment: Segment,
         parts: Option<Vec<Part>>,
     ) -> Result<(), Cancelled> {
-        // The reader returns a permit only after it has got the step that receives the earlier segment.
+        // The reader lets the workers continue only after it has got the step that receives the earlier segment.
         self.flush()?;
-        self.permits.send(()).map_err(|_| Cancelled)?;
         let (result, opened) = bounded(1);
         let job = Job {
             segment,

@@ -78,6 +78,10 @@ impl Blocks for Recorder<'_> {
         self.blocks.prefetch(cids);
     }
 
+    fn is_distant(&self) -> bool {
+        self.blocks.is_distant()
+    }
+
     fn is_checked(&self) -> bool {
         self.blocks.is_checked()
     }

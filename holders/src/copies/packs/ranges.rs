@@ -11,7 +11,7 @@ use std::{
 
 use bytes::Bytes;
 use cid::Cid;
-use protocol::block::{BLOCK_SIZE_MAX, digest_of, sha256};
+use protocol::block::{BLOCK_SIZE_MAX, digest_of, sha256_each};
 
 use super::{
     Finder, Skipped,
@@ -296,10 +296,11 @@ impl PackReader {
                     Some(block) if (block.len() as u64) < GAP_MAX => Bytes::copy_from_slice(block),
                     Some(block) => bytes.slice_ref(block),
                 };
-                found.push((sha256(&block), block));
+                found.push(block);
             }
         }
-        Ok(found)
+        let digests = sha256_each(&Vec::from_iter(found.iter().map(|block| &block[..])));
+        Ok(digests.into_iter().zip(found).collect())
     }
 
     /// Returns no bytes if the pack is missing or too short, or if the holder refuses this one file.
