@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, path::PathBuf};
 
 use serde_bytes::ByteArray;
+use store::log::LogReader;
 
 use super::{Replica, RoundLog, change_files, guard::SPARES, reading};
 use crate::{
@@ -75,13 +76,29 @@ impl RoundLog {
     }
 
     fn check_leaves_from(&self, first: u64) -> Result<(), DeliveryError> {
-        let rounds = reading::rounds(&self.reader()?, first)?;
-        for round in reading::lineage(&rounds) {
-            if self.changes(round)?.is_none() {
+        self.each_changes(&self.reader()?, first, |_, _| Ok(()))
+    }
+
+    /// Passes the changes of each round from an index on to `visit`. Only skipped rounds may lack them.
+    pub(super) fn each_changes(
+        &self,
+        log: &LogReader,
+        first: u64,
+        mut visit: impl FnMut(&Round, &[u8]) -> Result<(), DeliveryError>,
+    ) -> Result<(), DeliveryError> {
+        let mut lineage = Vec::new();
+        reading::each_round(log, first, |round| {
+            if let Some(changes) = self.changes(round)? {
+                return visit(round, &changes);
+            }
+            if lineage.is_empty() {
+                lineage = reading::lineage_from(log, round.seq)?;
+            }
+            if lineage.binary_search(&round.seq).is_ok() {
                 return Err(self.report_loss(round));
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Returns the error for lost changes in the lineage, and makes the next round continue from the one before.

@@ -16,6 +16,8 @@ use crate::{
 
 /// Number of entries that a search from the end reads first.
 const STEP: u64 = 8;
+/// Number of entries that a pass over all rounds reads at a time.
+const BATCH: u64 = 4096;
 
 /// Returns the label of a tenant's log in the log of rounds with an origin.
 pub fn label(rounds: &str, log: &LogReader) -> Result<Label, DeliveryError> {
@@ -44,6 +46,33 @@ pub(super) fn rounds_in(log: &LogReader, range: Range<u64>) -> Result<Vec<Round>
         Round::of(entry.fields_unverified())
             .filter(|round| keys.validity(round.seq) == Validity::Valid)
     })
+}
+
+/// Passes each round from an index on that is not revoked to `visit`, with few of them in memory.
+pub(super) fn each_round(
+    log: &LogReader,
+    from: u64,
+    mut visit: impl FnMut(&Round) -> Result<(), DeliveryError>,
+) -> Result<(), DeliveryError> {
+    let size = log.head().size;
+    for first in (from..size).step_by(BATCH as usize) {
+        rounds_in(log, first..size.min(first + BATCH))?
+            .iter()
+            .try_for_each(&mut visit)?;
+    }
+    Ok(())
+}
+
+/// Returns the indices of the [`lineage`] from an index on, ascending.
+pub(super) fn lineage_from(log: &LogReader, from: u64) -> Result<Vec<u64>, DeliveryError> {
+    let mut links = Vec::new();
+    each_round(log, from, |round| {
+        links.push((round.seq, round.base));
+        Ok(())
+    })?;
+    links.reverse();
+    links.dedup_by(|(seq, _), (_, base)| seq != base);
+    Ok(links.into_iter().rev().map(|(seq, _)| seq).collect())
 }
 
 pub(super) fn revoked_rounds(log: &LogReader) -> Result<Vec<Round>, DeliveryError> {

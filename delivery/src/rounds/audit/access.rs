@@ -62,7 +62,7 @@ pub(crate) fn answer(server: Option<&Path>, request: &[u8]) -> Result<Answer, De
             .ok_or(Refusal::Malformed)?;
         if let Some(changes) = log.changes(&round)? {
             reply.part = Some(encrypted_part(&changes, &query)?.into());
-        } else if reading::lineage(&reading::rounds(&reader, round.seq)?).contains(&&round) {
+        } else if reading::lineage_from(&reader, round.seq)?.contains(&round.seq) {
             let error = log.report_loss(&round);
             tracing::warn!(%error, "cannot answer an auditor");
         }

@@ -153,9 +153,10 @@ impl<R: Read> BundleReader<R> {
         trusted: Option<&Policy>,
         stop: &AtomicBool,
     ) -> Result<Audit, DeliveryError> {
-        let (rounds, revoked): (Vec<_>, Vec<_>) = mem::take(&mut self.rounds)
-            .into_iter()
-            .partition(|round| self.keys.validity(round.seq) == Validity::Valid);
+        let mut rounds = mem::take(&mut self.rounds);
+        let revoked = Vec::from_iter(
+            rounds.extract_if(.., |round| self.keys.validity(round.seq) != Validity::Valid),
+        );
         if rounds.is_empty() {
             return Err(no_rounds());
         }

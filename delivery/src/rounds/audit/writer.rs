@@ -46,8 +46,7 @@ pub fn write_bundle(
 ) -> Result<u64, DeliveryError> {
     let reader = log.reader()?;
     let key = tlog::signing_key(&Home::open(log.path())?, &tlog::key_history(&reader)?)?;
-    let rounds = reading::rounds(&reader, 0)?;
-    if rounds.is_empty() {
+    if reading::newest_round(&reader)?.is_none() {
         return Err(no_rounds());
     }
     let replica = log.replica();
@@ -71,13 +70,7 @@ pub fn write_bundle(
             &Section::Cosignatures(some.iter().map(ToString::to_string).collect()).encode(),
         )?;
     }
-    let skipped = reading::skipped(&rounds);
-    for round in &rounds {
-        let changes = match log.changes(round)? {
-            Some(changes) => changes,
-            None if skipped.contains(&round.seq) => continue,
-            None => return Err(log.report_loss(round)),
-        };
+    log.each_changes(&reader, 0, |round, changes| {
         let mut parts = changes.chunks(PART_LEN).peekable();
         while let Some(part) = parts.next() {
             let section = Section::Changes {
@@ -87,7 +80,8 @@ pub fn write_bundle(
             };
             output.write(&section.encode())?;
         }
-    }
+        Ok(())
+    })?;
     for some in with.names.chunks(LIST_LEN) {
         output.write(&Section::Names(some.to_vec()).encode())?;
     }
