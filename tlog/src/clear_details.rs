@@ -6,7 +6,7 @@
 use std::{
     collections::HashMap,
     fs::{File, OpenOptions},
-    io::{self, BufRead, BufReader, Write},
+    io::{self, BufRead, BufReader, Seek, SeekFrom, Write},
     os::unix::fs::OpenOptionsExt,
     path::Path,
 };
@@ -25,6 +25,7 @@ pub const HOLDER: &str = "holder";
 pub const COVERAGE: &str = "coverage";
 /// Name of the detail with the [`abbreviated`] recipients of a snapshot that the home does not list, or of a copy of an identity.
 pub const READERS: &str = "readers";
+const NAMES: [&str; 3] = [HOLDER, COVERAGE, READERS];
 
 /// Number of characters that tell recipients apart. A post-quantum recipient has nearly 2,000.
 const RECIPIENT_LEN_MAX: usize = 100;
@@ -49,29 +50,61 @@ pub struct ExportFacts {
 
 /// Values of details by their salted hashes.
 #[derive(Debug, Default)]
-pub struct ClearDetails(HashMap<[u8; 32], String>);
+pub struct ClearDetails {
+    /// Sorted hashes with positions in `values`. Frequent copies name the same holder a million times.
+    hashes: Vec<([u8; 32], usize)>,
+    values: Vec<String>,
+}
 
 impl ClearDetails {
     pub fn read(home: &Path) -> io::Result<Self> {
-        match File::open(home.join(FILE)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
-            opened => Self::parse(BufReader::new(opened?)),
-        }
+        Self::read_from(home, 0)
+    }
+
+    /// Reads the lines after an offset in the file.
+    pub fn read_from(home: &Path, offset: u64) -> io::Result<Self> {
+        let mut file = match File::open(home.join(FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
+            opened => opened?,
+        };
+        file.seek(SeekFrom::Start(offset))?;
+        Self::parse(BufReader::new(file))
     }
 
     /// Skips damaged lines.
     pub fn parse(input: impl BufRead) -> io::Result<Self> {
-        let mut values = HashMap::new();
+        let mut details = Self::default();
+        let mut positions = HashMap::new();
         for line in input.split(b'\n') {
-            values.extend(parse_line(&line?));
+            if let Some((hash, value)) = parse_line(&line?) {
+                let position = positions.entry(value).or_insert_with_key(|value| {
+                    details.values.push(value.clone());
+                    details.values.len() - 1
+                });
+                details.hashes.push((hash, *position));
+            }
         }
-        Ok(Self(values))
+        details.hashes.sort_unstable();
+        Ok(details)
     }
 
     /// Returns the value of a detail, or `None` if the entry has no such detail or its line is lost.
     #[must_use]
     pub fn value(&self, entry: &EntryFields, name: &str) -> Option<&str> {
-        self.0.get(entry.commit.get(name)?).map(String::as_str)
+        let wanted = entry.commit.get(name)?;
+        let found = self
+            .hashes
+            .binary_search_by(|(hash, _)| hash.cmp(wanted))
+            .ok()?;
+        Some(&self.values[self.hashes[found].1])
+    }
+
+    /// Returns true if the line of any detail of an entry is missing.
+    #[must_use]
+    pub fn lacks_any(&self, entry: &EntryFields) -> bool {
+        NAMES
+            .iter()
+            .any(|name| entry.commit.contains_key(*name) && self.value(entry, name).is_none())
     }
 }
 
@@ -84,7 +117,7 @@ pub fn abbreviated(recipient: &str) -> &str {
 /// Appends the details that an audit needs. Durable on return.
 pub(crate) fn append(home: &Path, details: &Details) -> io::Result<()> {
     let mut text = Vec::new();
-    for name in [HOLDER, COVERAGE, READERS] {
+    for name in NAMES {
         let Some(detail) = details.by_name().get(name) else {
             continue;
         };

@@ -5,21 +5,22 @@ use std::collections::BTreeSet;
 use cid::Cid;
 use memchr::memmem::Finder;
 use protocol::log::entry::{Action, EntryFields, Outcome, UnverifiedEntry};
+use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
 
 use super::{
     LogError,
-    absence::lacks_action,
     clear_details::{ClearDetails, HOLDER},
     open_own,
     prove::find_newest,
+    search,
 };
 
 /// Name of the detail with the name of a holder from `souverain copy add`. Entries for files have none.
 pub const HOLDER_NAME: &str = "name";
 
 /// Event that shows that a holder has a snapshot, or can have it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum CopyKind {
     /// A CAR file or a folder was written.
     Written,
@@ -108,7 +109,10 @@ impl<'a> CopyEvent<'a> {
 
 /// Returns those of `roots` that a home has pinned elsewhere and not unpinned since, as far as its log tells.
 pub fn pinned(home: &Home, roots: &BTreeSet<Cid>) -> Result<BTreeSet<Cid>, LogError> {
-    if roots.is_empty() || lacks_action(home, &Action::PIN)? {
+    let Some(log) = open_own(home.path())?.filter(|_| !roots.is_empty()) else {
+        return Ok(BTreeSet::new());
+    };
+    if search::indices(home.path(), &log, &Action::PIN)?.is_empty() {
         return Ok(BTreeSet::new());
     }
     let pins = copies(home, roots)?.into_iter();

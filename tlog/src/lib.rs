@@ -4,7 +4,6 @@
 //! `follower` keeps copies of the logs of other nodes. `protocol::log` defines and verifies the entries, and
 //! `store::log` manages the files.
 
-mod absence;
 mod archive;
 mod bundle;
 mod bundled_times;
@@ -27,6 +26,7 @@ pub mod paths;
 mod policy;
 mod prove;
 mod publish;
+mod search;
 mod standalone;
 pub mod state;
 pub mod statement;
@@ -51,7 +51,7 @@ pub use forget::{ForgetError, LogRemoval};
 pub use fork_proofs::{StoredFork, read_forks, store as store_fork, stored_forks};
 pub use last_cosignatures::last_quorum_s;
 pub use own::{
-    Event, OwnLog, Recorded, check_disk_space, check_not_lost,
+    Announce, Event, OwnLog, Recorded, check_disk_space, check_not_lost,
     copy_detection::confirm_move,
     hosted,
     rollback_guard::{check_may_sign, record_witness_answers},
@@ -65,6 +65,7 @@ pub use prove::{
     prove_entry,
 };
 pub use publish::{PublishLogError, Published, publish, publish_rounds, published};
+pub use search::{pick_newest_of, rare_entries};
 pub use standalone::confirm_before_start;
 pub use standalone::{confirm_log, submit_log};
 pub use state::key_history;

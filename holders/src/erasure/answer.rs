@@ -16,7 +16,7 @@ use store::{Store, WaitLimit, log::LogReader};
 use tlog::{
     Event,
     clear_details::{ClearDetails, HOLDER},
-    entries_with, open_followed, pick_newest,
+    entries_with, open_followed, pick_newest, pick_newest_of,
 };
 
 use super::{is_erasure, tenants};
@@ -29,6 +29,8 @@ use crate::{
 pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of erasures of one member to answer at a time, so that no member delays the others.
 const ERASURES_MAX: usize = 16;
+/// Maximum number of entries of one log that an agent reads again after its start.
+const UNSAVED_MAX: u64 = 4096;
 const FILE: &str = "erasures-answered.json";
 
 /// Index of the next entry to read, by the CID of the first entry of each log.
@@ -64,6 +66,9 @@ pub fn answer_all(caller: Caller<'_>, positions: &mut Positions) -> Result<(), C
             }
             if erasures.len() < ERASURES_MAX {
                 positions.insert(genesis.to_string(), log.head().size);
+                if log.head().size / UNSAVED_MAX > next / UNSAVED_MAX {
+                    write_json(&home.join(FILE), &*positions)?;
+                }
             }
             Ok(())
         };
@@ -111,16 +116,9 @@ fn answer(
 
 /// Returns true if a log says that its node made a snapshot.
 fn has_made(log: &LogReader, root: &Cid) -> Result<bool, CopyError> {
-    for action in [Action::EXPORT, Action::ANONYMIZE, Action::REWRITE] {
-        let made = entries_with(log, 0, &action, usize::MAX)?;
-        if made
-            .iter()
-            .any(|(_, one)| one.subject.first() == Some(root))
-        {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+    let actions = [Action::EXPORT, Action::ANONYMIZE, Action::REWRITE];
+    let names_root = |entry: &EntryFields| (entry.subject.first() == Some(root)).then_some(());
+    Ok(pick_newest_of(log, &actions, names_root)?.is_some())
 }
 
 /// Returns true if the own log says that blocks of a snapshot came from a member. Any member can claim an export.

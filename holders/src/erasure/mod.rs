@@ -13,7 +13,7 @@ use protocol::log::{
     keys::ORIGIN_PREFIX,
 };
 use snapshot::federation::{Federation, Member, Role};
-use tlog::{LogError, entries_with, open_followed, open_own};
+use tlog::{LogError, open_followed, open_own, rare_entries};
 
 /// Erasure of this home that a member has not confirmed.
 #[derive(Clone, Debug)]
@@ -34,13 +34,13 @@ pub fn unconfirmed(home: &Path) -> Result<Vec<Unconfirmed>, LogError> {
     let Some(own) = open_own(home)?.filter(|_| !members.is_empty()) else {
         return Ok(Vec::new());
     };
-    let mut erasures = entries_with(&own, 0, &Action::ERASE, usize::MAX)?;
+    let mut erasures = rare_entries(home, &own, &Action::ERASE)?;
     erasures.retain(|(_, fields)| is_erasure(fields));
     let mut unconfirmed = Vec::new();
     for (genesis, member) in members.iter().filter(|_| !erasures.is_empty()) {
         let mut answers = BTreeMap::new();
         if let Some(log) = open_followed(home, genesis)? {
-            let receipts = entries_with(&log, 0, &Action::ERASE_RECEIPT, usize::MAX)?.into_iter();
+            let receipts = rare_entries(home, &log, &Action::ERASE_RECEIPT)?.into_iter();
             answers.extend(receipts.filter_map(|(_, r)| Some((*r.subject.first()?, r.outcome))));
         }
         for (entry, fields) in &erasures {

@@ -24,7 +24,7 @@ use snapshot::{
     prune::{PruneError, PruneOptions, prune},
 };
 use store::{Store, StoreError, WaitLimit, file_lock::try_lock};
-use tlog::{entries_with, open_followed};
+use tlog::{open_followed, pick_newest_of};
 
 use super::{Ledger, PeerError, genesis, random};
 use crate::{
@@ -184,15 +184,19 @@ impl Account {
         let Some(log) = log.filter(|_| !kept.is_empty()) else {
             return Ok(false);
         };
-        for (_, entry) in entries_with(&log, 0, &Action::FORGET, usize::MAX)? {
-            for root in entry
-                .subject
-                .iter()
-                .filter(|_| entry.outcome == Outcome::Ok)
-            {
+        pick_newest_of(&log, &[Action::FORGET, Action::EXPORT], |entry| {
+            if entry.outcome != Outcome::Ok {
+                return None;
+            }
+            // No earlier entry can forget a snapshot that is made here.
+            if entry.action == Action::EXPORT {
+                return kept.contains(entry.subject.last()?).then_some(());
+            }
+            for root in &entry.subject {
                 kept.remove(root);
             }
-        }
+            kept.is_empty().then_some(())
+        })?;
         Ok(kept.is_empty())
     }
 

@@ -40,8 +40,8 @@ impl OwnLog<'_> {
         let entry = draft.sign(&old.public(), |message| old.sign(message));
         let entry = entry.map_err(failed)?;
         writer.stage(&[entry.bytes()])?;
-        chain.push(entry.into())?;
-        self.publish(&mut writer, &chain, first)
+        chain.push(entry.clone().into())?;
+        self.publish(&mut writer, &chain, first, &[entry.bytes()])
     }
 
     /// Replaces the log's key with the help of its recovery key, and revokes the entries from `from` on. By
@@ -89,7 +89,7 @@ impl OwnLog<'_> {
         // Check the entry first: a durable but invalid entry would block the log.
         chain.push(entry.clone().into())?;
         writer.stage(&[entry.bytes()])?;
-        self.publish(&mut writer, &chain, first)
+        self.publish(&mut writer, &chain, first, &[entry.bytes()])
     }
 
     /// Returns the next key, with its signed statement that it belongs to the log.

@@ -76,6 +76,12 @@ pub struct Recorded {
     pub epoch: u64,
 }
 
+/// Gets each checkpoint after its entries are durable, and before any reader sees it.
+pub trait Announce: std::fmt::Debug + Sync {
+    /// `entries` are the new ones from the index `first` on. They lack those that a crash has left.
+    fn announce(&self, checkpoint: &[u8], first: u64, entries: &[&[u8]]);
+}
+
 /// Writer for the node's own log.
 #[derive(Debug)]
 pub struct OwnLog<'a> {
@@ -83,6 +89,7 @@ pub struct OwnLog<'a> {
     session: Session,
     /// True for the writer that ends the pause of a hosted home.
     ignores_pause: bool,
+    announcer: Option<&'a dyn Announce>,
 }
 
 impl<'a> OwnLog<'a> {
@@ -93,6 +100,15 @@ impl<'a> OwnLog<'a> {
             home,
             session: Session(session),
             ignores_pause: false,
+            announcer: None,
+        }
+    }
+
+    #[must_use]
+    pub fn announced_by(self, announcer: &'a dyn Announce) -> Self {
+        Self {
+            announcer: Some(announcer),
+            ..self
         }
     }
 
@@ -118,11 +134,11 @@ impl<'a> OwnLog<'a> {
             let entry = sign(prepared, &chain, now_ms, &key)?;
             entries.push(chain.push(entry)?);
         }
+        let leaves: Vec<_> = entries.iter().map(Entry::bytes).collect();
         if !entries.is_empty() {
-            let leaves: Vec<_> = entries.iter().map(Entry::bytes).collect();
             writer.stage(&leaves)?;
         }
-        let recorded = self.publish(&mut writer, &chain, first)?;
+        let recorded = self.publish(&mut writer, &chain, first, &leaves)?;
         // Only now: if the entries cannot be written either, the caller reports that.
         for error in lost {
             tracing::warn!(%error, "cannot store the details of an entry");
@@ -171,6 +187,7 @@ impl<'a> OwnLog<'a> {
         writer: &mut LogWriter,
         chain: &Chain,
         first: u64,
+        entries: &[&[u8]],
     ) -> Result<Recorded, LogError> {
         let size = writer.size();
         if writer.head().is_none_or(|head| head.size < size) {
@@ -178,7 +195,11 @@ impl<'a> OwnLog<'a> {
             let origin = chain.keys().origin().clone();
             let checkpoint = Checkpoint::new(origin, size, writer.root())?;
             let signed = checkpoint.sign(chain.keys().key(), |text| key.sign(text))?;
-            writer.publish(signed.to_string().as_bytes())?;
+            let note = signed.to_string();
+            if let Some(announcer) = self.announcer {
+                announcer.announce(note.as_bytes(), first, entries);
+            }
+            writer.publish(note.as_bytes())?;
         }
         // The log is durable with its current key. What cannot be deleted now is deleted with a later entry.
         if let Err(error) = self.home.delete_log_keys_before(chain.keys().epoch()) {
