@@ -24,7 +24,9 @@ pub mod text;
 
 pub use error::AuditError;
 pub use evidence::{
-    Inputs, Plan, quote,
+    Inputs, Plan,
+    cache::is_cache,
+    quote,
     tenant::{Tenant, Tenants},
 };
 pub use finding::{Finding, Fix, Status};

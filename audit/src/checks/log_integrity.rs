@@ -24,6 +24,10 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let finding = if log.forks.is_empty() {
         Finding::new(Status::Pass, message!("log.pass"))
             .because([message!("log.verified", log = Value::code(&log.origin))])
+            .because(
+                log.is_continued
+                    .then(|| message!("log.continued", date = Value::date(log.fully_verified))),
+            )
     } else if log.forks.iter().any(|fork| fork.accuses_log) {
         Finding::new(Status::Fail, message!("log.fail"))
             .fixed_by([

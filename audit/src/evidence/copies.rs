@@ -10,6 +10,7 @@ use holders::copies::{Records, Settings};
 use libp2p_identity::PeerId;
 use network::sharing::{self, Share};
 use protocol::log::keys::Validity;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use snapshot::name::Name;
 use store::Store;
 use tlog::{CopyEvent, CopyKind};
@@ -34,8 +35,12 @@ pub(crate) struct Sharing {
 }
 
 /// Copies according to the entries so far.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Transfers {
+    #[serde(
+        serialize_with = "serialize_copies",
+        deserialize_with = "deserialize_copies"
+    )]
     copies: Copies,
     /// Roots of all snapshots that the home ever had.
     roots: HashSet<Cid>,
@@ -90,6 +95,23 @@ impl Transfers {
         }
     }
 
+    /// Drops those of `roots` of which no copy is left, here and in that set.
+    pub(super) fn drop_uncopied(&mut self, roots: &mut BTreeSet<Cid>) {
+        let copied: HashSet<&Cid> = self
+            .copies
+            .values()
+            .flat_map(BTreeMap::keys)
+            .map(|(root, _)| root)
+            .collect();
+        roots.retain(|root| {
+            let is_copied = copied.contains(root);
+            if !is_copied {
+                self.roots.remove(root);
+            }
+            is_copied
+        });
+    }
+
     /// Adds the copies whose release the holder has not confirmed. The log has the release before that.
     pub(super) fn add_unreleased(&mut self, holders: &[(Settings, Records)]) {
         for (settings, records) in holders {
@@ -139,4 +161,20 @@ impl Transfers {
         self.copies.retain(|_, copies| !copies.is_empty());
         self.copies
     }
+}
+
+fn serialize_copies<S: Serializer>(copies: &Copies, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(
+        copies
+            .iter()
+            .map(|(holder, copies)| (holder, Vec::from_iter(copies))),
+    )
+}
+
+fn deserialize_copies<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Copies, D::Error> {
+    let lists = BTreeMap::<String, Vec<_>>::deserialize(deserializer)?;
+    Ok(lists
+        .into_iter()
+        .map(|(holder, copies)| (holder, BTreeMap::from_iter(copies)))
+        .collect())
 }

@@ -7,16 +7,21 @@ use jiff::Timestamp;
 use protocol::log::{
     entry::{Action, EntryFields, Outcome, UnverifiedEntry},
     fork::{Blame, Signer},
-    keys::Validity,
+    keys::{KeyHistory, Validity},
+    tree::{Edge, leaf_hash},
 };
+use serde::{Deserialize, Serialize};
 use snapshot::{home::Home, progress::Progress};
 use store::log::LogReader;
 use tlog::{
-    CopyEvent, Depth, LogError, LogSource, OwnPolicy, StoredFork,
+    CopyEvent, CopyKind, Depth, LogError, LogSource, OwnPolicy, StoredFork,
     clear_details::{COVERAGE, ClearDetails, ExportFacts, READERS},
 };
 
-use super::copies::Transfers;
+use super::{
+    cache::{self, pairs},
+    copies::Transfers,
+};
 use crate::{
     AuditError,
     statement::{Claim, Statement},
@@ -24,15 +29,21 @@ use crate::{
 
 /// Number of entries to read at a time.
 const BATCH_SIZE: usize = 1024;
+/// Number of entries from which on a log has a cache, and the facts leave out thinned deliveries.
+const LONG_SIZE_MIN: u64 = 4096;
+/// Time in seconds after which an audit verifies all entries of a long log again.
+const CACHE_AGE_MAX_S: i64 = 7 * 86_400;
+/// Number of bytes of clear details that the next audit reads again, because a line is written before its entry.
+const DETAILS_OVERLAP: u64 = 64 << 10;
 
 /// Position and time of a log entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct EntryRef {
     pub(crate) seq: u64,
     pub(crate) time: Timestamp,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct DrillEntry {
     pub(crate) entry: EntryRef,
     pub(crate) root: Cid,
@@ -49,7 +60,7 @@ pub(crate) enum Witnessed {
 }
 
 /// Lists are in the order of the log.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct LogFacts {
     pub(crate) origin: String,
     pub(crate) size: u64,
@@ -57,13 +68,18 @@ pub(crate) struct LogFacts {
     /// Hash of the present recovery key.
     pub(crate) recovery_commitment: [u8; 32],
     /// Proofs that this log has two histories.
+    #[serde(skip)]
     pub(crate) forks: Vec<StoredFork>,
+    #[serde(skip)]
     pub(crate) witnessed: Witnessed,
+    #[serde(with = "pairs")]
     pub(crate) exports: HashMap<Cid, (EntryRef, Option<ExportFacts>)>,
     /// Abbreviated recipients of snapshots that were exported directly to files.
     pub(crate) unlisted: Vec<(Cid, BTreeSet<String>)>,
     /// Last entry that shared each snapshot, and that made it public.
+    #[serde(with = "pairs")]
     pub(crate) shared: HashMap<Cid, EntryRef>,
+    #[serde(with = "pairs")]
     pub(crate) made_public: HashMap<Cid, EntryRef>,
     /// Snapshots whose keys are destroyed.
     pub(crate) erased: BTreeSet<Cid>,
@@ -71,35 +87,53 @@ pub(crate) struct LogFacts {
     pub(crate) drills: Vec<DrillEntry>,
     /// Tests of copies of identities, with their abbreviated recipients.
     pub(crate) backups: Vec<(EntryRef, BTreeSet<String>)>,
+    #[serde(skip)]
     pub(crate) statements: Vec<(EntryRef, Statement)>,
     /// Last register of exportable data, with its digest.
     pub(crate) register: Option<(EntryRef, Cid)>,
     pub(crate) last_audit: Option<[Cid; 2]>,
+    /// Time of the last audit that has read all entries.
+    pub(crate) fully_verified: Timestamp,
+    /// True if this audit has read only the new entries.
+    #[serde(skip)]
+    pub(crate) is_continued: bool,
+    /// Digests of the statements. Each audit reads their files again.
+    stated: Vec<(EntryRef, Cid)>,
+    /// Forgotten exports without details, as frequent deliveries are, that can still have copies.
+    thinned: BTreeSet<Cid>,
+    details_offset: u64,
 }
 
 impl LogFacts {
-    pub(super) fn read(home: &Home, progress: &Progress) -> Result<Self, AuditError> {
+    pub(super) fn read(
+        home: &Home,
+        now: Timestamp,
+        progress: &Progress,
+    ) -> Result<Self, AuditError> {
+        let details_len = home
+            .path()
+            .join(tlog::clear_details::FILE)
+            .metadata()
+            .map_or(0, |file| file.len());
         let reader = tlog::open_own(home.path())?.ok_or(LogError::Missing)?;
         let keys = tlog::key_history(&reader)?;
-        let source = LogSource::Files(Box::new(reader));
-        // The signed root covers every entry, so their own signatures would prove nothing more.
-        let verified = tlog::verify(&source, Depth::Tree, Some(keys.key()), progress)?;
-        let LogSource::Files(reader) = source else {
-            unreachable!("the source was made above")
+        let witnessed = witnessed(home, &reader);
+        let mut facts = match Self::continued(home, &reader, &keys, now) {
+            Some(facts) => facts,
+            None => Self {
+                fully_verified: now,
+                ..Self::of_all(home, reader, &keys, progress)?
+            },
         };
-        let details = ClearDetails::read(home.path()).map_err(|cause| AuditError::Read {
-            path: home.path().join(tlog::clear_details::FILE),
-            cause,
-        })?;
-        let mut facts = Self {
-            origin: keys.origin().to_string(),
-            size: verified.size,
-            root: verified.root,
-            recovery_commitment: *keys.commitment(),
-            forks: tlog::stored_forks(home.path())?,
-            witnessed: witnessed(home, &reader)?,
-            ..Self::default()
-        };
+        if facts.size >= LONG_SIZE_MIN {
+            facts.details_offset = details_len.saturating_sub(DETAILS_OVERLAP);
+            cache::save(home, &facts);
+        }
+        let statement =
+            |(entry, digest): &(EntryRef, Cid)| Some((*entry, Statement::read(home, digest)?));
+        facts.statements = facts.stated.iter().filter_map(statement).collect();
+        facts.witnessed = witnessed?;
+        facts.forks = tlog::stored_forks(home.path())?;
         let signers: Vec<Signer> = keys.keys().cloned().map(Signer::Log).collect();
         facts.forks.retain(|stored| {
             let blame = stored
@@ -109,19 +143,6 @@ impl LogFacts {
                 .map(|fork| fork.blame(&keys));
             matches!(blame, Ok(Blame::Log | Blame::FormerKey))
         });
-        for begin in (0..verified.size).step_by(BATCH_SIZE) {
-            let end = verified.size.min(begin + BATCH_SIZE as u64);
-            for (index, bytes) in (begin..end).zip(reader.entries(begin..end)?) {
-                let entry = UnverifiedEntry::parse(&bytes)
-                    .map_err(|reason| LogError::Entry { index, reason })?;
-                facts.add(
-                    home,
-                    entry.fields_unverified(),
-                    keys.validity(index),
-                    &details,
-                );
-            }
-        }
         Ok(facts)
     }
 
@@ -135,13 +156,95 @@ impl LogFacts {
             })
     }
 
-    fn add(
-        &mut self,
+    fn of_all(
         home: &Home,
-        fields: &EntryFields,
-        validity: Validity,
+        reader: LogReader,
+        keys: &KeyHistory,
+        progress: &Progress,
+    ) -> Result<Self, AuditError> {
+        let source = LogSource::Files(Box::new(reader));
+        // The signed root covers every entry, so their own signatures would prove nothing more.
+        tlog::verify(&source, Depth::Tree, Some(keys.key()), progress)?;
+        let LogSource::Files(reader) = source else {
+            unreachable!("the source was made above")
+        };
+        let details = ClearDetails::read(home.path()).map_err(|cause| AuditError::Read {
+            path: home.path().join(tlog::clear_details::FILE),
+            cause,
+        })?;
+        let mut facts = Self {
+            origin: keys.origin().to_string(),
+            recovery_commitment: *keys.commitment(),
+            ..Self::default()
+        };
+        facts.extend(&reader, keys, &details, |_, _| {})?;
+        Ok(facts)
+    }
+
+    /// Adds the new entries to the cache, if they lead from its root to the signed one. Returns `None` in any doubt.
+    fn continued(
+        home: &Home,
+        reader: &LogReader,
+        keys: &KeyHistory,
+        now: Timestamp,
+    ) -> Option<Self> {
+        let mut facts = cache::load(home).filter(|facts| {
+            let age_s = now.as_second() - facts.fully_verified.as_second();
+            facts.size <= reader.head().size && (0..CACHE_AGE_MAX_S).contains(&age_s)
+        })?;
+        let edge = Edge::read(facts.size, |level, index| reader.node(level, index)).ok();
+        let mut edge = edge.filter(|edge| edge.root() == facts.root)?;
+        let details = ClearDetails::read_from(home.path(), facts.details_offset).ok()?;
+        let mut is_plain = true;
+        let check = |bytes: &[u8], fields: &EntryFields| {
+            // A change of keys can revoke earlier entries.
+            is_plain &= edge.push(leaf_hash(bytes)).is_ok()
+                && fields.control.is_none()
+                && !details.lacks_any(fields);
+        };
+        facts.extend(reader, keys, &details, check).ok()?;
+        facts.is_continued = true;
+        (is_plain && edge.root() == facts.root).then_some(facts)
+    }
+
+    /// Adds the entries that the facts lack, and passes each to `inspect`.
+    fn extend(
+        &mut self,
+        reader: &LogReader,
+        keys: &KeyHistory,
         details: &ClearDetails,
-    ) {
+        mut inspect: impl FnMut(&[u8], &EntryFields),
+    ) -> Result<(), AuditError> {
+        let head = reader.head();
+        for begin in (self.size..head.size).step_by(BATCH_SIZE) {
+            let end = head.size.min(begin + BATCH_SIZE as u64);
+            for (index, bytes) in (begin..end).zip(reader.entries(begin..end)?) {
+                let entry = UnverifiedEntry::parse(&bytes)
+                    .map_err(|reason| LogError::Entry { index, reason })?;
+                inspect(&bytes, entry.fields_unverified());
+                self.add(entry.fields_unverified(), keys.validity(index), details);
+                if index.is_multiple_of(LONG_SIZE_MIN) {
+                    self.drop_thinned();
+                }
+            }
+        }
+        self.size = head.size;
+        self.root = head.root;
+        Ok(())
+    }
+
+    fn drop_thinned(&mut self) {
+        let drilled = self.drills.iter().map(|drill| &drill.root);
+        for root in drilled.chain(self.shared.keys()) {
+            self.thinned.remove(root);
+        }
+        for root in &self.thinned {
+            self.exports.remove(root);
+        }
+        self.transfers.drop_uncopied(&mut self.thinned);
+    }
+
+    fn add(&mut self, fields: &EntryFields, validity: Validity, details: &ClearDetails) {
         let time = i64::try_from(fields.time_ms / 1000)
             .ok()
             .and_then(|time| Timestamp::from_second(time).ok());
@@ -155,6 +258,12 @@ impl LogFacts {
             fields.outcome == Outcome::Ok,
         );
         if let Some(event) = CopyEvent::of(fields, details) {
+            // A forgotten snapshot can come back.
+            if matches!(event.kind, CopyKind::Received | CopyKind::Written) {
+                for root in event.roots {
+                    self.thinned.remove(root);
+                }
+            }
             self.transfers.add(entry, &event, validity, &self.shared);
         }
         if let Some(root) = first.filter(|_| is_ok && *action == Action::SHARE) {
@@ -180,17 +289,11 @@ impl LogFacts {
             });
         }
         if is_ok {
-            self.add_success(home, entry, fields, details);
+            self.add_success(entry, fields, details);
         }
     }
 
-    fn add_success(
-        &mut self,
-        home: &Home,
-        entry: EntryRef,
-        fields: &EntryFields,
-        details: &ClearDetails,
-    ) {
+    fn add_success(&mut self, entry: EntryRef, fields: &EntryFields, details: &ClearDetails) {
         let (action, first) = (&fields.action, fields.subject.first().copied());
         let readers = || {
             details
@@ -220,14 +323,16 @@ impl LogFacts {
                         .extend(pair.iter().map(|root| (*root, export.clone())));
                 }
             }
+        } else if *action == Action::FORGET {
+            let lacks_details = |root: &&Cid| matches!(self.exports.get(*root), Some((_, None)));
+            self.thinned
+                .extend(fields.subject.iter().filter(lacks_details));
         } else if *action == Action::ERASE {
             self.erased.extend(&fields.subject);
         } else if *action == Action::IDENTITY_BACKUP {
             self.backups.push((entry, readers().unwrap_or_default()));
         } else if *action == Action::AUDIT_STATE {
-            let statement = first.and_then(|digest| Statement::read(home, &digest));
-            self.statements
-                .extend(statement.map(|statement| (entry, statement)));
+            self.stated.extend(first.map(|digest| (entry, digest)));
         } else if *action == Action::REGISTER {
             self.register = first.map(|digest| (entry, digest));
         } else if *action == Action::AUDIT {

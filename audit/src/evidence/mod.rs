@@ -1,5 +1,6 @@
 //! Gathers everything that the checks look at: the settings, the log, the snapshots, and their copies.
 
+pub(crate) mod cache;
 pub(crate) mod copies;
 pub(crate) mod log;
 pub(crate) mod series;
@@ -89,7 +90,7 @@ impl<'a> Evidence<'a> {
                 .map(str::to_owned)
                 .collect()
         };
-        let mut log = LogFacts::read(home, &inputs.progress)?;
+        let mut log = LogFacts::read(home, inputs.now, &inputs.progress)?;
         let store = Store::open_read(home.path(), "audit")?;
         let snapshots = snapshots::read(&store, &log)?;
         let sharing = Sharing::read(&store, &snapshots)?;

@@ -12,6 +12,7 @@ pub(crate) fn run(input: &[u8]) {
         }
     }
     let _ = tlog::clear_details::ClearDetails::parse(input);
+    let _ = audit::is_cache(input);
     let _ = Statement::verify(input);
     let (results, envelope) = text.split_once('\0').unwrap_or(("{}", &text));
     let _ = oscal::verify(results.as_bytes(), envelope.as_bytes());

@@ -3,6 +3,7 @@
 mod checks;
 mod copies;
 mod lab;
+mod long_log;
 mod results;
 
 use std::fs;
