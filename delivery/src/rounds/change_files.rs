@@ -21,6 +21,7 @@ use crate::{
 const FILES_PER_DIRECTORY: u64 = 1000;
 const ROUNDS_PER_PACK: u64 = 256;
 const SLOT_LEN: u64 = 16;
+pub(crate) const SLOTS_LEN: u64 = ROUNDS_PER_PACK * SLOT_LEN;
 
 /// Returns the changes of a round, unless they are missing or damaged.
 pub(super) fn read(directory: &Path, round: &Round) -> Result<Option<Vec<u8>>, DeliveryError> {
@@ -67,7 +68,7 @@ pub fn write(directory: &Path, seq: u64, bytes: &[u8]) -> Result<(), DeliveryErr
         if size == 0 {
             Disk::default().sync_dir(&directory.join("changes"))?;
         }
-        let offset = size.max(ROUNDS_PER_PACK * SLOT_LEN);
+        let offset = size.max(SLOTS_LEN);
         let slot = [offset, bytes.len() as u64].map(u64::to_be_bytes);
         file.write_all_at(bytes, offset)?;
         file.write_all_at(slot.as_flattened(), seq % ROUNDS_PER_PACK * SLOT_LEN)?;
@@ -111,7 +112,7 @@ fn locate(path: &Path, seq: u64) -> io::Result<Option<(File, u64, usize)>> {
         opened => opened?,
     };
     let size = file.metadata()?.len();
-    if size < ROUNDS_PER_PACK * SLOT_LEN {
+    if size < SLOTS_LEN {
         return Ok(None);
     }
     let mut slot = [[0; 8]; 2];

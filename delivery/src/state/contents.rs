@@ -44,10 +44,15 @@ pub(super) fn includes(name: &str, is_hosted: bool) -> bool {
     match path[..] {
         ["delivery", ledger::DIRECTORY | refill::FILE | "snap.later"]
         | ["holders", _, "waiting" | "state.json"]
+        | ["delivery", "rounds", "returning"]
         | ["subjects", "downloads"]
         | [.., "log", "own", "paused"] => false,
         // These are caches, and the stamps have the seeds of placeholders.
-        ["plans", file, ..] if file.contains(".stamps") || extension == "mirrored" => false,
+        ["plans", file, ..]
+            if file.contains(".stamps") || ["mirrored", "sums", "clean"].contains(&extension) =>
+        {
+            false
+        }
         ["delivery", file] => !file.starts_with("roster."),
         ["serve", file] => ["p2p.key", "last-start.toml"].contains(&file),
         [

@@ -76,6 +76,8 @@ pub(super) enum Record {
     Home(PathBuf),
     /// Replaces an item from an offset on.
     Write(String, u64, ByteBuf),
+    /// Replaces the first bytes of a file, and keeps the others.
+    Start(String, ByteBuf),
     Remove(String),
     RemoveHome,
 }
@@ -139,7 +141,7 @@ impl Body {
     pub fn parse(bytes: &[u8]) -> Option<Self> {
         let body: Self = decode(bytes)?;
         let is_valid = |record: &Record| match record {
-            Record::Write(name, ..) | Record::Remove(name) => {
+            Record::Write(name, ..) | Record::Start(name, _) | Record::Remove(name) => {
                 !name.is_empty()
                     && Path::new(name)
                         .components()

@@ -3,7 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, File},
-    io::{self, Cursor, ErrorKind, Read, Seek},
+    io::{self, Cursor, ErrorKind, Read, Seek, SeekFrom},
     path::Path,
 };
 
@@ -16,7 +16,7 @@ use super::{
     survey::file_stamp,
     writer::{CHUNK_SIZE, RECORD_OVERHEAD, Writer},
 };
-use crate::{DeliveryError, roster::Roster};
+use crate::{DeliveryError, roster::Roster, rounds::change_files::SLOTS_LEN};
 
 /// Files that are read first, in this order. Each is written after the files that it relies on, so a scan needs no lock.
 const FIRST: [&str; 3] = [
@@ -24,6 +24,16 @@ const FIRST: [&str; 3] = [
     "log/own/checkpoint",
     "delivery/rounds/log/own/checkpoint",
 ];
+
+/// Ends of the names of files that only grow, or change at their end after a crash. A year of minutes gives them up to a gigabyte.
+const APPENDED: [&str; 4] = [
+    "log/own/entries",
+    "log/own/tree0",
+    "log/own/witnessed",
+    tlog::clear_details::FILE,
+];
+/// Number of bytes at the former end of such a file that show that it has only grown.
+const COMPARED_LEN: u64 = 256 << 10;
 
 /// Items that a holder has of one home.
 #[derive(Default, Serialize, Deserialize)]
@@ -37,7 +47,7 @@ pub(super) struct Items {
 struct Item {
     stamp: u64,
     len: u64,
-    /// `None` if the item was not read to its end.
+    /// Hash from [`compared_start`] on, or `None` if the item was not read to its end.
     hash: Option<Digest>,
 }
 
@@ -168,37 +178,69 @@ impl<'a, 'b> Scan<'a, 'b> {
             .insert(name.to_owned(), Item::default())
             .unwrap_or_default();
         let digest = |hasher: &blake3::Hasher| Some(Digest::new(hasher.finalize().into()));
-        let mut hasher = blake3::Hasher::new();
-        io::copy(&mut content.by_ref().take(old.len), &mut hasher).map_err(&failed)?;
-        let is_new = digest(&hasher) != old.hash;
+        // The slots of a pack are read first, because they are written after the changes that they name.
+        let mut slots = Vec::new();
+        if is_pack(name) {
+            content
+                .by_ref()
+                .take(SLOTS_LEN)
+                .read_to_end(&mut slots)
+                .map_err(&failed)?;
+        }
+        let end = content.seek(SeekFrom::End(0)).map_err(&failed)?;
+        let start = compared_start(name, end);
+        let mut hash_old = |from: u64| -> io::Result<_> {
+            let mut hasher = blake3::Hasher::new();
+            content.seek(SeekFrom::Start(from))?;
+            io::copy(
+                &mut content.by_ref().take(old.len.saturating_sub(from)),
+                &mut hasher,
+            )?;
+            Ok(hasher)
+        };
+        let mut hasher = hash_old(start).map_err(&failed)?;
+        let old_start = compared_start(name, old.len);
+        let found = if old_start == start {
+            digest(&hasher)
+        } else {
+            digest(&hash_old(old_start).map_err(&failed)?)
+        };
+        let is_new = end < old.len || found != old.hash;
+        let mut offset = old.len;
         if is_new {
-            content.rewind().map_err(&failed)?;
+            offset = 0;
             hasher.reset();
         }
+        content.seek(SeekFrom::Start(offset)).map_err(&failed)?;
+        let mut rest = content.take(end - offset);
         loop {
-            let offset = hasher.count();
             let mut chunk = Vec::new();
-            let len = content
+            let len = rest
                 .by_ref()
                 .take(CHUNK_SIZE as u64)
                 .read_to_end(&mut chunk)
                 .map_err(&failed)?;
-            hasher.update(&chunk);
+            hasher.update(&chunk[start.saturating_sub(offset).min(len as u64) as usize..]);
             if len > 0 || (is_new && offset == 0) {
                 self.writer.push(
                     self.home,
                     Record::Write(name.to_owned(), offset, chunk.into()),
                 )?;
             }
+            offset += len as u64;
             if len < CHUNK_SIZE {
                 break;
             }
+        }
+        if !slots.is_empty() {
+            self.writer
+                .push(self.home, Record::Start(name.to_owned(), slots.into()))?;
         }
         self.items.by_name.insert(
             name.to_owned(),
             Item {
                 stamp,
-                len: hasher.count(),
+                len: offset,
                 hash: digest(&hasher),
             },
         );
@@ -217,6 +259,22 @@ impl<'a, 'b> Scan<'a, 'b> {
         }
         Ok(())
     }
+}
+
+/// Returns the offset from which on an item of this length must stay the same, for an update to send only its new end.
+fn compared_start(name: &str, len: u64) -> u64 {
+    if is_pack(name) {
+        SLOTS_LEN
+    } else if APPENDED.iter().any(|end| name.ends_with(end)) && !name.starts_with(OUTSIDE) {
+        len.saturating_sub(COMPARED_LEN)
+    } else {
+        0
+    }
+}
+
+fn is_pack(name: &str) -> bool {
+    name.starts_with("delivery/rounds/changes/")
+        && Path::new(name).extension().is_some_and(|one| one == "pack")
 }
 
 fn unless_gone<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>, DeliveryError> {

@@ -197,6 +197,11 @@ fn apply(record: Record, home: &Path, held: &mut Held) -> io::Result<()> {
             return Ok(());
         }
         Record::Write(name, offset, bytes) => return write(&home.join(name), offset, &bytes),
+        Record::Start(name, bytes) => {
+            return private_file()
+                .open(home.join(name))?
+                .write_all_at(&bytes, 0);
+        }
         Record::Remove(name) => held
             .remove(&name)
             .map_or_else(|| fs::remove_file(home.join(name)), |_| Ok(())),

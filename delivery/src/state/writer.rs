@@ -63,7 +63,9 @@ impl Writer<'_> {
         }
         pending.len += RECORD_OVERHEAD
             + match &record {
-                Record::Write(name, _, bytes) => name.len() + bytes.len(),
+                Record::Write(name, _, bytes) | Record::Start(name, bytes) => {
+                    name.len() + bytes.len()
+                }
                 Record::Remove(name) => name.len(),
                 Record::Home(_) | Record::RemoveHome => 0,
             };
