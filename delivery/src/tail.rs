@@ -11,7 +11,7 @@ use snapshot::home::Home;
 use store::log::LogReader;
 use zeroize::Zeroizing;
 
-use crate::{DeliveryError, format::round::Part, pause::own_log, rounds::RoundLog};
+use crate::{DeliveryError, format::round::Part, pause::own_log};
 
 /// Name in the folder of the mirror.
 pub(crate) const FILE: &str = "tail";
@@ -46,15 +46,19 @@ impl Tail {
 }
 
 /// Returns the present tail of a hosted home, encrypted to that home.
-pub(crate) fn seal(home: &Home, rounds: Option<&RoundLog>) -> Result<Vec<u8>, DeliveryError> {
+pub(crate) fn seal(home: &Home, rounds: Option<&LogReader>) -> Result<Vec<u8>, DeliveryError> {
     let tail = Tail {
         log: last_entries(&own_log(home.path())?, ENTRIES_MAX)?,
         // Trouble with rounds keeps no data from the mirror.
-        rounds: rounds.and_then(|log| last_entries(&log.reader().ok()?, ROUNDS_MAX).ok()),
+        rounds: rounds.and_then(|log| last_entries(log, ROUNDS_MAX).ok()),
         erasures: ErasureList::of_home(home)?
             .map(|list| list.encode())
             .filter(|text| text.len() <= ERASURES_SIZE_MAX),
     };
+    encrypt(home, &tail)
+}
+
+pub(crate) fn encrypt(home: &Home, tail: &Tail) -> Result<Vec<u8>, DeliveryError> {
     let encrypt = || {
         let mut sealer = Sealer::new(Box::new(key(home)?.to_public()), LEVEL_DEFAULT, true).ok()?;
         Some(sealer.seal(&tail.encode()).ok()?.into_bytes())
@@ -80,7 +84,7 @@ fn key(home: &Home) -> Option<ClassIdentity> {
     Some(ClassIdentity::derive(&secret))
 }
 
-fn last_entries(log: &LogReader, count: u64) -> Result<Part, DeliveryError> {
+pub(crate) fn last_entries(log: &LogReader, count: u64) -> Result<Part, DeliveryError> {
     let size = log.head().size;
     let first = size.saturating_sub(count);
     Ok(Part {

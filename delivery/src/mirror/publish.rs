@@ -15,8 +15,8 @@ use snapshot::keys::RecipientSet;
 use tlog::LogError;
 
 use super::{
-    stock::Stock,
-    upload::{Faults, Upload},
+    stock::{Stock, full_tiles},
+    upload::{Faults, Need, Upload},
 };
 use crate::{
     DeliveryError, History, bucket, files,
@@ -116,7 +116,8 @@ impl Publisher {
             .map(|(_, digest)| SignedErasures::new(caller.home.node_key(), digest));
         // A restore and new keys change the salt. That voids the checksums, and gives encrypted files new names.
         let resumed = stock.log.entry(stock.history.resumed.unwrap_or(0))?;
-        let upload = |salt: &[u8]| Upload::new(writer, home, holder, salt, depth);
+        let tile_count = full_tiles(&head).count();
+        let upload = |salt: &[u8]| Upload::new(writer, home, holder, salt, depth, tile_count);
         if is_own {
             // A restored server asks the bundle how far the bucket has seen the log.
             let start =
@@ -126,7 +127,8 @@ impl Publisher {
             }
             return write_plain(upload(&resumed), &stock, &head);
         }
-        let tail = tail::seal(caller.home, self.rounds.as_ref())?;
+        let rounds = self.rounds.as_ref().and_then(|log| log.reader().ok());
+        let tail = tail::seal(caller.home, rounds.as_ref())?;
         if caller.home.lacks_recipients() {
             // A revoked key must get no new erasures, and so no deliveries either.
             return upload(&resumed).finish(
@@ -158,7 +160,7 @@ fn write_plain(
             && path.is_full()
             && path.is_in(head.log.first);
         if !is_item {
-            upload.provide(&format!("log/{path}"), false, || {
+            upload.provide(&format!("log/{path}"), Need::None, || {
                 Ok(Some(match path.kind() {
                     TileKind::Entries => log.bundle(path)?,
                     TileKind::Hashes(_) => log.tile(path)?.bytes().to_vec(),
@@ -166,11 +168,8 @@ fn write_plain(
             })?;
         }
     }
-    let essentials = stock.essentials(head);
-    for item in stock.items(head) {
-        upload.provide(&head.plain_name(item), essentials.contains(&item), || {
-            stock.read(item)
-        })?;
+    for (item, need) in stock.items(head) {
+        upload.provide(&head.plain_name(item), need, || stock.read(item))?;
     }
     let changing = [
         ("log/checkpoint", log.head().note.clone()),
@@ -197,10 +196,9 @@ fn write_encrypted(
     tail: Vec<u8>,
 ) -> Result<Faults, DeliveryError> {
     let mut names = BTreeSet::from([ENCRYPTED_HEAD.to_owned(), tail::FILE.to_owned()]);
-    let essentials = stock.essentials(head);
-    for item in stock.items(head) {
+    for (item, need) in stock.items(head) {
         let name = head.blinded_name(item);
-        upload.provide(&name, essentials.contains(&item), || {
+        upload.provide(&name, need, || {
             Ok(stock
                 .read(item)?
                 .map(|bytes| recipients.encrypt(&bytes))

@@ -1,10 +1,14 @@
 //! The data that a home can give to a mirror, or serve as one.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use cid::Cid;
 use store::log::{BUNDLE_WIDTH, LogReader};
 
+use super::upload::Need;
 use crate::{
     DeliveryError, History, files,
     format::{
@@ -69,31 +73,27 @@ impl Stock<'_> {
     }
 
     /// Returns the items that a reader of a head can need.
-    pub(super) fn items(&self, head: &Head) -> Vec<Item> {
-        let tiles = |part: &Part| 0..part.first.div_ceil(BUNDLE_WIDTH) as u32;
-        let rounds = head.rounds.iter().flat_map(tiles).map(Item::Rounds);
-        let files = self
-            .digests(|root| head.roots.contains(root))
-            .map(Item::File);
-        tiles(&head.log)
-            .map(Item::Log)
-            .chain(rounds)
-            .chain(files)
-            .collect()
-    }
-
-    /// Returns the items that a new node needs for the newest delivery of each plan.
-    pub(super) fn essentials(&self, head: &Head) -> Vec<Item> {
+    pub(super) fn items(&self, head: &Head) -> Vec<(Item, Need)> {
+        let roots = BTreeSet::from_iter(&head.roots);
         let held = self
             .history
             .deliveries
             .iter()
-            .filter(|one| head.roots.contains(&one.root));
+            .filter(|one| roots.contains(&one.root));
         let newest: BTreeMap<_, _> = held.map(|one| (&one.plan, one.root)).collect();
-        self.items(&Head {
-            roots: newest.into_values().collect(),
-            ..head.clone()
-        })
+        let needed = Vec::from_iter(self.digests(|root| newest.values().any(|one| one == root)));
+        let files = self.digests(|root| roots.contains(root)).map(|digest| {
+            let need = if needed.contains(&digest) {
+                Need::Newest
+            } else {
+                Need::None
+            };
+            (Item::File(digest), need)
+        });
+        full_tiles(head)
+            .map(|item| (item, Need::Tile))
+            .chain(files)
+            .collect()
     }
 
     /// Returns `None` if the home lacks the item, or has it for another log.
@@ -127,6 +127,12 @@ impl Stock<'_> {
             .map(|one| one.contents)
             .chain(others.map(|(_, digest)| digest))
     }
+}
+
+pub(super) fn full_tiles(head: &Head) -> impl Iterator<Item = Item> {
+    let tiles = |part: &Part| 0..part.first.div_ceil(BUNDLE_WIDTH) as u32;
+    let rounds = head.rounds.iter().flat_map(tiles).map(Item::Rounds);
+    tiles(&head.log).map(Item::Log).chain(rounds)
 }
 
 fn last_tile_start(size: u64) -> u64 {

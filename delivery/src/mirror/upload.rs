@@ -10,13 +10,28 @@ use std::{
 use data_encoding::HEXLOWER;
 use holders::{
     attachments::Writer,
-    copies::{Depth, Settings},
+    copies::{Address, Depth, Settings},
 };
 use protocol::block::sha256;
 use serde::{Deserialize, Serialize};
 use store::private_file;
 
 use crate::{DeliveryError, History, files, format::mirror::FILE_SIZE_MAX};
+
+/// Number of tiles from which on an update reads back only a sample of them.
+const SAMPLED_TILES_MIN: usize = 16;
+/// Number of files in a sample. The next update takes the following ones.
+const SAMPLE_LEN: usize = 4;
+
+/// Importance of a file for a new node that wants the newest deliveries.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Need {
+    /// Their lists of tables, and the erasures.
+    Newest,
+    /// Full tiles of entries.
+    Tile,
+    None,
+}
 
 /// Names of the files of a mirror that were not in order.
 #[derive(Debug, Default)]
@@ -37,6 +52,9 @@ pub fn lacks_erasures(home: &Path, holder: &Settings, history: &History) -> bool
 pub(super) struct Upload {
     writer: Writer,
     depth: Depth,
+    is_sampled: bool,
+    /// Number of files so far.
+    provided: usize,
     path: PathBuf,
     before: Sent,
     after: Sent,
@@ -50,16 +68,23 @@ struct Sent {
     scope: String,
     erasures: Option<String>,
     checksums: BTreeMap<String, String>,
+    /// Position of the first file of the next sample.
+    #[serde(default)]
+    sample: usize,
+    /// True after a failure. Kubo refuses a directory with lost blocks, so the next update must find them all.
+    #[serde(default)]
+    is_unfinished: bool,
 }
 
 impl Upload {
-    /// With [`Depth::Sample`], only the essential files are read back.
+    /// With [`Depth::Sample`], only the needed files are read back, and of many `tiles` only a few.
     pub(super) fn new(
         writer: Writer,
         home: &Path,
         holder: &Settings,
         salt: &[u8],
         depth: Depth,
+        tiles: usize,
     ) -> Self {
         let endpoint = holder.options.endpoint.as_deref().unwrap_or_default();
         let folder = holder.options.folder.as_deref().unwrap_or_default();
@@ -73,6 +98,10 @@ impl Upload {
         Self {
             writer,
             depth,
+            is_sampled: !matches!(depth, Depth::All)
+                && tiles >= SAMPLED_TILES_MIN
+                && !(before.is_unfinished && matches!(holder.address, Address::Kubo(_))),
+            provided: 0,
             path,
             before,
             after: Sent {
@@ -87,7 +116,7 @@ impl Upload {
     pub(super) fn provide(
         &mut self,
         name: &str,
-        is_essential: bool,
+        need: Need,
         content: impl FnOnce() -> Result<Option<Vec<u8>>, DeliveryError>,
     ) -> Result<(), DeliveryError> {
         let known = self.before.checksums.get(name);
@@ -95,7 +124,12 @@ impl Upload {
         self.after
             .checksums
             .extend(known.map(|sum| (name.to_owned(), sum.clone())));
-        let is_intact = if is_essential || matches!(self.depth, Depth::All) {
+        let is_essential = need != Need::None;
+        let is_in_sample = self.provided.wrapping_sub(self.before.sample) < SAMPLE_LEN;
+        self.provided += 1;
+        let is_intact = if self.is_sampled && was_sent && need != Need::Newest && !is_in_sample {
+            !self.writer.is_unlisted(name)
+        } else if is_essential || matches!(self.depth, Depth::All) {
             known.is_some_and(|sum| self.holder_has(name, sum))
         } else {
             self.writer.has(name)
@@ -130,11 +164,14 @@ impl Upload {
             }
         }
         // After a kill, the holder can have either version of these files, and neither is damaged.
+        self.before.is_unfinished = true;
         self.before.save(&self.path);
         for (name, bytes) in changing {
             self.put(name, bytes)?;
         }
         self.writer.finish(is_obsolete)?;
+        let next = self.before.sample.saturating_add(SAMPLE_LEN);
+        self.after.sample = if next < self.provided { next } else { 0 };
         self.after.erasures = newest_erasures(history);
         self.after.save(&self.path);
         Ok(self.faults)

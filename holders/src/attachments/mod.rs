@@ -103,6 +103,15 @@ impl Writer {
         }
     }
 
+    /// Returns true if the holder has listed its files, and this one was not among them. Sends no request.
+    #[must_use]
+    pub fn is_unlisted(&self, name: &str) -> bool {
+        match &self.0 {
+            Target::Folder(_, names) => names.as_ref().is_some_and(|names| !names.contains(name)),
+            Target::Kubo(next) => !next.entries.contains_key(name),
+        }
+    }
+
     /// Reads back a file of at most `size_max` bytes from an earlier time. Returns `None` if that fails.
     #[must_use]
     pub fn read(&self, name: &str, size_max: u64) -> Option<Vec<u8>> {
