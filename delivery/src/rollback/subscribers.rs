@@ -13,6 +13,7 @@ use crate::{
     DeliveryError, History,
     format::wire::{Answer, Offer, Refusal},
     pause::{Overruled, Pause, own_log},
+    rounds::returning,
 };
 
 /// Node that has signed a request for a hosted home.
@@ -52,6 +53,7 @@ impl Sender<'_> {
         if self.refusal.is_some() && !restore.recap()?.nodes().contains(node) {
             return Ok(());
         }
+        returning::expect(home, node);
         restore.pause.hear(node, size);
         if self.refusal.is_some() && !is_repeated {
             // Its next request can bring its keys, which must arrive before the pause ends.
@@ -96,6 +98,7 @@ impl Sender<'_> {
         // The operator has not seen this key in the list.
         restore.pause.is_confirmed &= !is_back;
         if recap.nodes().contains(self.node) {
+            returning::expect(self.home, self.node);
             restore.pause.hear(self.node, copy.size());
         }
         restore.settle()?;

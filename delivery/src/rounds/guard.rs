@@ -8,7 +8,7 @@ use std::{fs, path::PathBuf};
 use protocol::log::checkpoint::UnverifiedCheckpoint;
 use tlog::{OwnLog, OwnPolicy, hosted, now_ms};
 
-use super::{Replica, RoundLog, intent, witness};
+use super::{Replica, RoundLog, intent, returning, witness};
 use crate::{
     DeliveryError, files,
     format::round::Part,
@@ -29,6 +29,8 @@ pub enum Hold {
     Restored,
     #[error("the log of rounds waits until the nodes of half of the tenants have synced")]
     FewNodes,
+    #[error("the log of rounds waits up to 5 minutes for a node that has begun to sync")]
+    Returning,
     #[error(
         "the log of rounds waits for each node, because the directories and buckets of the plans do not show that it is complete; see `souverain tenant confirm-restore`"
     )]
@@ -58,6 +60,12 @@ impl RoundLog {
         self.take_locked(part)
     }
 
+    /// Takes the rounds that the directories and buckets of the server have got after its state.
+    pub fn take_announced(&self) -> Result<(), DeliveryError> {
+        let _lock = self.lock()?;
+        self.take_announced_locked()
+    }
+
     /// Returns the reason for which the log cannot continue.
     pub fn hold<'a>(
         &self,
@@ -69,8 +77,10 @@ impl RoundLog {
             && let Some(hold) = self.hold_for_tenants(&Vec::from_iter(tenants))?
         {
             Some(hold)
+        } else if self.later_size()? > self.reader()?.head().size {
+            Some(Hold::Behind)
         } else {
-            (self.later_size()? > self.reader()?.head().size).then_some(Hold::Behind)
+            (returning::is_any(self) && self.is_paused()?).then_some(Hold::Returning)
         })
     }
 
@@ -109,6 +119,15 @@ impl RoundLog {
         }
         let is_complete = intent::announced(self) == Some(self.reader()?.head().size);
         Ok((!is_complete).then_some(Hold::MayBeBehind))
+    }
+
+    fn take_announced_locked(&self) -> Result<(), DeliveryError> {
+        for end in intent::ends(self)? {
+            if size_of(&end.checkpoint) > self.reader()?.head().size {
+                self.take_locked(&end)?;
+            }
+        }
+        Ok(())
     }
 
     fn take_locked(&self, part: &Part) -> Result<u64, DeliveryError> {
@@ -176,11 +195,21 @@ pub(super) fn check(
         hosted::pause(log.path())?;
     }
     if log.is_paused()? {
+        // A server with a successor is never confirmed, and stays as it is.
+        if tenants
+            .iter()
+            .all(|one| !is_restored(one) || only_waits(one))
+        {
+            log.take_announced_locked()?;
+        }
         witness::consult(log, &|part| log.take_locked(part))?;
     }
     let hold = log.hold(tenants)?;
     if hold.is_none() && log.is_paused()? {
-        OwnLog::new(&log.home()?, session).resume(now_ms(), &[])?;
+        OwnLog::new(&log.home()?, session)
+            .announced_by(log)
+            .resume(now_ms(), &[])?;
+        returning::forget_all(log)?;
     }
     Ok(hold)
 }

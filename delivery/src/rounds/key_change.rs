@@ -2,7 +2,7 @@
 
 use tlog::{OwnLog, Recorded};
 
-use super::{guard, intent, own::RoundLog};
+use super::{guard, own::RoundLog};
 use crate::{DeliveryError, roster::Roster};
 
 /// Calls `record`, which must append only the change of the key.
@@ -21,8 +21,7 @@ pub fn change_key<E: From<DeliveryError>>(
             DeliveryError::not_allowed(hold.to_string(), "change the key afterwards").into(),
         );
     }
-    intent::announce(log, log.reader()?.head().size + 1);
-    let recorded = record(&OwnLog::new(&log.home()?, session))?;
+    let recorded = record(&OwnLog::new(&log.home()?, session).announced_by(log))?;
     guard::update_spares(log, &directories);
     Ok(recorded)
 }

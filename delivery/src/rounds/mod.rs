@@ -20,6 +20,7 @@ mod peers;
 mod prover;
 pub mod reading;
 mod recall;
+pub(crate) mod returning;
 mod seal;
 pub mod standing;
 pub mod witness;

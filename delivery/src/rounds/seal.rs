@@ -10,7 +10,7 @@ use super::{
     RoundLog, change_files,
     collect::Collector,
     guard::{self, Hold},
-    intent, reading,
+    reading,
     recall::recall_short_promises,
 };
 use crate::{
@@ -39,7 +39,7 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
         return Ok(Sealed::Held(hold));
     }
     let home = log.home()?;
-    let writer = OwnLog::new(&home, session);
+    let writer = OwnLog::new(&home, session).announced_by(log);
     // This publishes the entry of a run that was killed.
     let seq = writer.record(time_ms, &[])?.size;
     let mut leaves = log.leaves()?;
@@ -72,7 +72,6 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
         files::write_state(&log.names_file(), &names)?;
     }
     let round = leaves.round(base, time_ms, digest(&bytes));
-    intent::announce(log, seq + 1);
     writer.record(
         time_ms,
         &[Event {

@@ -88,6 +88,9 @@ impl Options {
         }))?;
         warn_of_gaps(session, &state, &unpacked)?;
         take_over(session, home)?;
+        if let Some(rounds) = RoundLog::open(path)? {
+            rounds.take_announced()?;
+        }
         session.note(NEXT_STEPS);
         if let Some(holder) = unpacked
             .holder

@@ -17,6 +17,11 @@ fn lose(service: &mut Service, work: impl FnOnce(&Service)) {
     for part in service.parts().keys().filter(|one| !old.contains_key(*one)) {
         fs::remove_file(part).expect("deletes");
     }
+    // Only the size stays, so the rounds must come from the mirrors and the nodes.
+    let folder = old.keys().find_map(|part| part.ancestors().nth(2));
+    let announced = folder.expect("a part").join("rounds.txt");
+    let text = fs::read_to_string(&announced).expect("reads");
+    fs::write(announced, text.lines().next().expect("a line")).expect("writes");
     service.lose_disk("old");
     service.ok(&format!("{RECOVER} ./vault"));
 }
