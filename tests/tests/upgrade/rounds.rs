@@ -38,6 +38,31 @@ fn reads_the_mirror_and_recovers_the_server_of_an_earlier_release() {
     continue_rounds(&home, &recover);
 }
 
+#[test]
+fn audits_recovers_and_continues_frequent_rounds_of_an_earlier_release() {
+    let home = OldHome::unpack("rounds-2");
+    home.assert_same_json(
+        "--home nowhere log deliveries all.car --vkey $(cat expected/rounds.vkey)",
+        "tenants.jsonl",
+    );
+    let output = home.shell(&format!(
+        r#"mv home/identity.txt .
+        rm -r home tenants
+        souverain recover --from ./vault -i identity.txt --new-home --tenants tenants >&2
+        sqlite3 app.sqlite "INSERT INTO notes VALUES (1, 'axe')"
+        {SERVE}
+        souverain --home acme sync >&2 || true
+        souverain tenant confirm-restore --yes >&2
+        souverain run nightly >&2
+        souverain --home acme sync >&2
+        souverain --home acme dump latest notes --format csv
+        souverain log bundle new.car --all-tenants >&2
+        souverain --home nowhere log verify new.car --vkey $(cat expected/rounds.vkey) >&2
+        souverain --home acme status >&2"#
+    ));
+    assert!(output.stdout.contains("1,axe"), "{output:#?}");
+}
+
 /// Asserts that the subscriber gets a third round of the same log, after a script has started the server.
 fn continue_rounds(home: &OldHome, start: &str) {
     let output = home.shell(&format!(
