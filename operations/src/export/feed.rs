@@ -3,9 +3,9 @@
 use connectors::{database::DatabasePattern, has_prefix};
 use privacy::tenant::changes::Marks;
 use snapshot::home::Home;
-use tables::database::feed::FeedOptions;
+use tables::database::{Database, feed::FeedOptions};
 
-use super::Options;
+use super::{Choice, Digest, Options};
 use crate::{Error, Session};
 
 /// Marks of the tenants of one database.
@@ -55,4 +55,30 @@ impl Options {
             .marks
             .advance(&request, ids, &session.progress.uncounted())?)
     }
+}
+
+impl Choice<'_> {
+    /// Returns the sums from the slot, if they hold for this state.
+    pub(super) fn sums_for(
+        &self,
+        session: &Session,
+        database: &mut dyn Database,
+    ) -> Result<Option<&[Digest]>, Error> {
+        let Some(basis) = self.basis else {
+            return Ok(None);
+        };
+        let holds = basis.holds_for(database, &session.progress.uncounted())?;
+        Ok(self.sums.filter(|_| holds))
+    }
+}
+
+/// Fails if a state can lack changes that were committed before its round.
+pub(super) fn refuse_standby(database: &mut dyn Database) -> Result<(), Error> {
+    if database.is_standby()? {
+        return Err(
+            Error::failed("cannot tell how current the rows are: the server is a standby")
+                .with_hint("give a plan with `every` an address that leads only to the primary"),
+        );
+    }
+    Ok(())
 }

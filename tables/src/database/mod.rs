@@ -59,14 +59,24 @@ pub trait Database: Send {
         None
     }
 
-    /// Passes the rows of a table to `visit` with their versions, in any order. A version can change although the values stay.
-    /// Returns `None` if the caller must hash the rows itself.
+    /// Passes the rows of a table to `visit` with their versions, as [`Database::read_rows`] does unless they may merge.
+    /// A version can change although the values stay. Returns `None` if the caller must hash the rows itself.
     fn read_versions(
         &mut self,
         _scan: VersionScan<'_>,
         _visit: &mut VersionVisitor<'_>,
     ) -> Option<Result<(), SourceError>> {
         None
+    }
+
+    /// Returns true if the server is known to replay the changes of another one, so that its state can be of any age.
+    fn is_standby(&mut self) -> Result<bool, SourceError> {
+        Ok(false)
+    }
+
+    /// Returns a text that all states of one [`feed::Feed`] share. It differs for another server or schema.
+    fn basis(&mut self) -> Result<String, SourceError> {
+        Ok(String::new())
     }
 
     /// Says that the caller needs only these large objects. Later passes may leave out the others.
@@ -129,6 +139,14 @@ impl<D: Database + ?Sized> Database for &mut D {
         visit: &mut VersionVisitor<'_>,
     ) -> Option<Result<(), SourceError>> {
         (**self).read_versions(scan, visit)
+    }
+
+    fn is_standby(&mut self) -> Result<bool, SourceError> {
+        (**self).is_standby()
+    }
+
+    fn basis(&mut self) -> Result<String, SourceError> {
+        (**self).basis()
     }
 
     fn limit_large_objects(&mut self, ids: &BTreeSet<u32>) {

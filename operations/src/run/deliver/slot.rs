@@ -1,7 +1,11 @@
 //! Decides whether a continuous run finds changes by a replication slot, and keeps that slot from one round to the next.
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
+use privacy::tenant::changes::Basis;
 use snapshot::{clock::now_ms, home::Home};
 use tables::database::feed::FeedOptions;
 
@@ -40,6 +44,7 @@ pub(super) struct Polled {
     pub(super) as_of_ms: u64,
     /// Value of each tenant, which stays the same only as long as its rows do.
     pub(super) sums: Vec<[u8; 32]>,
+    pub(super) basis: Arc<Basis>,
 }
 
 impl Slot {
@@ -88,10 +93,11 @@ impl Slot {
         if self.rounds >= ROUNDS_MIN {
             self.failures = 0;
         }
-        Ok(followed
-            .marks
-            .values(ids)
-            .map(|sums| Polled { as_of_ms, sums }))
+        Ok(followed.marks.values(ids).map(|sums| Polled {
+            as_of_ms,
+            sums,
+            basis: followed.marks.basis(),
+        }))
     }
 
     fn start(

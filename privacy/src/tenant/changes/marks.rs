@@ -1,9 +1,11 @@
 //! Gives each tenant a value that changes whenever the log of the database shows that its export may have changed.
 //!
-//! The values are random, and none returns. So an export from any later state stays current as long as its value is the same.
+//! The values are random, and none returns. So an export from any later state with the same [`Basis`] stays current as long as
+//! its value is the same.
 
 use std::{
     collections::{BTreeSet, HashMap},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -46,10 +48,18 @@ pub struct Marks {
     values: HashMap<String, [u8; 32]>,
 }
 
+/// Server, schema and rules for which the values hold. The marks cannot see one of these that comes and goes between two states.
+pub struct Basis {
+    database: String,
+    rules: blake3::Hash,
+    /// Arguments of the rules, if rows can change them.
+    arguments: Option<(Request, EachTenant, Vec<String>)>,
+}
+
 /// Decisions that hold for all tenants.
 struct Rules {
     settled: Settled,
-    digest: blake3::Hash,
+    basis: Arc<Basis>,
     request: blake3::Hash,
     /// Tables whose rows the decisions depend on.
     inputs: BTreeSet<usize>,
@@ -125,7 +135,7 @@ impl Marks {
                 &self.ids,
                 progress,
             )?;
-            if rules.digest != self.rules.digest {
+            if rules.basis.rules != self.rules.basis.rules {
                 marked.insert(EVERYBODY);
                 is_outdated = true;
             }
@@ -146,6 +156,11 @@ impl Marks {
     #[must_use]
     pub fn values(&self, ids: &[String]) -> Option<Vec<[u8; 32]>> {
         ids.iter().map(|id| self.values.get(id).copied()).collect()
+    }
+
+    #[must_use]
+    pub fn basis(&self) -> Arc<Basis> {
+        self.rules.basis.clone()
     }
 
     fn add_ids(&mut self, ids: &[String]) -> Result<(), PrivacyError> {
@@ -178,6 +193,33 @@ impl Marks {
     }
 }
 
+impl Basis {
+    /// Returns true if the values can vouch for an export from this state.
+    pub fn holds_for(
+        &self,
+        database: &mut dyn Database,
+        progress: &Progress,
+    ) -> Result<bool, PrivacyError> {
+        if database.basis()? != self.database {
+            return Ok(false);
+        }
+        let Some((request, each, ids)) = &self.arguments else {
+            return Ok(true);
+        };
+        let schema = Schema::read(database.description())?;
+        let (_, rules) = decide(
+            database,
+            &schema,
+            request,
+            each,
+            ids,
+            progress,
+            &mut BTreeSet::new(),
+        )?;
+        Ok(rules == self.rules)
+    }
+}
+
 impl Rules {
     fn read(
         feed: &mut dyn Feed,
@@ -189,17 +231,18 @@ impl Rules {
     ) -> Result<Self, PrivacyError> {
         let has_large_objects = feed.database().description().has_large_objects;
         let mut inputs = BTreeSet::new();
-        let observed = Observed {
-            database: feed.database(),
-            tables: &mut inputs,
-        };
-        let mut input = Input::new(Box::new(observed), progress);
-        let mut settled = each.settle(&mut input, schema, request, ids)?;
+        let (settled, rules) = decide(
+            feed.database(),
+            schema,
+            request,
+            each,
+            ids,
+            progress,
+            &mut inputs,
+        )?;
         if settled.scope.own_schema.is_some() {
             return Err(unsuitable("each tenant has a schema"));
         }
-        let labels = labels(&mut input, schema, &settled)?;
-        drop(input);
         for table in &schema.tables {
             let is_routed = is_routed(&settled, table.index);
             if (is_routed || inputs.contains(&table.index)) && feed.identity(table.index).is_none()
@@ -216,15 +259,37 @@ impl Rules {
                 )));
             }
         }
-        // Only the operator gets these.
-        settled.scope.cautions.clear();
         Ok(Self {
-            digest: digest(&(&settled, labels)),
+            basis: Arc::new(Basis {
+                database: feed.database().basis()?,
+                rules,
+                arguments: (!inputs.is_empty())
+                    .then(|| (request.clone(), each.clone(), ids.to_vec())),
+            }),
             request: digest(request),
             settled,
             inputs,
         })
     }
+}
+
+/// Returns the rules with their digest. Adds the tables that they depend on to `tables`.
+fn decide(
+    database: &mut dyn Database,
+    schema: &Schema,
+    request: &Request,
+    each: &EachTenant,
+    ids: &[String],
+    progress: &Progress,
+    tables: &mut BTreeSet<usize>,
+) -> Result<(Settled, blake3::Hash), PrivacyError> {
+    let mut input = Input::new(Box::new(Observed { database, tables }), progress);
+    let mut settled = each.settle(&mut input, schema, request, ids)?;
+    let labels = labels(&mut input, schema, &settled)?;
+    // Only the operator gets these.
+    settled.scope.cautions.clear();
+    let rules = digest(&(&settled, labels));
+    Ok((settled, rules))
 }
 
 /// Returns the names of tenants that the schema has, each with its id. They tell whose a partition is.

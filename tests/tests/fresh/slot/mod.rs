@@ -1,5 +1,6 @@
 //! A slot marks each tenant whose export changes, or ends. It leaves nothing on the server.
 
+mod basis;
 mod random;
 mod rows;
 mod run;

@@ -83,6 +83,10 @@ impl Snapshot {
     }
 }
 
+pub(in crate::postgres::source) fn basis(client: &mut Client) -> Result<String, Failure> {
+    Ok(format!("{} {}", instance(client)?, catalog_sum(client)?))
+}
+
 /// Returns a text that differs for another server or database, and after a restart.
 pub(super) fn instance(client: &mut Client) -> Result<String, Failure> {
     client.value(
