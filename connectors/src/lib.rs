@@ -7,6 +7,7 @@ use std::{
     ffi::{OsStr, OsString},
     os::unix::ffi::OsStrExt,
     path::{Path, PathBuf},
+    sync::{Arc, atomic::AtomicBool},
 };
 
 use protocol::{dialect::Dialect, manifest::Engine};
@@ -48,6 +49,7 @@ pub mod plain;
 pub mod postgres;
 mod registry;
 pub mod roots;
+mod scalars;
 pub mod sqlite;
 mod table_file;
 mod wire;
@@ -99,6 +101,8 @@ pub struct SourceOptions {
     /// Receives the dialect of each CSV file that was read.
     pub csv_findings: Findings,
     pub buckets: Buckets,
+    /// Ends the waiting of an open database for its server.
+    pub stop: Arc<AtomicBool>,
 }
 
 impl SourceOptions {
@@ -146,7 +150,7 @@ pub fn open_database(given: &OsStr) -> Result<Box<dyn Database>, SourceError> {
     open_database_with(given, &SourceOptions::default())
 }
 
-/// Opens a source with tables. Of `options`, only those of CSV files apply.
+/// Opens a source with tables. Of `options`, only `stop` and those of CSV files apply.
 ///
 /// # Errors
 /// See [`open_database`].
@@ -158,7 +162,7 @@ pub fn open_database_with(
     let text = given.to_string_lossy();
     let connector = by_prefix(given).ok_or_else(|| SourceError::Unknown(redact(&text)))?;
     match (connector.dbms(), connector.syntax()) {
-        (Some(dbms), _) => dbms.open(given),
+        (Some(dbms), _) => dbms.open(given, options),
         (None, Some(syntax)) => FileDatabase::open(
             open_source(given, 0, options)?,
             syntax,

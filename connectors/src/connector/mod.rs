@@ -160,7 +160,11 @@ pub type SchemaCheck = fn(&StreamMeta, &mut dyn Content) -> Result<(), TargetErr
 /// Engine with SQL and transactions.
 pub trait Dbms: Sync {
     /// Begins a transaction that reads the rows several times.
-    fn open(&self, given: &OsStr) -> Result<Box<dyn Database>, SourceError>;
+    fn open(
+        &self,
+        given: &OsStr,
+        options: &SourceOptions,
+    ) -> Result<Box<dyn Database>, SourceError>;
 
     /// Begins a transaction that can change rows.
     fn open_writer(&self, given: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError>;

@@ -26,6 +26,11 @@ pub trait Server: Sync {
         false
     }
 
+    /// Returns true if the connector implements [`Self::open_feed`].
+    fn has_feed(&self) -> bool {
+        false
+    }
+
     /// Begins to follow the log of a database. Returns `None` if the connector cannot read that log.
     fn open_feed(
         &self,

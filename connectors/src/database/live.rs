@@ -52,6 +52,12 @@ pub fn open_feed(url: &str, options: &FeedOptions) -> Result<Box<dyn Feed>, Sour
     })?
 }
 
+/// Returns true if an address names an engine whose changes [`open_feed`] cannot follow. Reads no variable.
+#[must_use]
+pub fn lacks_feed(url: &str) -> bool {
+    dbms(url).is_ok_and(|dbms| !dbms.server().is_some_and(|server| server.has_feed()))
+}
+
 fn dbms(url: &str) -> Result<&'static dyn Dbms, SourceError> {
     let found = registry::by_prefix(url.as_ref()).and_then(|connector| connector.dbms());
     found.ok_or_else(|| SourceError::Unsupported {

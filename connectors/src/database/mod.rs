@@ -14,7 +14,7 @@ mod tests;
 
 pub use self::{
     copy::StoredSource,
-    live::{locate, open_feed, open_writer, server_address},
+    live::{lacks_feed, locate, open_feed, open_writer, server_address},
     pattern::{DatabasePattern, schema_name},
     schemas::{check_schemas, schema_start},
     stored::StoredDatabase,

@@ -154,7 +154,9 @@ impl Load {
         let by_layout = || {
             // Only a database in a file keeps the text of its statements. SQLAlchemy ends their lines with a space.
             let dbms = Some(self.address.dbms).filter(|dbms| dbms.server().is_none())?;
-            let target = dbms.open(&self.address.resolved).ok()?;
+            let target = dbms
+                .open(&self.address.resolved, &crate::SourceOptions::default())
+                .ok()?;
             target
                 .description()
                 .before

@@ -107,8 +107,12 @@ impl Connector for Mysql {
 }
 
 impl Dbms for Mysql {
-    fn open(&self, given: &OsStr) -> Result<Box<dyn Database>, SourceError> {
-        let opened = source::open_database(&given.to_string_lossy())?;
+    fn open(
+        &self,
+        given: &OsStr,
+        options: &SourceOptions,
+    ) -> Result<Box<dyn Database>, SourceError> {
+        let opened = source::open_database(&given.to_string_lossy(), options)?;
         Ok(Box::new(source::stable::Stable::new(opened)))
     }
 

@@ -112,8 +112,12 @@ impl Connector for Postgres {
 }
 
 impl Dbms for Postgres {
-    fn open(&self, given: &OsStr) -> Result<Box<dyn Database>, SourceError> {
-        PostgresSource::open(&given.to_string_lossy(), 0)?.into_database()
+    fn open(
+        &self,
+        given: &OsStr,
+        options: &SourceOptions,
+    ) -> Result<Box<dyn Database>, SourceError> {
+        PostgresSource::open_until(&given.to_string_lossy(), 0, &options.stop)?.into_database()
     }
 
     fn open_writer(&self, given: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
@@ -187,6 +191,10 @@ impl Server for Postgres {
 
     fn with_absolute_paths(&self, address: &str) -> Option<String> {
         super::with_absolute_paths(address)
+    }
+
+    fn has_feed(&self) -> bool {
+        true
     }
 
     fn open_feed(

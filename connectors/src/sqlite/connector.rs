@@ -91,7 +91,11 @@ impl Connector for Sqlite {
 }
 
 impl Dbms for Sqlite {
-    fn open(&self, given: &OsStr) -> Result<Box<dyn Database>, SourceError> {
+    fn open(
+        &self,
+        given: &OsStr,
+        _options: &SourceOptions,
+    ) -> Result<Box<dyn Database>, SourceError> {
         SqliteSource::open(path(given), 0)?.into_database()
     }
 

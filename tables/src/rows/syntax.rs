@@ -161,6 +161,8 @@ pub struct Features {
     pub ignores_case: bool,
     /// A column refuses values of other types, and longer ones.
     pub is_strict: bool,
+    /// An ordinary session cannot turn off the checks of foreign keys.
+    pub enforces_references: bool,
     /// Start of the names of the tables with statistics or counters.
     pub internal_prefix: Option<&'static str>,
     /// Internal table with samples of the values of other tables.

@@ -33,6 +33,7 @@ impl Syntax for Objects {
             name_quote: "\"",
             ignores_case: true,
             is_strict: false,
+            enforces_references: false,
             internal_prefix: None,
             samples_table: None,
             row_number_names: &[],

@@ -53,8 +53,12 @@ pub(crate) fn connect(url: &str) -> Result<(Client, Endpoint), SourceError> {
 }
 
 /// Begins a transaction that reads a whole database.
-pub(crate) fn open_database(url: &str) -> Result<Transaction, SourceError> {
-    let (client, endpoint) = connect(url)?;
+pub(crate) fn open_database(
+    url: &str,
+    options: &crate::SourceOptions,
+) -> Result<Transaction, SourceError> {
+    let endpoint = Endpoint::from_url(url).map_err(failed("cannot use the address"))?;
+    let client = connect_to(&endpoint, &Stop(vec![options.stop.clone()]))?;
     let transaction = Transaction::begin(client, &endpoint, Transaction::READING)?;
     transaction.require_all_tables()?;
     transaction.require_all_code()?;

@@ -39,6 +39,7 @@ impl Syntax for Inserts {
             name_quote: "`",
             ignores_case: false,
             is_strict: true,
+            enforces_references: false,
             internal_prefix: None,
             samples_table: None,
             row_number_names: &[],

@@ -18,12 +18,7 @@ use super::{
     PostgresSource, Transaction, encoding::StreamEncoding, error::failed, large_objects,
     tables::Table,
 };
-use crate::postgres::{
-    client::{Client, Stop},
-    failure::Failure,
-    name::quote,
-    script,
-};
+use crate::postgres::{client::Client, failure::Failure, name::quote, script};
 
 /// Makes each query return the rows of a table in their order on disk, whichever columns it needs.
 pub(super) const STABLE_ORDER: &str = "SET LOCAL enable_seqscan = on; SET LOCAL enable_indexonlyscan = off; SET LOCAL max_parallel_workers_per_gather = 0";
@@ -67,7 +62,7 @@ impl PostgresDatabase {
             before,
             after,
             ..
-        } = source.begin(&Stop::default())?;
+        } = source.begin(&source.stop.clone())?;
         let [before, after] = [before, after].map(|script| encoding.to_utf8(script));
         let cannot_read = || failed("cannot read the tables as text");
         let (before, after) = (
@@ -168,6 +163,16 @@ impl Database for PostgresDatabase {
         self.copy(&sql, scan.limit.is_some(), visit).map_err(failed)
     }
 
+    fn is_standby(&mut self) -> Result<bool, SourceError> {
+        self.client
+            .value("SELECT pg_is_in_recovery()")
+            .map_err(failed("cannot identify the server"))
+    }
+
+    fn basis(&mut self) -> Result<String, SourceError> {
+        super::changes::basis(&mut self.client).map_err(failed("cannot identify the server"))
+    }
+
     fn size_for_lookups(&mut self) -> Option<u64> {
         (self.client.major_version() >= LOOKUPS_VERSION_MIN)
             .then(|| self.tables.iter().map(|table| table.size_bytes).sum())
@@ -190,9 +195,10 @@ impl Database for PostgresDatabase {
                 _ => format!("{name} = ANY ('{{{}}}')", test.list('"')),
             }
         });
-        // Compiling a query with long lists takes longer than running it.
+        // Compiling a query with long lists takes longer than running it. With the default cost, which is that of a rotating
+        // disk, the server would read a whole table for 3 % of its rows.
         let sql = format!(
-            "SET LOCAL jit = off; COPY (SELECT {} FROM ONLY {} WHERE {condition} ORDER BY ctid) TO STDOUT",
+            "SET LOCAL jit = off; SET LOCAL random_page_cost = 1.1; COPY (SELECT {} FROM ONLY {} WHERE {condition} ORDER BY ctid) TO STDOUT",
             self.values(scan),
             table.name.quoted()
         );

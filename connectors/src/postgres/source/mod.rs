@@ -73,6 +73,7 @@ pub struct PostgresSource {
     dumper: Dumper,
     size_bytes: Option<u64>,
     rules: TableRules,
+    stop: Stop,
 }
 
 impl PostgresSource {
@@ -84,8 +85,18 @@ impl PostgresSource {
     /// # Errors
     /// The address is malformed, the server cannot be reached or is too old, or there is no suitable `pg_dump`.
     pub fn open(address: &str, index: u32) -> Result<Self, SourceError> {
+        Self::open_until(address, index, &Arc::default())
+    }
+
+    /// Does the same as [`Self::open`]. Setting the flag ends all waiting, also that of [`Self::into_database`].
+    pub(crate) fn open_until(
+        address: &str,
+        index: u32,
+        flag: &Arc<std::sync::atomic::AtomicBool>,
+    ) -> Result<Self, SourceError> {
+        let stop = Stop(vec![flag.clone()]);
         let mut endpoint = Endpoint::from_url(address).map_err(failed("cannot use the address"))?;
-        let mut client = session::connect(&mut endpoint, None, &Stop::default())
+        let mut client = session::connect(&mut endpoint, None, &stop)
             .map_err(failed(format!("cannot connect to {endpoint}")))?;
         let (major, version) = (client.major_version(), client.version());
         if major < SERVER_VERSION_MIN {
@@ -103,6 +114,7 @@ impl PostgresSource {
             index,
             version,
             rules: TableRules::default(),
+            stop,
         })
     }
 

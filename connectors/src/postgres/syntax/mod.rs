@@ -41,6 +41,7 @@ impl Syntax for CopySyntax {
             name_quote: "\"",
             ignores_case: false,
             is_strict: true,
+            enforces_references: true,
             internal_prefix: None,
             samples_table: None,
             row_number_names: &[],

@@ -44,6 +44,7 @@ impl Syntax for Statements {
             name_quote: "\"",
             ignores_case: true,
             is_strict: false,
+            enforces_references: false,
             internal_prefix: Some("sqlite_"),
             samples_table: Some("sqlite_stat4"),
             row_number_names: &["rowid", "_rowid_", "oid"],

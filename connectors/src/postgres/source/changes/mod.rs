@@ -19,6 +19,7 @@ use tables::database::{
     feed::{Change, Feed, FeedOptions, LoggedRow},
 };
 
+pub(super) use self::state::basis;
 use self::{
     event::{Event, Field, Tuple},
     slot::{Line, Slot},
@@ -60,7 +61,7 @@ struct PostgresFeed {
 /// Creates a slot, and begins the transaction of the first state.
 pub(crate) fn open(address: &str, options: &FeedOptions) -> Result<Box<dyn Feed>, SourceError> {
     let cannot = || failed(CANNOT_START);
-    let mut source = PostgresSource::open(address, 0)?;
+    let mut source = PostgresSource::open_until(address, 0, &options.stop)?;
     if source.size_bytes.unwrap_or(0) < options.size_min_bytes {
         return Err(SourceError::Unsupported {
             what: "the database is small".to_owned(),
