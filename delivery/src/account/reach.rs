@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use privacy::subject::Reach;
+use privacy::subject::{DeliveredPersons, Reach};
 use serde::{Deserialize, Serialize};
 
 use crate::{DeliveryError, files};
@@ -27,7 +27,9 @@ impl Reaches {
     }
 
     /// Records the reach of a delivery. The caller has the lock of the account.
-    pub(super) fn add(home: &Path, database: &str, reach: Reach) -> Result<(), DeliveryError> {
+    pub(super) fn add(home: &Path, database: &str, mut reach: Reach) -> Result<(), DeliveryError> {
+        let added = std::mem::take(&mut reach.persons).add_to(home);
+        added.map_err(DeliveryError::io("write", &DeliveredPersons::path(home)))?;
         let mut all = Self::read(home)?;
         let before = all.of(database);
         let known = all.databases.entry(database.to_owned()).or_default();

@@ -28,9 +28,10 @@ mod tenants;
 mod traces;
 
 pub use access::{ExportedFile, Language, PersonalData, Scope, text_without_secrets};
+pub(crate) use erase::PersonColumns;
 pub use erase::{
-    Action, Addressee, CompletedErasure, DatabasePlan, ErasureList, FileAction, Forwarded,
-    PlannedErasure, Reach, Step,
+    Action, Addressee, CompletedErasure, DatabasePlan, DeliveredPersons, ErasureList, FileAction,
+    Forwarded, PlannedErasure, Reach, Step,
 };
 pub use identify::Inquiry;
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};

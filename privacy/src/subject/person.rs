@@ -152,6 +152,17 @@ impl KnownRow {
         }
     }
 
+    /// Returns the row with only some of its identifiers and values.
+    pub(super) fn reduced(&self, identifiers: BTreeSet<Digest>, values: BTreeSet<Digest>) -> Self {
+        let mut row = Self {
+            identifiers,
+            evidence: &self.evidence & &values,
+            values,
+        };
+        row.distrust_key();
+        row
+    }
+
     /// Describes a row by the hash of its key, and by the values that no delivery withholds.
     pub(super) fn by_key(key: BTreeSet<Digest>, shown: BTreeSet<Digest>) -> Self {
         Self {
@@ -235,6 +246,12 @@ impl Person {
             .flat_map(BTreeMap::values_mut)
             .for_each(|row| row.evidence.clear());
         self
+    }
+
+    pub(super) fn has_key(&self, table: &str, key: Digest) -> bool {
+        self.rows
+            .get(table)
+            .is_some_and(|rows| rows.contains_key(&key))
     }
 
     pub(super) fn has_row(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tables::schema::{Edit, Schema};
 
 use super::conceal::RemovalCache;
-use crate::{PrivacyError, map::Map, model::Model};
+use crate::{PrivacyError, map::Map, model::Model, subject::PersonColumns};
 
 self_cell::self_cell!(
     struct Modelled {
@@ -19,14 +19,18 @@ self_cell::self_cell!(
 pub(super) struct Analysis {
     modelled: Modelled,
     pub(super) common_edits: Vec<Edit>,
+    pub(super) persons: Arc<[PersonColumns]>,
     pub(super) removals: RemovalCache,
 }
 
 impl Analysis {
     pub(super) fn new(schema: Schema, map: &Map) -> Result<Self, PrivacyError> {
+        let modelled = Modelled::try_new(Arc::new(schema), |schema| Model::new(schema, map))?;
         Ok(Self {
-            common_edits: schema.common_edits(),
-            modelled: Modelled::try_new(Arc::new(schema), |schema| Model::new(schema, map))?,
+            common_edits: modelled.borrow_owner().common_edits(),
+            persons: PersonColumns::all(modelled.borrow_owner(), modelled.borrow_dependent(), map)
+                .into(),
+            modelled,
             removals: RemovalCache::default(),
         })
     }

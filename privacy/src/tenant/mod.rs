@@ -53,7 +53,7 @@ use crate::{
     PrivacyError,
     input::{Input, Row},
     output::Output,
-    subject::TenantName,
+    subject::{DeliveredPersons, PersonColumns, TenantName},
     subset::{OwnerCount, Request, Seed, Subset, TableCount, Tenant, settled::Extent},
 };
 
@@ -68,6 +68,7 @@ pub struct TenantSource<'a> {
     scripts: [String; 2],
     sequences: Sequences,
     blanks: Blanks,
+    persons: Arc<[PersonColumns]>,
     /// Records for the manifest: see [`connectors::gaps`].
     gaps: Vec<SourceWarning>,
     omissions: Vec<Omission>,
@@ -174,6 +175,7 @@ impl<'a> TenantSource<'a> {
             scripts,
             sequences: concealment.sequences,
             blanks,
+            persons: analysis.persons.clone(),
             tenant: request.tenant.clone(),
             id: None,
             gaps: Vec::new(),
@@ -262,6 +264,37 @@ impl<'a> TenantSource<'a> {
     pub fn shared_tables(&self) -> BTreeSet<String> {
         let shared = (self.schema.user_tables()).filter(|table| self.subset.is_shared(table.index));
         shared.map(|table| table.name().to_owned()).collect()
+    }
+
+    /// Reads the selected rows that name persons.
+    pub fn persons(&mut self) -> Result<DeliveredPersons, PrivacyError> {
+        let mut found = DeliveredPersons::new(&self.database_name());
+        let mut input = Input::new(
+            Box::new(&mut *self.input.database),
+            &self.input.progress.uncounted(),
+        );
+        let subset = &self.subset;
+        let mut fields = Vec::new();
+        for columns in self.persons.iter() {
+            let table = &self.schema.tables[columns.table];
+            if !subset.has_table(table) || subset.count(table) == 0 {
+                continue;
+            }
+            let secrets = self.blanks.columns(table);
+            subset.read(&mut input, table, None, |number, line| {
+                let is_shown = |column| {
+                    !subset.hides(table, number, column)
+                        && (secrets.iter().all(|(secret, _)| *secret != column)
+                            || subset.owns_secrets(table, number))
+                };
+                found.add_row(
+                    columns,
+                    Row::split(table, number, line, &mut fields)?,
+                    is_shown,
+                )
+            })?;
+        }
+        Ok(found)
     }
 
     #[must_use]
@@ -409,7 +442,10 @@ impl Source for TenantSource<'_> {
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {
         // The export counts the bytes that it receives.
         self.input.progress = self.input.progress.uncounted();
-        self.write(Output::new(output, self.input.database.description()))?;
+        let written = self.write(Output::new(output, self.input.database.description()));
+        // A connection that gave up waiting must not hide the error that has stopped the export.
+        crate::input::stop_if_asked(&self.input.progress)?;
+        written?;
         // Only the manifest has this rule: the series of a tenant must not change with its blanks.
         let mut selection = self.selection();
         let earlier = &self.input.database.description().source.selection;

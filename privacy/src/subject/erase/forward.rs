@@ -4,14 +4,15 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
+    io,
+    path::{Path, PathBuf},
 };
 
 use snapshot::{home::Home, progress::Progress};
 use tables::database::Writer;
 
 use super::{
-    entry_map,
+    DeliveredPersons, entry_map, former,
     held::{Dependents, Reach},
     list::{Entry, Erasure, ErasureList},
     origin::{Exports, History},
@@ -21,7 +22,7 @@ use super::{
 use crate::{
     PrivacyError,
     subject::{
-        StoredMap, TenantName, TenantScope, Who,
+        StoredMap, TenantName, TenantScope, Who, failure,
         found::{Found, neighbours},
         person::{self, Person},
         search::{Positions, Search},
@@ -52,6 +53,8 @@ pub(super) struct Forwarding<'a> {
     who: &'a Who,
     parcels: BTreeMap<PathBuf, Parcel>,
     failures: BTreeMap<PathBuf, PrivacyError>,
+    /// Marks that the homes no longer need once they have the erasure.
+    marks: Vec<(PathBuf, DeliveredPersons)>,
     /// Homes of the tenants that a request for another tenant concerns.
     pub(super) third_parties: BTreeSet<PathBuf>,
 }
@@ -79,6 +82,7 @@ impl<'a> Forwarding<'a> {
             who,
             parcels: BTreeMap::new(),
             failures: BTreeMap::new(),
+            marks: Vec::new(),
             third_parties: BTreeSet::new(),
         }
     }
@@ -94,7 +98,7 @@ impl<'a> Forwarding<'a> {
                 Some(limit) if coverage.is_same(limit, &addressee.tenant) => {
                     // Earlier deliveries can have rows that the application has deleted since.
                     let named = Person::named(self.who);
-                    self.add_entry(&mut before, addressee, named, Some(&addressee.tenant));
+                    self.add_entry(&mut before, addressee, Some(named), Some(&addressee.tenant));
                 }
                 Some(limit) if !addressee.can_hold_rows_of(limit, coverage) => {}
                 _ => (by_column.entry(addressee.tenant.column()).or_default()).push(addressee),
@@ -122,13 +126,22 @@ impl<'a> Forwarding<'a> {
         }
     }
 
-    pub(super) fn finish(self) -> Forwarded {
+    pub(super) fn finish(mut self) -> Forwarded {
+        for (home, marks) in self.marks {
+            if self.parcels.contains_key(&home)
+                && !self.failures.contains_key(&home)
+                && let Err(cause) = marks.remove_from(&home)
+            {
+                let error = unusable_marks(&home, &cause);
+                self.failures.insert(home, error);
+            }
+        }
         let done = self.parcels.into_keys().map(|path| (path, Ok(())));
         let failed = (self.failures.into_iter()).map(|(path, error)| (path, Err(error)));
         done.chain(failed).collect()
     }
 
-    /// Gives those of some tenants that hold erased rows an entry with the same limit as that of the operator.
+    /// Gives those of some tenants that hold or have held erased rows an entry with the same limit as that of the operator.
     fn add_holders(
         &mut self,
         before: &mut Before<'_>,
@@ -136,20 +149,43 @@ impl<'a> Forwarding<'a> {
         limit: Option<&TenantName>,
     ) -> Result<(), PrivacyError> {
         for (addressee, held) in before.held_parts(addressees, limit)? {
+            // An entry names the tenant of its limit, which a former holder need not know.
+            if held.is_none() && limit.is_some() {
+                continue;
+            }
             self.add_entry(before, addressee, held, limit);
             (self.third_parties).extend(limit.map(|_| addressee.home.clone()));
         }
         Ok(())
     }
 
+    /// `known` is `None` if no present row of the tenant concerns the person.
     fn add_entry(
         &mut self,
         before: &mut Before<'_>,
         addressee: &Addressee,
-        known: Person,
+        known: Option<Person>,
         limit: Option<&TenantName>,
     ) {
-        let erasures = before.erasures_for(addressee, known, limit);
+        let home = &addressee.home;
+        let mut delivered = DeliveredPersons::default();
+        // A tenant must not learn by its own request that the person still exists elsewhere.
+        if limit.is_none() {
+            match DeliveredPersons::read(home, &addressee.database, before.person) {
+                Ok(found) => delivered = found,
+                Err(cause) => drop(
+                    self.failures
+                        .insert(home.clone(), unusable_marks(home, &cause)),
+                ),
+            }
+        }
+        if known.is_none() && delivered.is_empty() {
+            return;
+        }
+        let erasures = before.erasures_for(addressee, known, &delivered, limit);
+        if !delivered.is_empty() {
+            self.marks.push((home.clone(), delivered));
+        }
         let packed = erasures.and_then(|erasures| {
             for mut erasure in erasures {
                 self.pack(before, addressee, &erasure)?;
@@ -211,13 +247,13 @@ impl Before<'_> {
         Search::new(self.stored, database, &scope, self.progress)
     }
 
-    /// Returns those of some tenants that hold erased rows, each with the references that its rows contain. All have names of
+    /// Returns for each of some tenants the references that its rows contain, if it holds erased rows. All have names of
     /// the same kind, which need not be the kind that the map knows.
     fn held_parts<'t>(
         &mut self,
         addressees: &[&'t Addressee],
         limit: Option<&TenantName>,
-    ) -> Result<Vec<(&'t Addressee, Person)>, PrivacyError> {
+    ) -> Result<Vec<(&'t Addressee, Option<Person>)>, PrivacyError> {
         let (person, stored, first) = (self.person.clone(), self.stored, &addressees[0].tenant);
         let mut search = self.search(limit.unwrap_or(first))?;
         let number_of_first = limit
@@ -242,29 +278,34 @@ impl Before<'_> {
             if is_concerned {
                 let mut part = references_in(&mut search, &found, &held)?;
                 part.extend(unlinked_part(&mut search, &mut found, &held)?);
-                parts.push((addressee, part));
+                parts.push((addressee, Some(part)));
+            } else {
+                parts.push((addressee, None));
             }
         }
         Ok(parts)
     }
 
-    /// Returns the erasure as far as one tenant may know it. `person` has references that the tenant is known to hold.
+    /// Returns the erasure as far as one tenant may know it. `known` has references that the tenant is known to hold.
     fn erasures_for(
         &mut self,
         addressee: &Addressee,
-        mut person: Person,
+        known: Option<Person>,
+        delivered: &DeliveredPersons,
         limit: Option<&TenantName>,
     ) -> Result<Vec<Erasure>, PrivacyError> {
         let tenant = &addressee.tenant;
+        let is_holder = known.is_some();
+        let mut person = known.unwrap_or_default();
         // The tenant that received a request knows the name in it.
         let named = (limit == Some(tenant)).then(|| person.clone());
         let (whole, stored) = (self.person.clone(), self.stored);
         let mut search = self.search(tenant)?;
-        let found = search.find(whole)?;
-        if limit.is_none_or(|limit| limit == tenant) {
+        let found = search.find(whole.clone())?;
+        if is_holder && limit.is_none_or(|limit| limit == tenant) {
             person.extend(visible_part(&mut search, &found)?);
         }
-        let keyed = withheld::remove(
+        let mut keyed = withheld::remove(
             &mut search,
             &found,
             &stored.map,
@@ -272,7 +313,12 @@ impl Before<'_> {
             &mut person,
         )?;
         person.extend(named.unwrap_or_default());
+        let present = BTreeSet::from_iter(person.rows.keys().cloned());
+        keyed.extend(former::add(&mut search, &whole, delivered, &mut person)?);
         let tables = OwnTables::new(&search, &stored.map, &found, tenant)?;
+        person
+            .rows
+            .retain(|table, _| present.contains(table) || tables.has(table));
         for by_table in [&mut person.traces.keys, &mut person.traces.left] {
             by_table.retain(|table, _| tables.has(table));
         }
@@ -290,6 +336,16 @@ impl Before<'_> {
         all.push(main);
         Ok(all)
     }
+}
+
+fn unusable_marks(home: &Path, cause: &io::Error) -> PrivacyError {
+    failure(
+        format!(
+            "cannot use {}: {cause}",
+            DeliveredPersons::path(home).display()
+        ),
+        "check the permissions of the file",
+    )
 }
 
 /// Returns the references to a person that the rows of the tenant of a limited search contain.

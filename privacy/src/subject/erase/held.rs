@@ -31,6 +31,9 @@ pub struct Reach {
     /// Columns with placeholders in the rows of others.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unlisted: BTreeSet<String>,
+    /// Persons of a new delivery. They have a file of their own.
+    #[serde(skip)]
+    pub persons: super::DeliveredPersons,
 }
 
 impl Reach {

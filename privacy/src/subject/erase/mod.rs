@@ -4,8 +4,10 @@ mod blank;
 mod bystanders;
 mod checks;
 mod commit;
+mod delivered;
 mod earlier;
 mod entry_map;
+mod former;
 mod forward;
 mod gaps;
 mod held;
@@ -25,6 +27,8 @@ use std::{collections::BTreeSet, path::PathBuf};
 
 use snapshot::{home::Home, keys::Identities, progress::Progress};
 
+pub use delivered::DeliveredPersons;
+pub(crate) use delivered::PersonColumns;
 pub use forward::{Addressee, Forwarded};
 pub use held::Reach;
 pub use list::ErasureList;

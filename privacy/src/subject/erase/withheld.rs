@@ -111,23 +111,12 @@ pub(super) fn remove(
             known.identifiers = &known.identifiers & &person::identifiers(row, &shown)?;
             Ok(())
         })?;
-        if !by_key.is_empty() {
-            // A column such as `staff_number` could have the key of this person in the row of another.
-            let mut identifiers = rule.declared.identifiers.clone();
-            identifiers.retain(|name| name.to_lowercase().contains("mail"));
-            identifiers.push(table.columns[table.primary[0]].name.clone());
-            let table = table.name().to_owned();
-            let person = Person {
-                rows: [(table.clone(), by_key)].into(),
-                is_spared: part.is_spared.clone(),
-                ..Person::default()
-            };
-            keyed.push(KeyedRows {
-                table,
-                identifiers,
-                person,
-            });
-        }
+        keyed.extend(KeyedRows::new(
+            table,
+            &rule.declared.identifiers,
+            by_key,
+            part,
+        ));
     }
     if !removed.is_empty() {
         let shown = shown_identifiers(search, found, map, reach)?;
@@ -138,7 +127,7 @@ pub(super) fn remove(
 }
 
 /// Returns true if the engine gives the key of a deleted row to the next one, as SQLite does by default.
-fn may_be_reused(schema: &Schema, table: &Table, key: usize) -> bool {
+pub(super) fn may_be_reused(schema: &Schema, table: &Table, key: usize) -> bool {
     let domain = &table.columns[key].domain;
     !schema.syntax.features().is_strict
         && domain.is_number()
@@ -175,6 +164,31 @@ fn shown_identifiers(
 }
 
 impl KeyedRows {
+    /// Returns `None` without `rows`. `declared` are the identity columns of the table.
+    pub(super) fn new(
+        table: &Table,
+        declared: &[String],
+        rows: BTreeMap<person::Digest, KnownRow>,
+        part: &Person,
+    ) -> Option<Self> {
+        if rows.is_empty() {
+            return None;
+        }
+        // A column such as `staff_number` could have the key of this person in the row of another.
+        let mut identifiers = declared.to_vec();
+        identifiers.retain(|name| name.to_lowercase().contains("mail"));
+        identifiers.push(table.columns[table.primary[0]].name.clone());
+        Some(Self {
+            table: table.name().to_owned(),
+            identifiers,
+            person: Person {
+                rows: [(table.name().to_owned(), rows)].into(),
+                is_spared: part.is_spared.clone(),
+                ..Person::default()
+            },
+        })
+    }
+
     /// Returns the entry that goes with the `main` one. No other table has identifiers in it, since one could equal the key.
     pub(super) fn erasure(self, main: &Erasure) -> Result<Erasure, PrivacyError> {
         let mut map: Object<String, Value> = from_toml(&main.map)?;

@@ -1,6 +1,7 @@
 //! An erasure in the home of the server reaches the tenants of the person, and tells them nothing about others.
 
 mod foreign_rows;
+mod former;
 mod hand_on;
 mod new_ids;
 mod withheld;
