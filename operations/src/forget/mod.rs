@@ -10,6 +10,7 @@ mod erase;
 mod held;
 mod keys;
 mod options;
+mod ownerless;
 mod pins;
 mod rules;
 mod series;

@@ -61,6 +61,7 @@ pub(super) fn forget(
     }
     let has_surplus = options.thinning.as_ref().is_some_and(Thinning::has_surplus);
     if !subscription.keep.is_empty() || (subscription.thins && has_surplus) {
+        options.spare_ownerless(session, history)?;
         forget::run(session, &options, &mut |event| {
             on_event(Event::Forget(event))
         })?;
