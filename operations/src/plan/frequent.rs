@@ -2,8 +2,10 @@
 
 use std::{path::Path, str::FromStr, time::Duration};
 
+use connectors::database::lacks_feed;
 use delivery::{Promise, roster::Roster, rounds};
 use jiff::{SignedDuration, Span};
+use privacy::tenant::EachTenant;
 
 use super::{
     Plan,
@@ -124,6 +126,11 @@ impl Plan {
                 "a plan with `every` cannot have `from`: a snapshot does not show what is current",
             );
         }
+        if self.changes == Changes::Slot && !self.can_have_slot() {
+            return refuse(
+                "`changes=slot` needs PostgreSQL, and tenants that share their tables; use `auto` or `sums`",
+            );
+        }
         let allowed = 2 * promise.interval_s..=DAILY_PROMISE.max_age_s;
         if !allowed.contains(&promise.max_age_s) {
             return refuse(&format!(
@@ -133,6 +140,20 @@ impl Plan {
             ));
         }
         Ok(())
+    }
+
+    /// Returns true for an address in a variable too, because a plan must not be valid only in some environments.
+    fn can_have_slot(&self) -> bool {
+        let export = &self.export;
+        !export
+            .sources
+            .iter()
+            .any(|source| lacks_feed(&source.to_string_lossy()))
+            && !export
+                .tenant
+                .each_tenant
+                .as_ref()
+                .is_some_and(EachTenant::is_schema)
     }
 }
 

@@ -61,7 +61,9 @@ pub(super) fn run(
         carried: Carried::default(),
         lock: None,
     };
-    let ended = rounds.repeat(on_event);
+    let ended = rounds
+        .repeat(on_event)
+        .and_then(|()| rounds.carried.continuity.finish(session, on_event));
     drop(rounds);
     // The last round can have renewed the promise after the plan was changed.
     if matches!(read_plan(&home, options), Ok(None)) {

@@ -1,5 +1,6 @@
 //! Everything that a use case needs: the home, the store, the observer, the log entry and the flag that stops it.
 
+mod deadline;
 mod frequent;
 mod held;
 mod listed;
@@ -78,6 +79,7 @@ pub struct Session {
     pub log_entry: LogEntry,
     pub progress: Progress,
     interrupted: Arc<AtomicBool>,
+    is_overdue: AtomicBool,
     pub reporter: Reporter,
 }
 
@@ -136,6 +138,7 @@ impl Session {
             id,
             log_entry: LogEntry::new(id, options.actor, reporter.clone()),
             interrupted: Arc::default(),
+            is_overdue: AtomicBool::new(false),
             progress: Progress::default(),
             reporter,
         }

@@ -58,15 +58,18 @@ pub(crate) fn run<J: Send>(
     step: impl Fn(&Worker<'_>, &mut J) -> Option<Lane> + Sync,
     on_done: impl FnMut(J) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    run_few(usize::MAX, session, jobs, step, on_done)
+    run_few(usize::MAX, session, jobs, step, |_| false, on_done)
 }
 
 /// Does the same as [`run`] with at most `busy_max` steps in homes at once.
+///
+/// After an interruption, `on_done` still gets the jobs for which `is_news` is true, even if they have further steps.
 pub(crate) fn run_few<J: Send>(
     busy_max: usize,
     session: &Session,
     jobs: impl IntoIterator<Item = (Lane, J)>,
     step: impl Fn(&Worker<'_>, &mut J) -> Option<Lane> + Sync,
+    is_news: impl Fn(&J) -> bool,
     mut on_done: impl FnMut(J) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let sessions = &TenantSessions::of(session);
@@ -83,7 +86,7 @@ pub(crate) fn run_few<J: Send>(
         let mut outcome = Ok(());
         let mut done = Vec::new();
         loop {
-            outcome = outcome.and_then(|()| session.stop_if_interrupted());
+            outcome = outcome.and_then(|()| session.stop_if_overdue());
             while outcome.is_ok()
                 && let Some((number, mut job)) = queues.begin(Instant::now())
             {
@@ -95,9 +98,14 @@ pub(crate) fn run_few<J: Send>(
                     let _ = sender.send((number, job, next));
                 });
             }
+            if outcome.is_err() {
+                done.extend(queues.waiting.iter_mut().flat_map(std::mem::take));
+            }
             // Report results after starting the next steps, so that no worker is idle meanwhile.
             for job in done.drain(..) {
-                outcome = outcome.and_then(|()| on_done(job));
+                if outcome.is_ok() || is_news(&job) {
+                    outcome = outcome.and(on_done(job));
+                }
             }
             if outcome.is_err() {
                 sessions.interrupt();

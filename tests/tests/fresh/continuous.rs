@@ -10,6 +10,7 @@ use serde_json::Value;
 use souverain_tests::{
     child,
     federation::wait_until,
+    postgres::PostgresServer,
     program::{CommandOutput, Sandbox, of_type, tree},
 };
 
@@ -81,6 +82,13 @@ impl Running {
         self.until("run", "ok", true);
     }
 
+    fn signal(&self) {
+        let sent = child::command("kill")
+            .arg(self.child.id().to_string())
+            .status();
+        assert!(sent.expect("runs").success());
+    }
+
     fn assert_ends_well(mut self) {
         let status = wait_until("the run ends", || self.child.try_wait().expect("waits"));
         assert_eq!(status.code(), Some(0));
@@ -103,6 +111,7 @@ fn plan_refuses_what_does_not_fit_its_interval() {
         ("--every 1.5s", "whole seconds"),
         ("--every 1d", "use `schedule`"),
         ("--every 1min --max-age 90s", "between 2m and 26h"),
+        ("--every 1min --changes slot", "needs PostgreSQL"),
         ("--max-age 6m", "write `6mo`"),
     ] {
         run(&home, &format!("{ADD} {options}")).exited(2, cause);
@@ -177,10 +186,7 @@ fn signal_in_a_round_is_no_failure_and_dropping_the_interval_ends_its_promise() 
     wait_until("the round begins", || {
         home.path("began").exists().then_some(())
     });
-    let sent = child::command("kill")
-        .arg(running.child.id().to_string())
-        .status();
-    assert!(sent.expect("runs").success());
+    running.signal();
     running.assert_ends_well();
     assert!(home.path("ended").exists());
     home.ok(&["status"]);
@@ -221,4 +227,72 @@ fn only_the_mirrors_of_changed_tenants_are_written() {
         1
     );
     home.ok(&["drill", "--server"]);
+}
+
+#[test]
+fn delivery_that_ends_after_a_signal_is_printed() {
+    let home = operator();
+    run(&home, &format!("{ADD} --every 1min")).succeeded();
+    home.ok(&["run", "live"]);
+    change_acme(&home);
+    let lock = fs::File::open(home.path("tenants/acme/delivery/account.lock")).expect("opens");
+    lock.lock().expect("locks");
+    // The contents of a delivery come right before its entry, which needs the lock.
+    let contents = || {
+        fs::read_dir(home.path("tenants/acme/delivery/files"))
+            .expect("lists")
+            .count()
+    };
+    let before = contents();
+    let mut running = Running::start(&home);
+    wait_until("the delivery waits", || (contents() > before).then_some(()));
+    running.signal();
+    drop(lock);
+    running.until("tenant_delivery", "outcome", "delivered");
+    running.assert_ends_well();
+    home.ok(&["status"]);
+}
+
+#[test]
+#[ignore = "waits for a minute"]
+fn round_behind_a_lock_ends_by_its_time_limit_or_a_signal() {
+    let server = PostgresServer::start();
+    let url = server.create_database("app");
+    server.psql(&url, &DATABASE.replace("PRAGMA journal_mode = WAL;", ""));
+    let home = operator();
+    run(
+        &home,
+        &format!(
+            "{} --every 1s --max-age 60s",
+            ADD.replace("sqlite:app.db", &url)
+        ),
+    )
+    .succeeded();
+    let mut running = Running::start(&home);
+    running.until_idle();
+    let mut migration = server.connect(&url);
+    migration.batch_execute("BEGIN; LOCK notes").expect("locks");
+    assert!(
+        running
+            .lines
+            .any(|line| line.expect("reads").contains("took longer than 1m"))
+    );
+    assert_eq!(home.run(&["status"]).code, Some(1));
+    migration.batch_execute("COMMIT").expect("commits");
+    running.until_idle();
+    home.ok(&["status"]);
+    migration.batch_execute("BEGIN; LOCK notes").expect("locks");
+    let until_waiting = |count: &str| {
+        wait_until("the lock has its queue", || {
+            (server
+                .psql(&url, "SELECT count(*) FROM pg_locks WHERE NOT granted")
+                .trim()
+                == count)
+                .then_some(())
+        });
+    };
+    until_waiting("1");
+    running.signal();
+    running.assert_ends_well();
+    until_waiting("0");
 }

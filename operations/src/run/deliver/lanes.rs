@@ -87,6 +87,16 @@ impl Continuity {
         }
     }
 
+    /// Ends the batches, and shows the results that no round has shown.
+    pub(in crate::run) fn finish(
+        &self,
+        session: &Session,
+        on_event: OnEvent<'_>,
+    ) -> Result<(), Error> {
+        self.stop_slow_lane();
+        self.inbox.show(session, &mut BTreeMap::new(), on_event)
+    }
+
     pub(super) fn ledger(&self) -> SharedLedger {
         self.ledger.clone()
     }

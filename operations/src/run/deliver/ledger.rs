@@ -7,7 +7,10 @@ use std::{
 
 use delivery::roster::{Current, Tenant};
 
-use super::stamps::{Stamp, Stamps};
+use super::{
+    patience::Durations,
+    stamps::{Stamp, Stamps},
+};
 
 #[derive(Clone, Default)]
 pub(super) struct SharedLedger(Arc<Mutex<Ledger>>);
@@ -21,6 +24,7 @@ pub(super) struct Ledger {
     pub(super) suspects: BTreeSet<String>,
     /// True from the end of a full pass until a round has reported it.
     pub(super) has_passed: bool,
+    pub(super) durations: Durations,
     /// Number of the newest round.
     round: u64,
     /// Number of the round during which the last work for each tenant has ended, or `None` while it goes on.

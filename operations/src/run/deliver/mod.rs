@@ -21,6 +21,7 @@ mod lanes;
 mod ledger;
 mod mirrors;
 mod observation;
+mod patience;
 mod promise;
 mod report;
 mod retention;
@@ -252,7 +253,15 @@ impl<'a> Round<'a> {
             .iter()
             .try_for_each(|one| one.begin(session.id));
         begun.map_err(|error| self.fail_all(Cause::Other, error))?;
-        let served = self.read_and_serve(on_event);
+        let served = match self.batch.clone() {
+            Some(batch) => batch
+                .seen
+                .start
+                .in_time(session, self.plan, batch.scope, || {
+                    self.read_and_serve(on_event)
+                }),
+            None => self.read_and_serve(on_event),
+        };
         served
             .and(self.tally.report_alike())
             .map_err(|error| self.fail_all(Cause::Database, error))?;
