@@ -92,7 +92,7 @@ impl Options {
         known_column: Option<&str>,
     ) -> Result<(String, Census), Error> {
         if let Some(pattern) = self.database_pattern() {
-            return databases::census(&pattern, ids);
+            return databases::census(session, &pattern, ids);
         }
         let options = self.source_options(session, Some(&session.open_home()?))?;
         self.tenant
@@ -141,7 +141,7 @@ impl Options {
     pub(crate) fn survey(&self, session: &Session) -> Result<Survey, Error> {
         let tenant = &self.tenant;
         let options = self.table_options();
-        let example = self.example(&tenant.known_ids(session)?)?;
+        let example = self.example(session, &tenant.known_ids(session)?)?;
         tenant.with_database(session, &example.sources, &options, |database, _| {
             let (request, _) = tenant.request(session, &*database, &options)?;
             tenant.survey(session, database, request, example.id.clone())
@@ -236,7 +236,7 @@ impl Options {
                 return Ok(());
             }
         }
-        let example = self.example(ids)?;
+        let example = self.example(session, ids)?;
         tenant.with_database_and_trees(
             session,
             &example.sources,

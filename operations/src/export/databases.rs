@@ -8,7 +8,7 @@ use std::{
 use connectors::{SourceOptions, database::DatabasePattern};
 use privacy::{
     subset::Request,
-    tenant::{Census, EachTenant, ExportableTable, TenantSource, changes},
+    tenant::{Census, EachTenant, ExportableTable, TenantSource, changes::Sums},
 };
 use snapshot::{home::Home, source::SourceError};
 use tables::database::Database;
@@ -41,7 +41,7 @@ pub(super) struct Example {
 
 impl Options {
     /// Returns the sources for the first id. If each tenant has a database, this is the first one that can be opened.
-    pub(super) fn example(&self, ids: &[String]) -> Result<Example, Error> {
+    pub(super) fn example(&self, session: &Session, ids: &[String]) -> Result<Example, Error> {
         let mut sources = self.sources.clone();
         let found = (sources.iter().enumerate())
             .find_map(|(at, source)| Some((at, DatabasePattern::parse(source)?)));
@@ -58,12 +58,12 @@ impl Options {
                 .with_hint("pass `--each-tenant schema`"));
         }
         let (started, mut first_error) = (Instant::now(), None);
-        let open = |address: String| connectors::open_database(address.as_ref()).map(|_| address);
+        let check = |address: String| open(session, &address).map(|_| address);
         for id in ids
             .iter()
             .take_while(|_| started.elapsed() < SEARCH_TIME_MAX)
         {
-            match pattern.address(id).and_then(open) {
+            match pattern.address(id).and_then(check) {
                 Ok(address) => {
                     sources[position] = address.into();
                     return Ok(Example {
@@ -120,8 +120,7 @@ impl Databases {
         ids: &[String],
     ) -> Result<Vec<Version>, Error> {
         let sum = |position: usize| -> Result<Digest, Error> {
-            let mut database =
-                connectors::open_database(self.pattern.address(&ids[position])?.as_ref())?;
+            let mut database = open(session, &self.pattern.address(&ids[position])?)?;
             self.sum(session, &mut *database, position)
         };
         let version = |position: usize| {
@@ -157,7 +156,7 @@ impl Databases {
             ))
             .with_hint("give the tenants ids that differ in more than their case"));
         }
-        let database = connectors::open_database(self.pattern.address(id)?.as_ref());
+        let database = open(session, &self.pattern.address(id)?);
         let found = match &database {
             Ok(_) => Some(std::slice::from_ref(id)),
             Err(error) => self.pattern.is_missing(error).then_some(&[][..]),
@@ -190,21 +189,27 @@ impl Databases {
         database: &mut dyn Database,
         position: usize,
     ) -> Result<Digest, Error> {
+        super::feed::refuse_standby(database)?;
         let mut request = self.requests[position].clone();
         let name = Vec::from_iter(request.tenant_schema.take());
-        let sums = changes::sums(database, &request, &self.each, &name, &session.progress)?;
-        Ok(Digest::of(&sums))
+        let sums =
+            Sums::default().next(database, &request, &self.each, &name, &session.progress)?;
+        Ok(Digest::of(&sums.values))
     }
 }
 
 /// Returns the name that bindings use for the pattern, and a census of the `ids` whose databases exist.
-pub(super) fn census(pattern: &DatabasePattern, ids: &[String]) -> Result<(String, Census), Error> {
+pub(super) fn census(
+    session: &Session,
+    pattern: &DatabasePattern,
+    ids: &[String],
+) -> Result<(String, Census), Error> {
     let mut found = Vec::new();
     for id in ids {
         let Ok(address) = pattern.address(id) else {
             continue;
         };
-        match connectors::open_database(address.as_ref()) {
+        match open(session, &address) {
             Ok(_) => found.push(id.clone()),
             Err(error) if pattern.is_missing(&error) => {}
             Err(error) => return Err(error.into()),
@@ -226,4 +231,12 @@ fn name_of(pattern: &DatabasePattern) -> String {
         .address("ID")
         .and_then(|address| connectors::database::locate(&address));
     database_name(&location.map(|found| found.identity).unwrap_or_default())
+}
+
+fn open(session: &Session, address: &str) -> Result<Box<dyn Database>, SourceError> {
+    let options = SourceOptions {
+        stop: session.progress.stop.clone(),
+        ..SourceOptions::default()
+    };
+    connectors::open_database_with(address.as_ref(), &options)
 }

@@ -1,11 +1,13 @@
 //! Exports the share of each tenant into the home of that tenant.
 
+use std::collections::BTreeMap;
+
 use cid::Cid;
 use connectors::SourceOptions;
 use delivery::{Contents, Table, account::Selection};
 use privacy::{
     subject::Reach,
-    tenant::{Division, ExportableTable, FileClaims, TenantSource, Tree},
+    tenant::{Division, ExportableTable, FileClaims, FileIndex, TenantSource, Tree},
 };
 use protocol::manifest::WarningKind;
 use snapshot::{home::Home, source::Source};
@@ -69,6 +71,11 @@ impl Divided<'_> {
         }
     }
 
+    /// Returns true if indexes have found the rows.
+    pub(crate) fn is_excerpt(&self) -> bool {
+        matches!(&self.shares, Shares::Rows(division) if !division.is_whole())
+    }
+
     pub(crate) fn has_all_rows(&self) -> bool {
         matches!(&self.shares, Shares::Rows(division) if division.is_whole())
     }
@@ -79,6 +86,19 @@ impl Divided<'_> {
             Shares::Rows(division) => division.ownerless_tables(),
             Shares::Databases(_) => Vec::new(),
         }
+    }
+
+    /// See [`Division::tenantless`].
+    pub(crate) fn tenantless(&self) -> BTreeMap<String, u64> {
+        match &self.shares {
+            Shares::Rows(division) => division.tenantless(),
+            Shares::Databases(_) => BTreeMap::new(),
+        }
+    }
+
+    /// Lists the files of all tenants again.
+    pub(crate) fn list_files(&self) -> Result<FileIndex, Error> {
+        Ok(FileIndex::read(self.trees, &self.claims)?)
     }
 
     /// Returns the warnings about the open decisions that concern all tenants.
@@ -131,6 +151,13 @@ impl Divided<'_> {
         }
         let files_sum = tracking.and_then(|one| one.files.sum_of_selected(self.trees, &files));
         let depends_on_others = withheld > 0 || !files.disputes.is_empty();
+        let watch = match tracking.filter(|_| !depends_on_others) {
+            Some(tracking) => {
+                source.watch_files(self.trees, &self.claims, tracking.files, &files)?
+            }
+            None => None,
+        };
+        let directories = files.watch_directories(self.trees);
         let files = super::tenant_files::undisputed(session, files)?;
         for warning in source.warnings() {
             session.warn(warning.kind.code(), Printable(&warning))?;
@@ -138,12 +165,13 @@ impl Divided<'_> {
         (source.cautions().iter())
             .try_for_each(|text| session.caution("tenant", Printable(text)))?;
         if let Some(tracking) = tracking {
-            let watch = source.watch_files(self.trees, &self.claims, tracking.files)?;
             let content = Content {
-                rows: source.content_digest()?,
+                rows: source.content_digest(&content_key(home))?,
                 files: files_sum,
-                watch: watch.filter(|_| !depends_on_others),
+                claims: watch.as_ref().map_or(0, |watch| self.claims.sum(watch)),
+                watch,
                 own_sum,
+                directories,
             };
             session.progress.reset();
             if !(tracking.is_needed)(content) {
@@ -166,6 +194,7 @@ impl Divided<'_> {
         let reach = Reach {
             has_foreign_rows: matches!(foreign_rows, Some(ForeignRowsAction::Include)),
             shared: source.shared_tables(),
+            persons: source.persons()?,
             ..Reach::of_omissions(source.omissions())
         };
         let source: Box<dyn Source> = Box::new(source);
@@ -281,6 +310,11 @@ impl Divided<'_> {
         }
         (self.options.selection).warn_of_unused(session, &self.source_options.files.exclude)
     }
+}
+
+fn content_key(home: &Home) -> [u8; 32] {
+    let key = home.node_key().derive_secret(b"content of a tenant");
+    key.expect("the key of a node is Ed25519")
 }
 
 /// Lists the tables for the tenant. Unlike the counts for the operator, they name no schema or partition of others.

@@ -7,6 +7,7 @@ mod census;
 mod csv;
 mod databases;
 mod divided;
+mod divider;
 mod draft;
 mod each_tenant;
 mod encryption;
@@ -375,6 +376,7 @@ impl Options {
             csv: self.csv.options(),
             csv_findings: self.csv.findings.clone(),
             buckets: crate::buckets::access(session, &self.storage)?,
+            stop: session.progress.stop.clone(),
         })
     }
 }

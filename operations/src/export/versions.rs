@@ -5,7 +5,7 @@ use std::{fmt::Debug, fs};
 use privacy::{
     map::Map,
     subset::Request,
-    tenant::{FileClaims, FileIndex, FileWatch},
+    tenant::{FileClaims, FileIndex, FileWatch, changes::Basis},
 };
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
@@ -29,6 +29,8 @@ pub(crate) struct Surroundings {
     pub(crate) options: Digest,
     pub(crate) map: Digest,
     pub(crate) files: FileIndex,
+    /// See [`FileClaims::has_rivals`].
+    pub(crate) has_rivals: bool,
 }
 
 /// Chooses the tenants whose rows a round reads.
@@ -37,17 +39,23 @@ pub(crate) struct Choice<'a> {
     pub(crate) is_whole: bool,
     /// Sum of each id from a slot. Without them, the database computes the sums.
     pub(crate) sums: Option<&'a [Digest]>,
+    /// States for which `sums` hold.
+    pub(crate) basis: Option<&'a Basis>,
     /// Tables in which the last whole reading has found rows without an owner.
     pub(crate) ownerless: Vec<String>,
     /// Positions of the tenants that get their last delivery. It needs all rows, because no full pass follows it.
     pub(crate) leaving: Vec<usize>,
     /// Takes the version of each id, and returns the positions of the wanted ones.
-    pub(crate) choose: &'a dyn Fn(&[Version]) -> Vec<usize>,
+    pub(crate) choose: &'a Choose<'a>,
 }
+
+type Choose<'a> = dyn Fn(&[Version], &FileClaims) -> Vec<usize> + 'a;
 
 /// Extent to which a round reads the database.
 pub(crate) enum Reading<'a> {
     Whole,
+    /// By indexes, unless the last whole reading or this one has found rows without an owner.
+    Few,
     Chosen(Choice<'a>),
 }
 
@@ -68,6 +76,10 @@ pub(crate) struct Content {
     pub(crate) files: Option<u64>,
     /// `None` if the files also depend on other tenants.
     pub(crate) watch: Option<FileWatch>,
+    /// Directories above the files, which other tenants can change.
+    pub(crate) directories: FileWatch,
+    /// Sum of the claims of all tenants to the watched files.
+    pub(crate) claims: u64,
     /// Sum in the transaction of the export, if the tenant has a database of its own.
     pub(crate) own_sum: Option<Digest>,
 }
@@ -123,6 +135,7 @@ impl Options {
         Ok(Surroundings {
             options: Digest::of(&(lasting, identity, exclusions)),
             map,
+            has_rivals: claims.has_rivals(&trees),
             files: FileIndex::read(&trees, &claims)?,
         })
     }

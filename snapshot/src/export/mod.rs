@@ -51,6 +51,7 @@ use crate::{
 mod chain;
 mod collect;
 mod commit;
+mod file_hash;
 mod finish;
 mod full_read;
 mod known;
@@ -60,6 +61,7 @@ mod recognize;
 mod seal;
 mod shrinkage;
 
+pub use self::file_hash::FileHash;
 pub use crate::coverage::Coverage;
 pub use chain::Chain;
 pub use full_read::FullRead;
@@ -187,6 +189,8 @@ pub struct ExportReport {
     pub sizes: Vec<ExportedSize>,
     /// Snapshot before this one in its [`Chain`], unless this one leaves out all deleted data.
     pub built_on: Option<Cid>,
+    /// `None` if the snapshot has no file tree.
+    pub file_hash: Option<FileHash>,
 }
 
 /// Errors of an export. Committed blocks are kept, and the next export reuses them.

@@ -13,7 +13,7 @@ use souverain_tests::{
     program::{CommandOutput, Sandbox, of_type, tree},
 };
 
-const ALL: &str = "acme bolt cora";
+pub(super) const ALL: &str = "acme bolt cora";
 const DATABASE: &str = "
     PRAGMA journal_mode = WAL;
     CREATE TABLE tenants (id INTEGER PRIMARY KEY);
@@ -23,19 +23,19 @@ const DATABASE: &str = "
     INSERT INTO tenants VALUES (1), (2), (3);
     INSERT INTO notes SELECT id, id, 'first', NULL FROM tenants;";
 /// Makes the database large enough for lookups by indexes.
-const LARGE: &str = "
+pub(super) const LARGE: &str = "
     CREATE TABLE remarks (id INTEGER PRIMARY KEY, note_id INT NOT NULL REFERENCES notes);
     CREATE INDEX by_note ON remarks (note_id);
     CREATE INDEX by_tenant ON notes (tenant_id);
     CREATE TABLE padding AS SELECT zeroblob(9000000);
     DROP TABLE padding;";
 const ORPHAN: &str = "INSERT INTO remarks VALUES (1, 99)";
-const STAMPS: &str = "home/plans/live.stamps";
+pub(super) const STAMPS: &str = "home/plans/live.stamps";
 
-struct Service(Sandbox);
+pub(super) struct Service(pub(super) Sandbox);
 
 impl Service {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         let service = Self(Sandbox::new());
         service.sql(DATABASE);
         service.0.write("map.toml", "shared = ['versions']\n");
@@ -49,33 +49,33 @@ impl Service {
     }
 
     /// Adds the plan, and makes its first round.
-    fn begin(&self, more: &str) {
+    pub(super) fn begin(&self, more: &str) {
         self.ok(&format!(
             "plan add live sqlite:app.db --each-tenant tenants.id --tenants tenants --map map.toml --every 1s {more}"
         ));
         assert_eq!(self.round(0), ALL);
     }
 
-    fn ok(&self, line: &str) -> String {
+    pub(super) fn ok(&self, line: &str) -> String {
         self.0.ok(&Vec::from_iter(line.split_whitespace()))
     }
 
-    fn sql(&self, sql: &str) {
+    pub(super) fn sql(&self, sql: &str) {
         self.0
             .sqlite("app.db", &format!("PRAGMA busy_timeout = 60000; {sql}"));
     }
 
     #[track_caller]
-    fn round(&self, code: i32) -> String {
+    pub(super) fn round(&self, code: i32) -> String {
         delivered(&self.0.run(&["run", "live", "--json"]), code)
     }
 
-    fn is_told_of_orphans(&self, tenant: &str) -> bool {
+    pub(super) fn is_told_of_orphans(&self, tenant: &str) -> bool {
         let line = format!("--home tenants/{tenant} show latest --json -i home/identity.txt");
         self.ok(&line).contains("rows without a tenant")
     }
 
-    fn assert_status(&self, code: i32) {
+    pub(super) fn assert_status(&self, code: i32) {
         let status = self.0.run(&["status"]);
         assert_eq!(
             status.code,
@@ -98,7 +98,7 @@ impl Drop for Continuous {
 
 /// Asserts the exit code, and returns the names of the tenants that have got a delivery.
 #[track_caller]
-fn delivered(output: &CommandOutput, code: i32) -> String {
+pub(super) fn delivered(output: &CommandOutput, code: i32) -> String {
     assert_eq!(
         output.code,
         Some(code),
@@ -360,7 +360,7 @@ fn rules_keep_the_delivery_of_the_last_clean_pass() {
     let first: Value = serde_json::from_str(&list()).expect("is one object");
     let complete = first["cid"].as_str().expect("has a CID");
     service.sql("UPDATE remarks SET note_id = 99");
-    assert_eq!(service.round(0), "acme");
+    assert_eq!(service.round(1), "acme");
     assert!(list().contains(complete));
     service.sql("UPDATE remarks SET note_id = 1");
     service.0.run_at("+24h", &["run", "live"]).succeeded();

@@ -3,6 +3,8 @@
 mod choice;
 mod continuous;
 mod cost;
+mod indirect;
+mod only;
 mod placeholders;
 mod root;
 mod slot;

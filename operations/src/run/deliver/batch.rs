@@ -6,6 +6,7 @@ use std::{
 };
 
 use delivery::roster::Cause;
+use privacy::tenant::FileClaims;
 use snapshot::clock::now_ms;
 use store::Store;
 
@@ -61,7 +62,7 @@ enum Verdict {
 pub(super) struct Task {
     version: Version,
     /// Stamp of the last delivery, if it has the same terms and settings.
-    last: Option<Arc<Stamp>>,
+    pub(super) last: Option<Arc<Stamp>>,
     is_marked: bool,
     /// True if an equal share needs a delivery too.
     is_required: bool,
@@ -102,7 +103,9 @@ impl Batch {
 
     /// Makes the choice and returns true, if the slot shows that nobody needs the database.
     pub(super) fn choose_nobody(&self) -> bool {
-        let Some(sums) = self.seen.sums.as_ref().filter(|_| !self.is_whole()) else {
+        // The slot marks nobody for a row of a stranger, which can name the file of a tenant.
+        let needs_rows = self.is_whole() || self.seen.surroundings.has_rivals;
+        let Some(sums) = self.seen.sums.as_ref().filter(|_| !needs_rows) else {
             return false;
         };
         let version = |sum: &Digest| Version {
@@ -110,7 +113,11 @@ impl Batch {
             map: self.seen.surroundings.map,
         };
         let mut ledger = self.ledger();
-        let verdicts = self.judge_all(&ledger, &Vec::from_iter(sums.iter().map(version)));
+        let verdicts = self.judge_all(
+            &ledger,
+            &Vec::from_iter(sums.iter().map(version)),
+            &FileClaims::default(),
+        );
         let is_idle = !verdicts
             .iter()
             .any(|one| matches!(one, Verdict::Examine(_)));
@@ -121,9 +128,9 @@ impl Batch {
     }
 
     /// Returns the positions of the tenants whose rows are needed.
-    pub(super) fn choose(&self, versions: &[Version]) -> Vec<usize> {
+    pub(super) fn choose(&self, versions: &[Version], claims: &FileClaims) -> Vec<usize> {
         let mut ledger = self.ledger();
-        let verdicts = self.judge_all(&ledger, versions);
+        let verdicts = self.judge_all(&ledger, versions, claims);
         let wanted = (0..verdicts.len())
             .filter(|&at| matches!(verdicts[at], Verdict::Examine(_)))
             .collect();
@@ -199,8 +206,14 @@ impl Batch {
         } else if turn.is_idle && ledger.is_free(&name, self.seen.start.round) {
             is_missed = ledger.suspects.remove(&name);
         }
-        let text = "the full pass has found and delivered a change that earlier rounds had missed";
-        if is_missed && !session.reporter.would_accept(CHANGE_MISSED, text) {
+        let text = if is_missed {
+            "the full pass has found and delivered a change that earlier rounds had missed"
+        } else {
+            "a file has new content with the same size and times, so earlier rounds have missed that change"
+        };
+        if (is_missed || turn.has_missed_file)
+            && !session.reporter.would_accept(CHANGE_MISSED, text)
+        {
             turn.is_idle = false;
             turn.warnings.push(Warning {
                 code: CHANGE_MISSED,
@@ -222,18 +235,29 @@ impl Batch {
         self.claimed().contains(&turn.tenant.name)
     }
 
-    fn judge_all(&self, ledger: &Ledger, versions: &[Version]) -> Vec<Verdict> {
+    fn judge_all(
+        &self,
+        ledger: &Ledger,
+        versions: &[Version],
+        claims: &FileClaims,
+    ) -> Vec<Verdict> {
         let verdicts = versions.iter().enumerate();
         verdicts
-            .map(|(position, version)| self.judge(ledger, position, *version))
+            .map(|(position, version)| self.judge(ledger, position, *version, claims))
             .collect()
     }
 
-    fn judge(&self, ledger: &Ledger, position: usize, version: Version) -> Verdict {
+    fn judge(
+        &self,
+        ledger: &Ledger,
+        position: usize,
+        version: Version,
+        claims: &FileClaims,
+    ) -> Verdict {
         let seen = &*self.seen;
         let tenant = &seen.tenants[position].0;
         let last = seen.stamp(ledger, position, version);
-        let unchanged = last.filter(|stamp| seen.matches(stamp, version));
+        let unchanged = last.filter(|stamp| seen.matches(stamp, version, claims));
         let otherwise = || match unchanged {
             Some(stamp) if !self.is_beside() => Verdict::Current(stamp.clone()),
             _ => Verdict::Elsewhere,
@@ -360,6 +384,12 @@ impl Batch {
             watch: watch.map(|watch| (watch.clone(), seen.surroundings.files.sum(watch))),
             content: Digest::of(&(task.seed, content.rows)),
             files: content.files,
+            claims: content.claims,
+            file_hash: kept.map_or(
+                turn.file_hash
+                    .map(|hash| (hash, seen.surroundings.files.sum(&content.directories))),
+                |last| last.file_hash,
+            ),
             seed: task.seed,
             day_ms: seen.day_ms,
             served_ms: now_ms(),

@@ -1,8 +1,10 @@
-//! Keeps the findings about the whole database from one full pass to the next.
+//! Findings that rounds by changes cannot make, from one full pass to the next.
 
+use privacy::tenant::FileIndex;
 use snapshot::clock::now_ms;
 
-use super::batch::Batch;
+use super::{batch::Batch, turn::Turn};
+use crate::export::Divided;
 
 impl Batch {
     /// Returns the codes of the unaccepted warnings that only a full pass can give.
@@ -29,13 +31,15 @@ impl Batch {
         ledger.stamps.change_day(|day| {
             day.has_warnings = !warnings.is_empty();
             day.ownerless = ownerless;
+            day.doubt_ms
+                .take_if(|time_ms| *time_ms <= self.seen.start.time_ms);
             if warnings.is_empty() && day.passed_ms.is_none() {
                 day.clean_ms = self.seen.day_ms;
             }
         });
     }
 
-    /// Keeps the rows without an owner in mind until the next full pass. Rounds that ask the indexes cannot see them.
+    /// Keeps the rows without an owner in mind until the next full pass. Rounds that ask the indexes can miss them.
     pub(super) fn add_ownerless(&self, warnings: &[&'static str], mut tables: Vec<String>) {
         let mut ledger = self.ledger();
         tables.retain(|table| !ledger.stamps.day().ownerless.contains(table));
@@ -48,6 +52,48 @@ impl Batch {
             day.has_warnings |= !warnings.is_empty();
             day.ownerless.extend(tables);
         });
+    }
+
+    /// Makes a full pass due if more rows lack a tenant, and only that pass can tell whether anybody gets them. Returns true while
+    /// this is open.
+    pub(super) fn count_tenantless(&self, divided: &Divided<'_>) -> bool {
+        let counts = divided.tenantless();
+        let mut ledger = self.ledger();
+        let known = ledger.stamps.day();
+        let has_grown = |table: &String| {
+            !known.ownerless.contains(table) && counts.get(table) > known.tenantless.get(table)
+        };
+        let is_doubtful = !divided.has_all_rows() && divided.ownerless().iter().any(has_grown);
+        if counts != known.tenantless {
+            ledger.stamps.change_day(|day| {
+                day.tenantless = counts;
+                day.doubt_ms = is_doubtful.then(now_ms).or(day.doubt_ms);
+            });
+        }
+        ledger.stamps.day().doubt_ms.is_some()
+    }
+
+    /// Returns true if the export of a turn has found new content in files that seemed unchanged.
+    pub(super) fn has_missed_file(&self, divided: &Divided<'_>, turn: &Turn) -> bool {
+        let compare = || {
+            let last = turn.task.as_ref()?.last.as_ref()?;
+            let content = turn.content.as_ref()?;
+            let (hash, directories) = last.file_hash?;
+            let (watch, sum) = last.watch.as_ref()?;
+            let is_untouched = |files: &FileIndex| {
+                files.sum(watch) == *sum && files.sum(&content.directories) == directories
+            };
+            let differs = last.has_files(content)
+                && !last.is_incomplete
+                && turn.file_hash?.differs_from(hash);
+            // An ordinary write can have come between the first listing and the export.
+            Some(
+                differs
+                    && is_untouched(&self.seen.surroundings.files)
+                    && is_untouched(&divided.list_files().ok()?),
+            )
+        };
+        !self.seen.is_forced && compare() == Some(true)
     }
 
     pub(super) fn end_pass(&self) {

@@ -7,11 +7,15 @@ use delivery::{
     rounds::RoundLog,
 };
 use holders::copies::Settings;
-use privacy::subject::ErasureList;
+use privacy::{
+    subject::ErasureList,
+    tenant::{FileClaims, changes::Basis},
+};
 use snapshot::{clock::now_ms, home::Home};
 
 use super::{
     Continuity,
+    batch::Scope,
     ledger::{Ledger, SharedLedger},
     stamps::{Stamp, file_identity},
     turn::{Step, Turn},
@@ -34,7 +38,7 @@ pub(super) struct Start {
     pub(super) round: u64,
     /// Time before the round has read anything.
     pub(super) time_ms: u64,
-    is_continuous: bool,
+    pub(super) is_continuous: bool,
     /// Key of the log of rounds.
     rounds: Option<String>,
 }
@@ -51,6 +55,7 @@ pub(super) struct Observation {
     pub(super) surroundings: Surroundings,
     /// Sum of each tenant, if a slot knows them.
     pub(super) sums: Option<Vec<Digest>>,
+    pub(super) basis: Option<Arc<Basis>>,
     pub(super) day_ms: u64,
     /// True if the operator asks for deliveries, whatever has changed.
     pub(super) is_forced: bool,
@@ -150,11 +155,14 @@ impl Observation {
             &plan.copy,
         ));
         let mut sums = None;
+        let mut basis = None;
         if let Some(continuity) = continuity {
             continuity.adopt(settings);
-            if let Some(polled) = continuity.slot().poll(session, home, plan, &ids)? {
+            let poll = || continuity.slot().poll(session, home, plan, &ids);
+            if let Some(polled) = start.in_time(session, plan, Scope::Changed, poll)? {
                 start.time_ms = start.time_ms.min(polled.as_of_ms);
                 sums = Some(polled.sums.iter().map(Digest::of).collect());
+                basis = Some(polled.basis);
             }
         }
         let is_for_all = plan.export.tenant.only.is_empty();
@@ -187,6 +195,7 @@ impl Observation {
             erasures,
             surroundings,
             sums,
+            basis,
             day_ms,
         })
     }
@@ -198,14 +207,16 @@ impl Observation {
             .collect()
     }
 
-    /// Returns true if all rows must be read: once a day, and to see whether the cause of a warning has ended.
+    /// Returns true if all rows must be read: once a day, after a doubt, and to see whether the cause of a warning has ended.
     pub(super) fn is_pass_due(&self) -> bool {
         let ledger = self.start.ledger.lock();
         let day = ledger.stamps.day();
-        day.passed_ms.is_none_or(|passed_ms| {
-            day.has_warnings
-                && (ledger.warnings.is_empty() || self.start.time_ms.abs_diff(passed_ms) >= HOUR_MS)
-        })
+        day.doubt_ms.is_some()
+            || day.passed_ms.is_none_or(|passed_ms| {
+                day.has_warnings
+                    && (ledger.warnings.is_empty()
+                        || self.start.time_ms.abs_diff(passed_ms) >= HOUR_MS)
+            })
     }
 
     /// Returns true if rounds can go on without the result of a full pass.
@@ -238,15 +249,14 @@ impl Observation {
         })
     }
 
-    /// Returns true if no row and no file has changed since a stamp was made.
-    pub(super) fn matches(&self, stamp: &Stamp, version: Version) -> bool {
+    /// Returns true if no row, no file and no claim to a file has changed since a stamp was made.
+    pub(super) fn matches(&self, stamp: &Stamp, version: Version, claims: &FileClaims) -> bool {
         let files = &self.surroundings.files;
         version.sum.is_some()
             && stamp.version.sum == version.sum
-            && stamp
-                .watch
-                .as_ref()
-                .is_some_and(|(watch, sum)| files.sum(watch) == *sum)
+            && stamp.watch.as_ref().is_some_and(|(watch, sum)| {
+                files.sum(watch) == *sum && claims.sum(watch) == stamp.claims
+            })
     }
 }
 

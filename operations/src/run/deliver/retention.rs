@@ -32,6 +32,8 @@ pub(super) struct Retention<'a> {
     pub(super) knowledge: Knowledge,
     /// Start of the last daily pass without a warning, in a plan with `every`.
     pub(super) clean_ms: u64,
+    /// True until a full pass has checked new rows without a tenant.
+    pub(super) may_lack_rows: bool,
     has_files: AtomicBool,
 }
 
@@ -53,6 +55,7 @@ impl<'a> Retention<'a> {
             plan,
             knowledge: Knowledge::Pending,
             clean_ms: 0,
+            may_lack_rows: false,
             has_files: AtomicBool::new(false),
         }
     }
@@ -88,6 +91,7 @@ impl<'a> Retention<'a> {
         turn.in_session(worker, self.plan, |turn, session| {
             let apply = || -> Result<(), Error> {
                 let is_complete = !(lacks_data
+                    || self.may_lack_rows
                     || (is_in_doubt && self.warn_of_lost_files(session, &turn.tenant)?)
                     || turn.lacks_files);
                 let home = &turn.tenant.path;
@@ -141,7 +145,7 @@ impl<'a> Retention<'a> {
             is_complete
         };
         if !options.rules.is_empty() {
-            // Later deliveries can lack rows that have lost their owner. Only the next pass warns of that.
+            // Only the next pass finds the rows that have lost their owner despite a foreign key.
             let checked = (history.deliveries.iter())
                 .find(|one| one.plan == *name && one.time_ms >= self.clean_ms);
             let reason = "the deliveries of a daily pass without warnings";
@@ -150,6 +154,9 @@ impl<'a> Retention<'a> {
                 .extend(checked.map(|one| (one.root, reason.to_owned())));
         }
         if applies {
+            if !is_complete {
+                options.spare_ownerless(session, &history)?;
+            }
             options.thinning = Some(thinning);
             self.enforce(session, home, options)?;
         }

@@ -2,8 +2,11 @@
 
 use std::mem;
 
+use delivery::roster::Cause;
+use privacy::tenant::FileClaims;
+
 use super::{
-    Attempts, Round,
+    Attempts, Outcome, Round,
     batch::{Batch, Scope},
     is_run,
     promise::FirstPass,
@@ -26,21 +29,46 @@ impl Round<'_> {
     pub(super) fn read_and_serve(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
         let Some(batch) = self.batch.clone() else {
             let ids = turn::number(&mut self.turns);
-            return self.read(&ids, &Reading::Whole, on_event);
+            let reading = if self.may_use_indexes() {
+                Reading::Few
+            } else {
+                Reading::Whole
+            };
+            return self.read(&ids, &reading, on_event);
         };
         if batch.seen.ids.is_empty() {
-            batch.choose(&[]);
+            batch.choose(&[], &FileClaims::default());
         } else if batch.choose_nobody() {
             return self.serve(None, on_event);
         }
         let choice = Choice {
             is_whole: batch.is_whole(),
             sums: batch.seen.sums.as_deref(),
+            basis: batch.seen.basis.as_deref(),
             ownerless: batch.ownerless(),
             leaving: batch.seen.leaving(),
-            choose: &|versions: &[Version]| batch.choose(versions),
+            choose: &|versions: &[Version], claims: &FileClaims| batch.choose(versions, claims),
         };
         self.read(&batch.seen.ids, &Reading::Chosen(choice), on_event)
+    }
+
+    /// Returns true for a run with `--only` that has no warning to end, nothing to forget, and no last delivery to make.
+    fn may_use_indexes(&self) -> bool {
+        let plan = self.plan;
+        let once = &plan.export.one_time;
+        let is_ordinary = |turn: &Turn| {
+            let record = turn.tenant.plan(&plan.name);
+            let failure = record.and_then(|record| record.attempt.as_ref()?.failure.as_ref());
+            !turn.tenant.is_leaving
+                && failure.is_none_or(|one| !matches!(one.cause, Cause::Incomplete | Cause::Forget))
+        };
+        is_run(plan)
+            && !plan.export.tenant.only.is_empty()
+            && !(once.accept_smaller
+                || once.accept_gap
+                || once.new_keys
+                || once.purge_deleted.is_some())
+            && self.turns.iter().all(is_ordinary)
     }
 
     fn read(
@@ -92,6 +120,10 @@ impl Round<'_> {
         }
         let may_see_all = batch.is_none_or(|batch| batch.scope == Scope::Whole);
         pass.batch = batch;
+        pass.retention.may_lack_rows = divided.is_some_and(|divided| match batch {
+            Some(batch) => batch.count_tenantless(divided),
+            None => divided.is_excerpt(),
+        });
         pass.retention.clean_ms = batch.map_or(0, Batch::clean_ms);
         pass.has_warnings = !self.tally.common_warnings.is_empty();
         if pass.has_warnings {
@@ -151,7 +183,7 @@ impl Round<'_> {
             .into_iter()
             .partition(|turn| turn.is_idle);
         let mut on_done = |mut turn: Turn| {
-            if turn.next == Step::Done {
+            if turn.next == Step::Done && session.stop_if_overdue().is_ok() {
                 if let Some(batch) = pass.batch {
                     batch.settle(session, &mut turn, !self.tally.common_warnings.is_empty());
                 }
@@ -164,9 +196,20 @@ impl Round<'_> {
         idle.into_iter().try_for_each(&mut on_done)?;
         let jobs = turns.into_iter().map(|turn| (pass.lane(&turn), turn));
         let serve = |worker: &Worker<'_>, turn: &mut Turn| pass.serve(worker, turn);
-        if pass.batch.is_some_and(Batch::is_beside) {
-            return workers::run_few(BESIDE_BUSY_MAX, session, jobs, serve, on_done);
+        let busy_max = if pass.batch.is_some_and(Batch::is_beside) {
+            BESIDE_BUSY_MAX
+        } else {
+            usize::MAX
+        };
+        let is_delivered = |turn: &Turn| turn.report.outcome == Outcome::Delivered;
+        let served = workers::run_few(busy_max, session, jobs, serve, is_delivered, on_done)
+            .and(session.stop_if_overdue());
+        if served.is_err() {
+            // These deliveries are in the logs, although their later steps were stopped.
+            for turn in self.turns.extract_if(.., |turn| is_delivered(turn)) {
+                on_event(Event::Tenant(&turn.report))?;
+            }
         }
-        workers::run(session, jobs, serve, on_done)
+        served
     }
 }

@@ -14,7 +14,7 @@ use std::{
 
 use privacy::tenant::FileWatch;
 use serde::{Deserialize, Serialize};
-use snapshot::disk::durable_file;
+use snapshot::{disk::durable_file, export::FileHash};
 
 use crate::export::{Content, Digest, Version};
 
@@ -40,6 +40,10 @@ pub(super) struct Stamp {
     pub(super) content: Digest,
     /// Sum of the delivered files.
     pub(super) files: Option<u64>,
+    /// See [`Content::claims`].
+    pub(super) claims: u64,
+    /// Hash of the delivered files, with the sum of [`Content::directories`].
+    pub(super) file_hash: Option<(FileHash, u64)>,
     /// Secret from which the placeholders derive.
     pub(super) seed: [u8; 32],
     /// Start of the [`Day`] of the delivery.
@@ -67,6 +71,10 @@ pub(super) struct Day {
     pub(super) ownerless: Vec<String>,
     /// Start of the last day whose first pass had no such warning.
     pub(super) clean_ms: u64,
+    /// Last result of [`crate::export::Divided::tenantless`].
+    pub(super) tenantless: BTreeMap<String, u64>,
+    /// Time at which these rows have grown, until a later full pass has checked them.
+    pub(super) doubt_ms: Option<u64>,
 }
 
 #[derive(Default)]

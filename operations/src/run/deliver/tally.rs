@@ -230,7 +230,7 @@ impl<'a> Tally<'a> {
         };
         if code == CHANGE_MISSED {
             let hint = format!(
-                "report this as a bug; `souverain run {} --only {}` ends the alarm",
+                "unless the file system has hidden a write, report this as a bug; `souverain run {} --only {}` ends the alarm",
                 self.plan.name, turn.tenant.name
             );
             return Some(roster::Failure {

@@ -154,6 +154,7 @@ impl<'a, 'b> SecondPass<'a, 'b> {
             .and_then(|()| session.deliver(home, &self.plan.name, root, &export));
         turn.check(session, Cause::Other, delivered)?;
         turn.report.outcome = Outcome::Delivered;
+        turn.report.cid = Some(root.to_string());
         turn.next = Step::Copy(root);
         Some(())
     }
@@ -190,6 +191,10 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         turn.report.bytes_written += report.bytes_written;
         turn.bytes_read += report.bytes_read;
         turn.has_files = export.has_files;
+        turn.file_hash = report.file_hash;
+        turn.has_missed_file = self
+            .batch
+            .is_some_and(|batch| batch.has_missed_file(divided, turn));
         turn.lacks_files = export.missing_files.has_any;
         turn.large_loss.clone_from(&export.missing_files.large_loss);
         turn.has_accepted_loss = export.missing_files.are_accepted;

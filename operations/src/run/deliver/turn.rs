@@ -7,6 +7,7 @@ use std::{
 
 use cid::Cid;
 use delivery::roster::{Cause, Tenant};
+use snapshot::export::FileHash;
 
 use super::{Outcome, TenantReport, batch::Task, failure::Failure, stamps::Stamp};
 use crate::{Error, Session, Warning, export::Content, plan::Plan, workers::Worker};
@@ -30,6 +31,9 @@ pub(super) struct Turn {
     pub(super) report: TenantReport,
     pub(super) bytes_read: u64,
     pub(super) has_files: bool,
+    pub(super) file_hash: Option<FileHash>,
+    /// True if a file has changed, but not its size and times.
+    pub(super) has_missed_file: bool,
     /// True if its delivery lacks files, so that it forgets nothing.
     pub(super) lacks_files: bool,
     /// Describes these files, if they are so many that the operator must look.
@@ -66,6 +70,8 @@ impl Turn {
             content: None,
             bytes_read: 0,
             has_files: false,
+            file_hash: None,
+            has_missed_file: false,
             lacks_files: false,
             large_loss: None,
             has_accepted_loss: false,

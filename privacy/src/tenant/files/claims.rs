@@ -19,6 +19,7 @@ use super::{
     mentions::Mentions,
     row_pattern::{RowPattern, Target},
     template::{Ids, Template},
+    watch::ClaimSums,
 };
 use crate::{
     PrivacyError, Problem,
@@ -54,6 +55,7 @@ pub struct FileClaims {
     pub(super) labels: HashMap<String, Vec<String>>,
     /// Paths in the rows of all tenants, by the name of their tree.
     mentions: HashMap<String, Mentions>,
+    pub(super) sums: ClaimSums,
     /// Directories that were searched for the rows of any tenant, by their tree and their path.
     listings: Mutex<HashMap<(String, PathBuf), Arc<Listing>>>,
 }
@@ -118,6 +120,9 @@ impl FileClaims {
         ids.iter().for_each(|id| self.ids.insert(id));
         self.ids.is_open = true;
         self.has_databases = true;
+        if !self.patterns.is_empty() {
+            self.sums.add_names(ids);
+        }
     }
 
     /// Reads the ids and the paths of all tenants, as far as the patterns need them. `uploads/{id}/**` needs neither.
@@ -129,23 +134,7 @@ impl FileClaims {
         progress: &Progress,
     ) -> Result<(), PrivacyError> {
         let has_unnamed = self.patterns.iter().any(FilePattern::is_unnamed);
-        let mut needs_ids = has_unnamed;
-        let mut by_column = Vec::new();
-        for tree in trees {
-            let patterns = tree.relative(&self.patterns, trees);
-            let templates = self.templates(&patterns);
-            needs_ids |= may_overlap(&templates);
-            for pattern in patterns {
-                // The selection reports an invalid pattern.
-                if !self.names_tenant(&pattern)
-                    && super::is_inside(Path::new(&pattern))
-                    && let Ok(Some(pattern)) = RowPattern::parse(&pattern, &[])
-                {
-                    needs_ids |= templates.iter().any(|one| one.reaches(&pattern.start()));
-                    by_column.push((tree, pattern));
-                }
-            }
-        }
+        let (needs_ids, by_column) = self.needs(trees);
         if !needs_ids && by_column.is_empty() {
             return Ok(());
         }
@@ -189,7 +178,12 @@ impl FileClaims {
                 })?;
             }
         }
+        if needs_ids {
+            self.sums
+                .add_names(self.ids.known.iter().chain(self.labels.keys()));
+        }
         for (tree, pattern) in by_column {
+            self.sums.has_folders |= pattern.is_folder;
             let names = schemas
                 .names()
                 .map(|own| format!("{own}.{}", pattern.table));
@@ -205,6 +199,35 @@ impl FileClaims {
         Ok(())
     }
 
+    /// Returns true if a change in the rows of one tenant can take a file from another.
+    #[must_use]
+    pub fn has_rivals(&self, trees: &[Tree<'_>]) -> bool {
+        let (needs_ids, by_column) = self.needs(trees);
+        needs_ids || !by_column.is_empty()
+    }
+
+    /// Returns true if the patterns need the ids of all tenants, and the patterns that need the rows of all.
+    fn needs<'t, 'a>(&self, trees: &'t [Tree<'a>]) -> (bool, Vec<(&'t Tree<'a>, RowPattern)>) {
+        let mut needs_ids = self.patterns.iter().any(FilePattern::is_unnamed);
+        let mut by_column = Vec::new();
+        for tree in trees {
+            let patterns = tree.relative(&self.patterns, trees);
+            let templates = self.templates(&patterns);
+            needs_ids |= may_overlap(&templates);
+            for pattern in patterns {
+                // The selection reports an invalid pattern.
+                if !self.names_tenant(&pattern)
+                    && super::is_inside(Path::new(&pattern))
+                    && let Ok(Some(pattern)) = RowPattern::parse(&pattern, &[])
+                {
+                    needs_ids |= templates.iter().any(|one| one.reaches(&pattern.start()));
+                    by_column.push((tree, pattern));
+                }
+            }
+        }
+        (needs_ids, by_column)
+    }
+
     fn count_mentions(
         &mut self,
         input: &mut Input<'_>,
@@ -216,6 +239,7 @@ impl FileClaims {
             return Ok(());
         };
         let mut mentions = self.mentions.remove(&tree.name()).unwrap_or_default();
+        let seed = super::watch::tree_key(tree);
         // Many rows with the same value need one search.
         let mut searches = BTreeMap::<Target, u64>::new();
         input.rows(
@@ -227,6 +251,7 @@ impl FileClaims {
                         *searches.entry(target).or_default() += 1;
                     } else if let Some(path) = pattern.path(tree, &target) {
                         mentions.add(&path, pattern.is_folder, 1);
+                        self.sums.add(seed, &path, pattern.is_folder, 1);
                     }
                 }
                 Ok(())
@@ -235,6 +260,7 @@ impl FileClaims {
         for (target, rows) in searches {
             for path in self.locate(tree, pattern, &target)? {
                 mentions.add(&path, pattern.is_folder, rows);
+                self.sums.add(seed, &path, pattern.is_folder, rows);
             }
         }
         self.mentions.insert(tree.name(), mentions);

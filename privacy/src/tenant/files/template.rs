@@ -20,7 +20,7 @@ pub(super) struct Template {
 /// Values that name tenants in paths.
 #[derive(Debug, Default)]
 pub(super) struct Ids {
-    known: HashSet<String>,
+    pub(super) known: HashSet<String>,
     len_max: usize,
     /// True if the database lists no tenants, so that any word can name one.
     pub(super) is_open: bool,

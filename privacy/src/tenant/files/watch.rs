@@ -4,7 +4,7 @@
 //! its patterns and rows name, even absent ones. For a wildcard, it notes a word that each match must contain.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeSet, HashMap},
     fs,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
@@ -40,6 +40,48 @@ pub struct FileIndex {
 /// Keys of the paths and words on which the files of one tenant depend.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct FileWatch(Vec<u64>);
+
+/// Sums over the facts about all tenants that can make a file disputed.
+#[derive(Debug, Default)]
+pub(super) struct ClaimSums {
+    /// Sum of the rows that name a path or anything below it, by its key. The inverted key has those that name it as a folder.
+    rows: HashMap<u64, u64>,
+    /// Sum of the ids and labels of the tenants.
+    names: u64,
+    /// True if rows can name folders.
+    pub(super) has_folders: bool,
+}
+
+impl ClaimSums {
+    pub(super) fn add(&mut self, seed: u64, path: &Path, is_folder: bool, rows: u64) {
+        let path = normal(path);
+        let own = path_key(seed, &path);
+        for key in path
+            .ancestors()
+            .map(|above| path_key(seed, above))
+            .chain(is_folder.then_some(!own))
+        {
+            let sum = self.rows.entry(key).or_default();
+            *sum = sum.wrapping_add(own.wrapping_mul(rows));
+        }
+    }
+
+    pub(super) fn add_names<'a>(&mut self, names: impl IntoIterator<Item = &'a String>) {
+        self.names = names
+            .into_iter()
+            .map(|name| xxh3_64(name.as_bytes()))
+            .fold(self.names, u64::wrapping_add);
+    }
+}
+
+impl FileClaims {
+    /// Returns a value that changes when another tenant begins to claim a watched file. Without rivals, it is 0.
+    #[must_use]
+    pub fn sum(&self, watch: &FileWatch) -> u64 {
+        let sums = watch.0.iter().filter_map(|key| self.sums.rows.get(key));
+        sums.copied().fold(self.sums.names, u64::wrapping_add)
+    }
+}
 
 impl FileIndex {
     /// Lists the folders in which the patterns begin. An export reports those that cannot be read.
@@ -115,6 +157,25 @@ impl FileIndex {
     }
 }
 
+impl SelectedFiles<'_> {
+    /// Watches the directories between the roots and the files, without their content. A snapshot has their times too.
+    #[must_use]
+    pub fn watch_directories(&self, trees: &[Tree<'_>]) -> FileWatch {
+        let mut keys = BTreeSet::new();
+        for (tree, paths) in trees.iter().zip(&self.paths) {
+            let seed = tree_key(tree);
+            for path in paths.iter().map(|path| normal(path)) {
+                let above = path
+                    .ancestors()
+                    .skip(1)
+                    .filter(|one| one.parent().is_some());
+                keys.extend(above.map(|one| directory_key(seed, one)));
+            }
+        }
+        FileWatch(keys.into_iter().collect())
+    }
+}
+
 impl TenantSource<'_> {
     /// Returns the places at which a change can change [`Self::select_files`], while the rows stay the same.
     ///
@@ -124,12 +185,20 @@ impl TenantSource<'_> {
         trees: &[Tree<'_>],
         claims: &FileClaims,
         index: &FileIndex,
+        selected: &SelectedFiles<'_>,
     ) -> Result<Option<FileWatch>, PrivacyError> {
         let mut keys = BTreeSet::new();
-        for tree in trees {
+        let has_rivals = claims.has_rivals(trees);
+        for (tree, paths) in trees.iter().zip(&selected.paths) {
             let seed = tree_key(tree);
             let names = self.placeholders();
             keys.insert(seed);
+            for path in paths.iter().filter(|_| has_rivals).map(|path| normal(path)) {
+                keys.insert(path_key(seed, &path));
+                if claims.sums.has_folders {
+                    keys.extend(path.ancestors().skip(1).map(|above| !path_key(seed, above)));
+                }
+            }
             for text in patterns_of(tree, trees, claims) {
                 if !index.patterns.contains(&path_key(seed, Path::new(&text))) {
                     return Ok(None);
@@ -183,10 +252,15 @@ impl Walk<'_> {
             let Ok(found) = found else {
                 continue;
             };
-            self.enter(&path, version(&found).map(u64::to_le_bytes).as_flattened());
+            let version = version(&found).map(u64::to_le_bytes);
+            self.enter(&path, version.as_flattened());
             if found.is_dir()
                 && let Ok(entries) = fs::read_dir(whole)
             {
+                self.index.sums.push((
+                    directory_key(self.seed, &path),
+                    xxh3_64(version.as_flattened()),
+                ));
                 pending.extend(entries.flatten().map(|entry| path.join(entry.file_name())));
             }
         }
@@ -251,10 +325,15 @@ fn start_of(pattern: &str) -> PathBuf {
     normal(&FilePattern(pattern.to_owned()).directory())
 }
 
-fn tree_key(tree: &Tree<'_>) -> u64 {
+pub(super) fn tree_key(tree: &Tree<'_>) -> u64 {
     xxh3_64(tree.name().as_bytes())
 }
 
 fn path_key(seed: u64, path: &Path) -> u64 {
     xxh3_64_with_seed(path.as_os_str().as_encoded_bytes(), seed)
+}
+
+/// Returns the key of a directory without its content.
+fn directory_key(seed: u64, path: &Path) -> u64 {
+    path_key(!seed, path)
 }

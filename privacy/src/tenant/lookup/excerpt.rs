@@ -10,7 +10,28 @@ use tables::database::{Database, Description, LineVisitor, Scan, Term};
 pub(super) struct Part {
     pub(super) terms: Vec<Term>,
     /// The rows, if one query has returned all of them and they fit the memory.
-    pub(super) lines: Option<Vec<Vec<u8>>>,
+    pub(super) lines: Option<Lines>,
+}
+
+/// Lines in one buffer.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Lines {
+    bytes: Vec<u8>,
+    ends: Vec<usize>,
+}
+
+impl Lines {
+    pub(super) fn push(&mut self, line: &[u8]) {
+        self.bytes.extend_from_slice(line);
+        self.ends.push(self.bytes.len());
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &[u8]> {
+        let starts = std::iter::once(&0).chain(&self.ends);
+        starts
+            .zip(&self.ends)
+            .map(|(&start, &end)| &self.bytes[start..end])
+    }
 }
 
 pub(super) struct Excerpt<'a> {
@@ -37,7 +58,7 @@ impl Database for Excerpt<'_> {
             return self.database.read_rows(scan, visit);
         };
         if lines.is_some() || terms.is_empty() {
-            let _ = lines.iter().flatten().try_for_each(|line| visit(line));
+            let _ = lines.iter().flat_map(Lines::iter).try_for_each(visit);
             return Ok(());
         }
         // Each term was read before, but together they can be too long for one query.

@@ -3,13 +3,14 @@
 //! Rounds of queries lead from the rows that name the tenant to their children, and then from all rows to their parents. A
 //! query may return too many rows, but never too few. In any doubt, the export reads all rows.
 
+mod dangling;
 mod excerpt;
 mod rounds;
 pub(super) mod terms;
 
 use tables::{database::Database, schema::Schema};
 
-use self::excerpt::Excerpt;
+use self::{excerpt::Excerpt, rounds::Round};
 use crate::{
     PrivacyError,
     input::Input,
@@ -34,7 +35,9 @@ pub(super) fn select<'a>(
         && request.filters.is_empty()
         && request.tenant_schema.is_none()
         && (input.database.size_for_lookups()).is_some_and(|size| size >= size_min);
-    if is_useful && let Some(parts) = rounds::find(&mut input, schema, &settled, &ids_in(request))?
+    if is_useful
+        && let Some(parts) =
+            rounds::find(&mut input, schema, &settled, &ids_in(request), Round::new())?
     {
         let (database, progress) = (input.database, input.progress);
         let mut excerpt = Excerpt { database, parts };
@@ -52,14 +55,17 @@ pub(super) fn select<'a>(
     Ok((input, subset))
 }
 
-/// Returns a database that shows at least the excerpts of some tenants, and the part of all rows that this is.
+/// Returns a database that shows at least the excerpts of some tenants and the rows without an owner, and the part of all rows that this is.
 pub(super) fn narrow<'a>(
     mut input: Input<'a>,
     schema: &Schema,
     settled: &Settled,
     ids: &[&str],
 ) -> Result<(Box<dyn Database + 'a>, Extent), PrivacyError> {
-    let found = rounds::find(&mut input, schema, settled, ids)?;
+    let found = match dangling::find(&mut input, schema, settled)? {
+        Some(orphans) => rounds::find(&mut input, schema, settled, ids, orphans)?,
+        None => None,
+    };
     let database = input.database;
     match found {
         Some(parts) => Ok((Box::new(Excerpt { database, parts }), Extent::Lookup)),
@@ -83,7 +89,14 @@ pub(super) fn try_excerpt(
 ) -> Result<Option<Subset>, PrivacyError> {
     let schema = Schema::read(input.database.description())?;
     let settled = Settled::new(&mut input, &schema, request)?;
-    let Some(parts) = rounds::find(&mut input, &schema, &settled, &ids_in(request))? else {
+    let Some(parts) = rounds::find(
+        &mut input,
+        &schema,
+        &settled,
+        &ids_in(request),
+        Round::new(),
+    )?
+    else {
         return Ok(None);
     };
     let database = input.database;

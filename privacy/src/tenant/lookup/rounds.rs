@@ -13,7 +13,10 @@ use tables::{
     values::Type,
 };
 
-use super::{excerpt::Part, terms};
+use super::{
+    excerpt::{Lines, Part},
+    terms,
+};
 use crate::{
     PrivacyError,
     input::{Input, Row, stop_if_asked},
@@ -35,7 +38,7 @@ const TERMS_MAX: usize = 200;
 const LINES_LEN_MAX: usize = if cfg!(test) { 1 << 10 } else { 32 << 20 };
 
 /// New terms, by table.
-type Round = BTreeMap<usize, Vec<Term>>;
+pub(super) type Round = BTreeMap<usize, Vec<Term>>;
 
 /// Position of a tenant column, the type of its key, and the canonical values of the tenants.
 type TenantColumn<'a> = (usize, &'a Type, BTreeSet<Cow<'a, str>>);
@@ -80,17 +83,23 @@ struct Rounds<'a> {
 }
 
 /// Returns the rows that the excerpts of some tenants have of each table, or `None` if all rows must be read.
+///
+/// The result also has the rows that `orphans` finds, with their children.
 pub(super) fn find(
     input: &mut Input<'_>,
     schema: &Schema,
     settled: &Settled,
     ids: &[&str],
+    orphans: Round,
 ) -> Result<Option<Vec<Option<Part>>>, PrivacyError> {
     let references = settled.all_references();
     let mut rounds = Rounds::new(schema, settled, &references, ids);
     let Some([mut round, mut ownerless]) = rounds.first_terms() else {
         return Ok(None);
     };
+    for (table, terms) in orphans {
+        ownerless.entry(table).or_default().extend(terms);
+    }
     for count in 0.. {
         // A table that is asked only once needs no second query for its rows.
         for (table, terms) in &mut round {
@@ -272,7 +281,8 @@ impl<'a> Rounds<'a> {
             }
             let mut uses = self.reader.uses_of(table);
             (uses.columns).extend(self.columns[index].as_ref().map(|(column, ..)| *column));
-            part.lines = (part.terms.is_empty() && self.lines_len < LINES_LEN_MAX).then(Vec::new);
+            part.lines =
+                (part.terms.is_empty() && self.lines_len < LINES_LEN_MAX).then(Lines::default);
             let scan = Scan {
                 columns: part.lines.is_none().then_some(&uses.columns),
                 ..Scan::all(index)
@@ -315,9 +325,9 @@ impl<'a> Rounds<'a> {
 
     fn keep(&mut self, part: &mut Part, line: &[u8]) {
         if let Some(lines) = &mut part.lines {
-            self.lines_len += size_of::<Vec<u8>>() + line.len();
+            self.lines_len += size_of::<usize>() + line.len();
             match self.lines_len < LINES_LEN_MAX {
-                true => lines.push(line.to_vec()),
+                true => lines.push(line),
                 false => part.lines = None,
             }
         }
