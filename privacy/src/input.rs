@@ -14,6 +14,9 @@ use tables::{
 
 use crate::{PrivacyError, Problem};
 
+/// Number of bytes by which the progress can lag.
+const UNCOUNTED_MAX: u64 = 16 << 10;
+
 pub(crate) struct Input<'a> {
     pub(crate) database: Box<dyn Database + 'a>,
     pub(crate) progress: Progress,
@@ -33,15 +36,24 @@ impl<'a> Input<'a> {
         scan: Scan<'_>,
         mut visit: impl FnMut(u64, &[u8]) -> Result<(), PrivacyError>,
     ) -> Result<u64, PrivacyError> {
-        let (mut count, mut result) = (0, Ok(()));
+        let progress = &self.progress;
+        let mut count = 0;
+        let mut uncounted = 0;
+        let mut result = Ok(());
         self.database.read_rows(scan, &mut |line| {
-            self.progress
-                .bytes_read
-                .fetch_add(line.len() as u64, Ordering::Relaxed);
-            result = stop_if_asked(&self.progress).and_then(|()| visit(count, line));
+            uncounted += line.len() as u64;
+            if uncounted > UNCOUNTED_MAX {
+                progress.bytes_read.fetch_add(uncounted, Ordering::Relaxed);
+                uncounted = 0;
+            }
+            if let Err(error) = stop_if_asked(progress).and_then(|()| visit(count, line)) {
+                result = Err(error);
+                return ControlFlow::Break(());
+            }
             count += 1;
-            continue_if(result.is_ok() && scan.limit != Some(count))
+            continue_if(scan.limit != Some(count))
         })?;
+        progress.bytes_read.fetch_add(uncounted, Ordering::Relaxed);
         result.map(|()| count)
     }
 
@@ -95,6 +107,7 @@ fn continue_if(condition: bool) -> ControlFlow<()> {
     }
 }
 
+#[inline]
 pub(crate) fn stop_if_asked(progress: &Progress) -> Result<(), PrivacyError> {
     match progress.stop.load(Ordering::Relaxed) {
         true => Err(Stopped.into()),
@@ -116,6 +129,7 @@ pub(crate) struct Row<'a> {
 }
 
 impl<'a> Row<'a> {
+    #[inline]
     pub(crate) fn split(
         table: &'a Table,
         number: u64,

@@ -227,6 +227,9 @@ impl Subset {
             if !self.selected.contains(rows.start + number) {
                 return Ok(());
             }
+            if unlinked.is_empty() && placeholders.is_none() {
+                return visit(number, line);
+            }
             let references = unlinked.iter().filter(|(_, rows)| rows.contains(number));
             let nulls =
                 references.flat_map(|((_, index), _)| self.nullable[*index].iter().flatten());

@@ -6,12 +6,14 @@ use std::ops::Range;
 pub(crate) struct RowSet(Vec<u64>);
 
 impl RowSet {
+    #[inline]
     pub(crate) fn contains(&self, row: u64) -> bool {
         self.0
             .get((row / 64) as usize)
             .is_some_and(|word| word >> (row % 64) & 1 == 1)
     }
 
+    #[inline]
     pub(crate) fn insert(&mut self, row: u64) {
         let word = (row / 64) as usize;
         if word >= self.0.len() {
@@ -20,6 +22,7 @@ impl RowSet {
         self.0[word] |= 1 << (row % 64);
     }
 
+    #[inline]
     pub(crate) fn remove(&mut self, row: u64) {
         if let Some(word) = self.0.get_mut((row / 64) as usize) {
             *word &= !(1 << (row % 64));
@@ -49,7 +52,14 @@ impl RowSet {
     }
 
     pub(crate) fn count_in(&self, rows: Range<u64>) -> u64 {
-        rows.filter(|&row| self.contains(row)).count() as u64
+        let words = (rows.start / 64..rows.end.div_ceil(64))
+            .zip(self.0.iter().skip((rows.start / 64) as usize));
+        let count = |(index, word): (u64, &u64)| {
+            let from_start = u64::MAX << rows.start.saturating_sub(index * 64);
+            let before_end = u64::MAX >> (index * 64 + 64).saturating_sub(rows.end);
+            u64::from((word & from_start & before_end).count_ones())
+        };
+        words.map(count).sum()
     }
 }
 
@@ -64,5 +74,19 @@ impl FromIterator<u64> for RowSet {
         let mut set = Self::default();
         set.extend(rows);
         set
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn counts_the_members_of_any_range() {
+        let set: RowSet = (0..130).filter(|row| row % 5 != 1).collect();
+        for rows in (0..200).flat_map(|end| (0..=end).map(move |start| start..end)) {
+            let members = rows.clone().filter(|&row| set.contains(row));
+            assert_eq!(set.count_in(rows), members.count() as u64);
+        }
     }
 }

@@ -31,6 +31,15 @@ impl<'a> VersionScan<'a> {
 /// Returns the lowest 64 bits of a version or a sum that an engine has written in decimal.
 #[must_use]
 pub fn parse_version(text: &[u8]) -> Option<u64> {
-    let number: i128 = std::str::from_utf8(text).ok()?.parse().ok()?;
-    u64::try_from(number & i128::from(u64::MAX)).ok()
+    let digits = text.strip_prefix(b"-").unwrap_or(text);
+    let number = digits.iter().try_fold(0_u64, |number, digit| {
+        let digit = digit.wrapping_sub(b'0');
+        (digit < 10).then(|| number.wrapping_mul(10).wrapping_add(digit.into()))
+    })?;
+    let is_negative = digits.len() < text.len();
+    (!digits.is_empty()).then_some(if is_negative {
+        number.wrapping_neg()
+    } else {
+        number
+    })
 }

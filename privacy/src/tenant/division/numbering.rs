@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 use crate::{
     PrivacyError,
     sort::{keyed_hash, random_key},
-    subset::keys::KeyUse,
+    subset::keys::{KeyUse, PART_END},
 };
 
 /// Tenant of a row that names none.
@@ -20,12 +20,23 @@ pub(super) const NOBODY: u32 = u32::MAX;
 /// Tenant of a row that names one outside the division.
 pub(super) const STRANGER: u32 = u32::MAX - 1;
 
+/// Number of consecutive integers in a page.
+const PAGE_LEN: usize = 256;
+/// Number of entries by which the pages may exceed four for each key.
+const SPARE_ENTRIES: usize = 1 << 20;
+
 /// A short key with its length in the last byte, or the keyed hash of a longer one.
 type Digest = [u8; 16];
 
 /// Consecutive numbers for keys.
 pub(super) struct KeyNumbers {
     by_target: Vec<HashMap<Digest, u32, FastHash>>,
+    /// Start of each page in `entries`, by its target and its first integer. Neighbouring integers thus share lines of the cache.
+    pages: HashMap<u128, usize, FastHash>,
+    /// For each integer of each page, one more than its number, or 0.
+    entries: Vec<u32>,
+    /// For each target, true once an integer has got no page. No later page may hide that integer.
+    is_sparse: Vec<bool>,
     /// Last key of each target. Neighbouring rows often have the same parent.
     recent: Vec<Option<(Digest, u32)>>,
     secret: Zeroizing<[u8; 32]>,
@@ -46,6 +57,9 @@ impl KeyNumbers {
     pub(super) fn new(references: usize) -> Result<Self, PrivacyError> {
         Ok(Self {
             by_target: vec![HashMap::with_hasher(FastHash::new()); references],
+            pages: HashMap::with_hasher(FastHash::new()),
+            entries: Vec::new(),
+            is_sparse: vec![false; references],
             recent: vec![None; references],
             secret: random_key()?,
             len: 0,
@@ -53,6 +67,13 @@ impl KeyNumbers {
     }
 
     pub(super) fn number(&mut self, key: KeyUse<'_>) -> u32 {
+        if let Some(at) = self.entry(key) {
+            if self.entries[at] == 0 {
+                self.len += 1;
+                self.entries[at] = self.len;
+            }
+            return self.entries[at] - 1;
+        }
         let mut digest = Digest::default();
         if key.bytes.len() < digest.len() {
             digest[..key.bytes.len()].copy_from_slice(key.bytes);
@@ -70,6 +91,36 @@ impl KeyNumbers {
         self.recent[key.target] = Some((digest, number));
         number
     }
+
+    /// Returns the position of a key in `entries`, if it is an integer with a page.
+    fn entry(&mut self, key: KeyUse<'_>) -> Option<usize> {
+        let integer = positive_integer(key.bytes.strip_suffix(&[PART_END])?)?;
+        let offset = integer % PAGE_LEN as u64;
+        let page = ((key.target as u128) << 64) | u128::from(integer - offset);
+        if let Some(start) = self.pages.get(&page) {
+            return Some(start + offset as usize);
+        }
+        let start = self.entries.len();
+        self.is_sparse[key.target] |= start > 4 * self.len as usize + SPARE_ENTRIES;
+        if self.is_sparse[key.target] {
+            return None;
+        }
+        self.entries.resize(start + PAGE_LEN, 0);
+        self.pages.insert(page, start);
+        Some(start + offset as usize)
+    }
+}
+
+/// Parses up to 19 digits without a leading zero, so no two texts give the same integer.
+fn positive_integer(text: &[u8]) -> Option<u64> {
+    if text.len() > 19 || *text.first()? == b'0' {
+        return None;
+    }
+    text.iter().try_fold(0, |number, digit| {
+        digit
+            .is_ascii_digit()
+            .then(|| number * 10 + u64::from(digit - b'0'))
+    })
 }
 
 impl<'s> TenantNumbers<'s> {
@@ -140,4 +191,33 @@ impl Hasher for FastHash {
 
     /// Ignores the length before an array.
     fn write_usize(&mut self, _: usize) {}
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dense_and_sparse_keys_keep_numbers_of_their_own() {
+        let integers = (0..5000)
+            .chain((1..6000).map(|n| n * 100_003))
+            .chain(5000..9000);
+        let odd = ["", "07", "+7", "-7", "7 ", "18446744073709551623"].map(str::to_owned);
+        let texts = Vec::from_iter(integers.map(|n: u64| n.to_string()).chain(odd));
+        let mut numbers = KeyNumbers::new(2).unwrap();
+        for _ in 0..2 {
+            let keys = texts.iter().flat_map(|text| [(0, text), (1, text)]);
+            for (expected, (target, text)) in (0..).zip(keys) {
+                let bytes = &[text.as_bytes(), &[PART_END]].concat();
+                let key = KeyUse {
+                    reference: target,
+                    target,
+                    is_child: false,
+                    bytes,
+                };
+                assert_eq!(numbers.number(key), expected);
+            }
+        }
+        assert_eq!(numbers.is_sparse, [true; 2]);
+    }
 }

@@ -3,9 +3,9 @@
 use std::{
     fs::File,
     io,
-    ops::ControlFlow,
+    ops::{ControlFlow, Range},
     os::unix::fs::FileExt,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, UnboundKey};
@@ -15,16 +15,28 @@ use crate::{PrivacyError, sort::random_key};
 
 /// Maximum size of a block in bytes, unless it has a single line.
 pub(crate) const BLOCK_LEN_MAX: usize = 256 << 10;
+/// Maximum number of free ranges to remember.
+const GAPS_MAX: usize = 64;
 
 pub(crate) struct Spool {
     file: File,
     key: LessSafeKey,
-    len: AtomicU64,
+    space: Mutex<Space>,
+}
+
+#[derive(Default)]
+struct Space {
+    end: u64,
+    /// Number of all blocks so far.
+    blocks: u64,
+    gaps: Vec<Range<u64>>,
 }
 
 /// Encrypted lines, each after its length.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Block {
+    /// No two blocks of a spool have the same, so it is the nonce.
+    number: u64,
     offset: u64,
     len: usize,
 }
@@ -43,7 +55,7 @@ impl Spool {
         Ok(Self {
             file: tempfile::tempfile()?,
             key: LessSafeKey::new(key),
-            len: AtomicU64::new(0),
+            space: Mutex::default(),
         })
     }
 
@@ -65,7 +77,7 @@ impl Spool {
         for block in blocks {
             buffer.resize(block.len, 0);
             self.file.read_exact_at(&mut buffer, block.offset)?;
-            let opened = (self.key).open_in_place(nonce(block.offset), Aad::empty(), &mut buffer);
+            let opened = (self.key).open_in_place(nonce(block), Aad::empty(), &mut buffer);
             let mut rest = &*opened.map_err(|_| io::Error::other("its content has changed"))?;
             while let Some((len, after)) = rest.split_first_chunk() {
                 let line;
@@ -78,16 +90,43 @@ impl Spool {
         Ok(())
     }
 
-    /// Gives the space of a block back, where the file system can do that. The block is unreadable afterwards.
+    /// Lets later blocks use the space of a block. Call this at most once for each.
     pub(crate) fn free(&self, block: Block) {
-        #[cfg(target_os = "linux")]
-        {
-            use rustix::fs::{FallocateFlags, fallocate};
-            let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-            let _ = fallocate(&self.file, flags, block.offset, block.len as u64);
+        let gaps = &mut self.space().gaps;
+        let mut freed = block.offset..block.offset + block.len as u64;
+        gaps.retain(|gap| {
+            let is_adjacent = gap.end == freed.start || gap.start == freed.end;
+            if is_adjacent {
+                freed = freed.start.min(gap.start)..freed.end.max(gap.end);
+            }
+            !is_adjacent
+        });
+        gaps.push(freed);
+        if gaps.len() > GAPS_MAX {
+            gaps.sort_by_key(|gap| gap.end - gap.start);
+            gaps.remove(0);
         }
-        #[cfg(not(target_os = "linux"))]
-        let _ = block;
+    }
+
+    fn allocate(&self, len: usize) -> Block {
+        let space = &mut *self.space();
+        let gap = space
+            .gaps
+            .iter_mut()
+            .find(|gap| gap.end - gap.start >= len as u64);
+        let next = gap.map_or(&mut space.end, |gap| &mut gap.start);
+        let offset = *next;
+        *next += len as u64;
+        space.blocks += 1;
+        Block {
+            number: space.blocks,
+            offset,
+            len,
+        }
+    }
+
+    fn space(&self) -> MutexGuard<'_, Space> {
+        self.space.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -117,33 +156,43 @@ impl SpoolWriter<'_> {
         if self.buffer.is_empty() {
             return Ok(());
         }
-        let Spool {
-            file,
-            key,
-            len: end,
-        } = self.spool;
-        let len = self.buffer.len() + AES_256_GCM.tag_len();
-        let offset = end.fetch_add(len as u64, Ordering::Relaxed);
-        key.seal_in_place_append_tag(nonce(offset), Aad::empty(), &mut self.buffer)
+        let Spool { file, key, .. } = self.spool;
+        let block = self
+            .spool
+            .allocate(self.buffer.len() + AES_256_GCM.tag_len());
+        key.seal_in_place_append_tag(nonce(block), Aad::empty(), &mut self.buffer)
             .expect("a block is shorter than the limit of AES-GCM");
-        file.write_all_at(&self.buffer, offset)?;
-        self.blocks.push(Block { offset, len });
+        file.write_all_at(&self.buffer, block.offset)?;
+        self.blocks.push(block);
         self.buffer.clear();
         self.buffer.shrink_to(self.block_len);
         Ok(())
     }
 }
 
-/// No two blocks have the same offset, because the file only grows.
-fn nonce(offset: u64) -> Nonce {
+fn nonce(block: Block) -> Nonce {
     let mut bytes = [0; NONCE_LEN];
-    bytes[..8].copy_from_slice(&offset.to_le_bytes());
+    bytes[..8].copy_from_slice(&block.number.to_le_bytes());
     Nonce::assume_unique_for_key(bytes)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_block_in_freed_space_has_a_nonce_of_its_own() {
+        let spool = Spool::new().unwrap();
+        let mut writer = spool.writer(100);
+        writer.push(b"one").unwrap();
+        let old = writer.finish().unwrap();
+        spool.free(old[0]);
+        writer.push(b"two").unwrap();
+        let new = writer.finish().unwrap();
+        assert_eq!(new[0].offset, old[0].offset);
+        assert!(spool.read(new, &mut |_| ControlFlow::Continue(())).is_ok());
+        assert!(spool.read(old, &mut |_| ControlFlow::Continue(())).is_err());
+    }
 
     #[test]
     fn lines_return_in_order_and_the_file_shows_none_of_them() {
