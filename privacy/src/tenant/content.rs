@@ -1,30 +1,29 @@
 //! Hashes the share of a tenant, so that a round can tell whether it has changed.
 
+use siphasher::sip128::SipHasher13;
 use snapshot::omission::{Omission, OmissionKind};
 use tables::schema::Table;
 
 use super::TenantSource;
 use crate::{PrivacyError, input::Row, subset::seed::add_part};
 
-/// Sum of the hashes of rows. It is wide, because rows with equal sums are easier to find than rows with equal hashes.
-#[derive(Default)]
-struct RowSum([u128; 4]);
-
 impl TenantSource<'_> {
     /// Returns a hash of the SQL, the rows, the large objects and the records, but not of files. It reads all selected rows.
     ///
     /// The hash ignores all that can differ although no data of the tenant does: the order of rows, the values of placeholders and
-    /// shared sequences, and the record of rows without a tenant. It has no key, so it can confirm a guess of the content.
-    pub fn content_digest(&mut self) -> Result<[u8; 32], PrivacyError> {
+    /// shared sequences, and the record of rows without a tenant. Without the secret `key`, nobody finds rows with the same sum.
+    pub fn content_digest(&mut self, key: &[u8; 32]) -> Result<[u8; 32], PrivacyError> {
         let uncounted = self.input.progress.uncounted();
         let progress = std::mem::replace(&mut self.input.progress, uncounted);
-        let digest = self.hash_content();
+        let digest = self.hash_content(key);
         self.input.progress = progress;
         digest
     }
 
-    fn hash_content(&mut self) -> Result<[u8; 32], PrivacyError> {
-        let mut hasher = blake3::Hasher::new_derive_key("souverain content of a tenant v1");
+    fn hash_content(&mut self, key: &[u8; 32]) -> Result<[u8; 32], PrivacyError> {
+        let mut hasher = blake3::Hasher::new_keyed(key);
+        let row_key = blake3::derive_key("souverain rows of a tenant v1", key);
+        let of_rows = SipHasher13::new_with_key(&std::array::from_fn(|at| row_key[at]));
         for text in self.scripts.iter().chain([&self.digest]) {
             add_part(&mut hasher, text.as_bytes());
         }
@@ -48,8 +47,7 @@ impl TenantSource<'_> {
         for table in &schema.tables {
             if self.subset.has_table(table) {
                 add_part(&mut hasher, table.own_name().as_bytes());
-                let sum = self.sum_rows(table)?;
-                hasher.update(sum.0.map(u128::to_le_bytes).as_flattened());
+                hasher.update(&self.sum_rows(table, &of_rows)?.to_le_bytes());
             }
         }
         if !self.large_objects.is_empty() {
@@ -63,16 +61,16 @@ impl TenantSource<'_> {
         Ok(hasher.finalize().into())
     }
 
-    fn sum_rows(&mut self, table: &Table) -> Result<RowSum, PrivacyError> {
+    fn sum_rows(&mut self, table: &Table, of_rows: &SipHasher13) -> Result<u128, PrivacyError> {
         let subset = &self.subset;
         let is_plain = self.blanks.columns(table).is_empty() && !subset.has_placeholders(table);
-        let mut sum = RowSum::default();
+        let mut sum = 0_u128;
+        let mut add = |row: &[u8]| sum = sum.wrapping_add(of_rows.hash(row).as_u128());
         let mut fields = Vec::new();
         let mut hasher = blake3::Hasher::new();
         subset.read(&mut self.input, table, None, |number, line| {
-            hasher.reset();
             if is_plain {
-                sum.add(hasher.update(line));
+                add(line);
                 return Ok(());
             }
             let row = Row::split(table, number, line, &mut fields)?;
@@ -91,20 +89,11 @@ impl TenantSource<'_> {
                     add_part(hasher.update(b"v"), row.field(column));
                 }
             }
-            sum.add(&hasher);
+            add(hasher.finalize().as_bytes());
+            hasher.reset();
             Ok(())
         })?;
         Ok(sum)
-    }
-}
-
-impl RowSum {
-    fn add(&mut self, row: &blake3::Hasher) {
-        let mut words = [[0; 16]; 4];
-        row.finalize_xof().fill(words.as_flattened_mut());
-        for (sum, word) in self.0.iter_mut().zip(words) {
-            *sum = sum.wrapping_add(u128::from_le_bytes(word));
-        }
     }
 }
 

@@ -6,5 +6,5 @@ mod routes;
 mod sums;
 mod walk;
 
-pub use marks::Marks;
-pub use sums::sums;
+pub use marks::{Basis, Marks};
+pub use sums::Sums;

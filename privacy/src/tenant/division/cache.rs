@@ -9,7 +9,8 @@ use std::{
 };
 
 use snapshot::{progress::Progress, source::SourceError};
-use tables::database::{Database, Description, LineVisitor, Scan};
+use tables::database::{Database, Description, LineVisitor, Scan, VersionScan};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::spool::{BLOCK_LEN_MAX, Block, Spool};
 use crate::{PrivacyError, input::Input};
@@ -21,6 +22,8 @@ pub(super) struct Cache<'a> {
     database: Mutex<Option<Box<dyn Database + 'a>>>,
     pub(super) spool: Spool,
     tables: Vec<OnceLock<Vec<Block>>>,
+    /// Version of each row by table, if the cache keeps them.
+    versions: Option<Vec<OnceLock<Vec<u64>>>>,
     /// Statements of each large object.
     large_objects: BTreeMap<u32, Vec<Block>>,
 }
@@ -49,8 +52,22 @@ impl<'a> Cache<'a> {
             files: database.files(),
             database: Mutex::new(Some(database)),
             spool: Spool::new()?,
+            versions: None,
             large_objects: BTreeMap::new(),
         })
+    }
+
+    /// Makes the cache read each row with its version.
+    pub(super) fn keep_versions(&mut self) {
+        self.versions = Some(vec![OnceLock::new(); self.tables.len()]);
+    }
+
+    /// Returns the versions of the rows of each table. A table that was not read has none.
+    pub(super) fn take_versions(&mut self) -> Vec<Vec<u64>> {
+        let tables = self.versions.take().into_iter().flatten();
+        tables
+            .map(|table| table.into_inner().unwrap_or_default())
+            .collect()
     }
 
     pub(super) fn input<'c>(
@@ -136,18 +153,27 @@ impl<'a> Cache<'a> {
     ) -> Result<(), SourceError> {
         let mut writer = self.spool.writer(BLOCK_LEN_MAX);
         let (mut written, mut flow) = (Ok(()), ControlFlow::Continue(()));
-        database.read_rows(Scan::all(table), &mut |line| {
+        let mut keep = |line: &[u8]| {
             written = writer.push(line);
             flow = match written {
                 Ok(()) => visit(line),
                 Err(_) => ControlFlow::Break(()),
             };
             flow
-        })?;
+        };
+        let mut versions = Vec::new();
+        if self.versions.is_some() {
+            versions = read_with_versions(database, table, &mut keep)?;
+        } else {
+            database.read_rows(Scan::all(table), &mut keep)?;
+        }
         written.map_err(temporary)?;
         if flow.is_continue() {
             let blocks = writer.finish().map_err(temporary)?;
             self.tables[table].get_or_init(|| blocks);
+            if let Some(all) = &self.versions {
+                all[table].get_or_init(|| versions);
+            }
         }
         Ok(())
     }
@@ -186,6 +212,30 @@ impl Database for View<'_, '_> {
         let blocks = objects.flat_map(|(_, blocks)| blocks).copied();
         self.cache.spool.read(blocks, visit).map_err(temporary)
     }
+}
+
+/// Passes all rows of a table to `visit`, and returns their versions.
+fn read_with_versions(
+    database: &mut dyn Database,
+    table: usize,
+    visit: &mut LineVisitor<'_>,
+) -> Result<Vec<u64>, SourceError> {
+    let columns = Vec::from_iter(0..database.description().tables[table].columns.len());
+    let scan = VersionScan {
+        table,
+        columns: &columns,
+        may_merge: false,
+    };
+    let mut versions = Vec::new();
+    let mut add = |line: &[u8], version| {
+        versions.push(version);
+        visit(line)
+    };
+    match database.read_versions(scan, &mut add) {
+        Some(read) => read?,
+        None => database.read_rows(Scan::all(table), &mut |line| add(line, xxh3_64(line)))?,
+    }
+    Ok(versions)
 }
 
 fn temporary(error: io::Error) -> SourceError {

@@ -1,6 +1,6 @@
 //! Finds the rows in the excerpt of each tenant from their keys alone, and copies none.
 
-use std::ops::Range;
+use std::{cell::OnceCell, ops::Range};
 
 use tables::schema::Schema;
 
@@ -14,12 +14,10 @@ use crate::{PrivacyError, input::Input, subset::settled::Settled};
 /// Tenant of a row that belongs to more than one.
 const SEVERAL: u32 = STRANGER - 1;
 
-pub(in crate::tenant) struct Excerpts<'a> {
-    settled: &'a Settled,
+pub(in crate::tenant) struct Excerpts {
     links: Links,
     /// Tenant of each row.
-    tenants: Vec<u32>,
-    tenant_count: usize,
+    tenants: OnceCell<Vec<u32>>,
 }
 
 /// Relation of a tenant to a row in its excerpt.
@@ -32,42 +30,26 @@ pub(in crate::tenant) enum Claim {
     None,
 }
 
-impl<'a> Excerpts<'a> {
+impl Excerpts {
+    pub(super) fn new(links: Links) -> Self {
+        Self {
+            links,
+            tenants: OnceCell::new(),
+        }
+    }
+
     /// Reads the keys. The rows of a table get their numbers in the last pass over it.
     pub(in crate::tenant) fn read(
         input: &mut Input<'_>,
         schema: &Schema,
-        settled: &'a Settled,
+        settled: &Settled,
         ids: &[String],
     ) -> Result<Self, PrivacyError> {
         let mut links = Links::read(input, schema, settled, ids, &mut TenantNumbers::new(ids))?;
-        let tenants = tenants_of_rows(&links);
-        let with_tenant = (0..)
-            .zip(&tenants)
-            .filter_map(|(row, &tenant)| (tenant != NOBODY).then_some(row))
-            .collect();
-        let numbers = links
-            .rows
-            .iter()
-            .map(|rows| u64::from(rows.start)..u64::from(rows.end));
-        let tables = Vec::from_iter(settled.paths.iter().copied().zip(numbers));
-        let mut unowned = std::mem::take(&mut links.unowned);
-        unowned.explain(
-            &settled.scope,
-            &tables,
-            &with_tenant,
-            &mut |set, accepts| {
-                links.spread(set, accepts);
-                Ok(())
-            },
-        )?;
-        links.unowned = unowned;
-        Ok(Self {
-            settled,
-            links,
-            tenants,
-            tenant_count: ids.len(),
-        })
+        if settled.scope.rules.is_some() {
+            links.explain(settled, &links.with_tenant())?;
+        }
+        Ok(Self::new(links))
     }
 
     /// Returns the numbers of the rows of each table.
@@ -75,17 +57,21 @@ impl<'a> Excerpts<'a> {
         &self.links.rows
     }
 
-    /// Returns each tenant's position with its rows in ascending order, without those of shared tables.
-    pub(in crate::tenant) fn search(&self) -> impl Iterator<Item = (u32, Vec<u32>)> {
-        let mut search = Search::new(&self.links, self.settled);
-        let roots = search.roots(self.tenant_count);
+    /// Returns the rows of each of `count` tenants in ascending order, without those of shared tables.
+    pub(in crate::tenant) fn search<'a>(
+        &'a self,
+        settled: &'a Settled,
+        count: usize,
+    ) -> impl Iterator<Item = Vec<u32>> {
+        let mut search = Search::new(&self.links, settled);
+        let roots = search.roots(count);
         (0..)
             .zip(roots)
-            .map(move |(tenant, roots)| (tenant, search.share(tenant, roots).rows))
+            .map(move |(tenant, roots)| search.share(tenant, roots).rows)
     }
 
     pub(in crate::tenant) fn claim(&self, tenant: u32, row: u32) -> Claim {
-        let owner = self.tenants[row as usize];
+        let owner = self.tenants.get_or_init(|| tenants_of_rows(&self.links))[row as usize];
         if owner == tenant || self.links.unowned.built_in().contains(row.into()) {
             Claim::Whole
         } else if owner == SEVERAL {

@@ -174,8 +174,28 @@ impl Links {
         })
     }
 
+    /// Explains the rows without a tenant as far as the map can. Returns the number of the others in each table.
+    pub(super) fn explain(
+        &mut self,
+        settled: &Settled,
+        with_tenant: &RowSet,
+    ) -> Result<Vec<u64>, PrivacyError> {
+        let numbers = self
+            .rows
+            .iter()
+            .map(|rows| u64::from(rows.start)..u64::from(rows.end));
+        let tables = Vec::from_iter(settled.paths.iter().copied().zip(numbers));
+        let mut unowned = std::mem::take(&mut self.unowned);
+        let counts = unowned.explain(&settled.scope, &tables, with_tenant, &mut |set, accepts| {
+            self.spread(set, accepts);
+            Ok(())
+        });
+        self.unowned = unowned;
+        counts
+    }
+
     /// Adds the rows that the members of a set own, as far as they are accepted.
-    pub(super) fn spread(&self, set: &mut RowSet, accepts: &dyn Fn(u64) -> bool) {
+    fn spread(&self, set: &mut RowSet, accepts: &dyn Fn(u64) -> bool) {
         let mut followed = RowSet::default();
         let mut pending = Vec::new();
         for root in set.clone().iter() {

@@ -17,12 +17,13 @@ mod shares;
 pub(super) mod spool;
 mod survey;
 
-use std::{fmt, str::FromStr};
+use std::{collections::BTreeMap, fmt, str::FromStr};
 
 use protocol::manifest::SourceWarning;
 use snapshot::progress::Progress;
 use tables::{database::Database, schema::Schema};
 
+pub(super) use self::read::Pass;
 use self::{cache::Cache, shares::Shares};
 pub use self::{
     exportable::ExportableTable,
@@ -102,7 +103,7 @@ impl EachTenant {
                 && schemas.names().any(|name| ids.iter().any(|id| id == name)))
     }
 
-    fn may_name_schemas(&self) -> bool {
+    pub(in crate::tenant) fn may_name_schemas(&self) -> bool {
         let column = self.0.rsplit('.').next().unwrap_or_default();
         column.to_ascii_lowercase().contains(SCHEMA)
     }
@@ -171,7 +172,17 @@ impl Division<'_> {
             .collect()
     }
 
-    /// Adds the [`Division::ownerless_tables`] of an earlier division, unless this one is whole. No index finds an orphan.
+    /// Counts by table the rows without a tenant that tenants can get as parents, in a map without `[owners]`. Only a whole
+    /// division knows if any tenant does, and warns of the others.
+    #[must_use]
+    pub fn tenantless(&self) -> BTreeMap<String, u64> {
+        self.shares
+            .as_ref()
+            .map(|shares| shares.tenantless.clone())
+            .unwrap_or_default()
+    }
+
+    /// Adds the [`Division::ownerless_tables`] of an earlier division, unless this one is whole. Lookups trust foreign keys.
     pub fn assume_ownerless(&mut self, names: &[String]) {
         if let Some(shares) = &mut self.shares
             && !self.is_whole

@@ -9,6 +9,7 @@ use tables::{database::Database, schema::Schema};
 use super::{
     Division, EachTenant,
     cache::Cache,
+    excerpts::Excerpts,
     exportable,
     shares::{Recipients, Shares},
 };
@@ -16,6 +17,7 @@ use crate::{
     PrivacyError,
     input::Input,
     map::{Map, Role},
+    model::Model,
     subset::{
         Request,
         paths::Path,
@@ -28,14 +30,30 @@ use crate::{
 const FEW_TENANTS: usize = 16;
 
 /// Tenants whose rows a division needs.
-#[derive(Clone, Copy)]
 enum Demand<'w> {
     All,
+    /// All tenants, and the versions of their rows.
+    Versions(OnPass<'w>),
     /// The tenants at these positions, from a pass over all rows.
     Scan(&'w [usize]),
     /// The tenants at these positions, by indexes if possible.
     Lookup(&'w [usize]),
 }
+
+/// Findings of a pass over all rows, from which the sums of the tenants follow.
+pub(in crate::tenant) struct Pass<'p> {
+    pub(in crate::tenant) input: Input<'p>,
+    pub(in crate::tenant) schema: &'p Schema,
+    pub(in crate::tenant) model: &'p Model<'p>,
+    pub(in crate::tenant) settled: &'p Settled,
+    pub(in crate::tenant) excerpts: Excerpts,
+    /// Result of [`Excerpts::search`].
+    pub(in crate::tenant) rows: Vec<&'p [u32]>,
+    /// Version of each row, by table.
+    pub(in crate::tenant) versions: Vec<Vec<u64>>,
+}
+
+type OnPass<'f> = &'f mut dyn FnMut(Pass<'_>) -> Result<(), PrivacyError>;
 
 impl<'a> Division<'a> {
     /// Reads the database, and finds the rows of the tenants with these ids. `request` names no tenant and has no filters.
@@ -49,6 +67,25 @@ impl<'a> Division<'a> {
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         Self::new(database, request, each, ids, Demand::All, progress)
+    }
+
+    /// Does the same as [`Division::read`], and calls `on_pass` unless each tenant has a schema.
+    pub(in crate::tenant) fn read_with_versions(
+        database: Box<dyn Database + 'a>,
+        request: Request,
+        each: &EachTenant,
+        ids: &[String],
+        on_pass: OnPass<'_>,
+        progress: &Progress,
+    ) -> Result<Self, PrivacyError> {
+        Self::new(
+            database,
+            request,
+            each,
+            ids,
+            Demand::Versions(on_pass),
+            progress,
+        )
     }
 
     /// Does the same as [`Division::read`] for the ids at the `wanted` positions. Only these can be selected.
@@ -107,7 +144,10 @@ impl<'a> Division<'a> {
             };
             (Cache::new(database)?, extent, (settled, exportable))
         } else {
-            let cache = Cache::new(database)?;
+            let mut cache = Cache::new(database)?;
+            if matches!(demand, Demand::Versions(_)) {
+                cache.keep_versions();
+            }
             let decided = settle(&mut cache.input(None, progress))?;
             (cache, Extent::Whole, decided)
         };
@@ -126,11 +166,16 @@ impl<'a> Division<'a> {
             warnings,
             cautions: Vec::new(),
         };
-        division.load(settled, progress)?;
+        division.load(settled, demand, progress)?;
         Ok(division)
     }
 
-    fn load(&mut self, mut settled: Settled, progress: &Progress) -> Result<(), PrivacyError> {
+    fn load(
+        &mut self,
+        mut settled: Settled,
+        demand: Demand<'_>,
+        progress: &Progress,
+    ) -> Result<(), PrivacyError> {
         let needs_rows = self.is_whole || self.is_wanted.contains(&true);
         let tables = &self.analysis.schema().tables;
         if self.cache.description.has_large_objects {
@@ -157,7 +202,7 @@ impl<'a> Division<'a> {
                 is_wanted: &self.is_wanted,
                 is_whole: self.is_whole,
             };
-            let mut shares = Shares::read(
+            let (mut shares, links) = Shares::read(
                 &self.cache,
                 self.analysis.schema(),
                 settled,
@@ -165,6 +210,20 @@ impl<'a> Division<'a> {
                 self.request.reads_all,
                 progress,
             )?;
+            if let Demand::Versions(on_pass) = demand {
+                on_pass(Pass {
+                    versions: self.cache.take_versions(),
+                    input: self.cache.input(None, progress),
+                    schema: self.analysis.schema(),
+                    model: self.analysis.model(),
+                    settled: &shares.settled,
+                    excerpts: Excerpts::new(links),
+                    rows: shares.rows(),
+                })?;
+            } else {
+                drop(links);
+            }
+            shares.copy_tables(&self.cache, progress)?;
             self.warnings.append(&mut shares.warnings);
             self.cautions.extend(shares.caution.take());
             self.shares = Some(shares);
@@ -222,8 +281,8 @@ impl<'a> Division<'a> {
 
 impl Demand<'_> {
     /// Returns for each of `count` tenants if it is wanted.
-    fn flags(self, count: usize) -> Vec<bool> {
-        let (Self::Scan(wanted) | Self::Lookup(wanted)) = self else {
+    fn flags(&self, count: usize) -> Vec<bool> {
+        let (Self::Scan(wanted) | Self::Lookup(wanted)) = *self else {
             return vec![true; count];
         };
         let mut flags = vec![false; count];

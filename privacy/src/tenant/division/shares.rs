@@ -1,6 +1,13 @@
 //! Divides the rows of a database by a tenant column, and copies the excerpt of each tenant into blocks of its own.
 
-use std::{collections::BTreeSet, ops::ControlFlow, ops::Range};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    ops::{ControlFlow, Range},
+    panic,
+    sync::atomic::{AtomicUsize, Ordering},
+    thread,
+};
 
 use protocol::manifest::{SourceWarning, WarningKind};
 use snapshot::progress::Progress;
@@ -26,7 +33,9 @@ use crate::{
 };
 
 /// Memory in bytes for the unfinished blocks of all tenants.
-const BUFFERS_LEN: usize = 64 << 20;
+const BUFFERS_LEN: usize = 16 << 20;
+/// Number of tables that are copied at once.
+const THREADS: usize = 2;
 /// Minimum size of a full block in bytes.
 const BLOCK_LEN_MIN: usize = 4 << 10;
 /// End of a list of tenants.
@@ -43,6 +52,8 @@ pub(super) struct Shares {
     /// Tenants whose id is equal to another one.
     pub(super) ambiguous: BTreeSet<usize>,
     pub(super) warnings: Vec<SourceWarning>,
+    /// See [`super::Division::tenantless`].
+    pub(super) tenantless: BTreeMap<String, u64>,
     pub(super) caution: Option<String>,
     pub(super) owner_counts: Vec<OwnerCount>,
 }
@@ -58,6 +69,7 @@ pub(super) struct Recipients<'a> {
 }
 
 impl Shares {
+    /// Finds the rows of the tenants. [`Shares::copy_tables`] must follow.
     pub(super) fn read(
         cache: &Cache<'_>,
         schema: &Schema,
@@ -65,7 +77,7 @@ impl Shares {
         recipients: Recipients<'_>,
         counts_owners: bool,
         progress: &Progress,
-    ) -> Result<Self, PrivacyError> {
+    ) -> Result<(Self, Links), PrivacyError> {
         let Recipients {
             ids,
             is_wanted,
@@ -77,22 +89,7 @@ impl Shares {
             cache.load(table, progress)?;
         }
         let with_tenant = links.with_tenant();
-        let numbers = links
-            .rows
-            .iter()
-            .map(|rows| u64::from(rows.start)..u64::from(rows.end));
-        let tables = Vec::from_iter(settled.paths.iter().copied().zip(numbers));
-        let mut unowned = std::mem::take(&mut links.unowned);
-        let mut ownerless = unowned.explain(
-            &settled.scope,
-            &tables,
-            &with_tenant,
-            &mut |set, accepts| {
-                links.spread(set, accepts);
-                Ok(())
-            },
-        )?;
-        links.unowned = unowned;
+        let mut ownerless = links.explain(&settled, &with_tenant)?;
         let unexplained = owners::unexplained_rows(schema, &ownerless);
         let owner_counts = if counts_owners {
             count_owners(&mut input, schema, &settled, &links)?
@@ -114,17 +111,27 @@ impl Shares {
             .into_iter()
             .map(|at| schema.tables[at].name())
             .collect();
+        let mut tenantless = BTreeMap::new();
         if settled.scope.rules.is_none() {
             ownerless = search.ownerless(&with_tenant);
             // The tenants that were not read can need these rows as parents.
-            let references = settled.map.references.iter().filter(|_| !is_whole);
+            let references = settled.map.references.iter();
             let parents =
                 BTreeSet::from_iter(references.flat_map(|one| &one.parents).map(|key| key.table));
+            for &at in parents.iter().filter(|&&at| settled.paths[at].has_owners()) {
+                let count = links.rows[at]
+                    .clone()
+                    .filter(|&row| !with_tenant.contains(row.into()))
+                    .count();
+                tenantless.extend(
+                    (count > 0).then(|| (schema.tables[at].own_name().to_owned(), count as u64)),
+                );
+            }
             counts.extend(
                 ownerless
                     .iter()
                     .zip(&schema.tables)
-                    .filter(|(_, table)| !parents.contains(&table.index))
+                    .filter(|(_, table)| is_whole || !parents.contains(&table.index))
                     .map(|(count, table)| (*count, ownerless_rows(table))),
             );
         }
@@ -146,9 +153,10 @@ impl Shares {
             .map(|label| unused_reference(label));
         let is_divided = (0..settled.paths.len())
             .map(|table| settled.is_partial(table) && settled.labels != Some(table));
-        let mut divided = Self {
+        let divided = Self {
             warnings: unused.chain(counted).chain(unexplained).collect(),
             owner_counts,
+            tenantless,
             caution: owners::referrers(&referrers),
             is_divided: is_divided.collect(),
             rows: links.rows.clone(),
@@ -157,9 +165,12 @@ impl Shares {
             settled,
             shares,
         };
-        drop(links);
-        divided.copy_tables(cache, progress)?;
-        Ok(divided)
+        Ok((divided, links))
+    }
+
+    /// Returns the numbers of the rows of each tenant.
+    pub(super) fn rows(&self) -> Vec<&[u32]> {
+        self.shares.iter().map(|share| &share.rows[..]).collect()
     }
 
     pub(super) fn excerpt(&self, tenant: usize) -> Excerpt<'_> {
@@ -204,14 +215,40 @@ impl Shares {
         Some(found)
     }
 
-    fn copy_tables(&mut self, cache: &Cache<'_>, progress: &Progress) -> Result<(), PrivacyError> {
+    pub(super) fn copy_tables(
+        &mut self,
+        cache: &Cache<'_>,
+        progress: &Progress,
+    ) -> Result<(), PrivacyError> {
         let with_rows = self.shares.iter().filter(|share| !share.rows.is_empty());
         let block_len =
-            (BUFFERS_LEN / with_rows.count().max(1)).clamp(BLOCK_LEN_MIN, BLOCK_LEN_MAX);
-        let mut writers = Vec::from_iter(self.shares.iter().map(|_| cache.spool.writer(block_len)));
-        for table in 0..self.is_divided.len() {
-            if self.is_divided[table] {
+            (BUFFERS_LEN / THREADS / with_rows.count().max(1)).clamp(BLOCK_LEN_MIN, BLOCK_LEN_MAX);
+        let mut tables = Vec::from_iter((0..self.rows.len()).filter(|&at| self.is_divided[at]));
+        tables.sort_by_key(|&at| Reverse(self.rows[at].len()));
+        let next = AtomicUsize::new(0);
+        let copy = || {
+            let mut writers =
+                Vec::from_iter(self.shares.iter().map(|_| cache.spool.writer(block_len)));
+            let mut copied = vec![Vec::new(); writers.len()];
+            while let Some(&table) = tables.get(next.fetch_add(1, Ordering::Relaxed)) {
                 self.copy_table(cache, table, &mut writers, progress)?;
+                for (writer, blocks) in writers.iter_mut().zip(&mut copied) {
+                    blocks.extend(writer.finish()?.into_iter().map(|block| (table, block)));
+                }
+            }
+            Ok::<_, PrivacyError>(copied)
+        };
+        let results = thread::scope(|scope| {
+            let threads = [(); THREADS].map(|()| scope.spawn(copy));
+            threads.map(|one| {
+                one.join()
+                    .unwrap_or_else(|payload| panic::resume_unwind(payload))
+            })
+        });
+        for copied in results {
+            for (blocks, new) in self.blocks.iter_mut().zip(copied?) {
+                blocks.extend(new);
+                blocks.sort_by_key(|(table, _)| *table);
             }
         }
         Ok(())
@@ -219,7 +256,7 @@ impl Shares {
 
     /// Moves the rows of a table into the blocks of the tenants.
     fn copy_table(
-        &mut self,
+        &self,
         cache: &Cache<'_>,
         table: usize,
         writers: &mut [SpoolWriter<'_>],
@@ -255,9 +292,6 @@ impl Shares {
             })?;
             std::mem::replace(&mut written, Ok(()))?;
             cache.spool.free(block);
-        }
-        for (writer, blocks) in writers.iter_mut().zip(&mut self.blocks) {
-            blocks.extend(writer.finish()?.into_iter().map(|block| (table, block)));
         }
         Ok(())
     }

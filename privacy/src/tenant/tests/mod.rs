@@ -93,7 +93,7 @@ fn division_by_indexes_equals_that_of_all_rows() {
                 let digest = source
                     .as_mut()
                     .ok()
-                    .map(|own| own.content_digest().unwrap());
+                    .map(|own| own.content_digest(&[0; 32]).unwrap());
                 (digest, outcome(source))
             });
             assert_eq!(found, expected, "seed {seed}: {}{}", sample.sql, sample.map);

@@ -6,7 +6,7 @@ pub(super) mod random;
 use privacy::{
     map::Map,
     subset::{ForeignRows, Request},
-    tenant::changes::sums,
+    tenant::{Division, changes::Sums},
 };
 use snapshot::progress::Progress;
 use tables::database::Database;
@@ -42,27 +42,51 @@ impl Application<'_> {
         connectors::open_database(self.url.as_ref()).expect("opens")
     }
 
-    fn sums(&self, map: &str, each: &str, ids: &[&str]) -> Vec<[u8; 32]> {
+    fn sums(&self, map: &str, each: &str, ids: &[&str]) -> Vec<u128> {
+        self.next_sums(&Sums::default(), map, each, ids).values
+    }
+
+    /// Also checks that a full pass, which knows no earlier sums, finds the same, and the same rows as a pass without versions.
+    fn next_sums(&self, last: &Sums, map: &str, each: &str, ids: &[&str]) -> Sums {
         let ids = Vec::from_iter(ids.iter().map(|&id| id.to_owned()));
         let request = request(map, ForeignRows::Unspecified);
-        sums(
-            &mut *self.open(),
-            &request,
-            &each.parse().expect("parses"),
-            &ids,
-            &Progress::default(),
-        )
-        .expect("parses")
+        let each = each.parse().expect("parses");
+        let progress = &Progress::default();
+        let mut database = self.open();
+        let sums = last
+            .next(&mut *database, &request, &each, &ids, progress)
+            .expect("succeeds");
+        let content = |division: Division<'_>| {
+            division
+                .select(0, progress)
+                .and_then(|mut source| source.content_digest(&[0; 32]))
+                .ok()
+        };
+        let plain = content(
+            Division::read(
+                Box::new(&mut *database),
+                request.clone(),
+                &each,
+                &ids,
+                progress,
+            )
+            .expect("succeeds"),
+        );
+        let (of_pass, division) =
+            Sums::with_division(database, &request, &each, &ids, progress).expect("succeeds");
+        assert_eq!(sums.values, of_pass.values);
+        assert_eq!(content(division), plain);
+        sums
     }
 
     /// Runs each change, and compares the tenants whose sums differ with the expected ones.
     fn check(&mut self, map: &str, each: &str, ids: &[&str], changes: &[(&str, &str)]) {
-        let mut before = self.sums(map, each, ids);
+        let mut before = self.next_sums(&Sums::default(), map, each, ids);
         let mut found = Vec::new();
         for &(sql, expected) in changes {
             self.execute(sql);
-            let after = self.sums(map, each, ids);
-            let changed = (0..ids.len()).filter(|&at| before[at] != after[at]);
+            let after = self.next_sums(&before, map, each, ids);
+            let changed = (0..ids.len()).filter(|&at| before.values[at] != after.values[at]);
             let changed = Vec::from_iter(changed.map(|at| ids[at])).join(" ");
             if changed != expected {
                 found.push(format!("{sql}: [{changed}] instead of [{expected}]"));
@@ -129,4 +153,32 @@ fn only_the_tenants_that_get_a_change_have_new_sums() {
         application.sums(map, "orgs.id", &["2"])[0],
         application.sums(map, "orgs.id", &IDS)[1]
     );
+}
+
+#[test]
+fn sums_are_reused_only_for_the_same_rows_tenants_and_map() {
+    let mut application = Application::sqlite();
+    application.execute(
+        "CREATE TABLE orgs (id INTEGER PRIMARY KEY); INSERT INTO orgs VALUES (1), (2), (3);
+         CREATE TABLE notes (org_id INT REFERENCES orgs, body TEXT)",
+    );
+    let mut marked = application.next_sums(&Sums::default(), "", "orgs.id", &IDS);
+    marked.values.fill(0);
+    let is_reused = |application: &Application<'_>, map: &str, ids: [&str; 3]| {
+        let request = request(map, ForeignRows::Unspecified);
+        let each = "orgs.id".parse().expect("parses");
+        let next = marked.next(
+            &mut *application.open(),
+            &request,
+            &each,
+            &ids.map(str::to_owned),
+            &Progress::default(),
+        );
+        next.expect("succeeds").values == marked.values
+    };
+    assert!(is_reused(&application, "", IDS));
+    assert!(!is_reused(&application, "", ["2", "1", "3"]));
+    assert!(!is_reused(&application, "secret = ['notes.body']", IDS));
+    application.execute("INSERT INTO notes VALUES (1, '')");
+    assert!(!is_reused(&application, "", IDS));
 }

@@ -5,7 +5,7 @@ use std::fmt::Write;
 use fastrand::Rng;
 use privacy::{
     subset::{ForeignRows, Request},
-    tenant::{Division, changes::sums},
+    tenant::changes::Sums,
 };
 use snapshot::progress::Progress;
 use tables::database::Database;
@@ -46,7 +46,7 @@ const MAPS: usize = 4;
 
 /// Sums, and the digests or refusals of the exports.
 pub(crate) struct State {
-    sums: Vec<[u8; 32]>,
+    sums: Sums,
     pub(crate) exports: Vec<Option<[u8; 32]>>,
 }
 
@@ -56,24 +56,38 @@ pub(super) fn compare(application: &mut Application<'_>, seed: u64, steps: usize
     let mut history = schema();
     application.execute(&history);
     let requests = Vec::from_iter((0..MAPS).map(|at| random_request(random, at > 0)));
-    let read = |mut database: Box<dyn Database>| {
+    let read = |database: &mut dyn Database| {
         Vec::from_iter(
             requests
                 .iter()
                 .map(|(_, request)| state(&mut *database, request)),
         )
     };
-    let mut before = read(application.open());
+    let mut before = read(&mut *application.open());
     let mut counts = [0; 2];
     for step in 0..steps {
         let sql = random_change(random, step);
         application.execute(&sql);
         history += &sql;
-        let after = read(application.open());
-        for ((old, new), (map, _)) in before.iter().zip(&after).zip(&requests) {
+        let database = &mut *application.open();
+        let after = read(database);
+        for ((old, new), (map, request)) in before.iter().zip(&after).zip(&requests) {
+            let each = "orgs.id".parse().expect("parses");
+            let next = old.sums.next(
+                database,
+                request,
+                &each,
+                &IDS.map(str::to_owned),
+                &Progress::default(),
+            );
+            assert_eq!(
+                next.expect("succeeds").values,
+                new.sums.values,
+                "{map}\n{history}"
+            );
             for (at, id) in IDS.iter().enumerate() {
                 let differs = old.exports[at] != new.exports[at];
-                let has_stayed = old.sums[at] == new.sums[at];
+                let has_stayed = old.sums.values[at] == new.sums.values[at];
                 assert!(
                     !(differs && has_stayed),
                     "seed {seed}, tenant {id}:\n{map}\n{history}"
@@ -91,15 +105,14 @@ pub(crate) fn state(database: &mut dyn Database, request: &Request) -> State {
     let ids = IDS.map(str::to_owned);
     let each = "orgs.id".parse().expect("parses");
     let progress = &Progress::default();
-    let sums = sums(database, request, &each, &ids, progress).expect("succeeds");
-    let division = Division::read(Box::new(database), request.clone(), &each, &ids, progress)
-        .expect("succeeds");
+    let (sums, division) =
+        Sums::with_division(Box::new(database), request, &each, &ids, progress).expect("succeeds");
     let export = |at| {
         Some(
             division
                 .select(at, progress)
                 .ok()?
-                .content_digest()
+                .content_digest(&[0; 32])
                 .expect("succeeds"),
         )
     };

@@ -74,7 +74,7 @@ impl Application {
         for &position in wanted {
             let [expected, found] = [&whole, &part].map(|division| {
                 let mut source = division.select(position, &progress).expect("selects");
-                let digest = source.content_digest().expect("reads");
+                let digest = source.content_digest(&[0; 32]).expect("reads");
                 (source.tables(), source.records(), source.warnings(), digest)
             });
             assert_eq!(found, expected, "tenant {}", IDS[position]);
@@ -113,7 +113,7 @@ impl Application {
         let division = self.divide(None, &progress);
         std::array::from_fn(|position| {
             let mut source = division.select(position, &progress).expect("selects");
-            source.content_digest().expect("reads")
+            source.content_digest(&[0; 32]).expect("reads")
         })
     }
 }
@@ -181,8 +181,11 @@ fn tenant_that_the_schema_names_does_not_share_its_schema_with_others() {
                 position != 1
             );
             assert_eq!(
-                divided.content_digest().expect("reads"),
-                alone.expect("selects").content_digest().expect("reads")
+                divided.content_digest(&[0; 32]).expect("reads"),
+                alone
+                    .expect("selects")
+                    .content_digest(&[0; 32])
+                    .expect("reads")
             );
         }
     }
@@ -236,7 +239,10 @@ fn digest_ignores_the_order_of_rows_but_not_their_number() {
         };
         let database = connectors::open_database(service.url.as_ref()).expect("opens");
         let source = TenantSource::select(database, request, &Progress::default());
-        source.expect("selects").content_digest().expect("reads")
+        source
+            .expect("selects")
+            .content_digest(&[0; 32])
+            .expect("reads")
     };
     let before = digest();
     service.sql("UPDATE tags SET name = name WHERE name = 'a'; SELECT nextval(oid) FROM pg_class WHERE relkind = 'S'");
