@@ -6,21 +6,19 @@ use delivery::homes;
 use privacy::{
     map::Map,
     subset::Request,
-    tenant::{self, Division, EachTenant, ExportableTable, changes},
+    tenant::{self, EachTenant, ExportableTable},
 };
 use protocol::log::entry::Action;
 use snapshot::{home::Home, location};
-use tables::database::Database;
 
 use super::{
-    Choice, Digest, Divided, KeyMode, Options, Reading, RowOptions, TenantOptions, Version,
-    binding::Bindings, divided::Shares,
+    Choice, Divided, KeyMode, Options, Reading, RowOptions, TenantOptions, binding::Bindings,
+    divided::Shares, divider::Divider,
 };
 use crate::{
     Error, Session,
     pin::KuboOptions,
     settings::{InvalidOption, conflict},
-    text::Printable,
 };
 
 /// Stands for the id in a draft while no tenant is hosted.
@@ -58,7 +56,7 @@ impl Options {
         if self.tenant.each_tenant.is_none() {
             return Ok((self.tenant.clone(), self.sources.clone()));
         }
-        let example = self.example(&self.tenant.known_ids(session)?)?;
+        let example = self.example(session, &self.tenant.known_ids(session)?)?;
         let any = (!self.tenant.each().is_schema()).then(|| ANY_ID.to_owned());
         let id = example.id.or(any).ok_or_else(|| {
             Error::usage("cannot draft a map: no tenant has an id")
@@ -74,7 +72,7 @@ impl Options {
         home: &Home,
     ) -> Result<Vec<ExportableTable>, Error> {
         let (tenant, options) = (&self.tenant, self.source_options(session, Some(home))?);
-        let example = self.example(&tenant.hosted_ids(home)?)?;
+        let example = self.example(session, &tenant.hosted_ids(home)?)?;
         tenant.with_database_and_trees(session, &example.sources, &options, |database, _| {
             let (request, _) = tenant.request(session, &*database, &options)?;
             let (each, progress) = (tenant.each(), &session.progress);
@@ -97,10 +95,10 @@ impl Options {
         home: &Home,
         ids: &[String],
         reading: &Reading<'_>,
-        f: impl FnOnce(Option<&Divided<'_>>) -> Result<T, Error>,
+        mut f: impl FnMut(Option<&Divided<'_>>) -> Result<T, Error>,
     ) -> Result<T, Error> {
         self.check_selection()?;
-        let (tenant, source_options) = (&self.tenant, &self.source_options(session, Some(home))?);
+        let tenant = &self.tenant;
         if !self.dry_run
             && !matches!(
                 reading,
@@ -117,8 +115,26 @@ impl Options {
                 entry.add_detail("source", &location::redact(&source.to_string_lossy()));
             }
         }
+        if let Some(result) = self.try_divided(session, home, ids, reading, &mut f)? {
+            return Ok(result);
+        }
+        let result = self.try_divided(session, home, ids, &Reading::Whole, f)?;
+        Ok(result.expect("all rows were read"))
+    }
+
+    /// Returns `None` if [`Reading::Few`] turns out to need all rows.
+    fn try_divided<T>(
+        &self,
+        session: &Session,
+        home: &Home,
+        ids: &[String],
+        reading: &Reading<'_>,
+        f: impl FnOnce(Option<&Divided<'_>>) -> Result<T, Error>,
+    ) -> Result<Option<T>, Error> {
+        let tenant = &self.tenant;
+        let source_options = &self.source_options(session, Some(home))?;
         let bindings = &Bindings::read(session, home, self)?;
-        let example = self.example(ids);
+        let example = self.example(session, ids);
         // No database of a tenant has opened, but the server may say that they are gone.
         if example.is_err()
             && let Ok((name, census)) = self.census(session, ids, None)
@@ -142,7 +158,7 @@ impl Options {
                     tenant::describe(database, request, tenant.each(), name, &session.progress)?;
                 let databases = self.databases(session, pattern, ids, source_options, tables)?;
                 if let Reading::Chosen(choice) = reading {
-                    (choice.choose)(&databases.versions(session, ids)?);
+                    (choice.choose)(&databases.versions(session, ids)?, &claims);
                 }
                 Shares::Databases(databases)
             } else {
@@ -151,30 +167,28 @@ impl Options {
                     tenant.census(session, &mut *database, &request, &bindings.ids(), known)?;
                 bindings.compare(&name, &census, None)?;
                 bindings.first_doubts(&name, &census).report(session)?;
-                let wanted = match reading {
-                    Reading::Whole => None,
-                    Reading::Chosen(choice) => {
-                        let mut versions =
-                            tenant.versions(session, &mut *database, &request, ids, choice)?;
-                        for (version, id) in versions.iter_mut().zip(ids) {
-                            version.sum = version.sum.filter(|_| !bindings.is_stopped(id));
-                        }
-                        let chosen = (choice.choose)(&versions);
-                        let has_last = choice.leaving.iter().any(|at| chosen.contains(at));
-                        (!choice.is_whole && !has_last).then_some(chosen)
-                    }
-                };
-                if wanted.as_ref().is_some_and(Vec::is_empty) {
-                    drop(database);
-                    return f(None);
-                }
                 claims.read(&mut *database, &of_any, trees, &session.progress)?;
-                let request = Request {
-                    reads_all: self.dry_run,
-                    ..request
+                let divider = Divider {
+                    claims: &claims,
+                    session,
+                    home: home.path(),
+                    options: tenant,
+                    name: &name,
+                    request: Request {
+                        reads_all: self.dry_run,
+                        ..request
+                    },
+                    ids,
+                    bindings,
                 };
-                let mut division =
-                    tenant.divide(session, database, request, ids, wanted.as_deref())?;
+                let Some(extent) = divider.extent(&mut *database, reading)? else {
+                    drop(database);
+                    return f(None).map(Some);
+                };
+                let mut division = divider.divide(database, extent)?;
+                if !divider.check(&division, reading)? {
+                    return Ok(None);
+                }
                 if let Reading::Chosen(choice) = reading {
                     division.assume_ownerless(&choice.ownerless);
                 }
@@ -195,6 +209,7 @@ impl Options {
                 source_options,
                 foreign,
             }))
+            .map(Some)
         })
     }
 }
@@ -202,61 +217,6 @@ impl Options {
 impl TenantOptions {
     pub(super) fn each(&self) -> &EachTenant {
         (self.each_tenant.as_ref()).expect("the caller has checked the options")
-    }
-
-    fn versions(
-        &self,
-        session: &Session,
-        database: &mut dyn Database,
-        request: &Request,
-        ids: &[String],
-        choice: &Choice<'_>,
-    ) -> Result<Vec<Version>, Error> {
-        let map = Digest::of_request(request);
-        let version = |sum| Version {
-            sum: Some(sum),
-            map,
-        };
-        if let Some(sums) = choice.sums {
-            return Ok(sums.iter().copied().map(version).collect());
-        }
-        let sums = changes::sums(database, request, self.each(), ids, &session.progress)?;
-        Ok(sums.iter().map(Digest::of).map(version).collect())
-    }
-
-    /// Reads the rows of the `wanted` positions, or all rows.
-    fn divide<'a>(
-        &self,
-        session: &Session,
-        database: Box<dyn Database + 'a>,
-        request: Request,
-        ids: &[String],
-        wanted: Option<&[usize]>,
-    ) -> Result<Division<'a>, Error> {
-        let bar = session.step("selecting rows");
-        let progress = &session.progress;
-        let division = match wanted {
-            Some(wanted) => {
-                Division::read_some(database, request, self.each(), ids, wanted, progress)?
-            }
-            None => Division::read(database, request, self.each(), ids, progress)?,
-        };
-        drop(bar);
-        session.progress.reset();
-        if let Some(map) = self.rows.map_file() {
-            super::last_round::refuse_emptied_map(
-                &session.home()?,
-                &self.plan,
-                map,
-                &division.exportable(),
-            )?;
-        }
-        for warning in division.warnings() {
-            session.warn(warning.kind.code(), Printable(&warning))?;
-        }
-        (division.cautions().iter())
-            .try_for_each(|text| session.caution("tenant", Printable(text)))?;
-        Ok(division)
     }
 
     pub(super) fn hosted_ids(&self, home: &Home) -> Result<Vec<String>, Error> {

@@ -1,17 +1,25 @@
-//! Compares a round with the tables and columns of the one before it.
+//! Compares a round with the tables, columns and sums of the one before it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
+    io::ErrorKind,
     path::Path,
 };
 
-use privacy::{map::Map, tenant::ExportableTable};
+use privacy::{
+    map::Map,
+    tenant::{ExportableTable, changes::Sums},
+};
+use snapshot::{clock::now_ms, disk::durable_file};
 
+use super::Digest;
 use crate::Error;
 
 /// Treatment of a table whose rows no tenant gets.
 const WITHHELD: &str = "withheld";
+/// Time for which a whole reading vouches for the database. Runs by indexes forget nothing, so they must not go on for ever.
+const CLEAN_MS_MAX: u64 = 26 * 3_600_000;
 
 #[derive(serde::Deserialize)]
 struct Table {
@@ -80,6 +88,47 @@ pub(super) fn refuse_emptied_map(
     Err(Error::failed(error).with_hint(
         "restore the map, or draft a new one; to do without it, remove the plan and add it again",
     ))
+}
+
+/// Returns the sums of an earlier round. They name the state that they hold for, so any age does.
+pub(super) fn sums(home: &Path, plan: &str) -> Sums {
+    let json = fs::read(home.join(format!("plans/{plan}.sums"))).unwrap_or_default();
+    serde_json::from_slice(&json).unwrap_or_default()
+}
+
+pub(super) fn keep_sums(home: &Path, plan: &str, sums: &Sums) {
+    keep(&home.join(format!("plans/{plan}.sums")), sums);
+}
+
+/// Returns true if a recent reading of all rows has given no warning, and found an owner for each row.
+pub(super) fn is_clean(home: &Path, plan: &str, source: Digest) -> bool {
+    let json = fs::read(home.join(format!("plans/{plan}.clean"))).unwrap_or_default();
+    serde_json::from_slice::<(Digest, u64)>(&json)
+        .is_ok_and(|(known, time_ms)| known == source && now_ms().abs_diff(time_ms) < CLEAN_MS_MAX)
+}
+
+pub(super) fn set_clean(home: &Path, plan: &str, source: Digest) {
+    keep(
+        &home.join(format!("plans/{plan}.clean")),
+        &(source, now_ms()),
+    );
+}
+
+pub(super) fn unset_clean(home: &Path, plan: &str) -> Result<(), Error> {
+    let path = home.join(format!("plans/{plan}.clean"));
+    match fs::remove_file(&path) {
+        Err(cause) if cause.kind() != ErrorKind::NotFound => {
+            Err(Error::failed(format!("cannot delete {}", path.display())).with_cause(&cause))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn keep(path: &Path, value: &impl serde::Serialize) {
+    let json = serde_json::to_vec(value).expect("plain structures serialize");
+    if let Err(error) = durable_file::replace(path, &json) {
+        tracing::info!(%error, "cannot write a cache, so the next round reads more rows");
+    }
 }
 
 fn read(home: &Path, plan: &str) -> Option<Vec<Table>> {

@@ -3,9 +3,9 @@
 //! `HOME/plans/` has these files for each plan. `NAME.lock` is locked during a run, and contains its start until it ends.
 //! `NAME.json` contains the result of the last run, and `NAME.dialects` the dialects of its CSV files. A plan that delivers
 //! also has `NAME.tables`, the exportable tables of its last run, `NAME.round`, its attempts that have not ended, and
-//! `NAME.tenants`, the directory of the tenants that have its promise.
+//! `NAME.tenants`, the directory of the tenants that have its promise. `NAME.clean` says that each row had an owner.
 //!
-//! A plan with `every` has the caches `NAME.stamps` and `NAME.mirrored`. A continuous run locks `NAME.continuous.lock`. Each run
+//! A plan with `every` has the caches `NAME.stamps`, `NAME.sums` and `NAME.mirrored`. A continuous run locks `NAME.continuous.lock`. Each run
 //! then waits for `NAME.lock` with `NAME.queue.lock` locked, so that the next round cannot overtake it.
 
 use std::{
@@ -23,8 +23,8 @@ use store::file_lock::try_lock;
 use crate::{Error, Session};
 
 /// Extensions of the files with results of runs.
-pub(super) const RESULTS: [&str; 7] = [
-    "json", "dialects", "tables", "round", "owners", "stamps", "mirrored",
+pub(super) const RESULTS: [&str; 9] = [
+    "json", "dialects", "tables", "round", "owners", "stamps", "sums", "clean", "mirrored",
 ];
 const CONTINUOUS_LOCK: &str = "continuous.lock";
 const QUEUE_LOCK: &str = "queue.lock";
