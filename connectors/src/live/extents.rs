@@ -25,6 +25,9 @@ const LINES_MAX: usize = 1 << 19;
 /// Maximum number of places from which unchanged lines are taken, and their size in bytes.
 const SAMPLES_MAX: u64 = 16;
 const PLACE_SIZE: u64 = 4 << 10;
+/// Costs of a stored range, whose whole segment is opened, and of a guessed line. Their unit is one byte that is read.
+const RANGE_COST: u64 = 1 << 20;
+const GUESS_COST: u64 = 2 << 10;
 
 /// Table in a delivery.
 #[derive(Clone, Copy)]
@@ -35,7 +38,14 @@ pub(super) struct Stored<'a> {
 }
 
 /// Returns `None` if both versions must be read as a whole. That also reports any damage.
-pub(super) fn find(old: Stored<'_>, new: Stored<'_>, memory: usize) -> Option<Delta> {
+///
+/// `guess` can return the old lines that some new ones have replaced, and gets their size in bytes.
+pub(super) fn find(
+    old: Stored<'_>,
+    new: Stored<'_>,
+    memory: usize,
+    guess: impl FnOnce(&[&[u8]], u64) -> Option<Vec<u8>>,
+) -> Option<Delta> {
     if new.stream.meta.bytes < SIZE_MIN || old.has_erased_rows() || new.has_erased_rows() {
         return None;
     }
@@ -43,14 +53,46 @@ pub(super) fn find(old: Stored<'_>, new: Stored<'_>, memory: usize) -> Option<De
     let new_extents = new.extents()?;
     let old_ranges = old.unshared(&old_extents, &new_extents)?;
     let new_ranges = new.unshared(&new_extents, &old_extents)?;
-    let before = old.read(&old_ranges)?;
     let after = new.read(&new_ranges)?;
-    if lines(&before).chain(lines(&after)).count() > LINES_MAX {
+    let count = lines(&after).count();
+    let stored_cost = old
+        .stream
+        .meta
+        .bytes
+        .min(old_ranges.len() as u64 * RANGE_COST);
+    let mut guessed = None;
+    // No new line has the key of a deleted row.
+    if new.stream.meta.rows >= old.stream.meta.rows
+        && count <= LINES_MAX
+        && count as u64 * GUESS_COST < stored_cost
+    {
+        guessed = guess(&Vec::from_iter(lines(&after)), size(&old_ranges))
+            .and_then(|before| proven_delta([old, new], [&before, &after], memory));
+    }
+    let is_guessed = guessed.is_some();
+    let mut delta =
+        guessed.or_else(|| proven_delta([old, new], [&old.read(&old_ranges)?, &after], memory))?;
+    new.sample(&new_ranges, &mut delta)?;
+    tracing::debug!(
+        lines = count,
+        is_guessed,
+        "compared only the changed extents"
+    );
+    (delta.size() <= memory).then_some(delta)
+}
+
+/// Returns the difference between some old and new lines, if it is that between the two versions.
+fn proven_delta(
+    [old, new]: [Stored<'_>; 2],
+    [before, after]: [&[u8]; 2],
+    memory: usize,
+) -> Option<Delta> {
+    if lines(before).chain(lines(after)).count() > LINES_MAX {
         return None;
     }
     let mut balance = HashMap::<&[u8], i32>::new();
-    lines(&before).for_each(|line| *balance.entry(line).or_default() -= 1);
-    lines(&after).for_each(|line| *balance.entry(line).or_default() += 1);
+    lines(before).for_each(|line| *balance.entry(line).or_default() -= 1);
+    lines(after).for_each(|line| *balance.entry(line).or_default() += 1);
 
     let key = new.delivery.snapshot.manifest.content_key();
     let mut hash = old.content_hash()?;
@@ -68,15 +110,7 @@ pub(super) fn find(old: Stored<'_>, new: Stored<'_>, memory: usize) -> Option<De
             return None;
         }
     }
-    if hash.to_string() != new.stream.meta.content {
-        return None;
-    }
-    new.sample(&new_ranges, &mut delta)?;
-    tracing::debug!(
-        bytes = before.len() + after.len(),
-        "compared only the changed extents"
-    );
-    (delta.size() <= memory).then_some(delta)
+    (hash.to_string() == new.stream.meta.content).then_some(delta)
 }
 
 impl Stored<'_> {

@@ -12,6 +12,7 @@ mod delta;
 mod error;
 mod extents;
 mod lines;
+mod lookup;
 mod merge;
 mod plan;
 mod report;

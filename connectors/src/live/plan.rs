@@ -14,6 +14,7 @@ use tables::{
 
 use super::{
     Delivery, LiveCopy, LiveError, delta,
+    lookup::Lookup,
     shape::{Draft, Shape},
     source::{Rows, Source},
     state::{Digests, State},
@@ -57,7 +58,7 @@ pub(super) struct Planned {
 }
 
 struct Planner<'a, 'b> {
-    target: &'b Target,
+    target: &'b mut Target,
     state: &'b State,
     plan: Plan<'a>,
     /// Names in the state, by their folded form.
@@ -72,7 +73,7 @@ struct Planner<'a, 'b> {
 impl<'a> Plan<'a> {
     pub(super) fn new(
         copy: &LiveCopy<'_>,
-        target: &Target,
+        target: &mut Target,
         state: &State,
         new: Delivery<'a>,
         depth: Depth<'_>,
@@ -106,11 +107,16 @@ impl<'a> Plan<'a> {
                         .sources
                         .iter()
                         .position(|other| other.name == meta.name);
-                    index.and_then(|index| Source::open(old, index, target, copy.progress).ok())
+                    index.and_then(|index| {
+                        Source::open(old, index, planner.target, copy.progress).ok()
+                    })
                 }
                 _ => None,
             };
-            planner.add(Source::open(new, index, target, copy.progress)?, old)?;
+            planner.add(
+                Source::open(new, index, planner.target, copy.progress)?,
+                old,
+            )?;
         }
         let dropped = state
             .tables
@@ -156,7 +162,16 @@ impl<'a> Planner<'a, '_> {
                 if record.digests.rows == planned.digests.rows {
                     planned.surveyed = Rows::None;
                 } else if let Some(old) = &mut old
-                    && source.diff(table, old, &record.digests.rows, &mut self.memory)?
+                    && source.diff(
+                        table,
+                        old,
+                        Lookup {
+                            target: self.target,
+                            name: &planned.name,
+                            record,
+                        },
+                        &mut self.memory,
+                    )?
                 {
                     planned.surveyed = Rows::Sample;
                 }

@@ -7,6 +7,7 @@ use snapshot::{progress::Progress, source::SourceError};
 use tables::{
     convert::{Blueprint, Column, Table},
     database::{Database, Description, LineVisitor, Scan},
+    rows::RowCodec,
     sql::{Cursor, Element, span},
 };
 
@@ -14,6 +15,7 @@ use super::{
     Delivery,
     delta::{Delta, Version},
     extents::{self, Stored},
+    lookup::Lookup,
     shape::plain_indexes,
     state::digest,
     target::Target,
@@ -181,12 +183,12 @@ impl<'a> Source<'a> {
     }
 
     /// Finds the added and the removed rows of a table, and subtracts their size from `memory`. Returns false if they do not
-    /// fit, or if the rows of `old` do not have the digest `held`.
+    /// fit, or if the rows of `old` are not those that the target has `held`.
     pub(super) fn diff(
         &mut self,
         table: &Table,
         old: &mut Source<'_>,
-        held: &str,
+        mut held: Lookup<'_>,
         memory: &mut usize,
     ) -> Result<bool, SourceError> {
         let names = table
@@ -194,7 +196,8 @@ impl<'a> Source<'a> {
             .iter()
             .map(|part| &self.description().tables[part.table].name);
         let earlier: Option<Vec<_>> = names.map(|name| old.positions.get(name).copied()).collect();
-        let Some(earlier) = earlier.filter(|all| old.rows_digest(all.iter().copied()) == held)
+        let Some(earlier) =
+            earlier.filter(|all| old.rows_digest(all.iter().copied()) == held.record.digests.rows)
         else {
             return Ok(false);
         };
@@ -202,7 +205,15 @@ impl<'a> Source<'a> {
             if self.streams[part.table].digest == old.streams[earlier].digest {
                 continue;
             }
-            let mut delta = extents::find(old.stored(earlier), self.stored(part.table), *memory);
+            let Description { syntax, tables, .. } = self.description();
+            let guess = |lines: &[&[u8]], size: u64| {
+                let codec = self
+                    .is_native
+                    .then(|| RowCodec::new(*syntax, &tables[part.table]))?;
+                held.same_keys(&codec, lines, size)
+            };
+            let mut delta =
+                extents::find(old.stored(earlier), self.stored(part.table), *memory, guess);
             let stream = &mut self.streams[part.table];
             let before = Version {
                 database: &mut old.database,

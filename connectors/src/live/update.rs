@@ -28,7 +28,7 @@ pub(super) fn write(
         dropped,
         mut losses,
         mut notes,
-    } = Plan::new(copy, &target, &state, new, depth)?;
+    } = Plan::new(copy, &mut target, &state, new, depth)?;
     notes.extend(strays::describe(&target.catalog, &state));
     for loss in &mut losses {
         loss.allowed = (copy.allows)(loss);
@@ -116,7 +116,7 @@ pub(super) fn write(
 pub(super) fn compare(copy: &LiveCopy<'_>, held: Delivery<'_>) -> Result<Report, LiveError> {
     let mut target = Target::open(copy.target, Mode::Live)?;
     let state = State::read(&mut target, copy)?;
-    let mut plan = Plan::new(copy, &target, &state, held, Depth::Everything)?;
+    let mut plan = Plan::new(copy, &mut target, &state, held, Depth::Everything)?;
     let mut report = Report {
         notes: strays::describe(&target.catalog, &state),
         ..Report::default()

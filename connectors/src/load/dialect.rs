@@ -41,6 +41,12 @@ pub trait Dialect {
         Ok(count)
     }
 
+    /// Returns the rows of a query as an export writes them, unless they have far more than `size` bytes. Returns `None`, and lets
+    /// the transaction go on, if the engine cannot do that.
+    fn lines(&self, _session: &mut dyn Session, _query: &str, _size: u64) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Returns false for an error of the environment, such as a lock or a full disk.
     fn is_refusal(&self, error: &TargetError) -> bool {
         error.source().and_then(|cause| self.fault(cause)).is_none()

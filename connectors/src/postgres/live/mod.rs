@@ -6,7 +6,10 @@ use std::error::Error;
 
 use protocol::manifest;
 use snapshot::target::TargetError;
-use tables::convert::{self, layout::TargetDialect};
+use tables::{
+    convert::{self, layout::TargetDialect},
+    rows::tab_separated::encode_copy,
+};
 
 use super::{
     convert::DIALECT,
@@ -52,6 +55,30 @@ impl Dialect for Live {
         session
             .execute("SET LOCAL extra_float_digits = 3; SET LOCAL TimeZone = 'UTC'")
             .map(drop)
+    }
+
+    fn lines(&self, session: &mut dyn Session, query: &str, size: u64) -> Option<Vec<u8>> {
+        session.execute("SAVEPOINT lines").ok()?;
+        // Quotes make the text of a row up to four times as long as its line.
+        let rows = session.query(&format!(
+            "WITH r AS ({query}) SELECT * FROM r WHERE (SELECT sum(octet_length(ROW(r.*)::text)) FROM r) / 4 <= {size}"
+        ));
+        session
+            .execute("ROLLBACK TO SAVEPOINT lines; RELEASE SAVEPOINT lines")
+            .ok()?;
+        let mut lines = Vec::new();
+        for row in rows.ok()? {
+            for value in row {
+                match value {
+                    Some(text) => encode_copy(text.as_bytes(), &mut lines),
+                    None => lines.extend_from_slice(b"\\N"),
+                }
+                lines.push(b'\t');
+            }
+            lines.pop();
+            lines.push(b'\n');
+        }
+        Some(lines)
     }
 
     fn fault(&self, cause: &(dyn Error + 'static)) -> Option<Fault> {
