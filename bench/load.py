@@ -45,7 +45,7 @@ SESSIONS = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_databa
 WRITTEN = "SELECT sum(n_tup_ins + n_tup_upd + n_tup_del) FROM pg_stat_user_tables WHERE relname IN ('tenants', 'customers', 'orders')"
 LOAD, FIRST, FOLLOW = "load into an existing schema", "first delivery of a live copy", "follow the changed rows"
 PGLOADER, WHOLE = "pgloader with `data only`", "a whole import"
-GOALS = {(LOAD, PGLOADER): 1.5, (FOLLOW, WHOLE): 2.0}
+GOALS = {(LOAD, PGLOADER): 1.5, (FOLLOW, WHOLE): 10.0}
 
 
 class Bench(Comparison):
@@ -98,16 +98,18 @@ class Bench(Comparison):
         change = f"UPDATE orders SET note = coalesce(note, '') || '!' WHERE id % {step} = 0 AND id <= {step * self.args.changes}"
         (self.work / "tenants").mkdir()
         machine.run("operator", "init")
-        machine.run("operator", "plan", "add", "nightly", source, "--each-tenant", "tenants.id")
+        # The server's own rounds must be rare.
+        every = [] if self.args.nightly else ["--every", "1h", "--changes", "sums"]
+        machine.run("operator", "plan", "add", "shop", source, "--each-tenant", "tenants.id", *every)
         with machine.start("operator", "serve", "--tenants", "tenants", "--listen", "127.0.0.1:0", "--p2p", "/ip4/127.0.0.1/tcp/0"):
             ticket = machine.run("operator", "tenant", "invite", "acme", "--id", "1")
             machine.run("acme", "subscribe", "-", "--into", live, text=ticket)
-            machine.run("operator", "run", "nightly")
+            machine.run("operator", "run", "shop")
             self.measure(FIRST, "souverain", self.souverain("acme", "sync"))
             for _ in range(self.args.rounds):
                 engine.execute(source, [change])
-                machine.run("operator", "run", "nightly")
-                # The server does this between two nights, and must not do it during a measurement.
+                machine.run("operator", "run", "shop")
+                # The server does this between two deliveries, and must not do it during a measurement.
                 self.server.execute(live, ["VACUUM ANALYZE", "CHECKPOINT"])
                 before = self.count_written(live)
                 self.measure(FOLLOW, "souverain", self.souverain("acme", "sync"))
@@ -145,6 +147,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--only", choices=["load", "follow"])
     parser.add_argument("--engine", choices=["postgres", "sqlite"], default="postgres", help="engine that the live copy follows")
+    parser.add_argument("--nightly", action="store_true", help="follow a plan without --every")
     # `Comparison` passes this folder of Python packages to the tools, of which none needs one here.
     parser.set_defaults(tools="")
     args = parser.parse_args()
@@ -169,7 +172,7 @@ def main() -> None:
             else:
                 server.execute(server.url("postgres"), ["DROP DATABASE IF EXISTS shop"])
                 bench.follow(bench.sqlite, bench.source)
-    bench.print(GOALS)
+    bench.print(GOALS | {(FOLLOW, WHOLE): 2.0} if args.nightly else GOALS)
     if bench.written:
         own, whole = (statistics.median(used.seconds for used in bench.results[FOLLOW][tool]) for tool in ("souverain", WHOLE))
         print(
