@@ -61,6 +61,9 @@ pub struct Position {
     pub failure: Option<Problem>,
     /// True if the last verification has found edits.
     pub is_edited: bool,
+    /// Index of the last delivery of an ended plan, if the copy does without it because its tables are taken.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left_out: Option<u64>,
 }
 
 /// A delivery without the persons in a list of erasures.
@@ -129,6 +132,13 @@ impl LiveCopy {
         let arrived = &subscription.received;
         let follows = |plan: &&str| match &self.plan {
             Some(only) => only == plan,
+            None if self
+                .positions
+                .get(*plan)
+                .is_some_and(|one| one.left_out == Some(arrived[*plan].seq)) =>
+            {
+                false
+            }
             // A single export has the tables of the plan beside it, and would never be updated.
             None => !plan.is_empty() || arrived.len() == 1 || self.positions.contains_key(*plan),
         };

@@ -35,6 +35,7 @@ pub(super) fn run(deliveries: &Deliveries<'_>, live: &LiveCopies, plan: &str) ->
     let mut copies = live
         .copies
         .iter()
+        .filter(|copy| copy.plans(subscription).contains(&plan))
         .filter_map(|copy| copy.positions.get(plan));
     if is_current(&position) || !copies.all(is_current) {
         return Ok(());

@@ -71,6 +71,12 @@ impl<'a> Deliveries<'a> {
         self.history.deliveries.iter().rfind(|one| one.seq == seq)
     }
 
+    /// Returns true if the operator still promises deliveries of a plan.
+    pub(super) fn is_promised(&self, plan: &str) -> bool {
+        let last = self.history.promises.iter().rfind(|one| one.plan == plan);
+        last.is_some_and(|one| one.promise.is_some())
+    }
+
     pub(super) fn find(&self, root: &str) -> Option<&Delivery> {
         let root: Cid = root.parse().ok()?;
         self.history.deliveries.iter().rfind(|one| one.root == root)

@@ -15,7 +15,7 @@ use super::{
     OnReport, Outcome, Report, after, database, folder, keep_first, lock,
     target::{Deliveries, Target},
 };
-use crate::{Error, Session, restore::begin_log_entry, text::Printable};
+use crate::{Error, ErrorCode, Session, restore::begin_log_entry, text::Printable};
 
 /// Updates the live copies of a subscription, and runs its command. Goes on after a failure, and fails if any needs attention.
 pub(crate) fn update(
@@ -34,7 +34,10 @@ pub(crate) fn update(
     let mut live = LiveCopies::read(home.path(), subscription)?;
     let mut first = Ok(());
     for (index, copy) in live.copies.clone().iter().enumerate() {
-        for plan in copy.plans(subscription) {
+        let mut plans = copy.plans(subscription);
+        // In a new copy, an ended plan must not take the tables of its successor.
+        plans.sort_by_key(|plan| !deliveries.is_promised(plan));
+        for plan in plans {
             let mut writer = Writer {
                 target: Target {
                     deliveries,
@@ -155,8 +158,43 @@ impl<'a> Writer<'a> {
             .catch_up(wanted, reports)
             .map_err(|error| explain(target, error));
         target.deliveries.session.stop_if_interrupted()?;
+        if done
+            .as_ref()
+            .is_err_and(|error| error.code() == ErrorCode::TargetExists)
+            && self.is_replaced()
+        {
+            let Deliveries {
+                session,
+                subscription,
+                ..
+            } = target.deliveries;
+            session.note(Printable(&format!(
+                "{} does without the ended plan {}, whose tables are taken",
+                target.copy.target, target.plan
+            )));
+            let left_out = subscription.received.get(target.plan).map(|one| one.seq);
+            return self.record(|position| {
+                *position = Position {
+                    left_out,
+                    ..Position::default()
+                }
+            });
+        }
         let failure = done.as_ref().err().map(after::problem);
         done.and(self.record(|position| position.failure = failure))
+    }
+
+    /// Returns true if the plan has ended without any row in the database, which follows a plan that goes on.
+    fn is_replaced(&mut self) -> bool {
+        let Target {
+            deliveries, plan, ..
+        } = self.target;
+        let mut positions = self.live.copies[self.index].positions.iter();
+        positions.any(|(other, position)| position.held.is_some() && deliveries.is_promised(other))
+            && !deliveries.is_promised(plan)
+            && !self.target.is_folder()
+            && self.position().held.is_none()
+            && matches!(self.stamp(), Ok(None))
     }
 
     fn catch_up(&mut self, wanted: &Delivery, reports: &mut Vec<Report>) -> Result<(), Error> {

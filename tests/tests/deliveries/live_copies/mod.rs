@@ -238,6 +238,29 @@ fn another_plan_takes_the_tables_over() {
 }
 
 #[test]
+fn clash_ends_with_the_second_plan_but_not_with_the_first() {
+    let (service, acme) = following("--into sqlite:copy.db --after true", |_| ());
+    let clash = || {
+        service.ok("plan add hourly sqlite:app.db --each-tenant tenants.id");
+        service.ok("run hourly");
+        run(&acme, "sync").exited(1, "--plan NAME");
+    };
+    clash();
+    service.ok("plan remove hourly --yes");
+    for command in [
+        "subscribe --into sqlite:new.db",
+        "sync",
+        "status",
+        "verify --live-copies",
+    ] {
+        run(&acme, command).succeeded();
+    }
+    clash();
+    service.ok("plan remove nightly --yes");
+    run(&acme, "sync").exited(1, "--plan NAME");
+}
+
+#[test]
 fn agent_takes_a_new_target_and_receives_while_the_command_hangs() {
     let (service, acme) = following("--keep-last 5", |_| ());
     let agent = RunningAgent::start(&acme, &[]);
