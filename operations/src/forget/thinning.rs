@@ -9,7 +9,9 @@ use std::{
 };
 
 use cid::Cid;
-use delivery::{History, history::Delivery, periods::time};
+use delivery::{
+    Contents, History, Table, history::Delivery, periods::time, subscription::kept_contents,
+};
 use holders::copies::{Records, Settings};
 use snapshot::{
     catalog::{ListedSnapshot, delivered},
@@ -106,7 +108,7 @@ impl Thinning {
             }
         }
         for class in classes.values() {
-            thin(class, snapshots, &mut reasons);
+            thin(home, class, snapshots, &mut reasons)?;
         }
         Ok(reasons)
     }
@@ -151,9 +153,16 @@ impl Thinning {
 }
 
 /// Sets the reasons of the deliveries of one class, which come newest first.
-fn thin(class: &[Placed<'_>], snapshots: &[ListedSnapshot], reasons: &mut [Vec<Reason>]) {
+fn thin(
+    home: &Path,
+    class: &[Placed<'_>],
+    snapshots: &[ListedSnapshot],
+    reasons: &mut [Vec<Reason>],
+) -> Result<(), Error> {
     let (mut later, mut later_place) = class[0];
     let mut hours = 1;
+    // The delivery that stands for this hour or day, and those that stay beside it.
+    let mut staying = Vec::new();
     for (number, &(one, place)) in (1..).zip(class) {
         let is_new_hour = one.time_ms / HOUR_MS != later.time_ms / HOUR_MS;
         let reason = if number <= LAST {
@@ -162,17 +171,45 @@ fn thin(class: &[Placed<'_>], snapshots: &[ListedSnapshot], reasons: &mut [Vec<R
             period(one, "day %F")
         } else if is_new_hour && hours < HOURS {
             period(one, "hour %F %H:00 UTC")
-        } else if delivered::has_shrunk(&snapshots[later_place], &snapshots[place]) {
+        } else if delivered::has_shrunk(&snapshots[later_place], &snapshots[place])
+            || has_lost_rows(home, one, &staying)?
+        {
             Reason::Newest("the larger deliveries of its day".to_owned())
         } else {
             reasons[place].clear();
             continue;
         };
+        if matches!(reason, Reason::Period(_)) {
+            staying.clear();
+        }
+        staying.push(one);
         reasons[place] = vec![reason];
         hours += usize::from(is_new_hour);
         later = one;
         later_place = place;
     }
+    Ok(())
+}
+
+/// Returns true if all `later` deliveries have lost one of the tables of a delivery, or half of its rows.
+fn has_lost_rows(home: &Path, delivery: &Delivery, later: &[&Delivery]) -> Result<bool, Error> {
+    let contents =
+        |one: &Delivery| kept_contents(home, &one.contents).map(Option::unwrap_or_default);
+    let mut most = BTreeMap::new();
+    for one in later {
+        for Table { name, rows } in contents(one)?.tables {
+            let known = most.entry(name).or_insert(rows);
+            *known = rows.max(*known);
+        }
+    }
+    let fullest = Contents {
+        tables: most
+            .into_iter()
+            .map(|(name, rows)| Table { name, rows })
+            .collect(),
+        ..Contents::default()
+    };
+    Ok(!fullest.compare(&contents(delivery)?).lost.is_empty())
 }
 
 fn period(delivery: &Delivery, format: &str) -> Reason {
