@@ -41,6 +41,7 @@ use crate::{
         Prover, RoundLog,
         audit::access,
         gossip::{Call, Responder},
+        returning,
     },
     state::refill,
     terms::Terms,
@@ -360,11 +361,13 @@ fetched => fetched,
                 entries(admitted, *from, fill)
             }
             Ask::News(_) => Ok(Answer::News(Watch::with_rounds(&admitted.home).sizes()?)),
+            Ask::Clock => Ok(Answer::Clock(tlog::now_ms())),
             Ask::Kept => news::kept(&admitted.home),
             Ask::Restore(offer) => sender.offers(offer),
             Ask::Rounds(part) => {
                 let log = RoundLog::of_hosted(&admitted.home)?.ok_or(Refusal::Gone)?;
-                Ok(Answer::Rounds(log.answer(part)?))
+                let answer = log.answer(part)?;
+                returning::hear(&log, node).map(|()| Answer::Rounds(answer))
             }
             Ask::Leaf { rounds } => self.prover.answer(&admitted.home, rounds),
             Ask::Blocks { root, cids } => self.blocks(&admitted.home, root, cids, fill),

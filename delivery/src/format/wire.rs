@@ -48,6 +48,8 @@ pub enum Ask {
     News(Sizes),
     /// The deliveries that the server still has.
     Kept,
+    /// The time by the clock that dates the rounds.
+    Clock,
     Blocks {
         root: Cid,
         cids: Vec<Cid>,
@@ -133,6 +135,8 @@ pub enum Answer {
     News(Sizes),
     /// Roots of snapshots.
     Kept(Vec<Cid>),
+    /// Milliseconds since 1970.
+    Clock(u64),
     /// The first of the requested blocks.
     Blocks(Vec<ByteBuf>),
     File {

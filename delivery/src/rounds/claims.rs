@@ -8,7 +8,11 @@ use tlog::now_ms;
 use super::reading;
 use crate::{
     DeliveryError,
-    format::round::ProvenLeaf,
+    client::{Client, unexpected},
+    format::{
+        round::ProvenLeaf,
+        wire::{Answer, Ask, Refusal},
+    },
     subscription::{Claim, Standing, Subscription},
 };
 
@@ -16,26 +20,23 @@ use crate::{
 pub(super) fn take(
     subscription: &Subscription,
     standing: &mut Standing,
+    client: &Client,
     leaf: &ProvenLeaf,
     log: &LogReader,
 ) -> Result<Vec<String>, DeliveryError> {
     let round = &leaf.round;
-    // The round appeared between two checks. So a difference between the clocks neither raises nor delays an alarm.
-    let lacked = standing.last.filter(|sight| sight.rounds <= round.seq);
-    let round_ms = round
-        .time_ms
-        .max(lacked.map_or(0, |sight| sight.time_ms))
-        .min(now_ms());
     let mut fresh = BTreeMap::new();
     for (plan, stated) in leaf.fresh() {
         if standing.summary.promises.contains_key(&plan)
             && let Some(delivery) = reading::last_delivery(log, &plan, leaf.size)?
         {
+            let round_ms = local_time(standing, client, leaf)?;
             let age_ms = round.time_ms.saturating_sub(stated.current_ms);
             let claim = Claim {
                 stated,
                 delivery,
                 local_ms: round_ms.saturating_sub(age_ms),
+                lapsed_ms: (round.time_ms >= stated.due_ms()).then_some(round_ms),
             };
             let claims = subscription.add_claim(&plan, standing.fresh.get(&plan), claim);
             fresh.insert(plan, claims);
@@ -57,4 +58,29 @@ pub(super) fn take(
     }
     standing.fresh = fresh;
     Ok(weakened)
+}
+
+/// Returns the time of a round by the clock of the node, so that a difference between the clocks neither raises nor delays an alarm.
+///
+/// The operator gains nothing by a wrong answer: it could have given the round a later date.
+fn local_time(
+    standing: &Standing,
+    client: &Client,
+    leaf: &ProvenLeaf,
+) -> Result<u64, DeliveryError> {
+    let round = &leaf.round;
+    let asked_ms = now_ms();
+    let time_ms = match client.ask(Ask::Clock) {
+        Ok(Answer::Clock(clock_ms)) => {
+            asked_ms.saturating_sub(clock_ms.saturating_sub(round.time_ms))
+        }
+        // A mirror, or an earlier release.
+        Err(DeliveryError::Refused(Refusal::Malformed)) => round.time_ms,
+        answer => return answer.and(Err(unexpected())),
+    };
+    // The round appeared between two checks.
+    let lacked = standing.last.filter(|sight| sight.rounds <= round.seq);
+    Ok(time_ms
+        .max(lacked.map_or(0, |sight| sight.time_ms))
+        .min(asked_ms))
 }

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use protocol::log::{keys::Validity, tree};
 use serde_bytes::ByteBuf;
-use store::log::LogReader;
+use store::log::{BUNDLE_WIDTH, LogReader};
 use tlog::now_ms;
 
 use super::{Replica, claims, coverage, reading};
@@ -308,7 +308,13 @@ impl Check<'_> {
         self.standing.round = Some(seq);
         self.standing.covered = leaf.size;
         self.standing.summary = summary;
-        let weakened = claims::take(self.subscription, &mut self.standing, leaf, log)?;
+        let weakened = claims::take(
+            self.subscription,
+            &mut self.standing,
+            self.client,
+            leaf,
+            log,
+        )?;
         self.notices
             .extend(weakened.into_iter().map(Notice::Weakened));
         Ok(None)
@@ -349,8 +355,10 @@ impl Check<'_> {
             (self.standing.covered, self.standing.summary.clone()),
             (0, Summary::default()),
         ] {
-            for fact in reading::facts(log, from..leaf.size)? {
-                summary.add(&fact);
+            for first in (from..leaf.size).step_by(BUNDLE_WIDTH as usize) {
+                for fact in reading::facts(log, first..leaf.size.min(first + BUNDLE_WIDTH))? {
+                    summary.add(&fact);
+                }
             }
             if from <= leaf.size && leaf.states(root, summary.clone()) {
                 return Ok(Some(summary));

@@ -12,6 +12,8 @@ use crate::{
 
 /// Time without an agent after which a single `sync` shows that a timer has taken its place.
 const AGENT_ABSENCE_MAX_MS: u64 = 24 * 3_600_000;
+/// Time within which a running agent asks its mirrors again.
+const MIRROR_POLL_MAX_MS: u64 = 60_000;
 
 /// Short promise of a plan, as it stands in this home.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -22,7 +24,7 @@ pub struct ShortPromise {
     pub current: Option<Timestamp>,
     /// Time at which the promise passes, or has passed.
     pub due: Timestamp,
-    /// False if `due` fails nothing, because the node has no agent, and has not tried to sync since then.
+    /// False if `due` fails nothing: the node has no agent and has not tried to sync since then, or its mirrors cannot tell.
     pub applies: bool,
 }
 
@@ -34,6 +36,8 @@ pub(crate) struct Claim {
     pub(crate) delivery: u64,
     /// Stated time by the clock of the node.
     pub(crate) local_ms: u64,
+    /// Time of the round by the clock of the node, if that round itself shows the promise as broken.
+    pub(crate) lapsed_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,10 +91,9 @@ impl Subscription {
     /// Returns the short promises of the plans whose promise in the log still holds, from their first arrival on.
     #[must_use]
     pub fn short_promises(&self, open: &[OpenPromise]) -> Vec<ShortPromise> {
-        // A mirror need not have each round.
         let judged = open
             .iter()
-            .filter(|one| self.has_server() && self.received.contains_key(&one.plan));
+            .filter(|one| self.received.contains_key(&one.plan));
         let promises = judged.filter_map(|OpenPromise { plan, .. }| {
             let claims = self.standing.fresh.get(plan)?;
             let claim = self.counting(plan, claims);
@@ -102,7 +105,8 @@ impl Subscription {
                     .holds(plan, &claim)
                     .then(|| time(claim.stated.current_ms.min(claim.local_ms))),
                 due,
-                applies: self.standing.agent_ms.is_some() || self.has_tried_since(due),
+                applies: (self.standing.agent_ms.is_some() || self.has_tried_since(due))
+                    && !self.may_be_idle(plan, &claims.newest),
             })
         });
         promises.collect()
@@ -141,6 +145,12 @@ impl Subscription {
             .is_some_and(|sight| sight.time_ms <= now_ms() && time(sight.time_ms) >= due);
         let has_all = self.holds(&plan, &self.standing.fresh.get(&plan)?.newest);
         let (cause, hint) = match &self.error {
+            error if !self.has_server() => (
+                error
+                    .as_deref()
+                    .unwrap_or("no later state has come from the mirrors"),
+                "`souverain sync` asks them now; if the service is gone, `souverain subscribe --cancel` ends the subscription, and its deliveries stay",
+            ),
             Some(error) => (
                 error.as_str(),
                 "`souverain sync` asks the server now; the deliveries in this home work without it",
@@ -162,6 +172,25 @@ impl Subscription {
             what: format!("{what}: {cause}"),
             hint: hint.to_owned(),
         })
+    }
+
+    /// Returns true if the node has only mirrors, and they show no fault. The mirror of an idle tenant gets only one round a day.
+    fn may_be_idle(&self, plan: &str, newest: &Claim) -> bool {
+        let attempt_ms = self.standing.attempt_ms.unwrap_or(0);
+        let is_recent = |time_ms: u64, at_ms: u64| {
+            at_ms.saturating_sub(time_ms) / 1000 <= newest.stated.max_age_s
+        };
+        // An idle round can have ended an older lapse.
+        let has_lapse = newest
+            .lapsed_ms
+            .is_some_and(|round_ms| is_recent(round_ms, attempt_ms));
+        let has_stopped = self.standing.agent_ms.is_some()
+            && !is_recent(attempt_ms.saturating_add(MIRROR_POLL_MAX_MS), now_ms());
+        !self.has_server()
+            && self.error.is_none()
+            && self.holds(plan, newest)
+            && !has_lapse
+            && !has_stopped
     }
 
     fn has_tried_since(&self, due: Timestamp) -> bool {

@@ -7,7 +7,7 @@ use delivery::{
 };
 use jiff::Timestamp;
 use serde::Serialize;
-use snapshot::home::Home;
+use snapshot::{clock, home::Home};
 
 use super::{Event, OnEvent};
 use crate::{
@@ -63,6 +63,7 @@ pub(super) fn report(
         health.problem = health
             .problem
             .or_else(|| copies.iter().find_map(|copy| copy.problem.clone()));
+        let short_promises = subscription.short_promises(&health.promises);
         let newest = subscription.received.values().max_by_key(|one| one.seq);
         on_event(Event::Subscription(&Subscribed {
             tenant: subscription.tenant.clone(),
@@ -74,7 +75,7 @@ pub(super) fn report(
             cid: newest.map(|one| one.root.clone()),
             received: newest.map(|one| time(one.time_ms)),
             checked: subscription.checked_ms.map(time),
-            short_promises: subscription.short_promises(&health.promises),
+            short_promises: short_promises.clone(),
             promises: health.promises,
             error: subscription.error.clone(),
             rounds_key: subscription.standing.log.clone(),
@@ -97,6 +98,14 @@ pub(super) fn report(
                 "{} has the mirror {mirror}",
                 subscription.tenant
             )));
+        }
+        for ShortPromise {
+            plan, due, applies, ..
+        } in short_promises
+        {
+            if !subscription.has_server() && !applies && due <= clock::now() {
+                session.note(Printable(&format!("since {due}, no mirror shows whether the plan {plan} keeps its short promise to {}; the mirror of an idle tenant changes once a day", subscription.tenant)));
+            }
         }
         if let Some(text) = subscription.standing.delay(&subscription.tenant) {
             session.caution("round-unproven", Printable(&text))?;

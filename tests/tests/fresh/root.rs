@@ -145,6 +145,58 @@ fn node_counts_a_time_only_with_its_delivery_and_by_its_own_clock() {
 }
 
 #[test]
+fn node_takes_the_age_of_a_round_from_the_clock_of_the_server() {
+    let (server, _serving, node) = with_node();
+    promise(&server, 1200);
+    at(&node, 40, "sync").succeeded();
+    at(&node, 40, "status").succeeded();
+    at(&node, 65, "sync").succeeded();
+    at(&node, 65, "status").exited(1, "rounds have no later state");
+}
+
+#[test]
+fn node_with_only_a_mirror_judges_what_that_shows() {
+    let server = without_tenants();
+    for line in [
+        "tenant add acme --id 1 --to home/recipients.txt --tenants tenants",
+        "copy add vault ./vault",
+        &format!("{PLAN} --copy-to vault --tenants tenants"),
+        "run live",
+    ] {
+        at(&server, 0, line).succeeded();
+    }
+    let node = Sandbox::empty();
+    node.write("key", server.read("home/identity.txt"));
+    let vault = server.path("vault");
+    at(
+        &node,
+        0,
+        &format!("subscribe -i key --from {}", vault.display()),
+    )
+    .succeeded();
+    at(&node, 25, "sync").succeeded();
+    let status = at(&node, 25, "status").exited(0, "no mirror shows whether");
+    assert!(status.stdout.contains("current as of"));
+
+    // This round says that the first plan is behind.
+    at(
+        &server,
+        30,
+        "plan add other sqlite:app.db --each-tenant tenants.id --copy-to vault --tenants tenants",
+    )
+    .succeeded();
+    at(&server, 30, "run other").succeeded();
+    at(&node, 31, "sync").succeeded();
+    at(&node, 31, "status").exited(1, "older than the 1200 seconds");
+    at(&node, 55, "sync").succeeded();
+    at(&node, 55, "status").exited(0, "no mirror shows whether");
+
+    fs::remove_dir_all(vault).expect("removes");
+    assert_eq!(at(&node, 56, "sync").code, Some(1));
+    at(&node, 56, "status").exited(1, "older than the 1200 seconds");
+}
+
+#[test]
 fn node_with_an_agent_is_strict_and_one_with_a_timer_judges_its_last_attempt() {
     let (server, serving, node) = with_node();
     promise(&server, 1200);
