@@ -8,14 +8,20 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use cid::Cid;
 use data_encoding::HEXLOWER;
 use protocol::{block::sha256, log::tree};
 use serde::{Deserialize, Serialize};
 use store::log::LogReader;
 
-use crate::{Contents, DeliveryError, History, files, history::Delivery};
+use crate::{
+    Contents, DeliveryError, History, files,
+    history::{Delivery, scan},
+};
 
 const VERSION: u64 = 1;
+/// Number of the newest deliveries that a pass over a long log keeps, whether the home has them or not.
+const RECENT: usize = 1024;
 
 /// Content of the file, after its SHA-256 hash.
 #[derive(Debug, Serialize, Deserialize)]
@@ -83,22 +89,98 @@ impl History {
                 files::remove(&files::kept_path(home, &one.contents))?;
             }
         }
+        self.leave_out(stays);
+        self.thinned.insert(scope.to_owned(), log.head().size);
+        self.write_cache(home, log)
+    }
+
+    /// Reads as [`History::abridged`] does, but leaves out the old frequent deliveries that are not needed. So the memory does not
+    /// grow with the entries since the cache. Also returns true if any was left out.
+    pub(crate) fn skim(
+        home: &Path,
+        log: &LogReader,
+        is_needed: impl Fn(&Delivery) -> bool,
+    ) -> Result<(Self, bool), DeliveryError> {
+        let (mut history, size) = Cache::load(home, log).unwrap_or_default();
+        let mut checked = history.deliveries.len();
+        let mut has_skipped = false;
+        scan(log, size..log.head().size, |entry, fields| {
+            history.add(entry, fields);
+            let len = history.deliveries.len();
+            // Doubling keeps the work linear in a home that holds all deliveries.
+            if len >= 2 * (checked + RECENT) {
+                let recent = history.deliveries[len - RECENT].seq;
+                let last = history.leave_out(|one| one.seq >= recent || is_needed(one));
+                has_skipped |= last.is_some();
+                history.skipped = history.skipped.max(last);
+                checked = history.deliveries.len();
+            }
+        })?;
+        if history.has_stray_receipt {
+            return Ok((Self::read(log)?, false));
+        }
+        Ok((history, has_skipped))
+    }
+
+    /// Brings back the skipped deliveries from an index on that have one of these roots, or else all. They lack their receipts.
+    pub(crate) fn recall(
+        &mut self,
+        log: &LogReader,
+        from: u64,
+        mut roots: Option<HashSet<Cid>>,
+    ) -> Result<(), DeliveryError> {
+        let end = self.skipped.map_or(0, |last| last + 1);
+        scan(log, from..end, |entry, fields| {
+            if let Some(delivery) = Delivery::of(entry, fields)
+                && roots
+                    .as_mut()
+                    .is_none_or(|roots| roots.remove(&delivery.root))
+                && !self.positions.contains_key(&entry)
+            {
+                self.deliveries.push(delivery);
+            }
+        })?;
+        self.deliveries.sort_unstable_by_key(|one| one.seq);
+        self.index();
+        Ok(())
+    }
+
+    /// Returns the index of the last delivery that it has removed.
+    fn leave_out(&mut self, is_needed: impl Fn(&Delivery) -> bool) -> Option<u64> {
         let ends = ends_of_days(&self.deliveries);
         let nodes: HashSet<_> = self.subscribers.iter().map(|one| &one.node).collect();
+        let mut last = None;
         self.deliveries.retain(|one| {
-            stays(one)
+            let stays = !one.is_frequent
                 || ends.contains(&one.seq)
                 || one
                     .receipts
                     .iter()
                     .any(|receipt| !nodes.contains(&receipt.node))
+                || is_needed(one);
+            if !stays {
+                last = Some(one.seq);
+            }
+            stays
         });
-        let size = log.head().size;
-        self.thinned.insert(scope.to_owned(), size);
+        self.index();
+        last
+    }
+
+    fn index(&mut self) {
+        self.positions = self
+            .deliveries
+            .iter()
+            .map(|one| one.entry)
+            .zip(0..)
+            .collect();
+    }
+
+    pub(crate) fn write_cache(&self, home: &Path, log: &LogReader) -> Result<(), DeliveryError> {
         let cache = Cache {
-            state: LogState::of(log, size)?,
+            state: LogState::of(log, log.head().size)?,
             rounds: self.rounds.iter().map(ToString::to_string).collect(),
-            history: self,
+            history: self.clone(),
         };
         let bytes = serde_ipld_dagcbor::to_vec(&cache).expect("plain structures serialize");
         files::write(&path(home, log), &[&sha256(&bytes)[..], &bytes].concat())
@@ -115,12 +197,7 @@ impl Cache {
             .iter()
             .map(|key| key.parse().ok())
             .collect::<Option<_>>()?;
-        history.positions = history
-            .deliveries
-            .iter()
-            .map(|one| one.entry)
-            .zip(0..)
-            .collect();
+        history.index();
         Some(cache)
     }
 
@@ -158,6 +235,7 @@ fn ends_of_days(deliveries: &[Delivery]) -> HashSet<u64> {
             ends.extend(before.map(|before| before.seq));
         }
     }
+    ends.extend(previous.values().map(|last| last.seq));
     ends
 }
 

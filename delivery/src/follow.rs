@@ -1,6 +1,6 @@
 //! Keeps a verified copy of the operator's log in the home of a subscriber.
 
-use std::path::Path;
+use std::{collections::HashSet, path::Path};
 
 use protocol::log::{chain::Chain, checkpoint::UnverifiedCheckpoint};
 use store::{
@@ -14,7 +14,7 @@ use tlog::{
 };
 
 use crate::{
-    DeliveryError,
+    DeliveryError, History,
     client::{Client, unexpected},
     format::wire::{Answer, Ask, Refusal, Sizes},
     give_back,
@@ -52,6 +52,37 @@ pub fn update(
             fetched
         }
     }
+}
+
+/// Returns the history with each waiting delivery that a server or mirror can have. The caller holds the lock of the subscriptions.
+pub fn history(
+    home: &Path,
+    subscription: &Subscription,
+    log: &LogReader,
+    client: &Client,
+) -> Result<History, DeliveryError> {
+    let (mut history, has_skipped) = subscription.skim(home, log)?;
+    if has_skipped {
+        history.write_cache(home, log)?;
+    }
+    let Some(skipped) = history.skipped.filter(|last| *last >= subscription.handled) else {
+        return Ok(history);
+    };
+    let mut unknown = match client.ask(Ask::Kept) {
+        Ok(Answer::Kept(roots)) => HashSet::from_iter(roots),
+        Ok(_) | Err(DeliveryError::Refused(_)) => HashSet::new(),
+        Err(error) => return Err(error),
+    };
+    // A mirror that is behind has replaced none of the later deliveries.
+    let mut is_past = false;
+    for one in &history.deliveries {
+        is_past |= unknown.remove(&one.root) && one.seq > skipped;
+    }
+    if !is_past || !unknown.is_empty() {
+        history.recall(log, subscription.handled, is_past.then_some(unknown))?;
+        history.write_cache(home, log)?;
+    }
+    Ok(history)
 }
 
 /// Appends the server's new entries to the local copy. Each request includes the last known entry, to detect a fork at once.

@@ -1,6 +1,9 @@
 //! Everything that the entries of a log say about deliveries.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    ops::Range,
+};
 
 use cid::Cid;
 use memchr::memmem;
@@ -50,6 +53,9 @@ pub struct History {
     pub(crate) positions: HashMap<Cid, usize>,
     /// Size of the log when each set of rules was last applied. Only an [abridged](Self::abridged) history knows it.
     pub thinned: BTreeMap<String, u64>,
+    /// Index of the last delivery that was left out only because the home lacked it. A server can still have such a delivery.
+    #[serde(default)]
+    pub(crate) skipped: Option<u64>,
     /// True if a node that never subscribed has confirmed a delivery that is not in `deliveries`.
     #[serde(skip)]
     pub(crate) has_stray_receipt: bool,
@@ -98,6 +104,24 @@ impl Delivery {
         self.time_ms / DAY_MS
     }
 
+    /// Reads the delivery in the entry with an index, and its receipts.
+    pub(crate) fn read(log: &LogReader, seq: u64) -> Result<Option<Self>, DeliveryError> {
+        let size = log.head().size;
+        let mut history = History::default();
+        scan(
+            log,
+            seq..size.min(seq.saturating_add(1)),
+            |entry, fields| history.add(entry, fields),
+        )?;
+        if let Some(wanted) = history.deliveries.first().map(|one| one.entry) {
+            let digest = memmem::Finder::new(wanted.hash().digest());
+            scan_for(log, seq + 1..size, &[digest], |entry, fields| {
+                history.add(entry, fields)
+            })?;
+        }
+        Ok(history.deliveries.into_iter().next())
+    }
+
     pub(crate) fn of(entry: Cid, fields: &EntryFields) -> Option<Self> {
         let [root, contents, plan @ ..] = &fields.subject[..] else {
             return None;
@@ -136,30 +160,9 @@ impl History {
     }
 
     pub(crate) fn extend(&mut self, log: &LogReader, from: u64) -> Result<(), DeliveryError> {
-        let keys = tlog::key_history(log)?;
-        let size = log.head().size;
-        // A fast search, so that most entries are not parsed.
-        let words = [
-            "deliver",
-            "promise",
-            "subscribe",
-            "leave",
-            "announce",
-            "round",
-        ]
-        .map(memmem::Finder::new);
-        for first in (from..size).step_by(BUNDLE_WIDTH as usize) {
-            let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
-            for (index, bytes) in (first..).zip(entries) {
-                let may_matter = words.iter().any(|word| word.find(&bytes).is_some());
-                if (may_matter || index + 1 == size) && keys.validity(index) == Validity::Valid {
-                    let entry = UnverifiedEntry::parse(&bytes)
-                        .map_err(|reason| LogError::Entry { index, reason })?;
-                    self.add(entry.cid(), entry.fields_unverified());
-                }
-            }
-        }
-        Ok(())
+        scan(log, from..log.head().size, |entry, fields| {
+            self.add(entry, fields)
+        })
     }
 
     /// Adds the next verified entry. Ignores malformed ones, which promise and prove nothing.
@@ -229,4 +232,44 @@ impl History {
             newest.ended.get_or_insert(seq);
         }
     }
+}
+
+/// Visits the unrevoked entries of a range that can matter to a history, and its last one.
+pub(crate) fn scan(
+    log: &LogReader,
+    range: Range<u64>,
+    visit: impl FnMut(Cid, &EntryFields),
+) -> Result<(), DeliveryError> {
+    let words = [
+        "deliver",
+        "promise",
+        "subscribe",
+        "leave",
+        "announce",
+        "round",
+    ];
+    scan_for(log, range, &words.map(memmem::Finder::new), visit)
+}
+
+/// Searches the bytes of the entries, so that most are not parsed.
+fn scan_for(
+    log: &LogReader,
+    range: Range<u64>,
+    words: &[memmem::Finder<'_>],
+    mut visit: impl FnMut(Cid, &EntryFields),
+) -> Result<(), DeliveryError> {
+    let keys = tlog::key_history(log)?;
+    let size = range.end;
+    for first in range.step_by(BUNDLE_WIDTH as usize) {
+        let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
+        for (index, bytes) in (first..).zip(entries) {
+            let may_matter = words.iter().any(|word| word.find(&bytes).is_some());
+            if (may_matter || index + 1 == size) && keys.validity(index) == Validity::Valid {
+                let entry = UnverifiedEntry::parse(&bytes)
+                    .map_err(|reason| LogError::Entry { index, reason })?;
+                visit(entry.cid(), entry.fields_unverified());
+            }
+        }
+    }
+    Ok(())
 }

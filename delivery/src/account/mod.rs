@@ -274,8 +274,7 @@ impl<'a> Account<'a> {
     pub(crate) fn add_receipt(&self, seq: u64, receipt: &Receipt) -> Result<bool, DeliveryError> {
         self.change(|_| {
             self.settle_log()?;
-            let history = History::read_from(&self.log()?, seq)?;
-            let delivery = history.deliveries.first();
+            let delivery = Delivery::read(&self.log()?, seq)?;
             let Some(delivery) = delivery.filter(|one| receipt.confirms(&one.entry)) else {
                 return Ok(false);
             };

@@ -20,7 +20,7 @@ use tokio::{sync::Semaphore, task::spawn_blocking};
 
 use super::{proof, stock::Stock};
 use crate::{
-    DeliveryError, History,
+    DeliveryError,
     format::{
         mirror::{Call, Item, Pass, Want},
         sign,
@@ -155,7 +155,7 @@ impl NodeMirror {
         let home = self.home.path();
         let own = self.home.peer_id();
         let log = LogReader::open(&subscription.log_directory(home))?.ok_or(Refusal::Unknown)?;
-        let history = History::abridged(home, &log)?;
+        let (history, _) = subscription.skim(home, &log)?;
         let is_subscriber = pass
             .signer(&own)
             .is_some_and(|node| history.fingerprint_of(node).is_some());

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use cid::Cid;
 use serde::{Deserialize, Serialize};
 
 use super::{Subscription, kept_contents};
@@ -43,9 +44,55 @@ impl Subscription {
         let Some(good) = self.good_before(history, delivery) else {
             return Ok(Shrinkage::default());
         };
-        let both =
-            kept_contents(home, &delivery.contents)?.zip(kept_contents(home, &good.contents)?);
-        Ok(both.map(|(new, old)| new.compare(&old)).unwrap_or_default())
+        compare(home, delivery, good)
+    }
+
+    /// Spares a delivery for the rows that a later one lacks, although it was not the last good one when that arrived.
+    pub fn spare_between(
+        &mut self,
+        home: &Path,
+        history: &History,
+        earlier: &Delivery,
+        later: &Delivery,
+    ) -> Result<(), DeliveryError> {
+        let Shrinkage { lost, routine } = compare(home, later, earlier)?;
+        let is_newer = |spared: &Spared| {
+            let mut newer = history
+                .deliveries
+                .iter()
+                .rev()
+                .take_while(|one| one.seq > earlier.seq);
+            spared
+                .root
+                .parse()
+                .is_ok_and(|root: Cid| newer.any(|one| one.root == root))
+        };
+        for (losses, needs_consent) in [(lost, true), (routine, false)] {
+            for Loss { table, .. } in losses {
+                let is_it = |one: &Spared| one.plan == earlier.plan && one.table.name == table.name;
+                // The table had filled again.
+                self.spared.retain(|one| {
+                    !is_it(one)
+                        || one.needs_consent
+                        || table.rows <= one.table.rows / 2
+                        || is_newer(one)
+                });
+                // Otherwise a table that fills and empties all day would keep every second delivery.
+                if !self
+                    .spared
+                    .iter()
+                    .any(|one| is_it(one) && one.table.rows > table.rows / 2)
+                {
+                    self.spared.push(Spared {
+                        plan: earlier.plan.clone(),
+                        table,
+                        root: earlier.root.to_string(),
+                        needs_consent,
+                    });
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Spares the last good delivery for losses that are not routine.
@@ -126,4 +173,9 @@ impl Subscription {
         let mut good = self.good.iter();
         good.any(|(plan, seq)| (self.received.get(plan)).is_some_and(|newest| newest.seq > *seq))
     }
+}
+
+fn compare(home: &Path, later: &Delivery, earlier: &Delivery) -> Result<Shrinkage, DeliveryError> {
+    let both = kept_contents(home, &later.contents)?.zip(kept_contents(home, &earlier.contents)?);
+    Ok(both.map(|(new, old)| new.compare(&old)).unwrap_or_default())
 }

@@ -20,7 +20,6 @@ use jiff::Timestamp;
 use protocol::log::keys::ORIGIN_PREFIX;
 use serde::{Deserialize, Serialize};
 use snapshot::{clock::now_ms, home::Home, keys::RecipientSet};
-use store::log::LogReader;
 
 pub(crate) use self::{brought::Brought, fresh::Claim, standing::Sight};
 pub use self::{
@@ -32,7 +31,7 @@ pub use self::{
     standing::Standing,
 };
 use crate::{
-    Address, Contents, DeliveryError, Fingerprint, History, Omitted, Ticket, files,
+    Address, Contents, DeliveryError, Fingerprint, Omitted, Ticket, files,
     format::{contents::Loss, fingerprint},
     periods::{self, Horizon, OpenPromise, time},
 };
@@ -264,12 +263,6 @@ impl Subscription {
     /// Ends the subscription in this home. The deliveries and the copy of the log stay.
     pub fn remove(&self, home: &Path) -> Result<(), DeliveryError> {
         files::remove(&self.path(home))
-    }
-
-    /// Returns the [abridged](History::abridged) history in the copy of the log, which is empty before the first answer.
-    pub fn history(&self, home: &Path) -> Result<History, DeliveryError> {
-        let log = LogReader::open(&self.log_directory(home))?;
-        log.map_or(Ok(History::default()), |log| History::abridged(home, &log))
     }
 
     /// Returns the addresses of the server, in groups that are tried one after the other.

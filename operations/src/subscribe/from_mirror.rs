@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fs, path::Path, rc::Rc};
 
 use delivery::{
-    DeliveryError, History, MirrorError, follow,
+    DeliveryError, MirrorError, follow,
     mirror::{self, Search, View},
     subscription::{self, Mirror, Subscription},
 };
@@ -221,7 +221,7 @@ fn take_log(
         );
     }
     subscription.log = vkey.unwrap_or(keys.key()).to_string();
-    let history = History::read(&log)?;
+    let history = follow::history(home.path(), subscription, &log, &client)?;
     let earlier = history
         .deliveries
         .iter()

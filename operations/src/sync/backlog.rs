@@ -85,11 +85,16 @@ impl Receiver<'_, '_> {
     pub(super) fn accept_earlier(
         &mut self,
         store: &Store,
+        history: &History,
         delivery: &Delivery,
         good: &Delivery,
     ) -> Result<bool, Error> {
         let root = &delivery.root;
         let gaps = self.describe(store, root, Some(good))?;
+        if gaps.is_some() {
+            self.subscription
+                .spare_between(self.home.path(), history, delivery, good)?;
+        }
         let series = self.subscription.series(delivery);
         let tag = retention::tag(self.subscription);
         delivered::join_series(store, root, (&series, tag), delivery.seq, false)?;

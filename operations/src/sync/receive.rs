@@ -53,7 +53,7 @@ impl Receiver<'_, '_> {
         let (home, asked_ms) = (self.home.path(), now_ms());
         let (log, since) = follow::update(home, self.subscription, self.client)
             .inspect_err(|error| self.give_back_rounds(error))?;
-        let history = History::abridged(home, &log)?;
+        let history = follow::history(home, self.subscription, &log, self.client)?;
         // A mirror cannot show that the log is complete.
         if self.client.is_at_server() {
             self.subscription.is_pending = false;
@@ -69,7 +69,7 @@ impl Receiver<'_, '_> {
         // A round has ended meanwhile. Without its delivery, a node on a timer would be overdue until its next sync.
         if self.subscription.expects_delivery_after(log.head().size) {
             let (longer, since) = follow::update(home, self.subscription, self.client)?;
-            let history = History::abridged(home, &longer)?;
+            let history = follow::history(home, self.subscription, &longer, self.client)?;
             return self
                 .handle(longer.head().size, &history, since)
                 .and(checked);
@@ -250,7 +250,7 @@ impl Receiver<'_, '_> {
             .filter(|seq| **seq > delivery.seq);
         let later = later.and_then(|seq| history.deliveries.iter().rfind(|one| one.seq == *seq));
         let is_readable = if let Some(good) = later {
-            let accepted = self.accept_earlier(&store, delivery, good);
+            let accepted = self.accept_earlier(&store, history, delivery, good);
             drop(store);
             accepted?
         } else {
@@ -341,6 +341,14 @@ impl Receiver<'_, '_> {
         drop(store);
         if let Some(good) = good {
             self.subscription.spare_for(good, &losses);
+            // A second loss can follow before the tenant has seen the first.
+            if let Some(last) = self.subscription.received.get(&delivery.plan)
+                && (good.seq + 1..delivery.seq).contains(&last.seq)
+                && let Some(last) = history.deliveries.iter().rfind(|one| one.seq == last.seq)
+            {
+                self.subscription
+                    .spare_between(home.path(), history, last, delivery)?;
+            }
         }
         for loss in &losses {
             let text = format!("in the delivery {root}, {loss}");

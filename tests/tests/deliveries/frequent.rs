@@ -11,6 +11,10 @@ use souverain_tests::{
 };
 
 use super::service::{Service, notes, run, sync};
+use crate::engines::Engine;
+
+const WISHES: &str =
+    "CREATE TABLE wishes (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants)";
 
 static START_MS: LazyLock<u64> = LazyLock::new(tlog::now_ms);
 
@@ -93,6 +97,56 @@ fn newest_comes_first_unless_rows_were_lost_on_the_way() {
 }
 
 #[test]
+fn rules_spare_rows_that_came_and_went_while_the_node_was_away() {
+    let (mut service, acme) = start(WISHES);
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    let wish = "INSERT INTO wishes (tenant_id) VALUES (1)";
+    // The first loss is routine. The second one follows another that the tenant has not accepted.
+    for (hour, gain, loss) in [
+        (10, wish, "DELETE FROM wishes"),
+        (
+            11,
+            &format!("{wish}; DELETE FROM notes"),
+            "DROP TABLE wishes",
+        ),
+    ] {
+        service.operator.sqlite("app.db", gain);
+        let last = round(&service, &format!("01 {hour}:00"));
+        service.operator.sqlite("app.db", loss);
+        round(&service, &format!("01 {hour}:01"));
+        resume(&mut service, &acme);
+        sync(&acme);
+        pause(&mut service);
+        assert!(acme.snapshot_cids().contains(&last), "{loss}");
+        assert!(
+            subscription(&acme)
+                .spared
+                .iter()
+                .any(|one| one.root == last)
+        );
+    }
+}
+
+/// Slow, because the default rules begin after 30 rounds.
+#[test]
+fn default_rules_keep_a_lost_table_for_a_node_that_is_away() {
+    let (mut service, acme) = start(WISHES);
+    service
+        .operator
+        .sqlite("app.db", "INSERT INTO wishes (tenant_id) VALUES (1)");
+    let [replaced, last] = ["01 10:00", "01 10:01"].map(|time| round(&service, time));
+    service.operator.sqlite("app.db", "DROP TABLE wishes");
+    for minute in 2..33 {
+        round(&service, &format!("01 10:{minute:02}"));
+    }
+    round(&service, "02 10:00");
+    resume(&mut service, &acme);
+    sync(&acme);
+    let held = acme.snapshot_cids();
+    assert!(held.contains(&last) && !held.contains(&replaced));
+}
+
+#[test]
 fn waiting_node_checks_a_round_without_a_delivery() {
     let (mut service, acme) = start("SELECT 1");
     service.deliver();
@@ -143,6 +197,64 @@ fn live_copy_reads_only_the_changed_parts_of_a_large_table() {
         acme.sqlite("live.db", query),
         service.operator.sqlite("app.db", query)
     );
+}
+
+#[test]
+fn live_copy_in_postgres_takes_old_rows_from_the_target_only_if_their_hash_fits() {
+    let mut service = Service::start();
+    let source = Engine::Postgres.create(&service.operator,
+        r"CREATE TABLE tenants (id int PRIMARY KEY);
+          CREATE TABLE notes (id text, tenant_id int REFERENCES tenants, r int, text text, due date, PRIMARY KEY (tenant_id, id));
+          INSERT INTO tenants VALUES (1);
+          INSERT INTO notes SELECT n || E'''\\', 1, n, repeat(md5(n::text) || E'\t', 15) FROM generate_series(1000, 7000) n");
+    run(&service.operator, "plan remove nightly --yes").succeeded();
+    service.operator.ok(&[
+        "plan",
+        "add",
+        "nightly",
+        &source.url,
+        "--each-tenant",
+        "tenants.id",
+    ]);
+    let acme = service.acme();
+    let target = Engine::Postgres.create(&acme, "");
+    acme.ok(&["subscribe", "--into", &target.url]);
+    pause(&mut service);
+    service.deliver();
+    service.restart();
+    service.redirect(&acme);
+    sync(&acme);
+    for (change, edit, is_guessed) in [
+        (
+            "UPDATE notes SET due = '2020-01-01' WHERE r % 2000 = 1",
+            "SELECT 1",
+            true,
+        ),
+        (
+            "UPDATE notes SET id = 'other' WHERE r = 3000",
+            "SELECT 1",
+            false,
+        ),
+        (
+            "UPDATE notes SET text = '' WHERE r = 5000",
+            "UPDATE notes SET r = 9999 WHERE r = 5000",
+            false,
+        ),
+    ] {
+        source.execute(change);
+        target.execute(edit);
+        service.deliver();
+        acme.run_with(
+            &[(
+                "SOUVERAIN_LOG",
+                "souverain_connectors=debug,connectors=debug",
+            )],
+            &["sync"],
+        )
+        .exited(0, &format!("is_guessed={is_guessed}"));
+        let query = "SELECT md5(string_agg(n::text, '' ORDER BY r)) FROM notes n";
+        assert_eq!(target.query(query), source.query(query));
+    }
 }
 
 /// Slow, because the default rules begin after 30 rounds.
@@ -231,6 +343,7 @@ fn sync_reads_only_the_end_of_a_long_log() {
             .expect("a number")
     };
     let short = bytes_read(&mut service, "01 10:00");
+    let waiting = round(&service, "01 10:00");
 
     // Entries of deliveries that the server has thinned.
     let home = snapshot::home::Home::open(&service.operator.path("tenants/acme")).expect("opens");
@@ -257,4 +370,13 @@ fn sync_reads_only_the_end_of_a_long_log() {
     let long = bytes_read(&mut service, "01 10:02");
     souverain_tests::program::note(format!("sync has read {short} and {long} bytes"));
     assert!(long < 2 * short, "{long} bytes after {short}");
+
+    assert!(acme.snapshot_cids().contains(&waiting));
+    fs::remove_dir_all(acme.home().join("cache/history")).expect("removes");
+    let known = subscription(&acme)
+        .history(&acme.home())
+        .expect("reads")
+        .deliveries;
+    assert!(known.len() < 5000);
+    assert!(known.iter().any(|one| one.root.to_string() == waiting));
 }
