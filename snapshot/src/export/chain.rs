@@ -18,6 +18,9 @@ use crate::{
 const KEY: &str = "chain/";
 /// Maximum time from one export without deleted data to the next.
 const PURGE_INTERVAL_MS: u64 = 24 * 3600 * 1000;
+/// Number of exports between two looks for unused space in the index. Each export replaces long records, and a home that
+/// forgets nothing is never pruned.
+const COMPACTION_EXPORTS: u32 = 32;
 
 /// Place of an export in a chain. It relaxes [`PurgeDeleted::Now`](super::PurgeDeleted::Now).
 #[derive(Clone, Debug)]
@@ -55,6 +58,9 @@ struct Record {
     may_have_erased: bool,
     /// Time of the last export without deleted data.
     purged_ms: u64,
+    /// Number of exports before this one.
+    #[serde(default)]
+    exports: u32,
 }
 
 impl Chain {
@@ -74,6 +80,7 @@ impl Chain {
                 erasures: self.erasures,
                 may_have_erased: has_new_erasure,
                 purged_ms: self.now_ms,
+                exports: last.as_ref().map_or(0, |last| last.exports.wrapping_add(1)),
             },
         };
         let last = last.filter(|last| {
@@ -107,6 +114,10 @@ impl Chain {
 }
 
 impl Link {
+    pub(super) fn is_compaction_due(&self) -> bool {
+        self.record.exports % COMPACTION_EXPORTS == COMPACTION_EXPORTS - 1
+    }
+
     /// Stages that the chain now ends with this snapshot.
     pub(super) fn close(mut self, store: &Store, root: &Cid) -> Result<(), StoreError> {
         self.record.root = root.to_string();

@@ -72,6 +72,7 @@ pub(super) fn finish(
         sources,
         streams,
     };
+    report.file_hash = super::FileHash::of(&manifest);
     report.contents = catalog::summary::streams(&manifest).collect();
     let store = destination.reusable_store();
     let listed = store.map(catalog::listed).transpose()?.unwrap_or_default();
@@ -116,9 +117,14 @@ pub(super) fn finish(
             if options.keeps_summary {
                 catalog::summary::set_summary(store, &root, &manifest)?;
             }
+            let compacts = link.as_ref().is_some_and(|link| link.is_compaction_due());
             link.map_or(Ok(()), |link| link.close(store, &root))?;
             catalog::add_snapshot(store, &root, &record, circumstances)?;
             store.commit()?;
+            // The snapshot is listed, so the export must not fail.
+            if compacts && let Err(error) = store.compact_index() {
+                tracing::warn!(%error, "cannot compact the index");
+            }
         }
     }
     report.root = Some(root);

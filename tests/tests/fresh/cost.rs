@@ -163,6 +163,52 @@ fn many_small_changes_leave_few_segments() {
 }
 
 #[test]
+#[ignore = "needs two cycles of 64 exports, after which the chunks are written again"]
+fn scattered_updates_cost_100_kib_in_the_mean_and_leave_the_index_small() {
+    const ROUNDS: u64 = 140;
+    // The rows are those of `bench/every.py`.
+    let row = |n: usize| {
+        let entry = n * 7919 % 1_000_003;
+        let team = n * 104_729 % 9973;
+        format!(
+            "{n}\t{}\tEntry {entry} was checked and passed on to team {team}\n",
+            n % 5400
+        )
+    };
+    let counts = [20_000, 50_000, 30_000].into_iter().chain([80; 150]);
+    let mut all = (1_000_000..).map(row);
+    let mut tables = Vec::from_iter(counts.map(|count| Vec::from_iter(all.by_ref().take(count))));
+    let mut exports = Exports::begin();
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut written = Vec::new();
+    for _ in 0..=ROUNDS {
+        let named = tables.iter().enumerate();
+        exports.source.tables = named
+            .map(|(n, rows)| (format!("t{n}"), rows.concat().into()))
+            .collect();
+        written.push(exports.export().bytes_written);
+        for _ in 0..100 {
+            // PostgreSQL moves an updated row.
+            let rows = &mut tables[random.usize(..3)];
+            let old = rows.remove(random.usize(..rows.len()));
+            rows.push(old.replace('\n', "!\n"));
+        }
+    }
+    assert!(
+        written[1..].iter().sum::<u64>() / ROUNDS < 100 << 10,
+        "{written:?}"
+    );
+    let index = exports
+        .node
+        .home()
+        .join("index/db")
+        .metadata()
+        .expect("exists")
+        .len();
+    assert!(index < 8 << 20, "{index}");
+}
+
+#[test]
 fn scattered_updates_cost_little_until_any_erasure() {
     let server = Sandbox::new();
     let tenant = Sandbox::empty();
@@ -256,6 +302,6 @@ fn finds_a_pin_after_a_remembered_search() {
         tlog::pinned(&home, &[root].into()).expect("reads").len()
     };
     assert_eq!(pins_after(Action::EXPORT, 1024), 0);
-    assert!(sandbox.home().join("cache/no-pin").exists());
+    assert!(sandbox.home().join("cache/searches").exists());
     assert_eq!(pins_after(Action::PIN, 1), 1);
 }
