@@ -2,11 +2,11 @@
 
 use std::io::Write;
 
-use data_encoding::HEXLOWER;
 use serde::de::IgnoredAny;
 use tables::values::Value;
 
-use super::{Kind, Typing, digits::Digits, times};
+use super::{Kind, Typing, digits::Digits};
+use crate::scalars;
 
 /// Largest integer up to which a floating-point number of 8 bytes holds all.
 const DOUBLE_INTEGER_MAX: u64 = 1 << 53;
@@ -44,11 +44,11 @@ impl<'a> Cell<'a> {
             (Kind::Decimal, _) => Digits::parse(number(typing, value)?).map(Self::Decimal),
             (Kind::Float { bytes }, _) => float(typing, value, bytes).map(Self::Float),
             (Kind::Boolean, _) => boolean(typing, value).map(Self::Boolean),
-            (Kind::Date, Value::Text(text)) => times::date(text.as_bytes()).map(Self::Integer),
-            (Kind::Time, Value::Text(text)) => times::time(text.as_bytes()).map(Self::Integer),
-            (Kind::Timestamp, Value::Text(text)) => times::timestamp(text).map(Self::Integer),
-            (Kind::Instant, Value::Text(text)) => times::instant(text).map(Self::Integer),
-            (Kind::Uuid, Value::Text(text)) => uuid(text.as_bytes()).map(Self::Uuid),
+            (Kind::Date, Value::Text(text)) => scalars::date(text.as_bytes()).map(Self::Integer),
+            (Kind::Time, Value::Text(text)) => scalars::time(text.as_bytes()).map(Self::Integer),
+            (Kind::Timestamp, Value::Text(text)) => scalars::timestamp(text).map(Self::Integer),
+            (Kind::Instant, Value::Text(text)) => scalars::instant(text).map(Self::Integer),
+            (Kind::Uuid, Value::Text(text)) => scalars::uuid(text.as_bytes()).map(Self::Uuid),
             (Kind::Binary, Value::Binary(bytes)) => Some(Self::Bytes(bytes)),
             (Kind::Binary, Value::Text(text)) if typing == Typing::Strict => {
                 let is_digit = |digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f');
@@ -77,6 +77,7 @@ impl<'a> Cell<'a> {
 }
 
 /// Returns the digits of a number. A text counts only in its usual form: `007`, `+1` and `12E3` are codes.
+#[inline]
 fn number(typing: Typing, value: Value<'_>) -> Option<&str> {
     match (typing, value) {
         (_, Value::Decimal(text)) => Some(text),
@@ -92,6 +93,7 @@ fn number(typing: Typing, value: Value<'_>) -> Option<&str> {
     }
 }
 
+#[inline]
 fn integer(text: &str, bytes: u8) -> Option<i64> {
     let integer: i64 = text.parse().ok().filter(|_| text != "-0")?;
     let fits = match bytes {
@@ -142,17 +144,4 @@ fn boolean(typing: Typing, value: Value<'_>) -> Option<bool> {
         (Typing::Loose, Value::Decimal("0")) | (Typing::Text, Value::Text("false")) => Some(false),
         _ => None,
     }
-}
-
-/// Reads a UUID in lowercase and with hyphens, the form in which readers print it.
-fn uuid(text: &[u8]) -> Option<[u8; 16]> {
-    if text.len() != 36 || [8, 13, 18, 23].iter().any(|&at| text[at] != b'-') {
-        return None;
-    }
-    let (mut uuid, mut len) = ([0; 16], 0);
-    for group in [0..8, 9..13, 14..18, 19..23, 24..36] {
-        let bytes = &mut uuid[len..len + group.len() / 2];
-        len += HEXLOWER.decode_mut(&text[group], bytes).ok()?;
-    }
-    Some(uuid)
 }

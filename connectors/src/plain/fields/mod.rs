@@ -3,7 +3,6 @@
 mod cell;
 mod digits;
 mod examiner;
-mod times;
 
 use protocol::manifest::{Column, StreamMeta};
 use tables::values::{DecimalSize, TypeKind, Value};
