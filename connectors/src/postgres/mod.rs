@@ -58,6 +58,7 @@ pub fn decode_all(input: &[u8]) {
         assert_eq!(again.ok(), Some(url));
     }
     drop(restore::source_encoding(input));
+    restore::parallel::binary::convert_all(input);
     for range in script::statements(text.as_bytes()).unwrap_or_default() {
         drop(restore::statement::Statement::parse(text[range].to_owned()).title());
     }

@@ -2,6 +2,7 @@
 
 mod access;
 mod addresses;
+mod binary;
 mod chains;
 mod conversion;
 mod converted_expressions;

@@ -72,6 +72,10 @@ impl Encodings {
         }
     }
 
+    pub(super) fn are_all_utf8(&self, target: &Charset) -> bool {
+        self.streams == UTF8 && self.source == UTF8 && target.name() == UTF8
+    }
+
     /// Returns the option of COPY for the rows.
     pub(super) fn copy_option(&self, target: &Charset) -> Option<&'static str> {
         (self.streams == UTF8 && target.converts()).then_some("ENCODING 'UTF8'")

@@ -25,7 +25,7 @@ mod fill;
 mod held;
 mod named_types;
 mod objects;
-mod parallel;
+pub(super) mod parallel;
 mod rebuild;
 mod rights;
 mod rows;

@@ -17,6 +17,9 @@ use crate::postgres::{
     script::{self, Token},
 };
 
+/// Work for a row of an index, relative to the check of its foreign key.
+const INDEX_COST: u128 = 2;
+
 /// Statement of the snapshot, in steps for the workers.
 struct Task {
     position: usize,
@@ -67,6 +70,10 @@ impl Parallel {
     fn run(&mut self, tasks: &mut [Task]) -> Result<(), Failure> {
         tasks.sort_by_key(|task| Reverse(task.rows));
         postpone_indexes(tasks, self.workers.count());
+        if self.fills_processors && indexes_divide_evenly(tasks, self.workers.count()) {
+            // Helpers of the server would find no free processor, and pass their rows through files.
+            self.workers.settings += "SET LOCAL max_parallel_maintenance_workers = 0;";
+        }
         self.workers.share(tasks.iter_mut(), |worker, task| {
             if let Some(sql) = &task.steps.index {
                 task.succeeds = worker.attempt(sql)?;
@@ -173,6 +180,14 @@ impl Parallel {
     }
 }
 
+/// Returns true if no index is larger than the share of one worker.
+fn indexes_divide_evenly(tasks: &[Task], worker_count: usize) -> bool {
+    let indexes = tasks.iter().filter(|task| task.steps.index.is_some());
+    let mut sizes = indexes.map(|task| u128::from(task.rows));
+    let share = sizes.clone().sum::<u128>() / worker_count as u128;
+    sizes.all(|size| size <= share)
+}
+
 /// Keeps some indexes for the workers that would otherwise wait for the table with the longest checks. No key needs these indexes.
 fn postpone_indexes(tasks: &mut [Task], worker_count: usize) {
     let mut loads = BTreeMap::<TableName, u128>::new();
@@ -185,14 +200,15 @@ fn postpone_indexes(tasks: &mut [Task], worker_count: usize) {
         table, rows, steps, ..
     } in tasks
     {
-        let (load, rows) = (loads.entry(table.clone()).or_default(), u128::from(*rows));
-        let fits = rows <= idle && *load + rows <= longest;
+        let load = loads.entry(table.clone()).or_default();
+        let cost = INDEX_COST * u128::from(*rows);
+        let fits = cost <= idle && *load + cost <= longest;
         if let Some(sql) = steps
             .index
             .take_if(|sql| fits && sql.starts_with("CREATE INDEX"))
         {
             steps.last = Some(sql);
-            (*load, idle) = (*load + rows, idle - rows);
+            (*load, idle) = (*load + cost, idle - cost);
         }
     }
 }

@@ -1,21 +1,26 @@
 //! Loads the rows of one table on the workers.
 
 use std::sync::{
-    Arc, Mutex,
+    Arc, Mutex, MutexGuard,
     atomic::{AtomicU64, Ordering},
     mpsc::{Receiver, sync_channel},
 };
 
 use snapshot::target::StreamReport;
 
-use super::{Parallel, workers::Worker};
+use super::{
+    Parallel,
+    binary::{self, BinaryRows},
+    workers::Worker,
+};
 use crate::postgres::{
+    client::Client,
     failure::Failure,
     name::CopyHead,
     restore::{
         encoding::Encodings,
         existing,
-        rows::{CopyTarget, LoadError, Rows, Writer},
+        rows::{CopyTarget, LoadError, Rows},
     },
 };
 
@@ -91,8 +96,7 @@ impl Parallel {
         // The queue closes with the last worker, so that the feed does not wait after a failure.
         let (queue, count) = (Arc::new(Mutex::new(queue)), &AtomicU64::new(0));
         let work = move |mut worker: Worker<'_>| {
-            let copied =
-                worker.transaction(|client| target.copy(client, |write| drain(&queue, write)))?;
+            let copied = worker.transaction(|client| drain(client, target, &queue))?;
             count.fetch_add(copied, Ordering::Relaxed);
             Ok(())
         };
@@ -131,23 +135,69 @@ fn feed(rows: &mut Rows<'_>, send: impl Fn(Vec<u8>) -> bool) -> Result<(), LoadE
     Ok(())
 }
 
-/// Writes batches until there are no more, or the server refuses a row.
-fn drain(queue: &Mutex<Receiver<Vec<u8>>>, write: &mut Writer<'_>) -> Result<(), Failure> {
-    let mut held = None;
-    loop {
-        let batches = held.get_or_insert_with(|| queue.lock().expect("no worker panicked"));
-        let Ok(batch) = batches.recv() else {
-            return Ok(());
-        };
-        // The rest of a long row must go to the same connection.
-        if batch.ends_with(b"\n") {
-            held = None;
+/// Copies batches until there are no more, and returns the number of their rows. From the first unusual batch on, it sends text.
+fn drain(
+    client: &mut Client,
+    target: &CopyTarget<'_>,
+    queue: &Mutex<Receiver<Vec<u8>>>,
+) -> Result<u64, Failure> {
+    let mut batches = Batches { queue, held: None }.peekable();
+    let mut count = 0;
+    if target.encodings.are_all_utf8(client.charset())
+        && let Some(rows) = BinaryRows::of(client, target.head)?
+    {
+        let relation = target.head.relation();
+        let mut copy =
+            client.copy_in(&format!("COPY {relation} FROM STDIN WITH (FORMAT binary)"))?;
+        let mut converted = binary::HEAD.to_vec();
+        while copy.write(&converted)? {
+            if batches
+                .next_if(|batch| rows.convert(batch, &mut converted).is_some())
+                .is_none()
+            {
+                copy.write(binary::TAIL)?;
+                break;
+            }
         }
-        let written = write(&batch);
-        if !matches!(written, Ok(true)) {
-            // Another worker would refuse the rest of the row, and hide this error.
-            held.and_then(|batches| batches.iter().find(|rest| rest.ends_with(b"\n")));
-            return written.map(drop);
+        count = copy.finish()?;
+    }
+    let rest = target.copy(client, |write| {
+        for batch in batches {
+            if !write(&batch)? {
+                break;
+            }
+        }
+        Ok::<_, Failure>(())
+    })?;
+    Ok(count + rest)
+}
+
+/// Batches of one worker.
+struct Batches<'a> {
+    queue: &'a Mutex<Receiver<Vec<u8>>>,
+    /// The queue, while the rest of a long row must go to the same connection.
+    held: Option<MutexGuard<'a, Receiver<Vec<u8>>>>,
+}
+
+impl Iterator for Batches<'_> {
+    type Item = Vec<u8>;
+
+    fn next(&mut self) -> Option<Vec<u8>> {
+        let queue = match self.held.take() {
+            Some(queue) => queue,
+            None => self.queue.lock().expect("no worker panicked"),
+        };
+        let batch = queue.recv().ok()?;
+        self.held = (!batch.ends_with(b"\n")).then_some(queue);
+        Some(batch)
+    }
+}
+
+impl Drop for Batches<'_> {
+    /// Skips the rest of a long row. Another worker would refuse it, and hide the error of this one.
+    fn drop(&mut self) {
+        while self.held.is_some() {
+            self.next();
         }
     }
 }

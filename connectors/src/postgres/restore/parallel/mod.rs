@@ -4,6 +4,7 @@
 //! staging schemas. They take only work that looks up no other name. The leader does the rest, but never at the same time: neither
 //! can wait for a lock of the other.
 
+pub(crate) mod binary;
 mod indexes;
 mod load;
 mod safety;
@@ -42,6 +43,8 @@ pub(super) struct Parallel {
     tables: HashMap<TableName, SharedTable>,
     /// True if the workers have changed something that the transaction of the leader does not see.
     is_ahead: bool,
+    /// True if the server runs on this machine, and has a worker for each processor.
+    fills_processors: bool,
 }
 
 struct SharedTable {
@@ -96,7 +99,12 @@ impl Parallel {
                 return Ok(Err("the address leads to several servers".into()));
             }
         }
+        // A loopback address, or a Unix socket at only one end, can be a tunnel.
+        let is_local = endpoint.hosts.iter().all(|host| host.name.starts_with('/'))
+            && leader.value::<bool>("SELECT inet_client_addr() IS NULL")?;
+        let cores = thread::available_parallelism().map_or(1, usize::from);
         Ok(Ok(Self {
+            fills_processors: is_local && clients.len() >= cores,
             workers: Workers::new(clients)?,
             watchdog: Watchdog::new(spare),
             tables: HashMap::new(),
