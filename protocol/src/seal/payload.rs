@@ -1,4 +1,4 @@
-//! Encrypts and decrypts the payload of age files with `ring`, which is about three times as fast as the cipher in `age`.
+//! Encrypts and decrypts the payload of age files with `ring`, which is faster than the cipher in `age`.
 //!
 //! `age` still creates the file key and the nonce, and writes and verifies the header. See <https://c2sp.org/age#payload>.
 
