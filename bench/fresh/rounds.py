@@ -71,16 +71,16 @@ def delivered(lines: list[str], field: str) -> dict[int, int]:
 
 
 def measure_idle(args: argparse.Namespace, service: Service, database: Application, changes: str) -> tuple[float, float, float]:
-    """Returns the seconds of a round, the MiB of the run, and the bytes of a round, with those of starting and stopping."""
+    """Returns the seconds of a round, the MiB of the run, and the bytes of a round, with those of stopping."""
     service.run("home", "plan", "set", "live", f"changes={changes}")
     # A changed plan can cause work in each home.
     service.run("home", "run", "live")
-    before = size(service.work)
-    rounds = service.count_rounds()
     with service.spawn("home", "run", "live", "--continuous", "--json") as process, watch(process.pid) as usage:
         idle = idle_rounds(process.stdout or [], args.tenants)
-        # The first one can include the comparison of all tenants.
+        # The first one can include the comparison of all tenants, which gives each a new stamp.
         next(idle)
+        rounds = service.count_rounds()
+        before = size(service.work)
         seconds = statistics.median(next(idle) for _ in range(args.repeats))
         if bool(database.slots()) != (changes == "slot"):
             sys.exit(f"the run has not used the method {changes}")
