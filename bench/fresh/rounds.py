@@ -80,11 +80,16 @@ def measure_idle(args: argparse.Namespace, service: Service, database: Applicati
         # The first one can include the comparison of all tenants, which gives each a new stamp.
         next(idle)
         rounds = service.count_rounds()
-        before = size(service.work)
+        before = lasting_size(service)
         seconds = statistics.median(next(idle) for _ in range(args.repeats))
         if bool(database.slots()) != (changes == "slot"):
             sys.exit(f"the run has not used the method {changes}")
-    return seconds, usage.mib, (size(service.work) - before) / (service.count_rounds() - rounds)
+    return seconds, usage.mib, (lasting_size(service) - before) / (service.count_rounds() - rounds)
+
+
+def lasting_size(service: Service) -> int:
+    """Leaves out the files that SQLite has only while the roster is open."""
+    return sum(path.stat().st_size for path in service.work.rglob("*") if not path.name.endswith(("-wal", "-shm")) and path.is_file())
 
 
 def idle_rounds(lines: Iterable[str], tenants: int) -> Iterator[float]:
