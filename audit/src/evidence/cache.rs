@@ -1,4 +1,4 @@
-//! Keeps the facts of a long log in `HOME/cache/audit`, so that the next audits read only the new entries.
+//! Keeps the facts of a long log in `HOME/cache/audit`, so that the next audits verify only the new entries.
 //!
 //! The file begins with a tag from the key that signs the results. Its loss costs one pass over the log.
 

@@ -20,6 +20,7 @@ use tlog::{
 
 use super::{
     cache::{self, pairs},
+    checksums::Checksums,
     copies::Transfers,
 };
 use crate::{
@@ -92,9 +93,9 @@ pub(crate) struct LogFacts {
     /// Last register of exportable data, with its digest.
     pub(crate) register: Option<(EntryRef, Cid)>,
     pub(crate) last_audit: Option<[Cid; 2]>,
-    /// Time of the last audit that has read all entries.
+    /// Time of the last audit that has verified all entries.
     pub(crate) fully_verified: Timestamp,
-    /// True if this audit has read only the new entries.
+    /// True if this audit has verified only the new entries.
     #[serde(skip)]
     pub(crate) is_continued: bool,
     /// Digests of the statements. Each audit reads their files again.
@@ -102,6 +103,7 @@ pub(crate) struct LogFacts {
     /// Forgotten exports without details, as frequent deliveries are, that can still have copies.
     thinned: BTreeSet<Cid>,
     details_offset: u64,
+    checksums: Checksums,
 }
 
 impl LogFacts {
@@ -118,14 +120,21 @@ impl LogFacts {
         let reader = tlog::open_own(home.path())?.ok_or(LogError::Missing)?;
         let keys = tlog::key_history(&reader)?;
         let witnessed = witnessed(home, &reader);
-        let mut facts = match Self::continued(home, &reader, &keys, now) {
+        let cached = cache::load(home);
+        let none = Checksums::default();
+        let earlier = cached.as_ref().map_or(&none, |facts| &facts.checksums);
+        // If a file cannot be read, the verification of all entries names the cause.
+        let compared = Checksums::read(&tlog::paths::own_dir(home.path()), earlier).ok();
+        let intact = cached.filter(|_| matches!(compared, Some((_, true))));
+        let mut facts = match intact.and_then(|facts| facts.continued(home, &reader, &keys, now)) {
             Some(facts) => facts,
             None => Self {
                 fully_verified: now,
                 ..Self::of_all(home, reader, &keys, progress)?
             },
         };
-        if facts.size >= LONG_SIZE_MIN {
+        if let Some((checksums, _)) = compared.filter(|_| facts.size >= LONG_SIZE_MIN) {
+            facts.checksums = checksums;
             facts.details_offset = details_len.saturating_sub(DETAILS_OVERLAP);
             cache::save(home, &facts);
         }
@@ -183,12 +192,13 @@ impl LogFacts {
 
     /// Adds the new entries to the cache, if they lead from its root to the signed one. Returns `None` in any doubt.
     fn continued(
+        self,
         home: &Home,
         reader: &LogReader,
         keys: &KeyHistory,
         now: Timestamp,
     ) -> Option<Self> {
-        let mut facts = cache::load(home).filter(|facts| {
+        let mut facts = Some(self).filter(|facts| {
             let age_s = now.as_second() - facts.fully_verified.as_second();
             facts.size <= reader.head().size && (0..CACHE_AGE_MAX_S).contains(&age_s)
         })?;

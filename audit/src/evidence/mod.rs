@@ -1,6 +1,7 @@
 //! Gathers everything that the checks look at: the settings, the log, the snapshots, and their copies.
 
 pub(crate) mod cache;
+mod checksums;
 pub(crate) mod copies;
 pub(crate) mod log;
 pub(crate) mod series;

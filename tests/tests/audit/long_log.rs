@@ -1,4 +1,4 @@
-//! The audit of a long log reads only its new entries, and finds the same.
+//! The audit of a long log verifies only its new entries, and finds the same.
 
 use std::fs;
 
@@ -31,7 +31,7 @@ fn audit(sandbox: &Sandbox) -> (bool, String) {
 }
 
 #[test]
-fn cache_keeps_the_findings_and_hides_no_new_damage() {
+fn cache_keeps_the_findings_and_hides_no_damage() {
     let sandbox = Sandbox::new();
     sandbox.write("files/note", "anvil");
     sandbox.ok(&["export", "files"]);
@@ -75,6 +75,20 @@ fn cache_keeps_the_findings_and_hides_no_new_damage() {
     assert_eq!(audit(&sandbox), (false, findings));
     sandbox.ok(&["log", "key", "rotate"]);
     assert!(!audit(&sandbox).0);
+
+    for file in ["home/log/own/entries", "home/log/own/tree0"] {
+        assert!(audit(&sandbox).0);
+        let mut bytes = fs::read(sandbox.path(file)).unwrap();
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        fs::write(sandbox.path(file), &bytes).unwrap();
+        sandbox
+            .run(&["audit"])
+            .exited(3, "cannot use the log as evidence");
+        let mut bytes = fs::read(sandbox.path(file)).unwrap();
+        bytes[middle] ^= 1;
+        fs::write(sandbox.path(file), bytes).unwrap();
+    }
 
     record(&[pin("hidden-service", 2), event(Action::EXPORT, 3)]);
     replace("home/log/own/entries", &sha256(&2_u32.to_be_bytes()));
