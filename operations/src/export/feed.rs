@@ -75,10 +75,10 @@ impl Choice<'_> {
 /// Fails if a state can lack changes that were committed before its round.
 pub(super) fn refuse_standby(database: &mut dyn Database) -> Result<(), Error> {
     if database.is_standby()? {
-        return Err(
-            Error::failed("cannot tell how current the rows are: the server is a standby")
-                .with_hint("give a plan with `every` an address that leads only to the primary"),
-        );
+        return Err(Error::failed(
+            "cannot tell how current the rows are: the server is a standby, or read-only",
+        )
+        .with_hint("give a plan with `every` an address that leads only to the primary"));
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ mod consistency;
 mod failures;
 mod managed;
 mod protocols;
+mod read_only;
 mod rights;
 mod round_trip;
 mod versions;

@@ -46,6 +46,17 @@ impl Database for Transaction {
         self.read_lines(scan, STORED_ORDER, visit)
     }
 
+    fn is_standby(&mut self) -> Result<bool, SourceError> {
+        // The state of the replication needs a further right, but replicas are usually read-only.
+        let [read_only, innodb] = ["read_only", "innodb_read_only"]
+            .map(|name| format!("CONCAT(@@global.{name}) IN ('0', 'OFF')"));
+        let is_writable: u8 = self
+            .client
+            .value(&format!("SELECT {read_only} AND {innodb}"))
+            .map_err(failed("cannot identify the server"))?;
+        Ok(is_writable == 0)
+    }
+
     fn size_for_lookups(&mut self) -> Option<u64> {
         size_bytes(&mut self.client)
     }

@@ -92,6 +92,10 @@ impl Database for Stable {
         )))
     }
 
+    fn is_standby(&mut self) -> Result<bool, SourceError> {
+        self.transaction.is_standby()
+    }
+
     fn size_for_lookups(&mut self) -> Option<u64> {
         self.transaction.size_for_lookups()
     }

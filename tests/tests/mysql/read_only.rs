@@ -1,0 +1,30 @@
+//! A replica can lag, so its rows prove nothing about the present.
+
+use souverain_tests::{
+    mysql::{Flavor, MysqlServer},
+    program::Sandbox,
+};
+
+#[test]
+fn frequent_round_refuses_a_read_only_server() {
+    for flavor in Flavor::ALL {
+        let server = MysqlServer::start(flavor, &[]);
+        let source = server.database();
+        source.execute("CREATE TABLE orgs (id int PRIMARY KEY); INSERT INTO orgs VALUES (1);");
+        let home = Sandbox::new();
+        std::fs::create_dir(home.path("tenants")).unwrap();
+        let url = source.url();
+        for line in [
+            "tenant add acme --id 1 --to home/recipients.txt",
+            &format!("plan add live {url} --each-tenant orgs.id --every 1min"),
+        ] {
+            home.ok(&Vec::from_iter(
+                line.split(' ').chain(["--tenants", "tenants"]),
+            ));
+        }
+        home.ok(&["run", "live"]);
+        server.query("SET GLOBAL read_only = 1");
+        home.run(&["run", "live"])
+            .exited(1, "standby, or read-only");
+    }
+}
