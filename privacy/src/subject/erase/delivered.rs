@@ -29,7 +29,7 @@ use crate::{
 
 const MARK_LEN: usize = 8;
 /// Maximum number of values, such as names, that are noted of a row.
-const VALUES_MAX: usize = 3;
+pub(super) const VALUES_MAX: usize = 3;
 /// Second fact in the mark of an identifier alone.
 pub(super) const SHOWN: Digest = 0;
 /// Second fact for the key of a row that has shown no identifier.

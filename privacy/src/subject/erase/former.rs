@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    delivered::{DeliveredPersons, NO_IDENTIFIER, NO_VALUE, SHOWN, in_table},
+    delivered::{DeliveredPersons, NO_IDENTIFIER, NO_VALUE, SHOWN, VALUES_MAX, in_table},
     withheld::{KeyedRows, may_be_reused},
 };
 use crate::{
@@ -82,8 +82,8 @@ fn keyed_rows(
             let shown = delivered.shown_with(key, &row.values);
             let is_same = match shown.len() {
                 0 => !is_reused && delivered.has(key, NO_VALUE),
-                // One value, such as a last name, does not outweigh another address.
-                1 => !is_reused || delivered.has(key, NO_IDENTIFIER),
+                // A first and a last name do not outweigh another address: a namesake can have got the key.
+                1..VALUES_MAX => !is_reused || delivered.has(key, NO_IDENTIFIER),
                 _ => true,
             };
             wanted.extend(is_same.then_some((key, shown)));

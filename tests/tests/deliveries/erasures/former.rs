@@ -91,3 +91,20 @@ fn former_tenant_gets_no_identifier_that_was_withheld() {
         "{users}"
     );
 }
+
+#[test]
+fn namesake_with_the_same_key_and_another_address_stays() {
+    let server = Sandbox::new();
+    server.sqlite("shop.sqlite", SHOP);
+    server.sqlite("shop.sqlite", "ALTER TABLE customers ADD first_name TEXT; UPDATE customers SET first_name = 'Alice', last_name = 'Archer'");
+    let service = Service::new(server, "sqlite:shop.sqlite", "tenant_id", ["1", "2", "3"]);
+    service.server.sqlite(
+        "shop.sqlite",
+        "DELETE FROM customers WHERE id = 2; UPDATE customers SET id = 2",
+    );
+    assert_eq!(
+        service.erase(&["--all-tenants"]).0,
+        json!(["acme", "globex"])
+    );
+    assert_eq!(service.list(2), None);
+}
