@@ -9,7 +9,8 @@ use super::Options;
 use crate::{Error, Session, text::Printable};
 
 impl Options {
-    /// Spares a delivery for each table of which the newest one withholds rows without a tenant: the last that withheld none.
+    /// Spares deliveries for each table of which the newest one withholds rows without a tenant: the last that withheld none, and
+    /// each later one that has more rows than the next.
     pub(crate) fn spare_ownerless(
         &mut self,
         session: &Session,
@@ -22,11 +23,11 @@ impl Options {
             .filter(|one| !one.is_damaged)
             .map(|one| one.root)
             .collect();
-        // Tables of each plan for which the search goes on.
-        let mut open = HashMap::<&str, BTreeSet<String>>::new();
+        // Tables of each plan for which the search goes on, with their rows in the next delivery.
+        let mut open = HashMap::<&str, HashMap<String, u64>>::new();
         for delivery in history.deliveries.iter().rev() {
             if !held.contains(&delivery.root)
-                || open.get(&*delivery.plan).is_some_and(BTreeSet::is_empty)
+                || open.get(&*delivery.plan).is_some_and(HashMap::is_empty)
             {
                 continue;
             }
@@ -34,21 +35,25 @@ impl Options {
                 continue;
             };
             let incomplete = ownerless_tables(&contents);
-            let tables = open
-                .entry(&delivery.plan)
-                .or_insert_with(|| incomplete.clone());
+            let tables = open.entry(&delivery.plan).or_insert_with(|| {
+                incomplete
+                    .iter()
+                    .map(|table| (table.clone(), u64::MAX))
+                    .collect()
+            });
             for table in &contents.tables {
-                if table.rows > 0
-                    && tables.contains(&table.name)
-                    && !incomplete.contains(&table.name)
-                {
+                let Some(next_rows) = tables.get_mut(&table.name) else {
+                    continue;
+                };
+                let has_shrunk = table.rows > std::mem::replace(next_rows, table.rows);
+                if has_shrunk || (table.rows > 0 && !incomplete.contains(&table.name)) {
                     self.spared.push((
                         delivery.root,
                         format!("the deliveries with all rows of {}", Printable(&table.name)),
                     ));
                 }
             }
-            tables.retain(|table| incomplete.contains(table));
+            tables.retain(|table, _| incomplete.contains(table));
         }
         Ok(())
     }
