@@ -1,6 +1,6 @@
 //! Remembers the nodes that have answered for a restored tenant, but have not shown their rounds yet.
 //!
-//! That takes a second request, and a continuous run could sign between the two. Each node has a file, which is empty while
+//! A node needs a second request for that, and a continuous run could sign between the two. Each node has a file, which is empty while
 //! the server waits.
 
 use std::{

@@ -1,6 +1,6 @@
 //! The X25519 stanza of age (<https://c2sp.org/age#x25519-recipient-stanza>), with the arithmetic of `aws-lc`.
 //!
-//! That is more than twice as fast as the one in `age`. Each segment and each list needs a key agreement, so it decides the time
+//! `aws-lc` is more than twice as fast as `age`. Each segment and each list needs a key agreement, so it decides the time
 //! of a snapshot with many small tables.
 
 use std::io;

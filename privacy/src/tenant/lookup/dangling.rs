@@ -1,6 +1,6 @@
 //! Finds the rows whose owner is gone. No index leads to them, so this compares the keys of both tables.
 //!
-//! It reads nothing for references that the database enforces, and for tables whose rows may lack a tenant by the map.
+//! Reads nothing for references that the database enforces, and for tables whose rows may lack a tenant by the map.
 
 use std::collections::{BTreeMap, BTreeSet};
 
