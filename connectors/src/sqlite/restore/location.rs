@@ -99,10 +99,12 @@ impl DatabaseLocation {
             }
             Err(cause) => return Err(TargetError::unwritable(path)(cause)),
         };
+        // Another process creates its database before the journal, so look in the reverse order.
+        let side_file = side_files(&path).next();
         let found = ExistingFile::inspect(&path)?;
         if found == ExistingFile::Missing
             && existing != Existing::Replace
-            && let Some(file) = side_files(&path).next()
+            && let Some(file) = side_file
         {
             return Err(TargetError::SideFile(file));
         }
