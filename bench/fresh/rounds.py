@@ -26,7 +26,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     application.add_options(parser, tenants=100, every=5)
     parts = ["sums", "slot", "updates"]
     parser.add_argument("--only", nargs="*", choices=parts, default=parts, help="measurements after the first round")
-    parser.add_argument("--repeats", type=int, default=5, help="whole exports, and rounds of each kind")
+    parser.add_argument("--repeats", type=int, default=5, help="whole exports, and idle rounds of each kind")
+    parser.add_argument("--deliveries", type=int, default=40, help="rounds with updates; the first ones write less than later ones")
     parser.add_argument("--updates", type=int, default=100, help="rows that change between two deliveries")
     parser.add_argument("--tenant-rows", type=int, default=100_000, help="the tenant nearest to this size gets the updates")
 
@@ -114,12 +115,12 @@ def measure_updates(args: argparse.Namespace, service: Service, database: Applic
     keys = [(table, key) for table in ("orders", "items", "events") for key in database.keys(table, tenant)]
     before = size(home)
     written = []
-    for seed in range(args.repeats):
+    for seed in range(args.deliveries):
         chosen = random.Random(seed).sample(keys, args.updates)
         database.execute(*(f"UPDATE {table} SET note = note || '!' WHERE id = {key}" for table, key in chosen))
         sizes = delivered(service.measure("home", "run", "live")[1], "bytes_written")
         if list(sizes) != [tenant]:
             sys.exit(f"tenant {tenant} has changed, but the round has delivered to {list(sizes)}")
         written.append(sizes[tenant] / 1024)
-    grown = (size(home) - before) / args.repeats / 1024
+    grown = (size(home) - before) / args.deliveries / 1024
     print(f"a delivery writes {statistics.mean(written):.1f} KiB, at most {max(written):.1f} KiB; the home grows by {grown:.1f} KiB")
