@@ -5,8 +5,8 @@ use std::{cell::Cell, fs::File, io, path::Path, thread};
 use crossbeam_channel::{Sender, bounded};
 use rustix::fs::syncfs;
 
-/// Number of written bytes after which the data is flushed.
-const FLUSH_SIZE: u64 = 64 << 20;
+/// Number of written bytes after which the data is flushed. At its end, a restore waits for the rest with idle processors.
+const FLUSH_SIZE: u64 = 16 << 20;
 
 /// Thread that flushes the file system of a directory.
 #[derive(Debug)]
