@@ -72,7 +72,13 @@ impl Projection {
         separator: u8,
         out: &mut Vec<u8>,
     ) -> Result<(), Failure> {
-        self.write_values(|| row.value(), separator, out)?;
+        // With a call for each value, a row takes a fifth longer.
+        self.write_values(
+            #[inline(always)]
+            || row.value(),
+            separator,
+            out,
+        )?;
         (row.unread_len() == 0).then_some(()).ok_or_else(unexpected)
     }
 

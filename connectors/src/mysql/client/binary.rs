@@ -101,7 +101,7 @@ impl<'a> BinaryRow<'a> {
     }
 
     /// Returns `None` if the row is malformed, or has no more values.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn value(&mut self) -> Option<Value<'a>> {
         let encoding = *self.encodings.get(self.column)?;
         let bit = NULL_OFFSET + self.column;
