@@ -76,9 +76,9 @@ impl Choice<'_> {
 pub(super) fn refuse_standby(database: &mut dyn Database) -> Result<(), Error> {
     if database.is_standby()? {
         return Err(Error::failed(
-            "cannot tell how current the rows are: the server is a standby, or read-only",
+            "cannot tell how current the rows are: the server is a standby, or read-only, or replicates another one",
         )
-        .with_hint("give a plan with `every` an address that leads only to the primary"));
+        .with_hint("give a plan with `every` an address that leads only to the primary; a promoted server must no longer have a subscription or a source"));
     }
     Ok(())
 }

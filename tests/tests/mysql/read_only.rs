@@ -6,7 +6,7 @@ use souverain_tests::{
 };
 
 #[test]
-fn frequent_round_refuses_a_read_only_server() {
+fn frequent_round_refuses_a_read_only_server_and_a_replica() {
     for flavor in Flavor::ALL {
         let server = MysqlServer::start(flavor, &[]);
         let source = server.database();
@@ -26,5 +26,16 @@ fn frequent_round_refuses_a_read_only_server() {
         server.query("SET GLOBAL read_only = 1");
         home.run(&["run", "live"])
             .exited(1, "standby, or read-only");
+        server.query("SET GLOBAL read_only = 0");
+        // The replication never starts, so nothing connects.
+        server.query(if matches!(flavor, Flavor::Mariadb) {
+            "CHANGE MASTER TO MASTER_HOST = '127.0.0.1'"
+        } else {
+            "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1'"
+        });
+        home.run(&["run", "live"])
+            .exited(1, "replicates another one");
+        server.query("RESET REPLICA ALL");
+        home.ok(&["run", "live"]);
     }
 }

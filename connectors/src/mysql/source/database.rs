@@ -10,6 +10,7 @@ use tables::{
 
 use super::{Transaction, size_bytes};
 use crate::mysql::{
+    client::Client,
     column::Kind,
     definition::Definition,
     failure::{Failure, failed},
@@ -54,7 +55,8 @@ impl Database for Transaction {
             .client
             .value(&format!("SELECT {read_only} AND {innodb}"))
             .map_err(failed("cannot identify the server"))?;
-        Ok(is_writable == 0)
+        Ok(is_writable == 0
+            || has_source(&mut self.client).map_err(failed("cannot identify the server"))?)
     }
 
     fn size_for_lookups(&mut self) -> Option<u64> {
@@ -135,4 +137,23 @@ fn check_expression(condition: &str) -> Result<(), Failure> {
     (depth == Some(0))
         .then_some(())
         .ok_or_else(|| Failure::new("it is not one expression", hint))
+}
+
+/// Returns true if the server is set up to replicate another one. Takes the first query that its version and the rights allow.
+fn has_source(client: &mut Client) -> Result<bool, Failure> {
+    let queries = if client.is_mariadb() {
+        [
+            "SHOW ALL SLAVES STATUS",
+            "SHOW GLOBAL STATUS WHERE Variable_name = 'Slaves_running' AND Value <> '0'",
+        ]
+    } else {
+        ["SHOW REPLICA STATUS", "SHOW SLAVE STATUS"]
+    };
+    for sql in queries {
+        match client.raw_rows(sql) {
+            Err(failure) if failure.is_refusal() => {}
+            rows => return Ok(!rows?.is_empty()),
+        }
+    }
+    Ok(false)
 }

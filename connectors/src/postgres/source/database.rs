@@ -25,6 +25,8 @@ pub(super) const STABLE_ORDER: &str = "SET LOCAL enable_seqscan = on; SET LOCAL 
 
 /// First version that hashes a long list of values. Older ones compare each row with each value.
 const LOOKUPS_VERSION_MIN: u32 = 14;
+/// First version with logical replication.
+const SUBSCRIPTIONS_VERSION_MIN: u32 = 10;
 /// Finds the default collation. The columns differ between versions, and some C libraries order all texts by their bytes.
 const COLLATION: &str = "SELECT 'pg_catalog.' || CASE
         WHEN 'B' > 'a' THEN coalesce(own || '-x-icu', datcollate::text)
@@ -164,8 +166,14 @@ impl Database for PostgresDatabase {
     }
 
     fn is_standby(&mut self) -> Result<bool, SourceError> {
+        // A disabled subscription counts too: its tables fall further and further behind.
+        let sql = if self.client.major_version() >= SUBSCRIPTIONS_VERSION_MIN {
+            "SELECT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_subscription_rel)"
+        } else {
+            "SELECT pg_is_in_recovery()"
+        };
         self.client
-            .value("SELECT pg_is_in_recovery()")
+            .value(sql)
             .map_err(failed("cannot identify the server"))
     }
 

@@ -3,7 +3,7 @@
 use snapshot::progress::Progress;
 use souverain_tests::program::Sandbox;
 
-use super::{Follower, server_with_notes};
+use super::{Follower, NOTES, server_with_notes};
 
 const MAP: &str = "
 tenant = 'orgs.id'
@@ -53,15 +53,31 @@ fn marks_do_not_vouch_for_a_table_or_a_type_that_comes_and_goes() {
 #[test]
 fn frequent_round_refuses_a_standby() {
     let (primary, _) = server_with_notes("-c max_wal_senders=4");
-    let standby = primary.standby();
+    assert_refused(&primary.standby().url("app"));
+}
+
+#[test]
+fn subscription_ends_the_slot_and_the_rounds() {
+    let (server, url) = server_with_notes("-c max_wal_senders=4");
+    server.psql(&url, "CREATE PUBLICATION everything FOR ALL TABLES");
+    let replica = server.create_database("replica");
+    server.psql(&replica, NOTES);
+    server.psql(
+        &replica,
+        "CREATE ROLE reader LOGIN IN ROLE pg_read_all_data",
+    );
+    let mut follower = Follower::start(&server, &replica, "");
+    server.psql(&replica, &format!("CREATE SUBSCRIPTION copy CONNECTION '{url}' PUBLICATION everything WITH (create_slot = false, enabled = false)"));
+    assert!(follower.poll().contains("the schema has changed"));
+    assert_refused(&replica.replace("postgres@", "reader@"));
+}
+
+fn assert_refused(url: &str) {
     let home = Sandbox::new();
-    std::fs::create_dir(home.path("tenants")).unwrap();
+    std::fs::create_dir(home.path("tenants")).expect("creates");
     for line in [
         "tenant add acme --id 1 --to home/recipients.txt",
-        &format!(
-            "plan add live {} --each-tenant orgs.id --every 1min",
-            standby.url("app")
-        ),
+        &format!("plan add live {url} --each-tenant orgs.id --every 1min"),
     ] {
         home.ok(&Vec::from_iter(
             line.split(' ').chain(["--tenants", "tenants"]),

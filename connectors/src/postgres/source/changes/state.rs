@@ -111,6 +111,7 @@ pub(super) fn catalog_sum(client: &mut Client) -> Result<String, Failure> {
             UNION ALL SELECT hashtextextended(polroles::regrole[]::text, 0) FROM pg_policy
             UNION ALL SELECT hashtextextended(m::text, 0) FROM pg_user_mappings m
             UNION ALL SELECT 1 WHERE EXISTS (SELECT FROM pg_largeobject_metadata)
+            UNION ALL SELECT 2 WHERE EXISTS (SELECT FROM pg_subscription_rel)
             UNION ALL {}) hashes",
         Vec::from_iter(versions).join(" UNION ALL ")
     ))
