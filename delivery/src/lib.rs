@@ -45,7 +45,7 @@ pub use self::{
     account::{Account, bucket},
     error::{DeliveryError, MirrorError},
     format::{
-        contents::{Contents, Table},
+        contents::{Contents, OrphanCheck, Table},
         entries::Promise,
         fingerprint::Fingerprint,
         omitted::{Omitted, OmittedKind},

@@ -29,6 +29,22 @@ pub struct Contents {
     /// All that is withheld or missing, without keys and paths.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub omissions: Vec<Omitted>,
+    /// A random mark for each table with unexplained rows. It changes when rows of this tenant may have joined them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub orphan_marks: BTreeMap<String, u32>,
+    /// `None` if this delivery itself tells of all rows that have lost their owner.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub orphan_check: Option<OrphanCheck>,
+}
+
+/// Delivery that tells of the rows which an earlier one lacks because of a broken foreign key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum OrphanCheck {
+    Next,
+    /// The next one that does not say this too.
+    #[serde(other)]
+    Later,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -49,7 +49,8 @@ pub(super) fn includes(name: &str, is_hosted: bool) -> bool {
         | [.., "log", "own", "paused"] => false,
         // These are caches, and the stamps have the seeds of placeholders.
         ["plans", file, ..]
-            if file.contains(".stamps") || ["mirrored", "sums", "clean"].contains(&extension) =>
+            if file.contains(".stamps")
+                || ["mirrored", "sums", "clean", "orphans"].contains(&extension) =>
         {
             false
         }

@@ -1,10 +1,10 @@
 //! Exports the share of each tenant into the home of that tenant.
 
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 use cid::Cid;
 use connectors::SourceOptions;
-use delivery::{Contents, Table, account::Selection};
+use delivery::{Contents, OrphanCheck, Table, account::Selection};
 use privacy::{
     subject::Reach,
     tenant::{Division, ExportableTable, FileClaims, FileIndex, TenantSource, Tree},
@@ -19,7 +19,7 @@ use super::{
     databases::Databases,
     gaps::{self, Folders, MissingFiles},
     one_time::AcceptedLosses,
-    report,
+    orphans, report,
     spared::Newest,
     tenant::OpenSources,
     uploads::Present,
@@ -39,6 +39,7 @@ pub(crate) struct Divided<'a> {
     pub(super) source_options: &'a SourceOptions,
     /// Snapshot of another node that the rows come from. An import must not trust the new snapshots more than that one.
     pub(super) foreign: Vec<Cid>,
+    pub(crate) orphan_check: Option<OrphanCheck>,
 }
 
 pub(super) enum Shares<'a> {
@@ -125,7 +126,7 @@ impl Divided<'_> {
         home: &Home,
         tracking: Option<&Tracking<'_>>,
     ) -> Result<Option<(Store, TenantExport)>, Error> {
-        let options = &self.options;
+        let options = self.options_for(tracking);
         let entry = &session.log_entry;
         if !options.dry_run && tracking.is_none() {
             self.begin_log_entry(position, session, home)?;
@@ -179,7 +180,16 @@ impl Divided<'_> {
             }
             self.begin_log_entry(position, session, home)?;
         }
-        let contents = contents_of(&source);
+        let mut contents = contents_of(&source);
+        if let Shares::Rows(division) = &self.shares
+            && !options.dry_run
+        {
+            let mut keys = division.row_keys(position);
+            // Other tables can be hidden from this tenant.
+            keys.retain(|name, _| contents.tables.iter().any(|table| table.name == *name));
+            contents.orphan_marks = orphans::marks(home, plan, keys, self.orphan_check.is_none())?;
+            contents.orphan_check = self.orphan_check;
+        }
         entry.add_tables(
             contents
                 .tables
@@ -259,6 +269,18 @@ impl Divided<'_> {
     /// Returns true if the tenant at a position has lost its row.
     pub(crate) fn is_stopped(&self, position: usize) -> bool {
         self.bindings.is_stopped(&self.ids[position])
+    }
+
+    /// Makes the first delivery of a day read the files on disks, because times can hide a write. Buckets have versions.
+    fn options_for(&self, tracking: Option<&Tracking<'_>>) -> Cow<'_, Options> {
+        let mut options = Cow::Borrowed(&self.options);
+        if tracking.is_some_and(|one| one.is_new_day)
+            && options.reread.reread_every.is_none()
+            && self.trees.iter().any(|tree| matches!(tree, Tree::Live(..)))
+        {
+            options.to_mut().one_time.reread = true;
+        }
+        options
     }
 
     fn begin_log_entry(

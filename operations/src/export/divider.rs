@@ -4,7 +4,7 @@ use std::path::Path;
 
 use privacy::{
     subset::Request,
-    tenant::{Division, FileClaims, changes::Sums},
+    tenant::{BrokenKeys, Division, FileClaims, changes::Sums},
 };
 use tables::database::Database;
 
@@ -29,7 +29,7 @@ pub(super) enum Extent<'a> {
     /// All rows. The choice waits for the sums from the same pass.
     AllWithSums(&'a Choice<'a>),
     /// The rows of the tenants at these positions.
-    Tenants(Vec<usize>),
+    Tenants(Vec<usize>, BrokenKeys),
 }
 
 impl Divider<'_> {
@@ -42,13 +42,19 @@ impl Divider<'_> {
         let choice = match reading {
             Reading::Chosen(choice) => choice,
             Reading::Few if last_round::is_clean(self.home, &self.options.plan, self.source()) => {
-                return Ok(Some(Extent::Tenants((0..self.ids.len()).collect())));
+                return Ok(Some(Extent::Tenants(
+                    (0..self.ids.len()).collect(),
+                    BrokenKeys::default(),
+                )));
             }
             Reading::Few | Reading::Whole => return Ok(Some(Extent::All)),
         };
         super::feed::refuse_standby(database)?;
-        let chosen = match choice.sums_for(self.session, database)? {
-            Some(sums) => self.choose(choice, sums.iter().copied()),
+        let (chosen, broken) = match choice.sums_for(self.session, database)? {
+            Some(sums) => (
+                self.choose(choice, sums.iter().copied()),
+                choice.broken.clone(),
+            ),
             None if choice.is_whole => return Ok(Some(Extent::AllWithSums(choice))),
             None => {
                 let last = last_round::sums(self.home, &self.options.plan);
@@ -62,13 +68,16 @@ impl Divider<'_> {
                 if sums != last {
                     self.keep(&sums);
                 }
-                self.choose(choice, sums.values.iter().map(Digest::of))
+                (
+                    self.choose(choice, sums.values.iter().map(Digest::of)),
+                    sums.broken,
+                )
             }
         };
         if choice.is_whole || choice.leaving.iter().any(|at| chosen.contains(at)) {
             return Ok(Some(Extent::All));
         }
-        Ok((!chosen.is_empty()).then_some(Extent::Tenants(chosen)))
+        Ok((!chosen.is_empty()).then_some(Extent::Tenants(chosen, broken)))
     }
 
     pub(super) fn divide<'d>(
@@ -90,9 +99,9 @@ impl Divider<'_> {
                 self.choose(choice, sums.values.iter().map(Digest::of));
                 division
             }
-            Extent::Tenants(wanted) => {
-                Division::read_some(database, request, each, self.ids, &wanted, progress)?
-            }
+            Extent::Tenants(wanted, broken) => Division::read_some(
+                database, request, each, self.ids, &wanted, &broken, progress,
+            )?,
         };
         drop(bar);
         progress.reset();

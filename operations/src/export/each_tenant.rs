@@ -198,7 +198,9 @@ impl Options {
             // The tenant decides what it deletes, and its own node warns of it.
             options.one_time.accept_smaller = true;
             let foreign = session.log_entry.subjects();
+            let is_trusting = matches!(&shares, Shares::Rows(rows) if rows.trusts_foreign_keys());
             f(Some(&Divided {
+                orphan_check: reading.orphan_check().filter(|_| is_trusting),
                 options,
                 accepted_losses: self.one_time.accepted_losses(),
                 ids,

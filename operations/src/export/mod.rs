@@ -19,6 +19,7 @@ mod json_file;
 mod last_round;
 mod one_time;
 mod options;
+mod orphans;
 mod report;
 mod reread;
 mod rows;

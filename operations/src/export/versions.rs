@@ -2,10 +2,11 @@
 
 use std::{fmt::Debug, fs};
 
+use delivery::OrphanCheck;
 use privacy::{
     map::Map,
     subset::Request,
-    tenant::{FileClaims, FileIndex, FileWatch, changes::Basis},
+    tenant::{BrokenKeys, FileClaims, FileIndex, FileWatch, changes::Basis},
 };
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
@@ -41,6 +42,8 @@ pub(crate) struct Choice<'a> {
     pub(crate) sums: Option<&'a [Digest]>,
     /// States for which `sums` hold.
     pub(crate) basis: Option<&'a Basis>,
+    /// Findings of the slot.
+    pub(crate) broken: &'a BrokenKeys,
     /// Tables in which the last whole reading has found rows without an owner.
     pub(crate) ownerless: Vec<String>,
     /// Positions of the tenants that get their last delivery. It needs all rows, because no full pass follows it.
@@ -64,6 +67,8 @@ pub(crate) struct Tracking<'a> {
     /// Secret from which the placeholders of the tenant derive.
     pub(crate) seed: [u8; 32],
     pub(crate) files: &'a FileIndex,
+    /// True if the tenant has had no delivery since the daily pass became due.
+    pub(crate) is_new_day: bool,
     /// Returns false to leave out the export.
     pub(crate) is_needed: &'a dyn Fn(Content) -> bool,
 }
@@ -82,6 +87,18 @@ pub(crate) struct Content {
     pub(crate) claims: u64,
     /// Sum in the transaction of the export, if the tenant has a database of its own.
     pub(crate) own_sum: Option<Digest>,
+}
+
+impl Reading<'_> {
+    /// Returns `None` if the broken foreign keys are known for the state that is read.
+    pub(super) fn orphan_check(&self) -> Option<OrphanCheck> {
+        match self {
+            Self::Whole => None,
+            Self::Few => Some(OrphanCheck::Later),
+            // The slot is read before the rows.
+            Self::Chosen(choice) => choice.sums.map(|_| OrphanCheck::Next),
+        }
+    }
 }
 
 impl Digest {

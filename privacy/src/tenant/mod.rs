@@ -38,11 +38,14 @@ use tables::{
 };
 
 pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
-pub use division::{Division, EachTenant, ExportableTable, Survey, TableOwner, describe, survey};
+pub use division::{
+    Division, EachTenant, ExportableTable, RowKeys, Survey, TableOwner, describe, survey,
+};
 pub use draft::{MapDraft, draft};
 pub use files::{
     FileClaims, FileDigest, FileDigests, FileIndex, FilePattern, FileWatch, SelectedFiles, Tree,
 };
+pub use lookup::dangling::BrokenKeys;
 
 use self::{
     analysis::Analysis,

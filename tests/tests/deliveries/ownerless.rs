@@ -1,6 +1,19 @@
 //! The rules of a subscriber spare rows that have lost their owner.
 
+use souverain_tests::{federation::wait_until, postgres::PostgresServer, program::Sandbox};
+
 use super::service::{Service, run, sync};
+
+/// The notes of the second tenant make the database large enough for lookups.
+const WITH_FOREIGN_KEYS: &str = "
+CREATE TABLE tenants (id int PRIMARY KEY);
+CREATE TABLE notes (id int PRIMARY KEY, tenant_id int NOT NULL REFERENCES tenants, text text);
+CREATE TABLE remarks (id serial PRIMARY KEY, note_id int NOT NULL REFERENCES notes);
+INSERT INTO tenants VALUES (1), (2);
+INSERT INTO notes SELECT n, 1, '' FROM generate_series(1, 5) n;
+INSERT INTO notes SELECT n, 2, repeat('x', 1800) FROM generate_series(1000, 5300) n;
+INSERT INTO remarks (note_id) SELECT 1 FROM generate_series(1, 12);";
+const UNCHECKED: &str = "SET session_replication_role = replica;";
 
 #[test]
 fn last_delivery_with_the_rows_stays_until_they_have_an_owner_again() {
@@ -45,4 +58,110 @@ fn earlier_stray_row_does_not_hide_a_later_loss() {
     let kept = deliver();
     assert!(kept.contains(&complete));
     assert_eq!(kept.len(), 2);
+}
+
+#[test]
+fn later_loss_counts_in_a_growing_table_and_only_for_its_tenant() {
+    let service = Service::start();
+    service.operator.write("uploads/1/scan.bin", "small");
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    let deliver = |sql: &str| {
+        service.operator.sqlite("app.db", sql);
+        assert_eq!(run(&service.operator, "run nightly").code, Some(1));
+        sync(&acme);
+        acme.snapshot_cids()
+    };
+    deliver(
+        "CREATE TABLE remarks (id INTEGER PRIMARY KEY, note_id INT NOT NULL REFERENCES notes);
+         INSERT INTO remarks (note_id) VALUES (1), (1), (1), (1), (1), (3), (99)",
+    );
+    assert_eq!(deliver("DELETE FROM remarks WHERE id = 2").len(), 1);
+    let complete = deliver("UPDATE remarks SET note_id = 99 WHERE note_id = 3");
+    assert_eq!(complete.len(), 1);
+    // Neither number of rows changes.
+    deliver("UPDATE remarks SET note_id = 100 - note_id WHERE id IN (1, 7)");
+    let kept = deliver("INSERT INTO remarks (note_id) VALUES (1), (1)");
+    assert!(kept.contains(&complete[0]) && kept.len() == 2, "{kept:?}");
+}
+
+#[test]
+fn sums_notice_a_disabled_foreign_key() {
+    assert_rounds_spare_orphans("sums", 2);
+}
+
+/// Each of the two deliveries that stay needs the one before it.
+#[test]
+fn slot_notices_a_disabled_foreign_key() {
+    assert_rounds_spare_orphans("slot", 4);
+}
+
+#[test]
+fn runs_for_one_tenant_replace_nothing_until_foreign_keys_are_checked() {
+    let server = PostgresServer::start();
+    let (service, acme) = subscribe_to(&server, "");
+    let deliver = |line, code| {
+        assert_eq!(run(&service.operator, line).code, Some(code));
+        sync(&acme);
+        acme.snapshot_cids()
+    };
+    let complete = deliver("run live", 0).remove(0);
+    server.psql(
+        &server.url("app"),
+        &format!("{UNCHECKED} UPDATE remarks SET note_id = 99 WHERE id = 1"),
+    );
+    deliver("run live --only acme", 0);
+    deliver("run live --only acme", 0);
+    assert!(deliver("run live", 1).contains(&complete));
+    server.psql(&server.url("app"), "UPDATE remarks SET note_id = 1");
+    assert_eq!(deliver("run live", 0).len(), 1);
+}
+
+/// Takes several seconds, because rounds are at least one second apart.
+fn assert_rounds_spare_orphans(method: &str, staying: usize) {
+    let server = PostgresServer::start_with("-c wal_level=logical");
+    let (service, acme) = subscribe_to(&server, &format!(" --every 1s --changes {method}"));
+    let deliver = |word: &str, sql: &str| {
+        server.psql(
+            &server.url("app"),
+            &format!("BEGIN; {sql} UPDATE notes SET text = '{word}' WHERE id = 1; COMMIT"),
+        );
+        wait_until(word, || {
+            let cid = sync(&acme).last()?["cid"].as_str()?.to_owned();
+            acme.ok(&["dump", &cid, "public.notes"])
+                .contains(word)
+                .then_some(cid)
+        })
+    };
+    deliver("anvil", "");
+    // No full pass has seen this row.
+    let complete = deliver("barrel", "INSERT INTO remarks (note_id) VALUES (2);");
+    deliver(
+        "chisel",
+        &format!("{UNCHECKED} DELETE FROM notes WHERE id = 2;"),
+    );
+    deliver("drill", "INSERT INTO remarks (note_id) VALUES (1), (1);");
+    deliver("easel", "");
+    let kept = acme.snapshot_cids();
+    assert!(
+        kept.contains(&complete) && kept.len() <= staying,
+        "{kept:?}"
+    );
+    assert_eq!(run(&service.operator, "status").code, Some(1));
+}
+
+/// Returns a service with the plan `live`, and a subscriber that keeps only the last delivery.
+fn subscribe_to(server: &PostgresServer, options: &str) -> (Service, Sandbox) {
+    let url = server.create_database("app");
+    server.psql(&url, WITH_FOREIGN_KEYS);
+    let service = Service::start();
+    run(&service.operator, "plan remove nightly --yes").succeeded();
+    run(
+        &service.operator,
+        &format!("plan add live {url} --each-tenant tenants.id{options}"),
+    )
+    .succeeded();
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    (service, acme)
 }

@@ -105,3 +105,20 @@ fn daily_pass_reports_new_content_behind_old_times() {
         "{warnings:?}"
     );
 }
+
+#[test]
+fn only_the_daily_pass_reads_files_with_old_times() {
+    let service = Service::new();
+    service.0.write("up/1/scan", vec![b'.'; 100_000]);
+    service.begin("--files up/{id}/** --trust-times");
+    let reads_the_file = |time| {
+        service.sql("UPDATE notes SET body = body || '!' WHERE id = 1");
+        service.0.run_at(time, &["run", "live"]).succeeded();
+        let sql = "SELECT max(bytes_read) >= 100000 FROM plans";
+        service.0.sqlite("home/delivery/roster.sqlite", sql).trim() == "1"
+    };
+    // No export trusts the times of a new file.
+    reads_the_file("+1m");
+    assert!(!reads_the_file("+2m"));
+    assert!(reads_the_file("+24h"));
+}

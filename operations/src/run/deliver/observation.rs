@@ -9,7 +9,7 @@ use delivery::{
 use holders::copies::Settings;
 use privacy::{
     subject::ErasureList,
-    tenant::{FileClaims, changes::Basis},
+    tenant::{BrokenKeys, FileClaims, changes::Basis},
 };
 use snapshot::{clock::now_ms, home::Home};
 
@@ -56,6 +56,7 @@ pub(super) struct Observation {
     /// Sum of each tenant, if a slot knows them.
     pub(super) sums: Option<Vec<Digest>>,
     pub(super) basis: Option<Arc<Basis>>,
+    pub(super) broken: BrokenKeys,
     pub(super) day_ms: u64,
     /// True if the operator asks for deliveries, whatever has changed.
     pub(super) is_forced: bool,
@@ -156,6 +157,7 @@ impl Observation {
         ));
         let mut sums = None;
         let mut basis = None;
+        let mut broken = BrokenKeys::default();
         if let Some(continuity) = continuity {
             continuity.adopt(settings);
             let poll = || continuity.slot().poll(session, home, plan, &ids);
@@ -163,6 +165,7 @@ impl Observation {
                 start.time_ms = start.time_ms.min(polled.as_of_ms);
                 sums = Some(polled.sums.iter().map(Digest::of).collect());
                 basis = Some(polled.basis);
+                broken = polled.broken;
             }
         }
         let is_for_all = plan.export.tenant.only.is_empty();
@@ -196,6 +199,7 @@ impl Observation {
             surroundings,
             sums,
             basis,
+            broken,
             day_ms,
         })
     }

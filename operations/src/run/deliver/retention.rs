@@ -34,6 +34,8 @@ pub(super) struct Retention<'a> {
     pub(super) clean_ms: u64,
     /// True until a full pass has checked new rows without a tenant.
     pub(super) may_lack_rows: bool,
+    /// True if the deliveries have a [`delivery::OrphanCheck`].
+    pub(super) is_unchecked: bool,
     has_files: AtomicBool,
 }
 
@@ -56,6 +58,7 @@ impl<'a> Retention<'a> {
             knowledge: Knowledge::Pending,
             clean_ms: 0,
             may_lack_rows: false,
+            is_unchecked: false,
             has_files: AtomicBool::new(false),
         }
     }
@@ -145,13 +148,17 @@ impl<'a> Retention<'a> {
             is_complete
         };
         if !options.rules.is_empty() {
-            // Only the next pass finds the rows that have lost their owner despite a foreign key.
+            // Only the next pass finds the rows that own each other in a circle, and so have no tenant.
             let checked = (history.deliveries.iter())
                 .find(|one| one.plan == *name && one.time_ms >= self.clean_ms);
             let reason = "the deliveries of a daily pass without warnings";
             options
                 .spared
                 .extend(checked.map(|one| (one.root, reason.to_owned())));
+            let mut own = history.deliveries.iter().filter(|one| one.plan == *name);
+            if let Some(previous) = own.nth_back(1).filter(|_| self.is_unchecked) {
+                options.spare_before_unchecked(previous.root);
+            }
         }
         if applies {
             if !is_complete {

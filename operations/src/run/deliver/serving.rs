@@ -45,6 +45,7 @@ impl Round<'_> {
             is_whole: batch.is_whole(),
             sums: batch.seen.sums.as_deref(),
             basis: batch.seen.basis.as_deref(),
+            broken: &batch.seen.broken,
             ownerless: batch.ownerless(),
             leaving: batch.seen.leaving(),
             choose: &|versions: &[Version], claims: &FileClaims| batch.choose(versions, claims),
@@ -124,6 +125,7 @@ impl Round<'_> {
             Some(batch) => batch.count_tenantless(divided),
             None => divided.is_excerpt(),
         });
+        pass.retention.is_unchecked = divided.is_some_and(|one| one.orphan_check.is_some());
         pass.retention.clean_ms = batch.map_or(0, Batch::clean_ms);
         pass.has_warnings = !self.tally.common_warnings.is_empty();
         if pass.has_warnings {

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use privacy::tenant::changes::Basis;
+use privacy::tenant::{BrokenKeys, changes::Basis};
 use snapshot::{clock::now_ms, home::Home};
 use tables::database::feed::FeedOptions;
 
@@ -45,6 +45,7 @@ pub(super) struct Polled {
     /// Value of each tenant, which stays the same only as long as its rows do.
     pub(super) sums: Vec<[u8; 32]>,
     pub(super) basis: Arc<Basis>,
+    pub(super) broken: BrokenKeys,
 }
 
 impl Slot {
@@ -97,6 +98,7 @@ impl Slot {
             as_of_ms,
             sums,
             basis: followed.marks.basis(),
+            broken: followed.marks.broken_keys().clone(),
         }))
     }
 

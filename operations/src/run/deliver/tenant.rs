@@ -258,8 +258,14 @@ impl<'a, 'b> SecondPass<'a, 'b> {
             found.set(Some(content));
             equal.get().is_none()
         };
+        let is_new_day = batch
+            .ledger()
+            .stamps
+            .of(&turn.tenant.name)
+            .is_none_or(|last| last.day_ms != batch.seen.day_ms);
         let tracking = Tracking {
             seed: task.seed,
+            is_new_day,
             files: &batch.seen.surroundings.files,
             is_needed: &is_needed,
         };

@@ -19,6 +19,8 @@ pub(super) enum Interest {
     Children = 2,
     /// The rows that have the key.
     Parents = 4,
+    /// The rows that refer to the key, whose own row has been deleted or has got another key.
+    Orphans = 8,
 }
 
 /// Hash of a key. Its halves need no padding beside the number of a tenant.

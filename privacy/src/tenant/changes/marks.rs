@@ -25,7 +25,7 @@ use crate::{
     input::Input,
     sort::random_key,
     subset::{Request, columns::is_unique, settled::Settled},
-    tenant::{EachTenant, holds_large_object},
+    tenant::{BrokenKeys, EachTenant, holds_large_object},
 };
 
 /// Age at which the filter is built again, without the keys of deleted and moved rows.
@@ -41,6 +41,7 @@ pub struct Marks {
     identities: Vec<Vec<usize>>,
     rules: Rules,
     filter: Filter,
+    broken: BrokenKeys,
     /// Time and size of the filter when it was built.
     built: (Instant, usize),
     /// All ids so far. Their positions are the numbers of the tenants.
@@ -84,6 +85,7 @@ impl Marks {
             each: each.clone(),
             schema,
             filter: Filter::new(),
+            broken: BrokenKeys::default(),
             built: (Instant::now(), 0),
             ids: Vec::new(),
             values: HashMap::new(),
@@ -123,7 +125,10 @@ impl Marks {
             }
         })?;
         result?;
-        let mut marked = walk.close(&mut Input::new(Box::new(self.feed.database()), progress))?;
+        let mut marked = walk.close(
+            &mut Input::new(Box::new(self.feed.database()), progress),
+            &mut self.broken,
+        )?;
         let mut is_outdated = self.built.0.elapsed() > FILTER_AGE_MAX
             || self.filter.len() > self.built.1 + FILTER_GROWTH_MAX;
         if are_rules_doubtful {
@@ -163,6 +168,12 @@ impl Marks {
         self.rules.basis.clone()
     }
 
+    /// Returns the tables that have had orphans since the filter was built. An inserted orphan was nobody's, and can be missed.
+    #[must_use]
+    pub fn broken_keys(&self) -> &BrokenKeys {
+        &self.broken
+    }
+
     fn add_ids(&mut self, ids: &[String]) -> Result<(), PrivacyError> {
         for id in ids {
             if !self.values.contains_key(id) {
@@ -175,6 +186,7 @@ impl Marks {
 
     fn build_filter(&mut self, progress: &Progress) -> Result<(), PrivacyError> {
         self.filter = Filter::new();
+        self.broken = BrokenKeys::default();
         let references = self.rules.settled.all_references();
         let routes = Routes::new(
             &self.schema,
@@ -187,7 +199,10 @@ impl Marks {
         for (tenant, id) in (0..).zip(&self.ids) {
             walk.add_tenant(tenant, id);
         }
-        walk.close(&mut Input::new(Box::new(self.feed.database()), progress))?;
+        walk.close(
+            &mut Input::new(Box::new(self.feed.database()), progress),
+            &mut self.broken,
+        )?;
         self.built = (Instant::now(), self.filter.len());
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 mod filter;
 mod marks;
+mod orphans;
 mod routes;
 mod sums;
 mod walk;

@@ -17,19 +17,20 @@ use tables::database::{
 
 use super::{
     filter::{EVERYBODY, Filter, Interest, KeyHash},
+    orphans::Suspects,
     routes::{Route, Routes},
 };
 use crate::{
     PrivacyError,
     input::{Input, Row, stop_if_asked},
     subset::keys::{KeyReader, PART_END},
-    tenant::lookup::terms,
+    tenant::{BrokenKeys, lookup::terms},
 };
 
 /// Maximum number of entries in the filter, of about 20 bytes each.
 const ENTRIES_MAX: usize = 12_000_000;
 /// Maximum number of keys to look up in one table. For more, the walk reads the keys of all its rows.
-const LOOKUP_KEYS_MAX: usize = 10_000;
+pub(super) const LOOKUP_KEYS_MAX: usize = 10_000;
 /// Maximum number of passes over the tables. A deep tree needs one for each level.
 const PASSES_MAX: usize = 256;
 
@@ -40,6 +41,7 @@ pub(super) struct Walk<'a> {
     /// Rows that new interests may match, by table.
     open: BTreeMap<usize, Wanted>,
     marked: BTreeSet<u32>,
+    suspects: Suspects<'a>,
 }
 
 #[derive(Default)]
@@ -87,11 +89,13 @@ impl<'a> Walk<'a> {
             filter,
             open: BTreeMap::new(),
             marked: BTreeSet::new(),
+            suspects: Suspects::new(routes),
         }
     }
 
     /// Makes [`Walk::close`] read all rows, as an empty filter needs it.
     pub(super) fn want_all(&mut self) {
+        self.suspects.add_all();
         for route in self.routes.tables.iter().flatten() {
             self.open.entry(route.table.index).or_default().is_all = true;
         }
@@ -114,7 +118,9 @@ impl<'a> Walk<'a> {
             return Ok(());
         };
         if let Some(old) = change.old {
-            self.mark_holders(route, old)?;
+            let is_held = self.mark_holders(route, old)?;
+            self.suspects
+                .add_change(route, change, is_held, self.filter)?;
         }
         match change.new {
             Some(new) if new.has(&route.uses.columns) => {
@@ -123,17 +129,22 @@ impl<'a> Walk<'a> {
             // Each tenant of the row has its key already, or gets it from the database.
             Some(new) => {
                 self.open.entry(change.table).or_default().is_all = true;
-                self.mark_holders(route, new)
+                self.mark_holders(route, new).map(drop)
             }
             None => Ok(()),
         }
     }
 
-    /// Closes the filter for the state of `input`. Returns the marked tenants, which can include [`EVERYBODY`].
-    pub(super) fn close(mut self, input: &mut Input<'_>) -> Result<BTreeSet<u32>, PrivacyError> {
+    /// Closes the filter for the state of `input`, and adds to `broken`. Returns the marked tenants, which can include [`EVERYBODY`].
+    pub(super) fn close(
+        mut self,
+        input: &mut Input<'_>,
+        broken: &mut BrokenKeys,
+    ) -> Result<BTreeSet<u32>, PrivacyError> {
         let routes = self.routes;
         for _ in 0..PASSES_MAX {
             if self.open.is_empty() {
+                self.suspects.check(input, broken)?;
                 return Ok(self.marked);
             }
             for route in routes.tables.iter().flatten() {
@@ -145,19 +156,24 @@ impl<'a> Walk<'a> {
         Err(unsuitable("chains of references are too long"))
     }
 
-    /// Marks the tenants that have had a row with the same identity.
-    fn mark_holders(&mut self, route: &Route<'_>, logged: &LoggedRow) -> Result<(), PrivacyError> {
+    /// Marks the tenants that have had a row with the same identity. Returns true if there are any.
+    fn mark_holders(
+        &mut self,
+        route: &Route<'_>,
+        logged: &LoggedRow,
+    ) -> Result<bool, PrivacyError> {
         if route.is_shared || !logged.has(route.identity) {
             self.marked.insert(EVERYBODY);
-            return Ok(());
+            return Ok(true);
         }
         let identity = self.identity(
             route,
             Row::split(route.table, 0, &logged.line, &mut Vec::new())?,
         );
-        self.marked
-            .extend(self.filter.tenants(identity?, Interest::Row));
-        Ok(())
+        let mut holders = self.filter.tenants(identity?, Interest::Row).peekable();
+        let is_held = holders.peek().is_some();
+        self.marked.extend(holders);
+        Ok(is_held)
     }
 
     fn identity(&self, route: &Route<'_>, row: Row<'_>) -> Result<KeyHash, PrivacyError> {
@@ -189,21 +205,9 @@ impl<'a> Walk<'a> {
             .collect::<Option<Vec<Term>>>()
             .filter(|_| !wanted.is_all);
         let mut fields = Vec::new();
-        let mut result = Ok(());
-        let mut visit = |line: &[u8]| {
-            result = stop_if_asked(&input.progress)
-                .and_then(|()| self.add_line(route, line, &mut fields, Origin::Database));
-            if result.is_ok() {
-                ControlFlow::Continue(())
-            } else {
-                ControlFlow::Break(())
-            }
-        };
-        match terms.and_then(|terms| input.database.read_matching(scan, &terms, &mut visit)) {
-            Some(read) => read?,
-            None => input.database.read_rows(scan, &mut visit)?,
-        }
-        result
+        read_matching(input, scan, terms, |line| {
+            self.add_line(route, line, &mut fields, Origin::Database)
+        })
     }
 
     fn term(&self, route: &Route<'_>, end: End, keys: &[Vec<u8>]) -> Option<Term> {
@@ -361,6 +365,29 @@ impl<'a> Walk<'a> {
             wanted.keys.entry(end).or_default().push(key.to_vec());
         }
     }
+}
+
+/// Passes at least the rows that match any term to `add`, or all rows without `terms`.
+pub(super) fn read_matching(
+    input: &mut Input<'_>,
+    scan: Scan<'_>,
+    terms: Option<Vec<Term>>,
+    mut add: impl FnMut(&[u8]) -> Result<(), PrivacyError>,
+) -> Result<(), PrivacyError> {
+    let mut result = Ok(());
+    let mut visit = |line: &[u8]| {
+        result = stop_if_asked(&input.progress).and_then(|()| add(line));
+        if result.is_ok() {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
+    };
+    match terms.and_then(|terms| input.database.read_matching(scan, &terms, &mut visit)) {
+        Some(read) => read?,
+        None => input.database.read_rows(scan, &mut visit)?,
+    }
+    result
 }
 
 /// Returns the error for a database whose changes only sums can find.

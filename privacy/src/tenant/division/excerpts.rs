@@ -1,6 +1,6 @@
 //! Finds the rows in the excerpt of each tenant from their keys alone, and copies none.
 
-use std::{cell::OnceCell, ops::Range};
+use std::{cell::OnceCell, collections::BTreeSet, ops::Range};
 
 use tables::schema::Schema;
 
@@ -9,7 +9,7 @@ use super::{
     numbering::{NOBODY, STRANGER, TenantNumbers},
     search::Search,
 };
-use crate::{PrivacyError, input::Input, subset::settled::Settled};
+use crate::{PrivacyError, input::Input, subset::settled::Settled, tenant::BrokenKeys};
 
 /// Tenant of a row that belongs to more than one.
 const SEVERAL: u32 = STRANGER - 1;
@@ -68,6 +68,18 @@ impl Excerpts {
         (0..)
             .zip(roots)
             .map(move |(tenant, roots)| search.share(tenant, roots).rows)
+    }
+
+    pub(in crate::tenant) fn broken_keys(&self, schema: &Schema) -> BrokenKeys {
+        let links = &self.links;
+        let missing = (0..links.key_count as u32).filter(|&key| links.parents.of(key).is_empty());
+        let orphans = missing.flat_map(|key| links.children.of(key));
+        let tables = orphans.map(|&row| links.rows.partition_point(|rows| rows.end <= row));
+        let mut broken = BrokenKeys::default();
+        for at in BTreeSet::from_iter(tables) {
+            broken.insert(&schema.tables[at]);
+        }
+        broken
     }
 
     pub(in crate::tenant) fn claim(&self, tenant: u32, row: u32) -> Claim {

@@ -12,6 +12,7 @@ mod exportable;
 mod links;
 mod numbering;
 mod read;
+mod row_keys;
 mod search;
 mod shares;
 pub(super) mod spool;
@@ -27,9 +28,10 @@ pub(super) use self::read::Pass;
 use self::{cache::Cache, shares::Shares};
 pub use self::{
     exportable::ExportableTable,
+    row_keys::RowKeys,
     survey::{Survey, TableOwner},
 };
-use super::{TenantSource, analysis::Analysis};
+use super::{TenantSource, analysis::Analysis, lookup::dangling::is_trusted};
 use crate::{
     PrivacyError, Problem,
     input::Input,
@@ -172,6 +174,28 @@ impl Division<'_> {
             .collect()
     }
 
+    /// Returns the keys of the tenant at a position, for each table in which this division has found such rows.
+    #[must_use]
+    pub fn row_keys(&self, position: usize) -> BTreeMap<String, RowKeys> {
+        self.shares
+            .as_ref()
+            .map(|shares| shares.row_keys(position))
+            .unwrap_or_default()
+    }
+
+    /// Returns true if a broken foreign key that the caller has not named would hide rows without a tenant.
+    #[must_use]
+    pub fn trusts_foreign_keys(&self) -> bool {
+        !self.is_whole
+            && self.shares.as_ref().is_some_and(|Shares { settled, .. }| {
+                settled
+                    .map
+                    .references
+                    .iter()
+                    .any(|one| is_trusted(self.analysis.schema(), settled, one))
+            })
+    }
+
     /// Counts by table the rows without a tenant that tenants can get as parents, in a map without `[owners]`. Only a whole
     /// division knows if any tenant does, and warns of the others.
     #[must_use]
@@ -182,7 +206,7 @@ impl Division<'_> {
             .unwrap_or_default()
     }
 
-    /// Adds the [`Division::ownerless_tables`] of an earlier division, unless this one is whole. Lookups trust foreign keys.
+    /// Adds the [`Division::ownerless_tables`] of an earlier division, unless this one is whole. Lookups miss rows that own each other.
     pub fn assume_ownerless(&mut self, names: &[String]) {
         if let Some(shares) = &mut self.shares
             && !self.is_whole

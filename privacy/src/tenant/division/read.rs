@@ -23,7 +23,10 @@ use crate::{
         paths::Path,
         settled::{Extent, Settled},
     },
-    tenant::{add_large_objects, analysis::Analysis, holds_large_object, lookup, source_warnings},
+    tenant::{
+        BrokenKeys, add_large_objects, analysis::Analysis, holds_large_object, lookup,
+        source_warnings,
+    },
 };
 
 /// Number of tenants for which the indexes are tried even if they are all that are hosted. The database can have many more.
@@ -37,7 +40,7 @@ enum Demand<'w> {
     /// The tenants at these positions, from a pass over all rows.
     Scan(&'w [usize]),
     /// The tenants at these positions, by indexes if possible.
-    Lookup(&'w [usize]),
+    Lookup(&'w [usize], &'w BrokenKeys),
 }
 
 /// Findings of a pass over all rows, from which the sums of the tenants follow.
@@ -97,6 +100,7 @@ impl<'a> Division<'a> {
         each: &EachTenant,
         ids: &[String],
         wanted: &[usize],
+        broken: &BrokenKeys,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         let size_min = if cfg!(test) { 0 } else { lookup::SIZE_MIN };
@@ -106,7 +110,7 @@ impl<'a> Division<'a> {
                     .size_for_lookups()
                     .is_some_and(|size| size >= size_min));
         let demand = if is_useful && !request.reads_all {
-            Demand::Lookup(wanted)
+            Demand::Lookup(wanted, broken)
         } else {
             Demand::Scan(wanted)
         };
@@ -132,7 +136,8 @@ impl<'a> Division<'a> {
             let exportable = exportable::list(input, &schema, &request.map, &settled)?;
             Ok::<_, PrivacyError>((settled, exportable))
         };
-        let (cache, extent, (settled, exportable)) = if let Demand::Lookup(wanted) = demand {
+        let (cache, extent, (settled, exportable)) = if let Demand::Lookup(wanted, broken) = demand
+        {
             // The cache would read all columns of each table that these decisions look at.
             let mut input = Input::new(database, progress);
             let (settled, exportable) = settle(&mut input)?;
@@ -140,7 +145,7 @@ impl<'a> Division<'a> {
             let (database, extent) = if wanted.is_empty() || settled.scope.own_schema.is_some() {
                 (input.database, Extent::Lookup)
             } else {
-                lookup::narrow(input, &schema, &settled, &wanted)?
+                lookup::narrow(input, &schema, &settled, &wanted, broken)?
             };
             (Cache::new(database)?, extent, (settled, exportable))
         } else {
@@ -282,7 +287,7 @@ impl<'a> Division<'a> {
 impl Demand<'_> {
     /// Returns for each of `count` tenants if it is wanted.
     fn flags(&self, count: usize) -> Vec<bool> {
-        let (Self::Scan(wanted) | Self::Lookup(wanted)) = *self else {
+        let (Self::Scan(wanted) | Self::Lookup(wanted, _)) = *self else {
             return vec![true; count];
         };
         let mut flags = vec![false; count];

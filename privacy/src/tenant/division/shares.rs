@@ -17,6 +17,7 @@ use super::{
     cache::{Cache, Excerpt},
     links::Links,
     numbering::TenantNumbers,
+    row_keys::{self, RowKeys, TableKeys},
     search::{Search, Share},
     spool::{BLOCK_LEN_MAX, Block, SpoolWriter},
 };
@@ -47,6 +48,7 @@ pub(super) struct Shares {
     rows: Vec<Range<u32>>,
     is_divided: Vec<bool>,
     shares: Vec<Share>,
+    keys: Vec<TableKeys>,
     /// Blocks of each tenant, with their tables.
     blocks: Vec<Vec<(usize, Block)>>,
     /// Tenants whose id is equal to another one.
@@ -154,6 +156,13 @@ impl Shares {
         let is_divided = (0..settled.paths.len())
             .map(|table| settled.is_partial(table) && settled.labels != Some(table));
         let divided = Self {
+            keys: row_keys::read(
+                &mut input,
+                schema,
+                settled.scope.unexplained.iter().copied(),
+                &links.rows,
+                &with_tenant,
+            )?,
             warnings: unused.chain(counted).chain(unexplained).collect(),
             owner_counts,
             tenantless,
@@ -171,6 +180,10 @@ impl Shares {
     /// Returns the numbers of the rows of each tenant.
     pub(super) fn rows(&self) -> Vec<&[u32]> {
         self.shares.iter().map(|share| &share.rows[..]).collect()
+    }
+
+    pub(super) fn row_keys(&self, tenant: usize) -> BTreeMap<String, RowKeys> {
+        row_keys::of_share(&self.keys, &self.shares[tenant].rows)
     }
 
     pub(super) fn excerpt(&self, tenant: usize) -> Excerpt<'_> {
@@ -324,7 +337,7 @@ fn count_owners(
 }
 
 /// Returns the positions of the members of a range in a sorted list.
-fn positions_in(sorted: &[u32], range: &Range<u32>) -> Range<usize> {
+pub(super) fn positions_in(sorted: &[u32], range: &Range<u32>) -> Range<usize> {
     let position = |end: u32| sorted.partition_point(|&row| row < end);
     position(range.start)..position(range.end)
 }

@@ -1,10 +1,11 @@
 //! Finds the rows whose owner is gone. No index leads to them, so this compares the keys of both tables.
 //!
-//! Reads nothing for references that the database enforces, and for tables whose rows may lack a tenant by the map.
+//! Reads nothing for foreign keys that are not known to be broken, and for tables whose rows may lack a tenant by the map.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::schema::Schema;
+use serde::{Deserialize, Serialize};
+use tables::schema::{Schema, Table};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::{rounds::Round, terms};
@@ -21,17 +22,35 @@ use crate::{
 /// Maximum number of missing keys of one reference. Reading all rows is faster than asking for more.
 const KEYS_MAX: usize = 100_000;
 
+/// Tables in which a row names a missing owner. A session can turn foreign keys off, so the schema does not rule that out.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BrokenKeys(BTreeSet<String>);
+
+impl BrokenKeys {
+    pub(in crate::tenant) fn insert(&mut self, table: &Table) {
+        self.0.insert(table.own_name().to_owned());
+    }
+}
+
+/// Returns true if [`find`] relies on the database for a reference, unless its table is among the [`BrokenKeys`].
+pub(in crate::tenant) fn is_trusted(
+    schema: &Schema,
+    settled: &Settled,
+    reference: &Reference,
+) -> bool {
+    reference.is_constraint
+        && reference.kind != ReferenceKind::Part
+        && schema.syntax.features().enforces_references
+        && needs_owner(settled, reference)
+}
+
 /// Returns terms for at least the rows that name only missing owners, or `None` if all rows must be read.
 pub(super) fn find(
     input: &mut Input<'_>,
     schema: &Schema,
     settled: &Settled,
+    broken: &BrokenKeys,
 ) -> Result<Option<Round>, PrivacyError> {
-    let is_enforced = |one: &Reference| {
-        one.is_constraint
-            && one.kind != ReferenceKind::Part
-            && schema.syntax.features().enforces_references
-    };
     let references = Vec::from_iter(
         settled
             .map
@@ -40,6 +59,11 @@ pub(super) fn find(
             .filter(|one| needs_owner(settled, one))
             .cloned(),
     );
+    let is_enforced = |one: &Reference| {
+        is_trusted(schema, settled, one)
+            && !broken.0.contains(schema.tables[one.child.table].own_name())
+    };
+    let enforced = Vec::from_iter(references.iter().map(is_enforced));
     let loose = references.iter().filter(|one| !is_enforced(one));
     let parents = BTreeSet::from_iter(
         loose
@@ -70,8 +94,8 @@ pub(super) fn find(
             let mut lost = None;
             reader.read(&uses, row, |key| {
                 if key.is_child && !has_owner {
-                    has_owner = is_enforced(&references[key.reference])
-                        || present.binary_search(&hash(key)).is_ok();
+                    has_owner =
+                        enforced[key.reference] || present.binary_search(&hash(key)).is_ok();
                     lost = (!has_owner).then(|| (key.reference, key.bytes.to_vec()));
                 }
                 Ok(())

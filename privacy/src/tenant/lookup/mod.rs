@@ -3,14 +3,14 @@
 //! Rounds of queries lead from the rows that name the tenant to their children, and then from all rows to their parents. A
 //! query may return too many rows, but never too few. In any doubt, the export reads all rows.
 
-mod dangling;
+pub(super) mod dangling;
 mod excerpt;
 mod rounds;
 pub(super) mod terms;
 
 use tables::{database::Database, schema::Schema};
 
-use self::{excerpt::Excerpt, rounds::Round};
+use self::{dangling::BrokenKeys, excerpt::Excerpt, rounds::Round};
 use crate::{
     PrivacyError,
     input::Input,
@@ -61,8 +61,9 @@ pub(super) fn narrow<'a>(
     schema: &Schema,
     settled: &Settled,
     ids: &[&str],
+    broken: &BrokenKeys,
 ) -> Result<(Box<dyn Database + 'a>, Extent), PrivacyError> {
-    let found = match dangling::find(&mut input, schema, settled)? {
+    let found = match dangling::find(&mut input, schema, settled, broken)? {
         Some(orphans) => rounds::find(&mut input, schema, settled, ids, orphans)?,
         None => None,
     };

@@ -326,9 +326,10 @@ impl<'a> Rounds<'a> {
     fn keep(&mut self, part: &mut Part, line: &[u8]) {
         if let Some(lines) = &mut part.lines {
             self.lines_len += size_of::<usize>() + line.len();
-            match self.lines_len < LINES_LEN_MAX {
-                true => lines.push(line),
-                false => part.lines = None,
+            if self.lines_len < LINES_LEN_MAX {
+                lines.push(line);
+            } else {
+                part.lines = None;
             }
         }
     }

@@ -180,6 +180,7 @@ impl Sample {
             &each,
             &ids,
             wanted,
+            &crate::tenant::BrokenKeys::default(),
             &Progress::default(),
         )
     }

@@ -1,6 +1,7 @@
 //! A slot marks each tenant whose export changes, or ends. It leaves nothing on the server.
 
 mod basis;
+mod orphans;
 mod random;
 mod rows;
 mod run;

@@ -102,7 +102,15 @@ impl Application {
         let (database, request, each) = self.open();
         let ids = IDS.map(str::to_owned);
         match wanted {
-            Some(wanted) => Division::read_some(database, request, &each, &ids, wanted, progress),
+            Some(wanted) => Division::read_some(
+                database,
+                request,
+                &each,
+                &ids,
+                wanted,
+                &privacy::tenant::BrokenKeys::default(),
+                progress,
+            ),
             None => Division::read(database, request, &each, &ids, progress),
         }
         .expect("divides")

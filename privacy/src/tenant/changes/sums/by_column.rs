@@ -149,6 +149,7 @@ impl<'a> Adder<'a> {
         let mut shared = self.decisions;
         let mut sums = Sums {
             basis: Some(self.basis()),
+            broken: excerpts.broken_keys(self.context.schema),
             ..Sums::default()
         };
         for (at, table) in self.tables.iter().enumerate() {

@@ -20,7 +20,7 @@ use crate::{
     input::Input,
     model::Model,
     subset::Request,
-    tenant::{Division, EachTenant, division::Pass},
+    tenant::{BrokenKeys, Division, EachTenant, division::Pass},
 };
 
 /// A sum for each tenant. If two states of a database give a tenant the same sum, they give it the same rows and SQL.
@@ -31,6 +31,7 @@ use crate::{
 pub struct Sums {
     /// In the order of the ids.
     pub values: Vec<u128>,
+    pub broken: BrokenKeys,
     /// Hash of all that the values depend on, apart from the rows in `totals`. Tenants with schemas have none.
     basis: Option<[u8; 32]>,
     /// Tables with the total of their versions. Those that have changed last come first.
