@@ -20,7 +20,7 @@ use souverain_tests::{
 };
 use tlog::now_ms;
 
-use self::writers::{MAP, Share, TABLES, TENANTS, Writers, sorted_lines};
+use self::writers::{GROWTH, MAP, ORPHANING, Share, TABLES, TENANTS, Writers, sorted_lines};
 
 /// Number of writes between two migrations, restarts or kills.
 const WRITES: usize = 5;
@@ -85,6 +85,7 @@ fn live(method: &str, seed: u64, upsets: usize) {
     );
     life.home.ok(&["status"]);
     life.home.ok(&["log", "verify", "--all-tenants"]);
+    life.orphan_a_task();
     note(format_args!(
         "{method}: {} deliveries, {} states",
         life.opened.len(),
@@ -121,6 +122,20 @@ impl Minutes {
         self.run.kill().expect("runs");
         self.run.wait().expect("ends");
         self.run = start(&self.home);
+    }
+
+    /// Shows that both sides learn of a row that loses its owner behind a disabled foreign key.
+    fn orphan_a_task(&mut self) {
+        self.writers.execute(GROWTH);
+        self.check_until_current();
+        self.writers.execute(ORPHANING);
+        self.check_until_current();
+        let shown = ok(
+            &self.home,
+            "--home tenants/t0 show latest --json -i home/identity.txt",
+        );
+        assert!(shown.contains("rows without a tenant"), "{shown}");
+        assert_eq!(self.home.run(&["status"]).code, Some(1));
     }
 
     fn check_until_current(&mut self) {

@@ -28,7 +28,7 @@ CREATE TABLE projects (id serial PRIMARY KEY, org_id int NOT NULL REFERENCES org
 CREATE TABLE tasks (id serial PRIMARY KEY, project_id int NOT NULL REFERENCES projects ON DELETE CASCADE,
     user_id int REFERENCES users, hours int);
 CREATE TABLE remarks (task_id int NOT NULL REFERENCES tasks ON DELETE CASCADE, stars int);
-CREATE TABLE jobs (id serial PRIMARY KEY);
+CREATE TABLE jobs (id serial PRIMARY KEY, payload text);
 INSERT INTO orgs SELECT generate_series(0, 3);
 INSERT INTO users SELECT n, 'user' || n, 0 FROM generate_series(0, 11) n;
 INSERT INTO projects (org_id) SELECT n % 4 FROM generate_series(1, 8) n;
@@ -58,6 +58,13 @@ const MIGRATIONS: [&str; 4] = [
     "TRUNCATE remarks",
     "VACUUM FULL tasks",
 ];
+
+/// Gives the first tenant a task. The jobs make the database large enough for lookups, which rely on foreign keys.
+pub(super) const GROWTH: &str =
+    "BEGIN; INSERT INTO projects VALUES (0, 0); INSERT INTO tasks (project_id) VALUES (0);
+    INSERT INTO jobs (payload) SELECT repeat('x', 1800) FROM generate_series(1, 4300); COMMIT";
+pub(super) const ORPHANING: &str =
+    "SET session_replication_role = replica; DELETE FROM projects WHERE id = 0";
 
 /// Each delivered table, with the query for the rows of the tenant `$ID`.
 pub(super) const TABLES: [(&str, &str); 6] = [
@@ -139,8 +146,12 @@ impl Writers {
         self.commit_all();
         let at = self.pick(MIGRATIONS.len());
         let sql = self.fill(MIGRATIONS[at]);
+        self.execute(&sql);
+    }
+
+    pub(super) fn execute(&mut self, sql: &str) {
         let began_ms = now_ms();
-        self.server.psql(&self.url, &sql);
+        self.server.psql(&self.url, sql);
         self.record(began_ms);
     }
 
