@@ -267,6 +267,12 @@ impl Restore {
             Binding::recall_loss(&tenant, *change, plan)?;
         }
         let resumed = self.account().resume_log(&recap);
+        // Erasures have waited for this. The next round tries again, and reports a failure.
+        if resumed.is_ok()
+            && let Err(error) = self.account().publish_erasures()
+        {
+            tracing::info!(%error, "cannot offer the erasures");
+        }
         show_in_roster(home);
         resumed
     }
