@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use privacy::subject::{DeliveredPersons, Reach};
 use serde::{Deserialize, Serialize};
+use snapshot::home::Home;
 
 use crate::{DeliveryError, files};
 
@@ -27,8 +28,9 @@ impl Reaches {
     }
 
     /// Records the reach of a delivery. The caller has the lock of the account.
-    pub(super) fn add(home: &Path, database: &str, mut reach: Reach) -> Result<(), DeliveryError> {
+    pub(super) fn add(home: &Home, database: &str, mut reach: Reach) -> Result<(), DeliveryError> {
         let added = std::mem::take(&mut reach.persons).add_to(home);
+        let home = home.path();
         added.map_err(DeliveryError::io("write", &DeliveredPersons::path(home)))?;
         let mut all = Self::read(home)?;
         let before = all.of(database);

@@ -20,6 +20,8 @@ pub struct Options {
     pub person: PersonOptions,
     pub dry_run: bool,
     pub keys: KeyOptions,
+    /// See [`Search::same_person_in`].
+    pub same_person_in: Vec<String>,
 }
 
 impl Options {
@@ -28,6 +30,7 @@ impl Options {
             person: PersonOptions::new(who),
             dry_run: false,
             keys: KeyOptions::default(),
+            same_person_in: Vec::new(),
         }
     }
 }
@@ -77,7 +80,7 @@ pub fn run(
     options: &Options,
     on_event: OnEvent<'_>,
 ) -> Result<Option<Report>, Error> {
-    let search = Search::new(session, &options.person)?;
+    let search = Search::new(session, &options.person)?.same_person_in(&options.same_person_in);
     run_in(&search, &options.keys, options.dry_run, on_event)
 }
 
@@ -162,6 +165,9 @@ impl<'a> Planned<'a> {
                 .begin(home, entry::Action::SUBJECT_ERASE)?;
             let step = session.step("erasing");
             let mut tenants = Tenants::read(home);
+            for name in self.search.confirmed {
+                tenants.confirm(name)?;
+            }
             tenants.drop_replaced(session, &self.search.maps);
             let (progress, marks) = (&session.progress, self.erasure.marks(home));
             let done = (self.erasure).run(home, &tenants.addressees, is_exact, progress);

@@ -14,6 +14,7 @@ use delivery::{
 };
 use privacy::subject::{Addressee, Forwarded, StoredMap};
 use snapshot::home::{Home, lacks_recipients};
+use tlog::LogError;
 
 use crate::{Error, Session, export::binding, text::Printable};
 
@@ -24,6 +25,8 @@ pub(super) struct Tenants {
     /// Homes whose logs have got the erasure, or whose mirrors must close because there is no key for it.
     pub(super) told: Vec<PathBuf>,
     bindings: BTreeMap<PathBuf, Binding>,
+    /// Names of the tenants whose lists have the erasure, but whose logs wait for the confirmation of a restore.
+    paused: Vec<String>,
     /// Tenants that may lack the erasure, each with the reason.
     failures: Vec<(String, Error)>,
 }
@@ -70,6 +73,7 @@ impl Tenants {
                         database: selection.database,
                         tenant: selection.tenant,
                         former_ids: binding.former_ids.clone(),
+                        is_confirmed: false,
                     });
                     tenants.addressees.extend(addressees);
                     if binding.rows.is_empty()
@@ -90,6 +94,26 @@ impl Tenants {
                 .push(("the tenants".to_owned(), error.into()));
         }
         tenants
+    }
+
+    /// Takes the rows in doubt in the deliveries of a tenant for the person's.
+    pub(super) fn confirm(&mut self, name: &str) -> Result<(), Error> {
+        let mut is_known = false;
+        for one in self
+            .addressees
+            .iter_mut()
+            .filter(|one| name_of(&one.home) == name)
+        {
+            one.is_confirmed = true;
+            is_known = true;
+        }
+        if is_known {
+            return Ok(());
+        }
+        Err(
+            Error::usage(format!("no tenant with deliveries has the name {name:?}"))
+                .with_hint("nothing was erased; `souverain tenant list` shows the names"),
+        )
     }
 
     /// Adds a failure for each tenant with deliveries that only the roster still knows.
@@ -171,7 +195,8 @@ impl Tenants {
         for (path, recorded) in forwarded {
             let name = name_of(&path);
             match (recorded.map_err(Error::from)).and_then(|()| publish(session, &path)) {
-                Ok(()) => {
+                Ok(false) => self.paused.push(name),
+                Ok(true) => {
                     names.push(name);
                     self.told.push(path);
                 }
@@ -185,6 +210,13 @@ impl Tenants {
     }
 
     pub(super) fn report_failures(&self, session: &Session) -> Result<(), Error> {
+        if !self.paused.is_empty() {
+            let text = format!(
+                "these tenants get the erasure as soon as `souverain tenant confirm-restore` has ended their pause: {}",
+                self.paused.join(", ")
+            );
+            session.warn("erasure-waits", Printable(&text))?;
+        }
         (self.failures.iter()).try_for_each(|(whom, error)| warn(session, whom, error))
     }
 }
@@ -194,10 +226,15 @@ pub(super) fn name_of(home: &Path) -> String {
     home.file_name().unwrap_or_default().display().to_string()
 }
 
-fn publish(session: &Session, path: &Path) -> Result<(), Error> {
+/// Returns false if the tenant is paused.
+fn publish(session: &Session, path: &Path) -> Result<bool, Error> {
     let home = Home::open(path)?;
     delivery::state::ask_for_hosted(path, session.id.into_bytes());
-    Ok(Account::new(&home, session.id.into_bytes()).publish_erasures()?)
+    match Account::new(&home, session.id.into_bytes()).publish_erasures() {
+        Ok(()) => Ok(true),
+        Err(DeliveryError::Log(LogError::Paused)) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn warn(session: &Session, whom: &str, error: impl Display) -> Result<(), Error> {

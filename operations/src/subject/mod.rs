@@ -87,6 +87,7 @@ pub struct Search<'a> {
     tenants: TenantScope,
     /// Filter for errors, before the log gets them.
     censor: Option<Censor>,
+    confirmed: &'a [String],
 }
 
 impl<'a> Search<'a> {
@@ -100,7 +101,17 @@ impl<'a> Search<'a> {
             home,
             tenants: person.tenants(),
             censor: None,
+            confirmed: &[],
         })
+    }
+
+    /// Names the hosted tenants in whose deliveries an erasure takes the rows in doubt for the person's.
+    #[must_use]
+    pub fn same_person_in(self, tenants: &'a [String]) -> Self {
+        Self {
+            confirmed: tenants,
+            ..self
+        }
     }
 
     fn censor(&self, error: Error) -> Error {

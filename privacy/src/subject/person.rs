@@ -152,17 +152,6 @@ impl KnownRow {
         }
     }
 
-    /// Returns the row with only some of its identifiers and values.
-    pub(super) fn reduced(&self, identifiers: BTreeSet<Digest>, values: BTreeSet<Digest>) -> Self {
-        let mut row = Self {
-            identifiers,
-            evidence: &self.evidence & &values,
-            values,
-        };
-        row.distrust_key();
-        row
-    }
-
     /// Describes a row by the hash of its key, and by the values that no delivery withholds.
     pub(super) fn by_key(key: BTreeSet<Digest>, shown: BTreeSet<Digest>) -> Self {
         Self {

@@ -102,3 +102,21 @@ fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
     }
     assert_eq!(service.ok("--home reader log fork").stdout, "");
 }
+
+#[test]
+fn erasure_before_the_confirmation_is_offered_with_it() {
+    let mut service = Service::copying_to("./vault");
+    service.server = None;
+    service.operator.sqlite("app.db", "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id REFERENCES tenants, email TEXT); INSERT INTO users VALUES (1, 1, 'a@example.org')");
+    service.ok("tenant add acme --id 1 --to home/recipients.txt");
+    service.ok("subject map sqlite:app.db");
+    service.deliver();
+    service.lose_disk("old");
+    service.ok(&format!("{RECOVER} ./vault"));
+    let erased = service.ok("subject erase a@example.org --yes");
+    erased.assert_stderr_has("has ended their pause: acme");
+    assert!(!erased.stderr.contains("cannot pass"), "{erased:?}");
+    service.ok("tenant confirm-restore --yes");
+    let log = service.ok("--home tenants/acme log show").stdout;
+    assert!(log.contains("deliver.erasures"), "{log}");
+}

@@ -28,6 +28,9 @@ use crate::{context::Context, output::is_confirmed};
 pub(crate) struct Args {
     #[command(flatten)]
     person: PersonOptions,
+    /// Also erase the rows in doubt from the deliveries of this tenant, after a warning has named it; can be repeated
+    #[arg(long, value_name = "NAME")]
+    same_person_in: Vec<String>,
     /// Print what would be erased, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -62,12 +65,14 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let Self {
             person,
+            same_person_in,
             dry_run,
             yes,
             keys,
         } = self;
         let options = &mut erase::Options::new(person.who.clone());
         (options.person, options.dry_run, options.keys) = (person, dry_run, keys);
+        options.same_person_in = same_person_in;
         let mut print = |event: Event<'_>| match event {
             Event::Plan(plan) => print_plan(context, plan),
             Event::Erased(report) => print_result(context, report),
@@ -76,7 +81,7 @@ impl Args {
         if yes || dry_run {
             return erase::run(context, options, &mut print).map(drop);
         }
-        let search = Search::new(context, &options.person)?;
+        let search = Search::new(context, &options.person)?.same_person_in(&options.same_person_in);
         let Some(planned) = erase::prepare(&search, &options.keys, &mut print)? else {
             return Ok(());
         };

@@ -63,7 +63,7 @@ impl PlannedErasure<'_> {
         );
         let (mut open, mut gaps) = (Vec::new(), self.gaps_of_records());
         let mut forwarding = Forwarding::new(addressees, self.inquiry.who);
-        for ((stored, part), shown) in self.inquiry.maps.iter().zip(parts).zip(shown) {
+        for ((stored, mut part), shown) in self.inquiry.maps.iter().zip(parts).zip(shown) {
             let mut database = match part.is_empty() {
                 true => {
                     gaps.extend(part.unsearched);
@@ -77,9 +77,12 @@ impl PlannedErasure<'_> {
                 stored,
                 database: &mut *database,
                 person: &part.person,
+                former: &part.recalled.former,
+                known: &mut part.pending.delivered,
+                is_fully_known: !self.earlier.is_request_unread,
                 progress,
             };
-            forwarding.add(before, &self.coverage);
+            gaps.extend(forwarding.add(before, &self.coverage));
             let mut changed = self.change(stored, &part, &mut *database, progress)?;
             gaps.append(&mut changed.gaps);
             let entry = self.entry(&part, &changed, &*database, &history, &recipients)?;

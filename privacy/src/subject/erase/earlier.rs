@@ -7,6 +7,7 @@ use snapshot::{home::Home, keys::Identities};
 
 use super::{
     blank::Columns,
+    known::Known,
     list::{Erasure, ErasureList, tag},
 };
 use crate::{
@@ -36,6 +37,9 @@ pub(super) struct Pending {
     pub(super) files: Vec<OwnFile>,
     /// Materialised views that could not be refreshed.
     pub(super) views: BTreeSet<String>,
+    /// Versions of the person's rows, while rows in the deliveries of a tenant are in doubt.
+    #[serde(default, skip_serializing_if = "Known::is_empty")]
+    pub(super) delivered: Known,
 }
 
 /// The records of a home that can be about a person.
@@ -95,6 +99,7 @@ impl Earlier {
                 known.patterns.extend(pending.patterns);
                 known.files.extend(pending.files);
                 known.views.extend(pending.views);
+                known.delivered.extend(pending.delivered);
             }
         }
         let addresses: Vec<u64> = searches.iter().map(address).collect();

@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io,
+    fmt::Display,
     path::{Path, PathBuf},
 };
 
@@ -12,15 +12,19 @@ use snapshot::{home::Home, progress::Progress};
 use tables::database::Writer;
 
 use super::{
-    DeliveredPersons, entry_map, former,
+    DeliveredPersons,
+    delivered::{self, NoteId},
+    entry_map, former, gaps,
     held::{Dependents, Reach},
+    known::Known,
     list::{Entry, Erasure, ErasureList},
     origin::{Exports, History},
     own_map::OwnTables,
+    versions::{Shown, Trail},
     withheld,
 };
 use crate::{
-    PrivacyError,
+    PrivacyError, Problem,
     subject::{
         StoredMap, TenantName, TenantScope, Who, failure,
         found::{Found, neighbours},
@@ -41,6 +45,8 @@ pub struct Addressee {
     pub tenant: TenantName,
     /// Ids that the tenant has in earlier deliveries.
     pub former_ids: Vec<String>,
+    /// The operator says that the rows in doubt in its deliveries are the person's.
+    pub is_confirmed: bool,
     pub reach: Reach,
 }
 
@@ -53,8 +59,10 @@ pub(super) struct Forwarding<'a> {
     who: &'a Who,
     parcels: BTreeMap<PathBuf, Parcel>,
     failures: BTreeMap<PathBuf, PrivacyError>,
-    /// Marks that the homes no longer need once they have the erasure.
-    marks: Vec<(PathBuf, DeliveredPersons)>,
+    /// Versions of the person in the deliveries from the current database.
+    shown: BTreeMap<PathBuf, Shown>,
+    /// See [`Shown::obsolete`].
+    obsolete: BTreeMap<PathBuf, BTreeSet<NoteId>>,
     /// Homes of the tenants that a request for another tenant concerns.
     pub(super) third_parties: BTreeSet<PathBuf>,
 }
@@ -72,6 +80,12 @@ pub(super) struct Before<'a> {
     pub(super) stored: &'a StoredMap,
     pub(super) database: &'a mut dyn Writer,
     pub(super) person: &'a Person,
+    /// The person in earlier erasures.
+    pub(super) former: &'a Person,
+    /// Versions from the last run of the request, and afterwards for the next one.
+    pub(super) known: &'a mut Known,
+    /// See [`Trail::follow`].
+    pub(super) is_fully_known: bool,
     pub(super) progress: &'a Progress,
 }
 
@@ -82,16 +96,30 @@ impl<'a> Forwarding<'a> {
             who,
             parcels: BTreeMap::new(),
             failures: BTreeMap::new(),
-            marks: Vec::new(),
+            shown: BTreeMap::new(),
+            obsolete: BTreeMap::new(),
             third_parties: BTreeSet::new(),
         }
     }
 
     /// Prepares an entry for each tenant whose deliveries can hold erased rows of a database, or to which the request is limited.
-    pub(super) fn add(&mut self, mut before: Before<'_>, coverage: &Coverage) {
+    /// Returns a gap for each tenant with rows in doubt.
+    pub(super) fn add(&mut self, mut before: Before<'_>, coverage: &Coverage) -> Vec<Problem> {
         let source = &before.database.description().source;
         let name = format!("{}\0{}", source.engine, source.name);
         let limit = coverage.scope.limit();
+        let noted = Vec::from_iter(self.addressees.iter().filter(|one| {
+            one.database == name
+                && limit.is_none_or(|limit| coverage.is_same(limit, &one.tenant))
+                && !matches!(DeliveredPersons::path(&one.home).try_exists(), Ok(false))
+        }));
+        self.shown.clear();
+        if let Err(error) = self.trace(&mut before, &noted, &coverage.scope) {
+            for one in noted {
+                self.failures
+                    .insert(one.home.clone(), unusable_notes(&one.home, &error));
+            }
+        }
         let mut by_column = BTreeMap::<_, Vec<&Addressee>>::new();
         for addressee in self.addressees.iter().filter(|one| one.database == name) {
             match limit {
@@ -114,6 +142,13 @@ impl<'a> Forwarding<'a> {
                 }
             }
         }
+        let in_doubt = self
+            .shown
+            .iter()
+            .filter(|(_, shown)| !shown.doubts.is_empty());
+        in_doubt
+            .map(|(home, shown)| gaps::delivered(home, shown.doubts.len()))
+            .collect()
     }
 
     /// Adds the entries to the lists of their homes, or gives them a later time.
@@ -127,18 +162,56 @@ impl<'a> Forwarding<'a> {
     }
 
     pub(super) fn finish(mut self) -> Forwarded {
-        for (home, marks) in self.marks {
+        for (home, ids) in self.obsolete {
             if self.parcels.contains_key(&home)
                 && !self.failures.contains_key(&home)
-                && let Err(cause) = marks.remove_from(&home)
+                && let Err(cause) = delivered::remove(&home, &ids)
             {
-                let error = unusable_marks(&home, &cause);
+                let error = unusable_notes(&home, &cause);
                 self.failures.insert(home, error);
             }
         }
         let done = self.parcels.into_keys().map(|path| (path, Ok(())));
         let failed = (self.failures.into_iter()).map(|(path, error)| (path, Err(error)));
         done.chain(failed).collect()
+    }
+
+    /// Finds the person in the notes of some tenants.
+    fn trace(
+        &mut self,
+        before: &mut Before<'_>,
+        addressees: &[&Addressee],
+        scope: &TenantScope,
+    ) -> Result<(), PrivacyError> {
+        if addressees.is_empty() {
+            return Ok(());
+        }
+        let database = Box::new(&mut *before.database);
+        let mut search = Search::new(before.stored, database, scope, before.progress)?;
+        let found = search.find(before.person.clone())?;
+        // A tenant must not learn by its own request who the person is elsewhere.
+        let mut person = if scope.limit().is_some() {
+            visible_part(&mut search, &found)?
+        } else {
+            before.person.clone()
+        };
+        person.extend(Person::named(self.who));
+        let mut known = before.known.clone();
+        known.add_rows(&person);
+        known.identifiers.extend(person.identifiers);
+        if !self.who.is_from_tenant() {
+            known.add_rows(before.former);
+        }
+        let mut trail = Trail::read(&mut search, &found, addressees, known)?;
+        self.shown = trail.follow(before.is_fully_known);
+        for (home, cause) in trail.unread {
+            let error = unusable_notes(&home, &cause);
+            self.failures.insert(home, error);
+        }
+        if self.shown.values().any(|shown| !shown.doubts.is_empty()) {
+            *before.known = trail.known;
+        }
+        Ok(())
     }
 
     /// Gives those of some tenants that hold or have held erased rows an entry with the same limit as that of the operator.
@@ -168,23 +241,17 @@ impl<'a> Forwarding<'a> {
         limit: Option<&TenantName>,
     ) {
         let home = &addressee.home;
-        let mut delivered = DeliveredPersons::default();
-        // A tenant must not learn by its own request that the person still exists elsewhere.
-        if limit.is_none() {
-            match DeliveredPersons::read(home, &addressee.database, before.person) {
-                Ok(found) => delivered = found,
-                Err(cause) => drop(
-                    self.failures
-                        .insert(home.clone(), unusable_marks(home, &cause)),
-                ),
-            }
-        }
-        if known.is_none() && delivered.is_empty() {
+        let nothing = Shown::default();
+        let shown = self.shown.get(home).unwrap_or(&nothing);
+        if known.is_none() && shown.rows.is_empty() && shown.identifiers.is_empty() {
             return;
         }
-        let erasures = before.erasures_for(addressee, known, &delivered, limit);
-        if !delivered.is_empty() {
-            self.marks.push((home.clone(), delivered));
+        let erasures = before.erasures_for(addressee, known, shown, limit);
+        if !shown.obsolete.is_empty() {
+            self.obsolete
+                .entry(home.clone())
+                .or_default()
+                .extend(&shown.obsolete);
         }
         let packed = erasures.and_then(|erasures| {
             for mut erasure in erasures {
@@ -291,7 +358,7 @@ impl Before<'_> {
         &mut self,
         addressee: &Addressee,
         known: Option<Person>,
-        delivered: &DeliveredPersons,
+        shown: &Shown,
         limit: Option<&TenantName>,
     ) -> Result<Vec<Erasure>, PrivacyError> {
         let tenant = &addressee.tenant;
@@ -301,7 +368,7 @@ impl Before<'_> {
         let named = (limit == Some(tenant)).then(|| person.clone());
         let (whole, stored) = (self.person.clone(), self.stored);
         let mut search = self.search(tenant)?;
-        let found = search.find(whole.clone())?;
+        let found = search.find(whole)?;
         if is_holder && limit.is_none_or(|limit| limit == tenant) {
             person.extend(visible_part(&mut search, &found)?);
         }
@@ -314,7 +381,7 @@ impl Before<'_> {
         )?;
         person.extend(named.unwrap_or_default());
         let present = BTreeSet::from_iter(person.rows.keys().cloned());
-        keyed.extend(former::add(&mut search, &whole, delivered, &mut person)?);
+        former::add(&search, shown, &mut person, &mut keyed);
         let tables = OwnTables::new(&search, &stored.map, &found, tenant)?;
         person
             .rows
@@ -338,13 +405,13 @@ impl Before<'_> {
     }
 }
 
-fn unusable_marks(home: &Path, cause: &io::Error) -> PrivacyError {
+fn unusable_notes(home: &Path, cause: &dyn Display) -> PrivacyError {
     failure(
         format!(
             "cannot use {}: {cause}",
             DeliveredPersons::path(home).display()
         ),
-        "check the permissions of the file",
+        "check the permissions of the file, or replace it with a copy",
     )
 }
 

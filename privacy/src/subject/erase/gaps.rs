@@ -121,3 +121,16 @@ pub(super) fn claimed_file(path: &Path) -> Problem {
         format!("the file stays; delete it if it is still this person's, and run {CLOSE}"),
     )
 }
+
+/// Returns the reason for rows in doubt in the deliveries of a hosted home.
+pub(super) fn delivered(home: &Path, rows: usize) -> Problem {
+    let name = home.file_name().unwrap_or_default().display();
+    Problem::new(
+        format!(
+            "deliveries of the tenant {name} keep rows that have a key or an identifier of the person, but may be somebody else's: {rows}"
+        ),
+        format!(
+            "if they are all this person's, repeat the command with `--same-person-in {name}`, which erases them for ever; otherwise run {CLOSE}"
+        ),
+    )
+}

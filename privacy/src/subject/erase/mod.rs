@@ -11,6 +11,7 @@ mod former;
 mod forward;
 mod gaps;
 mod held;
+mod known;
 mod list;
 mod origin;
 mod outcome;
@@ -21,6 +22,7 @@ mod remains;
 mod restore;
 mod step;
 mod transaction;
+mod versions;
 mod withheld;
 
 use std::{collections::BTreeSet, path::PathBuf};

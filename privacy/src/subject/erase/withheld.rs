@@ -23,9 +23,9 @@ use crate::{
 
 /// Rows of one table that only their key identifies.
 pub(super) struct KeyedRows {
-    table: String,
+    pub(super) table: String,
     identifiers: Vec<String>,
-    person: Person,
+    pub(super) person: Person,
 }
 
 /// Columns of a table that have placeholders in deliveries.

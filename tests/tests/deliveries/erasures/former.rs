@@ -2,6 +2,151 @@
 
 use super::{ALICE, SHOP, Sandbox, Service, dump, fs, json};
 
+/// Returns a service in which only `initech` has had the person, as Carol Cook.
+fn carol(key: &str) -> Service {
+    let server = Sandbox::new();
+    server.sqlite(
+        "shop.sqlite",
+        &SHOP
+            .replace("PRIMARY KEY", key)
+            .replace(ALICE, "dora@example.org"),
+    );
+    Service::new(server, "sqlite:shop.sqlite", "tenant_id", ["1", "2", "3"])
+}
+
+fn change_carol(service: &Service, change: &str) {
+    service.server.sqlite(
+        "shop.sqlite",
+        &format!("UPDATE customers SET {change} WHERE id = 2"),
+    );
+}
+
+/// Erases Alice. Checks who gets the erasure, and which tenant keeps the request open.
+#[track_caller]
+fn assert_erases(service: &Service, options: &[&str], told: &[&str], in_doubt: Option<&str>) {
+    let (tenants, ran) = service.erase(options);
+    let output = ran.stdout + &ran.stderr;
+    assert_eq!(
+        tenants,
+        json!((!told.is_empty()).then_some(told)),
+        "{output}"
+    );
+    let hints = output.split("`--same-person-in ").skip(1);
+    let names = Vec::from_iter(hints.filter_map(|hint| hint.split('`').next()));
+    assert_eq!(names, in_doubt.as_slice(), "{output}");
+    assert_eq!(output.contains(r#""closed":true"#), in_doubt.is_none());
+}
+
+#[track_caller]
+fn assert_lacks_carol(service: &Service) {
+    let customers = dump(service.node(2), "customers", &[]);
+    assert_eq!(customers.stdout, "id,tenant_id,email,last_name\n");
+}
+
+fn notes(service: &Service, name: &str) -> Vec<u8> {
+    fs::read(
+        service
+            .server
+            .path(&format!("tenants/{name}/delivery/persons")),
+    )
+    .expect("reads")
+}
+
+#[test]
+fn follows_a_row_through_its_versions_and_removes_their_notes() {
+    let service = carol("PRIMARY KEY AUTOINCREMENT");
+    let before = notes(&service, "acme");
+    // Both have Bob.
+    let other = notes(&service, "initech");
+    assert!(
+        !before
+            .windows(8)
+            .any(|part| other.windows(8).any(|same| same == part))
+    );
+    let torn = [&before[..], &before[..30]].concat();
+    fs::write(service.server.path("tenants/acme/delivery/persons"), torn).expect("writes");
+    change_carol(&service, "tenant_id = 1, last_name = 'Wed'");
+    service.ok(&["run", "nightly"]);
+    change_carol(&service, "email = 'alice@example.org'");
+    assert_erases(&service, &[], &["acme", "initech"], None);
+    assert_eq!(notes(&service, "acme"), before);
+    assert!(notes(&service, "initech").len() < other.len());
+    assert_eq!(service.entry(2)["person"]["identifiers"], json!([]));
+    assert!(
+        !dump(service.node(0), "customers", &[])
+            .stdout
+            .contains("Wed")
+    );
+}
+
+#[test]
+fn former_tenant_in_doubt_learns_nothing_until_the_operator_confirms() {
+    let service = carol("PRIMARY KEY");
+    change_carol(
+        &service,
+        "tenant_id = 1, last_name = 'Wed', email = 'alice@example.org'",
+    );
+    let typo = [
+        "subject",
+        "erase",
+        ALICE,
+        "--yes",
+        "--same-person-in",
+        "nobody",
+    ];
+    service
+        .server
+        .run_with(&super::TENANTS, &typo)
+        .exited(2, "nothing was erased");
+    assert_erases(&service, &[], &["acme"], Some("initech"));
+    assert_eq!(service.list(2), None);
+    let successor = "INSERT INTO customers VALUES (2, 2, 'eve@example.org', 'Eden')";
+    service.server.sqlite("shop.sqlite", successor);
+    service.ok(&["run", "nightly", "--only", "globex"]);
+    assert_erases(
+        &service,
+        &["--same-person-in", "initech"],
+        &["initech"],
+        None,
+    );
+    assert_lacks_carol(&service);
+}
+
+#[test]
+fn erasure_for_her_tenant_reaches_her_earlier_name() {
+    let service = carol("PRIMARY KEY");
+    let before = notes(&service, "initech");
+    change_carol(&service, "last_name = 'Wed', email = 'alice@example.org'");
+    let options = ["--tenant", "tenant_id=3", "--same-person-in", "initech"];
+    assert_erases(&service, &options[..2], &["initech"], Some("initech"));
+    assert_erases(&service, &options, &["initech"], None);
+    assert_lacks_carol(&service);
+    assert!(notes(&service, "initech").len() < before.len());
+}
+
+#[test]
+fn tenant_of_an_earlier_holder_of_the_address_learns_nothing() {
+    let service = Service::shop();
+    service.server.sqlite("shop.sqlite", "UPDATE users SET email = 'archer@example.org' WHERE id = 7; DELETE FROM customers WHERE id = 1;
+         INSERT INTO customers VALUES (9, 3, 'alice@example.org', 'Orr')");
+    for told in [json!(["initech"]), json!(null)] {
+        let (tenants, ran) = service.erase(&[]);
+        assert_eq!(tenants, told);
+        assert!((ran.stdout + &ran.stderr).contains("--same-person-in globex"));
+    }
+    assert_eq!((service.list(0), service.list(1)), (None, None));
+
+    let mut damaged = notes(&service, "acme");
+    damaged[20] ^= 1;
+    fs::write(
+        service.server.path("tenants/acme/delivery/persons"),
+        damaged,
+    )
+    .expect("writes");
+    let (_, ran) = service.erase(&[]);
+    assert!((ran.stdout + &ran.stderr).contains("persons: it is damaged"));
+}
+
 #[test]
 fn former_tenant_learns_only_what_it_had_and_an_earlier_holder_of_the_key_stays() {
     let service = Service::shop();
@@ -107,4 +252,23 @@ fn namesake_with_the_same_key_and_another_address_stays() {
         json!(["acme", "globex"])
     );
     assert_eq!(service.list(2), None);
+}
+
+#[test]
+fn orders_of_an_earlier_holder_of_the_address_do_not_count_as_hers() {
+    let server = Sandbox::new();
+    server.sqlite(
+        "shop.sqlite",
+        &SHOP.replace("PRIMARY KEY", "PRIMARY KEY AUTOINCREMENT"),
+    );
+    server.sqlite("shop.sqlite", "ALTER TABLE orders ADD email TEXT; UPDATE orders SET email = 'alice@example.org' WHERE id = 1");
+    let service = Service::new(server, "sqlite:shop.sqlite", "tenant_id", ["1", "2", "3"]);
+    for table in ["users", "customers", "orders"] {
+        let sql =
+            format!("UPDATE {table} SET email = 'archer@example.org' WHERE email = '{ALICE}'");
+        service.server.sqlite("shop.sqlite", &sql);
+    }
+    change_carol(&service, "email = 'alice@example.org'");
+    assert_erases(&service, &[], &["initech"], Some("acme"));
+    assert_lacks_carol(&service);
 }
