@@ -2,11 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{delivered::tag, versions::Shown, withheld::KeyedRows};
+use super::{
+    delivered::{Note, tag},
+    versions::Shown,
+    withheld::KeyedRows,
+};
 use crate::subject::{
-    person::{KnownRow, Person},
+    person::{Digest, KnownRow, Person},
     search::Search,
 };
+
+/// Table for rows whose keys must not count. In each real table, a restore then needs an identifier and one of their values.
+const ANY_TABLE: &str = "(any table)";
 
 /// Extends the `part` of a person that the present rows of a tenant have, and the rows that only their keys identify.
 pub(super) fn add(
@@ -21,6 +28,7 @@ pub(super) fn add(
         let mut tables = search.schema.tables.iter().zip(&search.map.rules);
         let Some((table, Some(rule))) = tables.find(|(table, _)| tag(table.name()) == note.table)
         else {
+            add_without_key(part, note.key, KnownRow::from(note));
             continue;
         };
         let mut row = KnownRow::from(note);
@@ -63,4 +71,32 @@ pub(super) fn add(
         }
         part.extend(person(row));
     }
+    for note in &shown.lookalikes {
+        spare(part, note);
+    }
+}
+
+/// Keeps a restore from taking a row in doubt because it has both her key and her identifier.
+fn spare(part: &mut Person, note: &Note) {
+    let table = part
+        .rows
+        .iter_mut()
+        .find(|(name, _)| tag(name) == note.table);
+    if let Some(row) = table.and_then(|(_, rows)| rows.get_mut(&note.key))
+        && note.has_any(&row.identifiers)
+    {
+        let whole = row.clone();
+        row.identifiers = &row.identifiers - &note.identifiers().collect();
+        row.evidence.extend(&whole.values);
+        add_without_key(part, note.key, whole);
+    }
+}
+
+fn add_without_key(part: &mut Person, key: Digest, mut row: KnownRow) {
+    // A restore expects a value for each identifier.
+    row.values.extend(&row.identifiers);
+    part.extend(Person {
+        rows: [(ANY_TABLE.to_owned(), BTreeMap::from([(key, row)]))].into(),
+        ..Person::default()
+    });
 }

@@ -142,12 +142,9 @@ impl<'a> Forwarding<'a> {
                 }
             }
         }
-        let in_doubt = self
-            .shown
+        self.shown
             .iter()
-            .filter(|(_, shown)| !shown.doubts.is_empty());
-        in_doubt
-            .map(|(home, shown)| gaps::delivered(home, shown.doubts.len()))
+            .flat_map(|(home, shown)| gaps::delivered(home, shown))
             .collect()
     }
 
@@ -208,7 +205,7 @@ impl<'a> Forwarding<'a> {
             let error = unusable_notes(&home, &cause);
             self.failures.insert(home, error);
         }
-        if self.shown.values().any(|shown| !shown.doubts.is_empty()) {
+        if !self.shown.values().all(Shown::is_settled) {
             *before.known = trail.known;
         }
         Ok(())

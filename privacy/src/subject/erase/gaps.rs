@@ -4,12 +4,15 @@ use std::{collections::BTreeSet, fmt::Display, path::Path};
 
 use tables::schema::{Schema, Statement};
 
+use super::versions::Shown;
 use crate::{
     Problem,
     subject::{StoredMap, found::Found, search::Search},
 };
 
 pub(super) const AGAIN: &str = "erase the person again";
+/// Maximum number of rows that one hint names.
+const NAMED_ROWS_MAX: usize = 10;
 const CLOSE: &str = "`souverain subject requests close ID`";
 
 /// Returns the reasons that the rows of one database give. `unsearched` are the tables that earlier erasures did not search.
@@ -122,15 +125,28 @@ pub(super) fn claimed_file(path: &Path) -> Problem {
     )
 }
 
-/// Returns the reason for rows in doubt in the deliveries of a hosted home.
-pub(super) fn delivered(home: &Path, rows: usize) -> Problem {
+/// Returns the reasons that the deliveries of a hosted home give.
+pub(super) fn delivered(home: &Path, shown: &Shown) -> Vec<Problem> {
     let name = home.file_name().unwrap_or_default().display();
-    Problem::new(
-        format!(
-            "deliveries of the tenant {name} keep rows that have a key or an identifier of the person, but may be somebody else's: {rows}"
-        ),
-        format!(
-            "if they are all this person's, repeat the command with `--same-person-in {name}`, which erases them for ever; otherwise run {CLOSE}"
-        ),
-    )
+    let mut gaps = Vec::new();
+    if let rows @ 1.. = shown.doubts.len() {
+        gaps.push(Problem::new(
+            format!("deliveries of the tenant {name} keep rows that have a key, an identifier or the name of the person, but may be somebody else's: {rows}"),
+            format!("if they are all this person's, repeat the command with `--same-person-in {name}`, which erases them for ever; otherwise run {CLOSE}"),
+        ));
+    }
+    if !shown.living.is_empty() {
+        let rows = Vec::from_iter(shown.living.iter().take(NAMED_ROWS_MAX).cloned()).join(", ");
+        gaps.push(Problem::new(
+            format!("the database keeps rows that the tenant {name} has got with a key or an identifier that the person had: {rows}"),
+            format!("if they are this person's, run `souverain subject erase` with each of these names, and repeat this command; otherwise run {CLOSE}"),
+        ));
+    }
+    if let rows @ 1.. = shown.unreachable.len() {
+        gaps.push(Problem::new(
+            format!("earlier deliveries of the tenant {name} keep rows that may be the person's, but that no erasure can tell from those of others: {rows}"),
+            format!("ask the tenant to remove these deliveries with `souverain forget`, and run {CLOSE}"),
+        ));
+    }
+    gaps
 }

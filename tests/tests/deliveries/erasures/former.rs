@@ -272,3 +272,117 @@ fn orders_of_an_earlier_holder_of_the_address_do_not_count_as_hers() {
     assert_erases(&service, &[], &["initech"], Some("acme"));
     assert_lacks_carol(&service);
 }
+
+const NEW_ADDRESS: &str = "UPDATE customers SET email = 'alice@example.org' WHERE phone = '222';";
+const RENAME: &str = "ALTER TABLE customers RENAME TO clients;";
+
+/// Delivers Carol and two others to `initech`, whose node keeps that delivery. Then delivers after each of the `changes`.
+fn history(start: &str, changes: &[&str]) -> Service {
+    let server = Sandbox::new();
+    server.sqlite("shop.sqlite", &format!("
+        CREATE TABLE tenants (id INTEGER PRIMARY KEY);
+        CREATE TABLE customers (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT, first_name TEXT, last_name TEXT, phone TEXT);
+        CREATE TABLE orders (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, customer_id INT REFERENCES customers, email TEXT);
+        INSERT INTO tenants VALUES (1), (2), (3);
+        INSERT INTO customers VALUES (2, 3, 'carol@example.org', 'Carol', 'Cook', '222'),
+            (3, 3, 'namesake@example.org', 'Carol', 'Cook', '333'), (4, 3, 'dan@example.org', 'Dan', 'Day', '444'); {start}"));
+    let service = Service::new(server, "sqlite:shop.sqlite", "tenant_id", ["1", "2", "3"]);
+    keep_delivery(&service, "first.car");
+    fs::remove_file(service.server.home().join("subjects/shop.toml")).expect("removes");
+    for change in changes {
+        service.server.sqlite("shop.sqlite", change);
+        service.ok(&["run", "nightly", "--only", "initech"]);
+    }
+    service.ok(&["subject", "map", "sqlite:shop.sqlite"]);
+    service
+}
+
+fn keep_delivery(service: &Service, name: &str) {
+    let car = service.nodes[2].path(name).display().to_string();
+    service.hosted(2, &["car", "export", "latest", &car]);
+}
+
+/// Returns the keys that a restore of a delivery gives `initech`.
+fn restored(service: &Service, car: &str, table: &str) -> String {
+    let node = &service.nodes[2];
+    node.write("list", service.list(2).expect("a list"));
+    let rows = node.ok(&["dump", car, table, "--format", "csv", "--erasures", "list"]);
+    Vec::from_iter(rows.lines().skip(1).filter_map(|row| row.split(',').next())).join(" ")
+}
+
+const CONFIRM: [&str; 2] = ["--same-person-in", "initech"];
+
+#[test]
+fn follows_her_through_new_keys_and_renames() {
+    let columns = "ALTER TABLE customers RENAME first_name TO given_name; ALTER TABLE customers RENAME last_name TO surname;
+        ALTER TABLE customers RENAME id TO number";
+    for change in [
+        [NEW_ADDRESS, RENAME],
+        [NEW_ADDRESS, columns],
+        ["UPDATE customers SET id = 9 WHERE id = 2", NEW_ADDRESS],
+    ] {
+        let service = history("", &change);
+        assert_erases(&service, &[], &["initech"], None);
+        assert_eq!(restored(&service, "first.car", "customers"), "3 4");
+    }
+}
+
+#[test]
+fn version_without_proof_stays_until_the_operator_confirms() {
+    let at_once = format!("{NEW_ADDRESS}{RENAME}");
+    let wed = "UPDATE customers SET id = 9, last_name = 'Wed' WHERE id = 2";
+    let successor =
+        "UPDATE customers SET first_name = 'Max', last_name = 'Ott', phone = '999' WHERE id = 2";
+    for (start, changes, table) in [
+        ("", &[at_once.as_str()][..], "clients"),
+        ("", &[wed, NEW_ADDRESS], "customers"),
+        (NEW_ADDRESS, &[successor], "customers"),
+    ] {
+        let service = history(start, changes);
+        keep_delivery(&service, "last.car");
+        assert_erases(&service, &[], &["initech"], Some("initech"));
+        assert_eq!(restored(&service, "last.car", table), "3 4");
+        assert_eq!(restored(&service, "first.car", "customers"), "2 3 4");
+        assert_erases(&service, &CONFIRM, &["initech"], None);
+        assert_eq!(restored(&service, "first.car", "customers"), "3 4");
+    }
+}
+
+#[track_caller]
+fn assert_stays_open(service: &Service, reason: &str) {
+    let (_, ran) = service.erase(&CONFIRM);
+    let output = ran.stdout + &ran.stderr;
+    assert!(
+        output.contains(reason) && output.contains(r#""closed":false"#),
+        "{output}"
+    );
+}
+
+#[test]
+fn row_in_the_database_keeps_the_request_open() {
+    let guest = "INSERT INTO orders VALUES (5, 3, NULL, 'carol@example.org'), (6, 3, 2, 'carol@example.org')";
+    let moved = "UPDATE customers SET email = 'new@example.org' WHERE id = 2";
+    for (start, change, row) in [
+        (NEW_ADDRESS, moved, "customers.id=2"),
+        (guest, NEW_ADDRESS, "orders.id=5"),
+    ] {
+        let service = history(start, &[change]);
+        for _ in 0..2 {
+            assert_stays_open(&service, &format!(": `{row}`;"));
+        }
+        service.ok(&["subject", "erase", row, "--yes"]);
+        assert_erases(&service, &[], &[], None);
+        assert_eq!(restored(&service, "first.car", "customers"), "3 4");
+        assert_eq!(restored(&service, "first.car", "orders"), "");
+    }
+}
+
+#[test]
+fn next_holder_of_her_address_stays_after_a_rename() {
+    let change =
+        format!("{NEW_ADDRESS} UPDATE customers SET email = 'carol@example.org' WHERE id = 4");
+    let service = history("", &[&change, RENAME]);
+    keep_delivery(&service, "last.car");
+    assert_stays_open(&service, "no erasure can tell");
+    assert_eq!(restored(&service, "last.car", "clients"), "3 4");
+}

@@ -3,32 +3,21 @@
 //! The search begins with her present rows. Each version that continues a known one becomes known too, whichever tenant has it.
 //! A version with only her key or her identifier stays *in doubt*: its tenant learns nothing, and the operator decides.
 
+mod candidate;
+mod read;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
 };
 
-use tables::schema::Table;
-
+use self::candidate::Candidate;
 use super::{
-    Addressee,
-    delivered::{self, NO_KEY, Note, NoteId, tag},
-    known::{Known, Version},
-    withheld::may_be_reused,
+    delivered::{NO_KEY, Note, NoteId, tag},
+    known::{Known, Version, has_name_in},
 };
-use crate::{
-    PrivacyError,
-    subject::{
-        evidence,
-        found::Found,
-        person::{self, Digest, KnownRow},
-        search::{Search, all_columns},
-    },
-};
-
-/// Number of values that outweigh another address under a reusable key. A namesake has the first two.
-const VALUES_NEEDED: usize = 3;
+use crate::subject::person::Digest;
 
 /// Result for one hosted home.
 #[derive(Default)]
@@ -37,8 +26,24 @@ pub(super) struct Shown {
     pub(super) identifiers: BTreeSet<Digest>,
     /// Keys and identifiers of the rows in doubt.
     pub(super) doubts: BTreeSet<(Digest, Vec<Digest>)>,
+    /// Those notes in doubt that a restore would take for hers by a key and an identifier.
+    pub(super) lookalikes: Vec<Note>,
+    /// Names of rows that may be hers, and stay in the database.
+    pub(super) living: BTreeSet<String>,
+    /// Keys of rows that no entry can describe without those of others.
+    pub(super) unreachable: BTreeSet<Digest>,
     /// Notes that the home no longer needs once it has the erasure.
     pub(super) obsolete: BTreeSet<NoteId>,
+}
+
+impl Shown {
+    fn doubt(&mut self, note: &Note) {
+        self.doubts.insert((note.key, note.identifiers().collect()));
+    }
+
+    pub(super) fn is_settled(&self) -> bool {
+        self.doubts.is_empty() && self.living.is_empty() && self.unreachable.is_empty()
+    }
 }
 
 /// Search for one person in the notes of some homes.
@@ -50,70 +55,18 @@ pub(super) struct Trail<'a> {
     erased: BTreeSet<Digest>,
     /// Keys of her rows that stay for other tenants.
     spared: BTreeSet<Digest>,
+    /// Keys of present rows that belong to an account which stays.
+    of_accounts: BTreeSet<Digest>,
     is_limited: bool,
     /// False if only identifiers of her were known at the start.
     has_rows: bool,
 }
 
-/// Note with a key or an identifier of the person.
-#[derive(Clone)]
-struct Candidate<'a> {
-    addressee: &'a Addressee,
-    note: Note,
-    layout: Layout,
-    is_hers: bool,
-    /// The row lives on, and the erasure has not found it.
-    is_of_other: bool,
-}
-
-/// Properties of a table. The default is for one that no longer exists.
-#[derive(Clone, Copy, Default)]
-struct Layout {
-    /// False if rows only mention persons, as orders do.
-    has_persons: bool,
-    has_values: bool,
-    is_key_reused: bool,
-    /// The key says nothing that the identifier does not say.
-    is_key_natural: bool,
-}
-
 impl<'a> Trail<'a> {
-    /// Reads the notes that can concern the person. `found` is the result of `search`.
-    pub(super) fn read(
-        search: &mut Search<'_>,
-        found: &Found,
-        addressees: &[&'a Addressee],
-        known: Known,
-    ) -> Result<Self, PrivacyError> {
-        let mut trail = Self {
-            has_rows: !known.versions.is_empty(),
-            known,
-            unread: BTreeMap::new(),
-            candidates: Vec::new(),
-            erased: BTreeSet::new(),
-            spared: BTreeSet::new(),
-            is_limited: search.tenants.is_limited(),
-        };
-        let mut keys = BTreeSet::from_iter(trail.known.versions.iter().map(|one| one.key));
-        trail.read_notes(search, addressees, &keys);
-        let count = keys.len();
-        keys.extend(trail.candidates.iter().map(|one| one.note.key));
-        let is_new = |digest| !trail.known.identifiers.contains(&digest);
-        if keys.len() > count
-            || trail
-                .candidates
-                .iter()
-                .any(|one| one.note.identifiers().any(is_new))
-        {
-            trail.read_notes(search, addressees, &keys);
-        }
-        trail.read_rows(search, found)?;
-        Ok(trail)
-    }
-
     /// Decides about each note. `is_fully_known` is false if an earlier run has erased rows of which nothing is known now.
     pub(super) fn follow(&mut self, is_fully_known: bool) -> BTreeMap<PathBuf, Shown> {
         self.spread();
+        self.spread_others();
         if is_fully_known && !self.known.versions.iter().any(|one| one.has_values) {
             self.trust_identifiers(self.is_limited && !self.has_rows);
         }
@@ -126,9 +79,25 @@ impl<'a> Trail<'a> {
         };
         let rivals = Vec::from_iter(self.candidates.iter().filter(is_rival));
         let mut homes = BTreeMap::<PathBuf, Shown>::new();
-        for one in self.candidates.iter().filter(|one| !self.is_stranger(one)) {
+        for one in &self.candidates {
             let shown = homes.entry(one.addressee.home.clone()).or_default();
-            self.judge(one, &rivals, shown);
+            let is_mention = self.is_earlier_mention(one);
+            let living = one
+                .living
+                .as_ref()
+                .filter(|_| one.is_hers || is_mention || self.is_proven(one));
+            if is_mention {
+                if living.is_none() && self.send_identifiers(one, shown) {
+                    shown.obsolete.insert(one.note.id);
+                }
+            } else if !self.is_stranger(one) {
+                self.judge(one, &rivals, shown);
+            }
+            if let Some(name) = living {
+                shown.living.insert(name.clone());
+                // The note keeps the request open in the next run too.
+                shown.obsolete.remove(&one.note.id);
+            }
         }
         if self.is_limited && !self.has_rows {
             // The entry has the identifier of the request, which finds these rows by itself.
@@ -145,99 +114,6 @@ impl<'a> Trail<'a> {
         homes
     }
 
-    fn read_notes(
-        &mut self,
-        search: &Search<'_>,
-        addressees: &[&'a Addressee],
-        keys: &BTreeSet<Digest>,
-    ) {
-        let tables = BTreeMap::from_iter(
-            search
-                .schema
-                .user_tables()
-                .map(|one| (tag(one.name()), one)),
-        );
-        let mut identifiers = self.known.identifiers.clone();
-        // Her rows in other tables can have her earlier addresses.
-        let earlier = self.candidates.drain(..);
-        identifiers.extend(
-            earlier
-                .flat_map(|one| one.note.identifiers)
-                .map(|(_, digest)| digest),
-        );
-        for &addressee in addressees {
-            let read = delivered::read(&addressee.home, &addressee.database, |mut note| {
-                let has_key = note.key != NO_KEY && keys.contains(&note.key);
-                if !has_key && !note.has_any(&identifiers) {
-                    return;
-                }
-                let layout = match tables.get(&note.table) {
-                    Some(table) => Layout::apply(search, table, &mut note),
-                    None => Layout::default(),
-                };
-                self.candidates.push(Candidate {
-                    addressee,
-                    note,
-                    layout,
-                    is_hers: false,
-                    is_of_other: false,
-                });
-            });
-            self.unread
-                .extend(read.err().map(|cause| (addressee.home.clone(), cause)));
-        }
-    }
-
-    /// Looks up the present rows that have the keys of the candidates.
-    fn read_rows(&mut self, search: &mut Search<'_>, found: &Found) -> Result<(), PrivacyError> {
-        let keys = BTreeSet::from_iter(self.candidates.iter().map(|one| one.note.key));
-        let tables = BTreeSet::from_iter(self.candidates.iter().map(|one| one.note.table));
-        for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
-            let Some(rule) = rule
-                .as_ref()
-                .filter(|_| tables.contains(&tag(table.name())))
-            else {
-                continue;
-            };
-            let telling = evidence::columns(table, &rule.identifiers);
-            search.input.rows(table, &all_columns(table), |row| {
-                let key = person::key(row)?;
-                if !keys.contains(&key) {
-                    return Ok(());
-                }
-                if found
-                    .own
-                    .contains(found.graph.rows[table.index].start + row.number)
-                {
-                    self.erased.insert(key);
-                } else if found.person.has_key(table.name(), key) {
-                    self.spared.insert(key);
-                } else if !search.tenants.is_foreign((table.index, row.number))? {
-                    let row = KnownRow {
-                        identifiers: person::identifiers(row, &rule.identifiers)?,
-                        values: BTreeSet::from_iter(person::evidence(row, &telling)?),
-                        evidence: BTreeSet::new(),
-                    };
-                    let other = Version {
-                        key,
-                        row,
-                        has_values: true,
-                    };
-                    for one in self.candidates.iter_mut().filter(|one| one.note.key == key) {
-                        let is_known = self
-                            .known
-                            .versions
-                            .iter()
-                            .any(|known| known.key == key && one.continues(known));
-                        one.is_of_other = !is_known && one.continues(&other);
-                    }
-                }
-                Ok(())
-            })?;
-        }
-        Ok(())
-    }
-
     fn positions(&self, is_wanted: impl Fn(&Candidate<'a>) -> bool) -> Vec<usize> {
         (0..self.candidates.len())
             .filter(|&at| is_wanted(&self.candidates[at]))
@@ -247,11 +123,26 @@ impl<'a> Trail<'a> {
     fn accept(&mut self, at: usize) {
         let one = &mut self.candidates[at];
         one.is_hers = true;
-        self.known.versions.push(Version {
-            key: one.note.key,
-            row: KnownRow::from(&one.note),
-            has_values: !one.note.values.is_empty(),
-        });
+        self.known.tables.insert(one.note.table);
+        self.known.versions.push(Version::from(&one.note));
+    }
+
+    /// Follows the living rows of others back into tables that were renamed.
+    fn spread_others(&mut self) {
+        let mut next = self.positions(|one| one.is_of_other);
+        while let Some(from) = next.pop() {
+            let other = Version::from(&self.candidates[from].note);
+            let living = self.candidates[from].living.clone();
+            for (at, one) in self.candidates.iter_mut().enumerate() {
+                let is_open = one.layout.is_gone && !one.is_hers && !one.is_of_other;
+                let has_key = one.note.key == other.key && other.key != NO_KEY;
+                if is_open && (one.has_moved_to(&other) || (has_key && one.continues(&other))) {
+                    one.is_of_other = true;
+                    one.living.clone_from(&living);
+                    next.push(at);
+                }
+            }
+        }
     }
 
     /// Accepts the notes that continue a known version, until there are no more.
@@ -274,6 +165,7 @@ impl<'a> Trail<'a> {
             let agrees = !note.values.is_empty() && known.has_all(&note.values);
             let unique = note.values.iter().filter(|value| known.row.evidence.contains(value));
             (has_key && one.continues(known))
+                || one.has_moved_to(known)
                 || (agrees && note.has_any(&self.known.identifiers))
                 // Within one tenant, this is enough for each restore too.
                 || (has_key && agrees && unique.count() >= 2 && self.hers_in(&one.addressee.home).any(|own| own.key == note.key))
@@ -291,7 +183,7 @@ impl<'a> Trail<'a> {
             return;
         };
         let candidates = self.candidates.clone();
-        let count = self.known.versions.len();
+        let known = self.known.clone();
         self.accept(fullest);
         self.spread();
         let fits =
@@ -301,7 +193,7 @@ impl<'a> Trail<'a> {
             self.spread();
         } else {
             self.candidates = candidates;
-            self.known.versions.truncate(count);
+            self.known = known;
         }
     }
 
@@ -326,7 +218,76 @@ impl<'a> Trail<'a> {
             one.layout.has_values
         } else {
             self.known.has_key(one.note.key)
+                || (one.layout.has_values && self.known.has_had_identifier(&one.note))
+                || self.has_her_name_before_rename(one)
         }
+    }
+
+    /// Returns true if only her name leads into a table that is gone, as when she got another address at the same time.
+    fn has_her_name_before_rename(&self, one: &Candidate<'_>) -> bool {
+        one.layout.is_gone
+            && self
+                .known
+                .versions
+                .iter()
+                .any(|known| has_name_in(&one.note.values, &known.row.values))
+            && !self.known.tables.contains(&one.note.table)
+    }
+
+    /// Returns true for a row without a known account that has only an earlier identifier of her, such as the order of a guest.
+    fn is_earlier_mention(&self, one: &Candidate<'_>) -> bool {
+        let note = &one.note;
+        let is_successor = |other: &Candidate<'_>| {
+            other.note.key == note.key && self.known.has_had_identifier(&other.note)
+        };
+        one.only_mentions()
+            && !one.is_hers
+            && !note.has_any(&self.known.identifiers)
+            && !self.is_in_doubt(one)
+            && ![&self.erased, &self.spared, &self.of_accounts]
+                .iter()
+                .any(|keys| keys.contains(&note.key))
+            && (self.known.has_had_identifier(note)
+                || (one.layout.is_gone
+                    && note.key != NO_KEY
+                    && self.candidates.iter().any(is_successor)))
+    }
+
+    /// Describes a row by its identifiers, for lack of a usable key. Returns false if they could take rows of others too.
+    fn send_identifiers(&self, one: &Candidate<'_>, shown: &mut Shown) -> bool {
+        let all = BTreeSet::from_iter(one.note.identifiers());
+        let mut sent = &all & &self.known.identifiers;
+        if sent.is_empty() {
+            sent.extend(
+                all.iter()
+                    .filter(|&&digest| all.len() == 1 || self.known.has_had(digest)),
+            );
+        }
+        let mut is_unsure = !one.is_hers && !one.addressee.is_confirmed;
+        let mut is_shared = sent.is_empty();
+        for other in &self.candidates {
+            if other.is_hers
+                || other.addressee.home != one.addressee.home
+                || !other.note.has_any(&sent)
+            {
+                continue;
+            }
+            if self.is_in_doubt(other) {
+                is_unsure = true;
+            } else if other.only_mentions() {
+                is_unsure |= !one.addressee.is_confirmed && self.is_earlier_mention(other);
+            } else {
+                is_shared = true;
+            }
+        }
+        if is_shared {
+            shown.unreachable.insert(one.note.key);
+        } else if is_unsure {
+            shown.doubt(&one.note);
+        } else {
+            shown.identifiers.extend(sent);
+        }
+        !is_shared && !is_unsure
     }
 
     /// Adds a note to the result for its home. `rivals` are the rows that can be those of other persons.
@@ -360,7 +321,13 @@ impl<'a> Trail<'a> {
             self.is_in_doubt(one) || (may_name_other && !addressee.is_confirmed)
         };
         if is_in_doubt {
-            shown.doubts.insert((note.key, Vec::from_iter(all)));
+            shown.doubt(note);
+            if !one.only_mentions() && !one.layout.is_key_natural {
+                shown.lookalikes.push(note.clone());
+            }
+            return;
+        }
+        if one.is_hers && one.layout.is_gone && !self.send_identifiers(one, shown) {
             return;
         }
         // A row that mentions two persons keeps its note for the other one.
@@ -369,8 +336,9 @@ impl<'a> Trail<'a> {
                 .iter()
                 .any(|(own, digest)| own == column && named.contains(digest))
         });
-        let is_obsolete =
-            one.is_hers || (!all.is_empty() && is_only_hers) || (is_erased && has_her());
+        let is_obsolete = one.is_hers
+            || (!all.is_empty() && is_only_hers)
+            || (is_erased && (has_her() || self.known.has_key(note.key)));
         let reach = &addressee.reach;
         let may_stay = self.spared.contains(&note.key)
             || reach.has_foreign_rows
@@ -382,52 +350,6 @@ impl<'a> Trail<'a> {
         // A restore finds her row by its key. The identifier could take a rival too, but it makes a natural key need all values.
         if !one.is_hers || note.key == NO_KEY || one.layout.is_key_natural == is_contested_here {
             shown.identifiers.extend(named);
-        }
-    }
-}
-
-impl Candidate<'_> {
-    /// Returns true if a version with the same key is one of the same row.
-    fn continues(&self, known: &Version) -> bool {
-        let values = &self.note.values;
-        if !self.layout.has_persons {
-            false
-        } else if self.layout.is_key_natural {
-            known.has_all(values)
-        } else if self.note.has_any(&known.row.identifiers) {
-            true
-        } else if !self.layout.is_key_reused {
-            values.is_empty() || values.iter().any(|value| known.row.values.contains(value))
-        } else if !self.note.identifiers.is_empty() {
-            values
-                .get(..VALUES_NEEDED)
-                .is_some_and(|first| known.has_all(first))
-        } else if values.is_empty() {
-            known.row.values.is_empty() && known.row.identifiers.is_empty()
-        } else {
-            known.has_all(values)
-        }
-    }
-}
-
-impl Layout {
-    /// Returns the layout of the table of a note. Drops the addresses that the map takes for no identifiers, such as a manager's.
-    fn apply(search: &Search<'_>, table: &Table, note: &mut Note) -> Self {
-        let rule = search.map.rules[table.index].as_ref();
-        let is_identifier =
-            |column: &usize| rule.is_some_and(|rule| rule.identifiers.contains(column));
-        note.identifiers.retain(|(name, _)| {
-            let column = table.columns.iter().position(|one| tag(&one.name) == *name);
-            column.as_ref().is_none_or(is_identifier)
-        });
-        Self {
-            has_persons: rule.is_some_and(|rule| rule.via.is_empty()),
-            has_values: !evidence::columns(table, &[]).iter().all(is_identifier),
-            is_key_reused: table
-                .primary
-                .iter()
-                .any(|&column| may_be_reused(&search.schema, table, column)),
-            is_key_natural: table.primary.iter().any(is_identifier),
         }
     }
 }
