@@ -21,6 +21,7 @@ use super::{
     one_time::AcceptedLosses,
     orphans, report,
     spared::Newest,
+    strays::{Comparison, Losses},
     tenant::OpenSources,
     uploads::Present,
 };
@@ -55,6 +56,8 @@ pub(crate) struct TenantExport {
     pub(crate) reach: Reach,
     pub(crate) has_files: bool,
     pub(crate) missing_files: MissingFiles,
+    /// Set if it may have lost rows to an id that nobody has: the number of unaccepted warnings about that.
+    pub(crate) stray_warnings: Option<u64>,
 }
 
 impl Divided<'_> {
@@ -117,7 +120,7 @@ impl Divided<'_> {
 
     /// Exports the share of the tenant at a position among the ids. `session` and `home` are those of the tenant.
     ///
-    /// Returns `None` if `tracking` needs no export. The home is then unchanged.
+    /// Returns `None` if `tracking` needs no export. The store and the log are then unchanged.
     pub(crate) fn export(
         &self,
         plan: &str,
@@ -165,6 +168,22 @@ impl Divided<'_> {
         }
         (source.cautions().iter())
             .try_for_each(|text| session.caution("tenant", Printable(text)))?;
+        let other_warnings = session.reporter.unaccepted_warnings();
+        let losses = match &self.shares {
+            Shares::Rows(division) if !options.dry_run => {
+                let accepts_losses = self.accepted_losses == AcceptedLosses::Reported;
+                Comparison {
+                    session,
+                    home,
+                    plan,
+                    position,
+                    accepts_losses,
+                }
+                .losses(&source, division.strays())?
+            }
+            _ => Losses::default(),
+        };
+        let stray_warnings = session.reporter.unaccepted_warnings() - other_warnings;
         if let Some(tracking) = tracking {
             let content = Content {
                 rows: source.content_digest(&content_key(home))?,
@@ -180,6 +199,8 @@ impl Divided<'_> {
             }
             self.begin_log_entry(position, session, home)?;
         }
+        let stray_marks = losses.record(&mut source);
+        let stray_warnings = (!stray_marks.is_empty()).then_some(stray_warnings);
         let mut contents = contents_of(&source);
         if let Shares::Rows(division) = &self.shares
             && !options.dry_run
@@ -188,6 +209,7 @@ impl Divided<'_> {
             // Other tables can be hidden from this tenant.
             keys.retain(|name, _| contents.tables.iter().any(|table| table.name == *name));
             contents.orphan_marks = orphans::marks(home, plan, keys, self.orphan_check.is_none())?;
+            contents.orphan_marks.extend(stray_marks);
             contents.orphan_check = self.orphan_check;
         }
         entry.add_tables(
@@ -262,6 +284,7 @@ impl Divided<'_> {
                 reach,
                 has_files,
                 missing_files,
+                stray_warnings,
             },
         )))
     }

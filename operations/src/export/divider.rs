@@ -118,6 +118,7 @@ impl Divider<'_> {
         let plan = &self.options.plan;
         let is_clean = division.warnings().is_empty()
             && division.ownerless_tables().is_empty()
+            && division.strays().is_empty()
             && division.tenantless().is_empty();
         let is_run = !plan.is_empty() && !self.request.reads_all;
         if is_run && !is_clean {

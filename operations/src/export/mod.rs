@@ -25,6 +25,7 @@ mod reread;
 mod rows;
 mod selection;
 pub(crate) mod spared;
+pub(crate) mod strays;
 mod tenant;
 mod tenant_files;
 mod uploads;

@@ -40,8 +40,7 @@ pub(super) fn marks(
         let has_lost = last.is_none_or(|last| !includes(&own, &last.own));
         let mark = match last {
             Some(last) if last.ownerless == ownerless || !(has_lost || last.is_open) => last.mark,
-            _ => getrandom::u32()
-                .map_err(|cause| Error::failed(format!("cannot get random bytes: {cause}")))?,
+            _ => new_mark()?,
         };
         let is_open = has_lost && !is_checked;
         known.insert(
@@ -59,6 +58,10 @@ pub(super) fn marks(
         .into_iter()
         .map(|(name, one)| (name, one.mark))
         .collect())
+}
+
+pub(super) fn new_mark() -> Result<u32, Error> {
+    getrandom::u32().map_err(|cause| Error::failed(format!("cannot get random bytes: {cause}")))
 }
 
 /// Compares two sorted lists, in which repetitions count.

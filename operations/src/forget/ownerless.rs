@@ -7,7 +7,7 @@ use delivery::{Contents, History, OmittedKind, OrphanCheck, Table, subscription:
 use snapshot::catalog;
 
 use super::Options;
-use crate::{Error, Session, text::Printable};
+use crate::{Error, Session, export::strays::ANY_TABLE, text::Printable};
 
 impl Options {
     /// Spares deliveries for each table of which the newest one withholds rows without a tenant: the last that withheld none, and
@@ -94,6 +94,10 @@ impl Search {
 
     /// Returns true if rows of a table may have lost their owner between a delivery and the next.
     fn lacks_rows(&self, contents: &Contents, table: &Table) -> bool {
+        let common = self.next.orphan_marks.get(ANY_TABLE);
+        if common.is_some() && common != contents.orphan_marks.get(ANY_TABLE) {
+            return true;
+        }
         match self.next.orphan_marks.get(&table.name) {
             Some(mark) => contents.orphan_marks.get(&table.name) != Some(mark),
             None => self

@@ -9,10 +9,21 @@ const WITH_FOREIGN_KEYS: &str = "
 CREATE TABLE tenants (id int PRIMARY KEY);
 CREATE TABLE notes (id int PRIMARY KEY, tenant_id int NOT NULL REFERENCES tenants, text text);
 CREATE TABLE remarks (id serial PRIMARY KEY, note_id int NOT NULL REFERENCES notes);
+CREATE TABLE replies (id int PRIMARY KEY, note_id int REFERENCES notes, parent_id int REFERENCES replies);
 INSERT INTO tenants VALUES (1), (2);
 INSERT INTO notes SELECT n, 1, '' FROM generate_series(1, 5) n;
 INSERT INTO notes SELECT n, 2, repeat('x', 1800) FROM generate_series(1000, 5300) n;
-INSERT INTO remarks (note_id) SELECT 1 FROM generate_series(1, 12);";
+INSERT INTO remarks (note_id) SELECT 1 FROM generate_series(1, 12);
+INSERT INTO replies SELECT n, 1 FROM generate_series(1, 12) n;
+INSERT INTO replies VALUES (13, NULL, 1), (14, NULL, 13);";
+const MAP: &str = r#"[owners]
+tenants = { column = "id" }
+notes = { column = "tenant_id" }
+remarks = { via = "note_id" }
+replies = { via = ["note_id", "parent_id"] }"#;
+const WITH_MAP: &str = "--map map.toml --keep-last 1";
+const ORPHAN: &str = "DELETE FROM notes WHERE id = 2;";
+const STRAY: &str = "UPDATE notes SET tenant_id = 77 WHERE id = 2;";
 const UNCHECKED: &str = "SET session_replication_role = replica;";
 
 #[test]
@@ -87,13 +98,79 @@ fn later_loss_counts_in_a_growing_table_and_only_for_its_tenant() {
 
 #[test]
 fn sums_notice_a_disabled_foreign_key() {
-    assert_rounds_spare_orphans("sums", 2);
+    assert_rounds_spare_orphans("sums", ORPHAN, 2);
 }
 
 /// Each of the two deliveries that stay needs the one before it.
 #[test]
 fn slot_notices_a_disabled_foreign_key() {
-    assert_rounds_spare_orphans("slot", 4);
+    assert_rounds_spare_orphans("slot", ORPHAN, 4);
+}
+
+#[test]
+fn rounds_notice_an_unknown_tenant_by_sums() {
+    assert_rounds_spare_orphans(&format!("sums {WITH_MAP}"), STRAY, 2);
+}
+
+#[test]
+fn rounds_notice_an_unknown_tenant_by_a_slot() {
+    assert_rounds_spare_orphans(&format!("slot {WITH_MAP}"), STRAY, 4);
+}
+
+#[test]
+fn rounds_notice_rows_that_own_only_each_other() {
+    let cycle = "UPDATE replies SET parent_id = 14 WHERE id = 13;";
+    assert_rounds_spare_orphans(&format!("sums {WITH_MAP}"), cycle, 2);
+}
+
+#[test]
+fn leftovers_fail_no_plan_and_hide_no_loss_to_their_id() {
+    let service = Service::start();
+    let operator = &service.operator;
+    run(operator, "plan remove nightly --yes").succeeded();
+    run(
+        operator,
+        "plan add nightly sqlite:app.db --each-tenant tenants.id --keep-last 1",
+    )
+    .succeeded();
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    let deliver = |sql: &str, options: &str, code| {
+        operator.sqlite("app.db", sql);
+        let output = run(operator, &format!("run nightly{options}"));
+        assert_eq!(output.code, Some(code), "{}", output.stderr);
+        sync(&acme);
+        let kept = acme.snapshot_cids();
+        let on_server = on_server(&service);
+        assert!(
+            kept.len() == on_server.len() && kept.iter().all(|cid| on_server.contains(cid)),
+            "{sql}"
+        );
+        assert_eq!(
+            output.stderr.contains("an id that no tenant has"),
+            kept.len() > 1,
+            "{sql}"
+        );
+        kept
+    };
+    let insert = "INSERT INTO notes (tenant_id) VALUES (1), (1), (1), (2);";
+    let first = deliver(insert, "", 0).remove(0);
+    let leave = "DELETE FROM tenants WHERE id = 2; DELETE FROM notes WHERE id = 4";
+    assert!(deliver(leave, "", 0).contains(&first));
+    assert_eq!(deliver(insert, " --accept-smaller", 0).len(), 1);
+    let complete = deliver(&format!("{insert} DELETE FROM notes WHERE id = 5"), "", 0);
+    assert_eq!(complete.len(), 1);
+    deliver(
+        &format!("{insert} UPDATE notes SET tenant_id = 2 WHERE id = 1"),
+        "",
+        1,
+    );
+    let kept = deliver(insert, "", 1);
+    assert!(kept.contains(&complete[0]) && kept.len() == 2, "{kept:?}");
+    assert_eq!(
+        deliver("UPDATE notes SET tenant_id = 1 WHERE id = 1", "", 0).len(),
+        1
+    );
 }
 
 #[test]
@@ -118,7 +195,7 @@ fn runs_for_one_tenant_replace_nothing_until_foreign_keys_are_checked() {
 }
 
 /// Takes several seconds, because rounds are at least one second apart.
-fn assert_rounds_spare_orphans(method: &str, staying: usize) {
+fn assert_rounds_spare_orphans(method: &str, loss: &str, staying: usize) {
     let server = PostgresServer::start_with("-c wal_level=logical");
     let (service, acme) = subscribe_to(&server, &format!(" --every 1s --changes {method}"));
     let deliver = |word: &str, sql: &str| {
@@ -136,10 +213,7 @@ fn assert_rounds_spare_orphans(method: &str, staying: usize) {
     deliver("anvil", "");
     // No full pass has seen this row.
     let complete = deliver("barrel", "INSERT INTO remarks (note_id) VALUES (2);");
-    deliver(
-        "chisel",
-        &format!("{UNCHECKED} DELETE FROM notes WHERE id = 2;"),
-    );
+    deliver("chisel", &format!("{UNCHECKED} {loss}"));
     deliver("drill", "INSERT INTO remarks (note_id) VALUES (1), (1);");
     deliver("easel", "");
     let kept = acme.snapshot_cids();
@@ -147,7 +221,28 @@ fn assert_rounds_spare_orphans(method: &str, staying: usize) {
         kept.contains(&complete) && kept.len() <= staying,
         "{kept:?}"
     );
-    assert_eq!(run(&service.operator, "status").code, Some(1));
+    // If the rows are newer than the slot, the first stray gives only a caution.
+    if loss != STRAY || method.starts_with("sums") {
+        assert_eq!(run(&service.operator, "status").code, Some(1));
+    }
+    if method.ends_with(WITH_MAP) {
+        deliver("funnel", "");
+        // The server also keeps the delivery of the daily pass.
+        let kept = wait_until("thinning", || {
+            Some(on_server(&service)).filter(|kept| kept.len() <= staying + 1)
+        });
+        assert!(kept.contains(&complete), "{kept:?}");
+    }
+}
+
+fn on_server(service: &Service) -> Vec<String> {
+    let listed = service
+        .operator
+        .objects(&["--home", "tenants/acme", "list", "--json"]);
+    listed
+        .iter()
+        .filter_map(|one| Some(one["cid"].as_str()?.to_owned()))
+        .collect()
 }
 
 /// Returns a service with the plan `live`, and a subscriber that keeps only the last delivery.
@@ -155,6 +250,7 @@ fn subscribe_to(server: &PostgresServer, options: &str) -> (Service, Sandbox) {
     let url = server.create_database("app");
     server.psql(&url, WITH_FOREIGN_KEYS);
     let service = Service::start();
+    service.operator.write("map.toml", MAP);
     run(&service.operator, "plan remove nightly --yes").succeeded();
     run(
         &service.operator,

@@ -36,6 +36,8 @@ pub(super) struct Retention<'a> {
     pub(super) may_lack_rows: bool,
     /// True if the deliveries have a [`delivery::OrphanCheck`].
     pub(super) is_unchecked: bool,
+    /// True if rows without a tenant are all that frequent deliveries lack. The rules then spare the same as those of a subscriber.
+    pub(super) has_orphans: bool,
     has_files: AtomicBool,
 }
 
@@ -59,6 +61,7 @@ impl<'a> Retention<'a> {
             clean_ms: 0,
             may_lack_rows: false,
             is_unchecked: false,
+            has_orphans: false,
             has_files: AtomicBool::new(false),
         }
     }
@@ -83,7 +86,10 @@ impl<'a> Retention<'a> {
             return;
         }
         turn.next = Step::Done;
-        let lacks_data = self.knowledge == Knowledge::LacksData || turn.unaccepted().is_some();
+        let warnings = turn.warnings.iter().filter(|one| one.is_serious).count() as u64;
+        let lacks_data =
+            self.knowledge == Knowledge::LacksData || warnings > turn.stray_warnings.unwrap_or(0);
+        let has_orphans = self.has_orphans || turn.stray_warnings.is_some();
         if lacks_data && self.plan.every.is_none() {
             return;
         }
@@ -99,11 +105,16 @@ impl<'a> Retention<'a> {
                     || turn.lacks_files);
                 let home = &turn.tenant.path;
                 if self.plan.every.is_some() {
-                    return self.thin(session, home, is_complete);
+                    return self.thin(session, home, is_complete, has_orphans);
                 }
-                rules
-                    .filter(|_| is_complete)
-                    .map_or(Ok(()), |rules| self.enforce(session, home, rules.clone()))
+                let Some(mut rules) = rules.filter(|_| is_complete).cloned() else {
+                    return Ok(());
+                };
+                if has_orphans {
+                    let log = tlog::open_own(home)?.ok_or(tlog::LogError::Empty)?;
+                    rules.spare_ownerless(session, &History::abridged(home, &log)?)?;
+                }
+                self.enforce(session, home, rules)
             };
             let applied = apply();
             turn.check(session, Cause::Forget, applied);
@@ -127,7 +138,13 @@ impl<'a> Retention<'a> {
 
     /// Applies the rules to frequent deliveries, if it is time. The default rules also go on while data is missing: they keep
     /// each day, and the last delivery before a loss.
-    fn thin(&self, session: &Session, home: &Path, is_complete: bool) -> Result<(), Error> {
+    fn thin(
+        &self,
+        session: &Session,
+        home: &Path,
+        is_complete: bool,
+        has_orphans: bool,
+    ) -> Result<(), Error> {
         let name = &self.plan.name;
         let log = tlog::open_own(home)?.ok_or(tlog::LogError::Empty)?;
         let history = History::abridged(home, &log)?;
@@ -148,7 +165,7 @@ impl<'a> Retention<'a> {
             is_complete
         };
         if !options.rules.is_empty() {
-            // Only the next pass finds the rows that own each other in a circle, and so have no tenant.
+            // Only the next pass gives the warnings that need all rows.
             let checked = (history.deliveries.iter())
                 .find(|one| one.plan == *name && one.time_ms >= self.clean_ms);
             let reason = "the deliveries of a daily pass without warnings";
@@ -161,7 +178,7 @@ impl<'a> Retention<'a> {
             }
         }
         if applies {
-            if !is_complete {
+            if !is_complete || has_orphans {
                 options.spare_ownerless(session, &history)?;
             }
             options.thinning = Some(thinning);

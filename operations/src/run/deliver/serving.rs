@@ -4,6 +4,7 @@ use std::mem;
 
 use delivery::roster::Cause;
 use privacy::tenant::FileClaims;
+use protocol::manifest::WarningKind;
 
 use super::{
     Attempts, Outcome, Round,
@@ -128,7 +129,14 @@ impl Round<'_> {
         pass.retention.is_unchecked = divided.is_some_and(|one| one.orphan_check.is_some());
         pass.retention.clean_ms = batch.map_or(0, Batch::clean_ms);
         pass.has_warnings = !self.tally.common_warnings.is_empty();
-        if pass.has_warnings {
+        pass.retention.has_orphans = batch.is_some()
+            && pass.has_warnings
+            && self
+                .tally
+                .common_warnings
+                .iter()
+                .all(|code| *code == WarningKind::Unowned.code());
+        if pass.has_warnings && !pass.retention.has_orphans {
             pass.retention.knowledge = Knowledge::LacksData;
         } else if !may_see_all {
             pass.retention.knowledge = Knowledge::Partial;

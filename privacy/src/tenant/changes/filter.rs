@@ -7,6 +7,8 @@ use std::{
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use crate::tenant::division::strays::NamedIds;
+
 /// Stands for all tenants.
 pub(super) const EVERYBODY: u32 = u32::MAX;
 
@@ -32,6 +34,8 @@ pub(super) struct Filter {
     seed: u64,
     /// Bits of [`Interest`].
     entries: BTreeMap<(KeyHash, u32), u8>,
+    /// Ids that rows have had, also those of tenants that are not hosted.
+    pub(super) named: NamedIds,
 }
 
 impl Filter {
@@ -39,6 +43,7 @@ impl Filter {
         Self {
             seed: RandomState::new().hash_one(0),
             entries: BTreeMap::new(),
+            named: NamedIds::default(),
         }
     }
 

@@ -29,6 +29,7 @@ use crate::{
     subset::keys::{KeyReader, KeyUse},
     tenant::{
         BrokenKeys,
+        division::strays::{NamedIds, TenantKey},
         lookup::{dangling::is_trusted, terms},
     },
 };
@@ -41,6 +42,10 @@ pub(super) struct Suspects<'a> {
     trusted: Vec<BTreeSet<usize>>,
     /// Keys by reference. `None` stands for all.
     keys: BTreeMap<usize, Option<BTreeSet<Vec<u8>>>>,
+    tenant_key: Option<TenantKey<'a>>,
+    has_new_id: bool,
+    /// True after an update or a deletion in the table of tenants.
+    may_lack_tenant: bool,
 }
 
 impl<'a> Suspects<'a> {
@@ -58,6 +63,9 @@ impl<'a> Suspects<'a> {
             reader: KeyReader::new(routes.schema, routes.references),
             trusted,
             keys: BTreeMap::new(),
+            tenant_key: TenantKey::of(routes.schema, routes.settled),
+            has_new_id: false,
+            may_lack_tenant: false,
         }
     }
 
@@ -78,6 +86,9 @@ impl<'a> Suspects<'a> {
             return Ok(());
         };
         let routes = self.routes;
+        self.may_lack_tenant |= self
+            .tenant_key
+            .is_some_and(|key| key.table_name() == route.table.name());
         for at in self.trusted[change.table].clone() {
             let reference = &routes.references[at];
             let target = self.reader.targets[at];
@@ -118,6 +129,45 @@ impl<'a> Suspects<'a> {
                 }
             }
         }
+        Ok(())
+    }
+
+    /// Notes the tenant that a row names.
+    pub(super) fn add_id(
+        &mut self,
+        route: &Route<'_>,
+        row: Row<'_>,
+        named: &mut NamedIds,
+    ) -> Result<(), PrivacyError> {
+        if let Some((key, column)) = self.tenant_key.zip(route.tenant)
+            && let Some(id) = key.id_in(row, column.position)?
+        {
+            self.has_new_id |= named.add(route.table.index, id);
+        }
+        Ok(())
+    }
+
+    /// Finds the tables that name a tenant which does not exist.
+    pub(super) fn check_ids(
+        &self,
+        input: &mut Input<'_>,
+        named: &mut NamedIds,
+        broken: &mut BrokenKeys,
+    ) -> Result<(), PrivacyError> {
+        let Some(key) = self
+            .tenant_key
+            .filter(|_| self.has_new_id || self.may_lack_tenant)
+        else {
+            return Ok(());
+        };
+        if self.may_lack_tenant {
+            key.read_ids(input, key.table_name(), named)?;
+        }
+        // The rows can have been deleted with their tenant.
+        for name in key.stray_tables(named).difference(&broken.strays) {
+            key.read_ids(input, name, named)?;
+        }
+        broken.strays = key.stray_tables(named);
         Ok(())
     }
 

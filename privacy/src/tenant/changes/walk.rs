@@ -144,6 +144,8 @@ impl<'a> Walk<'a> {
         let routes = self.routes;
         for _ in 0..PASSES_MAX {
             if self.open.is_empty() {
+                self.suspects
+                    .check_ids(input, &mut self.filter.named, broken)?;
                 self.suspects.check(input, broken)?;
                 return Ok(self.marked);
             }
@@ -241,6 +243,7 @@ impl<'a> Walk<'a> {
         origin: Origin,
     ) -> Result<(), PrivacyError> {
         let row = Row::split(route.table, 0, line, fields)?;
+        self.suspects.add_id(route, row, &mut self.filter.named)?;
         let mut keys = Vec::new();
         self.reader.read(&route.uses, row, |key| {
             keys.push(RowKey {

@@ -79,6 +79,7 @@ impl Excerpts {
         for at in BTreeSet::from_iter(tables) {
             broken.insert(&schema.tables[at]);
         }
+        broken.strays.clone_from(&links.stray_tables);
         broken
     }
 

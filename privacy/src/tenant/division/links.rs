@@ -7,7 +7,10 @@ use std::{
 
 use tables::schema::Schema;
 
-use super::numbering::{KeyNumbers, NOBODY, TenantNumbers};
+use super::{
+    numbering::{KeyNumbers, NOBODY, STRANGER, TenantNumbers},
+    strays::{NamedIds, TenantKey},
+};
 use crate::{
     PrivacyError, Problem,
     input::Input,
@@ -56,6 +59,8 @@ pub(super) struct Links {
     /// Rows that only the rule for rows can judge: excluded ones, and possible guests.
     pub(super) unclear: RowSet,
     pub(super) unowned: Unowned,
+    /// Names of the tables with [strays](super::strays), if all rows were read.
+    pub(super) stray_tables: BTreeSet<String>,
     pub(super) key_count: usize,
     /// See [`KeyReader::unused`].
     pub(super) unused: BTreeSet<String>,
@@ -102,6 +107,10 @@ impl Links {
         let mut keys = KeyNumbers::new(references.len())?;
         let (mut wanted_keys, mut own_keys) = (Lists::new(), Lists::new());
         let (mut rows, mut named) = (Vec::new(), Vec::new());
+        let tenant_key = TenantKey::of(schema, settled);
+        let mut named_ids = NamedIds::default();
+        // Last table in which each tenant was seen. Its further rows need no hash.
+        let mut seen_in = vec![None; ids.len()];
         for (table, column) in schema.tables.iter().zip(settled.tenant_columns(schema)) {
             let start = named.len() as u32;
             let column = column.map(|(column, domain)| (column, tenants.add_domain(domain, ids)));
@@ -116,6 +125,13 @@ impl Links {
                         && let Some(text) = settled.scope.tenant_in(row, column)?
                     {
                         tenant = tenants.number(domain, &text);
+                        if let Some(key) = tenant_key
+                            && (tenant == STRANGER
+                                || seen_in[tenant as usize].replace(table.index)
+                                    != Some(table.index))
+                        {
+                            named_ids.add(table.index, key.hash(&text));
+                        }
                     }
                     let own = named.len() as u32;
                     named.push(tenant);
@@ -170,6 +186,9 @@ impl Links {
             memberships,
             unclear,
             unowned,
+            stray_tables: tenant_key
+                .map(|key| key.stray_tables(&named_ids))
+                .unwrap_or_default(),
             key_count,
         })
     }

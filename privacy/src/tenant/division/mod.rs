@@ -16,6 +16,7 @@ mod row_keys;
 mod search;
 mod shares;
 pub(super) mod spool;
+pub(super) mod strays;
 mod survey;
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
@@ -25,10 +26,11 @@ use snapshot::progress::Progress;
 use tables::{database::Database, schema::Schema};
 
 pub(super) use self::read::Pass;
-use self::{cache::Cache, shares::Shares};
+use self::{cache::Cache, shares::Shares, strays::TenantKey};
 pub use self::{
     exportable::ExportableTable,
     row_keys::RowKeys,
+    strays::Strays,
     survey::{Survey, TableOwner},
 };
 use super::{TenantSource, analysis::Analysis, lookup::dangling::is_trusted};
@@ -64,6 +66,7 @@ pub struct Division<'a> {
     analysis: Analysis,
     /// `None` if each tenant has a schema, or if no tenant is wanted.
     shares: Option<Shares>,
+    strays: BTreeMap<String, Strays>,
     exportable: Vec<ExportableTable>,
     warnings: Vec<SourceWarning>,
     cautions: Vec<String>,
@@ -183,16 +186,23 @@ impl Division<'_> {
             .unwrap_or_default()
     }
 
+    /// Returns the keys of each table in which a row names a tenant that does not exist.
+    #[must_use]
+    pub fn strays(&self) -> &BTreeMap<String, Strays> {
+        &self.strays
+    }
+
     /// Returns true if a broken foreign key that the caller has not named would hide rows without a tenant.
     #[must_use]
     pub fn trusts_foreign_keys(&self) -> bool {
         !self.is_whole
             && self.shares.as_ref().is_some_and(|Shares { settled, .. }| {
-                settled
-                    .map
-                    .references
-                    .iter()
-                    .any(|one| is_trusted(self.analysis.schema(), settled, one))
+                TenantKey::of(self.analysis.schema(), settled).is_some()
+                    || settled
+                        .map
+                        .references
+                        .iter()
+                        .any(|one| is_trusted(self.analysis.schema(), settled, one))
             })
     }
 
@@ -206,7 +216,7 @@ impl Division<'_> {
             .unwrap_or_default()
     }
 
-    /// Adds the [`Division::ownerless_tables`] of an earlier division, unless this one is whole. Lookups miss rows that own each other.
+    /// Adds the [`Division::ownerless_tables`] of an earlier division, unless this one is whole. Lookups can miss an inserted orphan.
     pub fn assume_ownerless(&mut self, names: &[String]) {
         if let Some(shares) = &mut self.shares
             && !self.is_whole

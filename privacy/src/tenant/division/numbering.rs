@@ -161,10 +161,10 @@ impl<'s> TenantNumbers<'s> {
 
 /// Hash for keys that arrive in one piece. Its seed is random, because tenants choose their keys.
 #[derive(Clone)]
-struct FastHash(u64);
+pub(super) struct FastHash(u64);
 
 impl FastHash {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self(std::hash::RandomState::new().hash_one(0))
     }
 }

@@ -1,6 +1,6 @@
 //! Reads a database for a division: all its rows, or those that its indexes find for some tenants.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::manifest::WarningKind;
 use snapshot::progress::Progress;
@@ -12,6 +12,7 @@ use super::{
     excerpts::Excerpts,
     exportable,
     shares::{Recipients, Shares},
+    strays::{self, TenantKey},
 };
 use crate::{
     PrivacyError,
@@ -136,6 +137,8 @@ impl<'a> Division<'a> {
             let exportable = exportable::list(input, &schema, &request.map, &settled)?;
             Ok::<_, PrivacyError>((settled, exportable))
         };
+        let is_wanted = demand.flags(ids.len());
+        let mut strays = BTreeMap::new();
         let (cache, extent, (settled, exportable)) = if let Demand::Lookup(wanted, broken) = demand
         {
             // The cache would read all columns of each table that these decisions look at.
@@ -145,6 +148,17 @@ impl<'a> Division<'a> {
             let (database, extent) = if wanted.is_empty() || settled.scope.own_schema.is_some() {
                 (input.database, Extent::Lookup)
             } else {
+                let recipients = Recipients {
+                    ids,
+                    is_wanted: &is_wanted,
+                    is_whole: false,
+                };
+                strays = strays::read(
+                    &mut input,
+                    TenantKey::of(&schema, &settled),
+                    &broken.strays,
+                    recipients,
+                )?;
                 lookup::narrow(input, &schema, &settled, &wanted, broken)?
             };
             (Cache::new(database)?, extent, (settled, exportable))
@@ -164,7 +178,8 @@ impl<'a> Division<'a> {
             request,
             each: each.clone(),
             ids: ids.to_vec(),
-            is_wanted: demand.flags(ids.len()),
+            is_wanted,
+            strays,
             is_whole: extent == Extent::Whole,
             shares: None,
             exportable,
@@ -215,6 +230,11 @@ impl<'a> Division<'a> {
                 self.request.reads_all,
                 progress,
             )?;
+            if self.is_whole {
+                let key = TenantKey::of(self.analysis.schema(), &shares.settled);
+                let mut input = self.cache.input(None, progress);
+                self.strays = strays::read(&mut input, key, &links.stray_tables, recipients)?;
+            }
             if let Demand::Versions(on_pass) = demand {
                 on_pass(Pass {
                     versions: self.cache.take_versions(),

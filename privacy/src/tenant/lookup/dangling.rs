@@ -1,6 +1,6 @@
 //! Finds the rows whose owner is gone. No index leads to them, so this compares the keys of both tables.
 //!
-//! Reads nothing for foreign keys that are not known to be broken, and for tables whose rows may lack a tenant by the map.
+//! Reads nothing for foreign keys that are neither known to be broken nor in a cycle, and for tables whose rows may lack a tenant by the map.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tables::schema::{Schema, Table};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::{rounds::Round, terms};
+use super::{cycles::Cycles, rounds::Round, terms};
 use crate::{
     PrivacyError,
     input::Input,
@@ -24,11 +24,15 @@ const KEYS_MAX: usize = 100_000;
 
 /// Tables in which a row names a missing owner. A session can turn foreign keys off, so the schema does not rule that out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BrokenKeys(BTreeSet<String>);
+pub struct BrokenKeys {
+    orphans: BTreeSet<String>,
+    /// Tables in which the tenant column names that owner.
+    pub(in crate::tenant) strays: BTreeSet<String>,
+}
 
 impl BrokenKeys {
     pub(in crate::tenant) fn insert(&mut self, table: &Table) {
-        self.0.insert(table.own_name().to_owned());
+        self.orphans.insert(table.own_name().to_owned());
     }
 }
 
@@ -44,7 +48,7 @@ pub(in crate::tenant) fn is_trusted(
         && needs_owner(settled, reference)
 }
 
-/// Returns terms for at least the rows that name only missing owners, or `None` if all rows must be read.
+/// Returns terms for at least the rows that name only missing owners or each other, or `None` if all rows must be read.
 pub(super) fn find(
     input: &mut Input<'_>,
     schema: &Schema,
@@ -61,7 +65,9 @@ pub(super) fn find(
     );
     let is_enforced = |one: &Reference| {
         is_trusted(schema, settled, one)
-            && !broken.0.contains(schema.tables[one.child.table].own_name())
+            && !broken
+                .orphans
+                .contains(schema.tables[one.child.table].own_name())
     };
     let enforced = Vec::from_iter(references.iter().map(is_enforced));
     let loose = references.iter().filter(|one| !is_enforced(one));
@@ -86,16 +92,27 @@ pub(super) fn find(
         })?;
     }
     present.sort_unstable();
+    let is_present =
+        |key: KeyUse<'_>| enforced[key.reference] || present.binary_search(&hash(key)).is_ok();
+    let cycles = Cycles::new(schema, &references, &enforced);
+    let owned = cycles.owned_keys(input, schema, &mut reader, is_present)?;
     let mut missing = BTreeMap::<usize, BTreeSet<Vec<u8>>>::new();
-    for at in BTreeSet::from_iter(loose.map(|one| one.child.table)) {
+    for at in BTreeSet::from_iter(
+        loose
+            .map(|one| one.child.table)
+            .chain(cycles.tables.iter().copied()),
+    ) {
         let uses = reader.uses_of(&schema.tables[at]);
         input.rows(&schema.tables[at], &uses.columns, |row| {
             let mut has_owner = false;
             let mut lost = None;
             reader.read(&uses, row, |key| {
                 if key.is_child && !has_owner {
-                    has_owner =
-                        enforced[key.reference] || present.binary_search(&hash(key)).is_ok();
+                    has_owner = if cycles.is_inside[key.reference] {
+                        owned.contains(&hash(key))
+                    } else {
+                        is_present(key)
+                    };
                     lost = (!has_owner).then(|| (key.reference, key.bytes.to_vec()));
                 }
                 Ok(())
@@ -134,6 +151,6 @@ fn needs_owner(settled: &Settled, reference: &Reference) -> bool {
         && rule.is_none_or(|rule| rule.missing.is_none() && rule.owner != Some(Owner::Person))
 }
 
-fn hash(key: KeyUse<'_>) -> u64 {
+pub(super) fn hash(key: KeyUse<'_>) -> u64 {
     xxh3_64_with_seed(key.bytes, key.target as u64)
 }

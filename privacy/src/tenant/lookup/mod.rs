@@ -3,6 +3,7 @@
 //! Rounds of queries lead from the rows that name the tenant to their children, and then from all rows to their parents. A
 //! query may return too many rows, but never too few. In any doubt, the export reads all rows.
 
+mod cycles;
 pub(super) mod dangling;
 mod excerpt;
 mod rounds;
