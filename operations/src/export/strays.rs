@@ -130,8 +130,11 @@ impl Comparison<'_> {
             );
             Printable(&text).to_string()
         };
-        if known.has_shrunk || (strays.is_exact && !known.lost.is_empty()) {
-            self.session.warn(WarningKind::Unowned.code(), text("has"))
+        let unowned = WarningKind::Unowned.code();
+        if strays.is_exact && !known.lost.is_empty() {
+            self.session.warn(unowned, text("has"))
+        } else if known.has_shrunk {
+            self.session.warn(unowned, text("has probably"))
         } else if known.is_open() {
             self.session.caution("smaller", text("may have"))
         } else {
