@@ -142,6 +142,7 @@ def main() -> None:
     parser.add_argument("--rows", type=int, default=3_000_000)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--tools", type=Path, default=TOOLS)
+    parser.add_argument("--only-snapshot", action="store_true", help="leave out the conversion to PostgreSQL")
     args = parser.parse_args()
     if missing := [program for program in ("pgloader", "sqlite3") if not shutil.which(program)]:
         sys.exit(f"first run: apt-get install {' '.join(missing)}")
@@ -151,7 +152,8 @@ def main() -> None:
         bench = Bench(args, server, Path(scratch))
         bench.prepare()
         for _ in range(args.rounds):
-            bench.to_postgres()
+            if not args.only_snapshot:
+                bench.to_postgres()
             bench.from_snapshot()
         bench.print(GOALS)
 
