@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use delivery::subscription::kept_contents;
 use privacy::tenant::{Strays, TenantSource};
-use protocol::manifest::WarningKind;
 use serde::{Deserialize, Serialize};
 use snapshot::{
     home::Home,
@@ -130,11 +129,10 @@ impl Comparison<'_> {
             );
             Printable(&text).to_string()
         };
-        let unowned = WarningKind::Unowned.code();
         if strays.is_exact && !known.lost.is_empty() {
-            self.session.warn(unowned, text("has"))
+            self.session.warn("unowned-rows", text("has"))
         } else if known.has_shrunk {
-            self.session.warn(unowned, text("has probably"))
+            self.session.warn("unowned-rows", text("has probably"))
         } else if known.is_open() {
             self.session.caution("smaller", text("may have"))
         } else {
