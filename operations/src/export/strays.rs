@@ -89,7 +89,7 @@ impl Comparison<'_> {
                 known.is_in_doubt = last.is_in_doubt;
                 known.has_shrunk = last.has_shrunk;
             }
-            self.warn(&table.name, strays, &known)?;
+            self.report(&table.name, strays, &known)?;
             losses.tables.insert(table.name, known);
         }
         gaps::write_record(&path, &losses)?;
@@ -121,7 +121,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    fn warn(&self, name: &str, strays: &Strays, known: &Known) -> Result<(), Error> {
+    fn report(&self, name: &str, strays: &Strays, known: &Known) -> Result<(), Error> {
         let text = |verb: &str| {
             let command = gaps::accepting_command(self.home.path(), self.plan);
             let text = format!(
