@@ -1,6 +1,6 @@
 //! Finds *strays*: rows whose tenant column has an id that the table of tenants lacks.
 //!
-//! One state cannot tell the leftovers of a deleted tenant from the lost rows of a living one. The caller compares two.
+//! The caller compares two exports, to tell the leftovers of a deleted tenant from the lost rows of a living one.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 

@@ -26,7 +26,7 @@ pub(super) struct Shown {
     pub(super) identifiers: BTreeSet<Digest>,
     /// Keys and identifiers of the rows in doubt.
     pub(super) doubts: BTreeSet<(Digest, Vec<Digest>)>,
-    /// Those notes in doubt that a restore would take for hers by a key and an identifier.
+    /// Notes in doubt that a restore would take for hers by a key and an identifier.
     pub(super) lookalikes: Vec<Note>,
     /// Names of rows that may be hers, and stay in the database.
     pub(super) living: BTreeSet<String>,
