@@ -29,16 +29,18 @@ impl Reaches {
 
     /// Records the reach of a delivery. The caller has the lock of the account.
     pub(super) fn add(home: &Home, database: &str, mut reach: Reach) -> Result<(), DeliveryError> {
-        let added = std::mem::take(&mut reach.persons).add_to(home);
-        let home = home.path();
-        added.map_err(DeliveryError::io("write", &DeliveredPersons::path(home)))?;
-        let mut all = Self::read(home)?;
+        let persons = std::mem::take(&mut reach.persons);
+        reach.shapes = persons.shapes();
+        let path = home.path();
+        let mut all = Self::read(path)?;
         let before = all.of(database);
         let known = all.databases.entry(database.to_owned()).or_default();
         known.extend(reach);
-        match *known == before {
-            true => Ok(()),
-            false => files::write_state(&files::path(home, FILE), &all),
+        if *known != before {
+            files::write_state(&files::path(path, FILE), &all)?;
         }
+        persons
+            .add_to(home)
+            .map_err(DeliveryError::io("write", &DeliveredPersons::path(path)))
     }
 }

@@ -280,7 +280,12 @@ impl<'a> TenantSource<'a> {
         let mut fields = Vec::new();
         for columns in self.persons.iter() {
             let table = &self.schema.tables[columns.table];
-            if !subset.has_table(table) || subset.count(table) == 0 {
+            if !subset.has_table(table) {
+                continue;
+            }
+            let has_rows = subset.count(table) > 0;
+            found.add_table(columns, has_rows);
+            if !has_rows {
                 continue;
             }
             let secrets = self.blanks.columns(table);

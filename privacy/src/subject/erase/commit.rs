@@ -82,7 +82,7 @@ impl PlannedErasure<'_> {
                 is_fully_known: !self.earlier.is_request_unread,
                 progress,
             };
-            gaps.extend(forwarding.add(before, &self.coverage));
+            gaps.extend(forwarding.add(before, &self.coverage, &history));
             let mut changed = self.change(stored, &part, &mut *database, progress)?;
             gaps.append(&mut changed.gaps);
             let entry = self.entry(&part, &changed, &*database, &history, &recipients)?;

@@ -7,33 +7,35 @@
 //! number of facts (1) | id (12) | encrypted: tag of the database (4), and for each fact a tag (4) and a digest (16)
 //! ```
 //!
-//! The first fact has the table and the key. As in SIV, the id is a keyed hash of the plain bytes, and the nonce of their key
-//! stream. So a delivery recognises known notes without decrypting any.
+//! The first fact has the table and the key; the second has the id of the [`Shape`] and the bare key. As in SIV, the id is a keyed
+//! hash of the plain bytes, and the nonce of their key stream. So a delivery recognises known notes without decrypting any.
+//!
+//! A record with only one fact is a *departure*: a later delivery lacked the reusable key of a note. The fact has a tag of that
+//! delivery, and the id of the note.
 
 use std::{
-    collections::{BTreeSet, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     fs::{self, File},
     io::{self, Read},
     iter,
     os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use snapshot::{disk::durable_file, home::Home};
 use store::{Disk, private_file};
-use tables::schema::{Schema, Table};
 use xxhash_rust::xxh3::xxh3_64;
 use zeroize::Zeroizing;
 
+use super::{
+    Addressee,
+    shape::{Kind, PersonColumns, Shape, Shapes, Value, bare_key},
+};
 use crate::{
     PrivacyError,
     input::Row,
-    map::{Map, Owner},
-    model::{Model, TableKind},
-    subject::{
-        evidence,
-        person::{self, Digest},
-    },
+    subject::person::{self, Digest},
 };
 
 const ID_LEN: usize = 12;
@@ -42,8 +44,9 @@ const FACT_LEN: usize = TAG_LEN + 16;
 const FACTS_MAX: usize = u8::MAX as usize;
 /// Maximum number of values, such as names, that are noted of a row.
 const VALUES_MAX: usize = 8;
-/// Tags of the facts that are no identifiers. These have the [`tag`] of their column.
-const VALUE: Tag = [0; TAG_LEN];
+/// Number of values that stand for the name in a row without one.
+pub(super) const NAME_VALUES: usize = 2;
+/// Tag of a fact. An identifier has the [`tag`] of its column, and a value its kind and the hash of its text.
 const KEY_AS_IDENTIFIER: Tag = [2; TAG_LEN];
 /// Key of a row that has neither a primary key nor all its columns.
 pub(super) const NO_KEY: Digest = 0;
@@ -57,6 +60,9 @@ pub struct DeliveredPersons {
     database: Tag,
     /// Notes as in the file, but without ids and encryption.
     plain: Vec<u8>,
+    shapes: Vec<(u32, Shape)>,
+    /// Delivered tables whose keys can be reused, also those without rows.
+    reusing: BTreeSet<Tag>,
 }
 
 /// Hashes of one version of a delivered row.
@@ -66,55 +72,14 @@ pub(super) struct Note {
     pub(super) table: Tag,
     pub(super) key: Digest,
     pub(super) identifiers: Vec<(Tag, Digest)>,
-    /// In the order of their columns.
-    pub(super) values: Vec<Digest>,
+    /// In the order of their kinds.
+    pub(super) values: Vec<Value>,
+    pub(super) shape: Arc<Shape>,
+    pub(super) bare_key: u64,
+    /// First later delivery that lacked the key. Between versions that differ in this, the key can have changed hands.
+    pub(super) departure: Option<Tag>,
     /// Stands in for the identifiers, if the row has shown none.
     pub(super) key_as_identifier: Option<Digest>,
-}
-
-/// Columns by which an erasure can recognise the persons in a table.
-pub(crate) struct PersonColumns {
-    pub(crate) table: usize,
-    identifiers: Vec<usize>,
-    /// `None` if rows only mention persons, as orders do.
-    values: Option<Vec<usize>>,
-}
-
-impl PersonColumns {
-    /// Asks the names of the schema too, because the map for erasures can come after the deliveries.
-    pub(crate) fn all(schema: &Schema, model: &Model<'_>, map: &Map) -> Vec<Self> {
-        let mut rules = vec![None; schema.tables.len()];
-        for (name, rule) in &map.personal {
-            for table in schema.matching(name) {
-                rules[table.index] = Some(rule);
-            }
-        }
-        let of_table = |table: &Table| {
-            let rule = rules[table.index];
-            let mut names = BTreeSet::from_iter(model.identifiers(table));
-            names.extend(rule.into_iter().flat_map(|rule| rule.identifiers.clone()));
-            let identifiers =
-                Vec::from_iter(names.iter().filter_map(|name| table.column(name).ok()));
-            let has_persons = model.is(table, TableKind::Persons)
-                || rule.is_some_and(|rule| rule.via.is_empty())
-                || map
-                    .owner_of(schema, table)
-                    .is_some_and(|line| line.owner == Owner::Person);
-            let values = has_persons.then(|| {
-                let mut telling = evidence::columns(table, &[]);
-                telling.retain(|column| {
-                    !identifiers.contains(column) && model.secret(table, *column).is_none()
-                });
-                telling
-            });
-            (has_persons || !identifiers.is_empty()).then_some(Self {
-                table: table.index,
-                identifiers,
-                values,
-            })
-        };
-        schema.user_tables().filter_map(of_table).collect()
-    }
 }
 
 impl DeliveredPersons {
@@ -122,7 +87,20 @@ impl DeliveredPersons {
     pub(crate) fn new(database: &str) -> Self {
         Self {
             database: tag(database),
-            plain: Vec::new(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the tables of the notes. A home must store them before the notes.
+    #[must_use]
+    pub fn shapes(&self) -> Shapes {
+        let tables = self.shapes.iter().map(|(_, shape)| shape.table.clone());
+        Shapes {
+            by_id: self.shapes.iter().cloned().collect(),
+            together: (self.shapes.len() > 1)
+                .then(|| tables.collect())
+                .into_iter()
+                .collect(),
         }
     }
 
@@ -139,20 +117,36 @@ impl DeliveredPersons {
 
     /// Appends the notes that a hosted home lacks. Durable on return.
     pub fn add_to(self, home: &Home) -> io::Result<()> {
-        if self.plain.is_empty() {
+        if self.plain.is_empty()
+            && (self.reusing.is_empty() || !Self::path(home.path()).try_exists()?)
+        {
             return Ok(());
         }
         let cipher = Cipher::of(home);
         let (file, old) = lock(home.path())?;
-        let mut known: HashSet<NoteId> = records(&old).map(id_of).collect();
+        let mut is_delivered: HashMap<NoteId, bool> =
+            records(&old).map(|one| (id_of(one), false)).collect();
         let mut new = Vec::new();
         for record in records(&self.plain) {
             let plain = &record[1 + ID_LEN..];
             let id = cipher.id(plain);
-            if known.insert(id) {
-                new.push(record[0]);
-                new.extend(id);
-                new.extend(cipher.apply(id, plain));
+            if is_delivered.insert(id, true).is_none() {
+                cipher.seal(id, plain, &mut new);
+            }
+        }
+        if !self.reusing.is_empty() {
+            let earlier = records(&old).filter(|one| !is_delivered[&id_of(one)]);
+            for id in self.departed(&cipher, earlier) {
+                // The length grows with each departure, and so tells the deliveries apart.
+                let delivery = (old.len() as u32).to_le_bytes();
+                let plain = [
+                    &self.database[..],
+                    &delivery,
+                    &id,
+                    &[0; FACT_LEN - TAG_LEN - ID_LEN],
+                ]
+                .concat();
+                cipher.seal(cipher.id(&plain), &plain, &mut new);
             }
         }
         if !new.is_empty() {
@@ -169,6 +163,41 @@ impl DeliveredPersons {
         Ok(())
     }
 
+    /// Returns those of some `earlier` notes whose reusable keys this delivery is the first to lack.
+    fn departed<'r>(
+        &self,
+        cipher: &Cipher,
+        earlier: impl Iterator<Item = &'r [u8]>,
+    ) -> Vec<NoteId> {
+        let mut open = HashMap::new();
+        for record in earlier {
+            if let Some((note, _)) = cipher.departure(record) {
+                open.remove(&note);
+            } else if let Some(facts) = cipher.open(record).strip_prefix(&self.database)
+                && let Some(key) = facts.first_chunk::<FACT_LEN>()
+                && self.reusing.contains(&key[..TAG_LEN])
+            {
+                open.insert(id_of(record), *key);
+            }
+        }
+        if !open.is_empty() {
+            let keys: HashSet<&[u8]> = records(&self.plain)
+                .map(|one| &one[1 + ID_LEN + TAG_LEN..][..FACT_LEN])
+                .collect();
+            open.retain(|_, key| !keys.contains(&key[..]));
+        }
+        open.into_keys().collect()
+    }
+
+    /// Notes that the delivery has a table.
+    pub(crate) fn add_table(&mut self, columns: &PersonColumns, has_rows: bool) {
+        let shape = &columns.shape;
+        self.reusing
+            .extend(shape.is_key_reused.then(|| tag(&shape.table)));
+        self.shapes
+            .extend(has_rows.then(|| (columns.shape_id, shape.clone())));
+    }
+
     /// Notes a row with all its columns. `is_shown` is false for those that the tenant does not get.
     pub(crate) fn add_row(
         &mut self,
@@ -177,21 +206,28 @@ impl DeliveredPersons {
         is_shown: impl Fn(usize) -> bool,
     ) -> Result<(), PrivacyError> {
         let table = row.table;
-        let mut facts = vec![(tag(table.name()), NO_KEY)];
+        let mut facts = vec![
+            (tag(table.name()), NO_KEY),
+            (columns.shape_id.to_le_bytes(), bare_key(row)?.into()),
+        ];
         for &column in columns.identifiers.iter().filter(|one| is_shown(**one)) {
             let name = tag(&table.columns[column].name);
             let forms = person::matching_identifiers(row, &[column])?;
             facts.extend(forms.into_iter().map(|one| (name, one)));
         }
-        let has_identifier = facts.len() > 1;
+        let has_identifier = facts.len() > 2;
         if let Some(telling) = &columns.values {
             if !has_identifier && table.primary.len() == 1 {
                 let key = person::identifiers(row, &table.primary)?;
                 facts.extend(key.into_iter().map(|one| (KEY_AS_IDENTIFIER, one)));
             }
-            let shown = Vec::from_iter(telling.iter().copied().filter(|one| is_shown(*one)));
-            let values = person::evidence(row, &shown)?.into_iter();
-            facts.extend(values.take(VALUES_MAX).map(|one| (VALUE, one)));
+            let shown = telling.iter().filter(|(_, column)| is_shown(*column));
+            let values =
+                shown.filter_map(|&(kind, column)| Value::read(row, column, kind).transpose());
+            for value in values.take(VALUES_MAX) {
+                let Value { kind, digest, text } = value?;
+                facts.push(([kind as u8, text[0], text[1], text[2]], digest));
+            }
         } else if !has_identifier {
             return Ok(());
         }
@@ -211,19 +247,34 @@ impl DeliveredPersons {
 }
 
 /// Passes each note of a database to `visit`. Reports damage only after the intact notes.
-pub(super) fn read(home: &Path, database: &str, mut visit: impl FnMut(Note)) -> io::Result<()> {
-    let bytes = fs::read(DeliveredPersons::path(home))?;
-    let cipher =
-        Cipher::of(&Home::open(home).map_err(|cause| io::Error::other(cause.to_string()))?);
-    let database = tag(database);
+pub(super) fn read(addressee: &Addressee, mut visit: impl FnMut(Note)) -> io::Result<()> {
+    let bytes = fs::read(DeliveredPersons::path(&addressee.home))?;
+    let cipher = Cipher::at(&addressee.home)?;
+    let database = tag(&addressee.database);
+    let departures: HashMap<_, _> = records(&bytes)
+        .filter_map(|one| cipher.departure(one))
+        .collect();
+    let shapes = addressee.reach.shapes.by_id.iter();
+    let shapes = shapes
+        .map(|(id, shape)| (id.to_le_bytes(), Arc::new(shape.clone())))
+        .collect();
     let mut result = Ok(());
     for record in records(&bytes) {
         let id = id_of(record);
-        let plain = cipher.apply(id, &record[1 + ID_LEN..]);
+        let plain = cipher.open(record);
         if cipher.id(&plain) != id {
             result = Err(io::Error::other("it is damaged"));
-        } else if let Some(facts) = plain.strip_prefix(&database) {
-            visit(Note::decode(id, facts));
+        } else if let Some(facts) = plain.strip_prefix(&database)
+            && facts.len() > FACT_LEN
+        {
+            if let Some(mut note) = Note::decode(id, facts, &shapes) {
+                note.departure = departures.get(&id).copied();
+                visit(note);
+            } else {
+                result = Err(io::Error::other(
+                    "reach.json beside it lacks one of its tables",
+                ));
+            }
         }
     }
     result
@@ -232,7 +283,13 @@ pub(super) fn read(home: &Path, database: &str, mut visit: impl FnMut(Note)) -> 
 /// Writes the file of a home again without some notes, durably.
 pub(super) fn remove(home: &Path, ids: &BTreeSet<NoteId>) -> io::Result<()> {
     let (_lock, bytes) = lock(home)?;
-    let kept = Vec::from_iter(records(&bytes).filter(|record| !ids.contains(&id_of(record))));
+    let cipher = Cipher::at(home)?;
+    let note_of = |record| {
+        cipher
+            .departure(record)
+            .map_or(id_of(record), |(note, _)| note)
+    };
+    let kept = Vec::from_iter(records(&bytes).filter(|&record| !ids.contains(&note_of(record))));
     durable_file::replace(&DeliveredPersons::path(home), &kept.concat())
 }
 
@@ -250,26 +307,57 @@ impl Note {
         self.identifiers().any(|one| identifiers.contains(&one))
     }
 
-    fn decode(id: NoteId, facts: &[u8]) -> Self {
+    pub(super) fn digests(&self) -> impl Iterator<Item = Digest> {
+        self.values.iter().map(|value| value.digest)
+    }
+
+    /// Returns the values that are a name, or else the first ones.
+    pub(super) fn name(&self) -> &[Value] {
+        match self
+            .values
+            .partition_point(|value| value.kind <= Kind::PartOfName)
+        {
+            0 => &self.values[..self.values.len().min(NAME_VALUES)],
+            count => &self.values[..count],
+        }
+    }
+
+    pub(super) fn has_name_in(&self, digests: &BTreeSet<Digest>) -> bool {
+        !self.values.is_empty() && self.name().iter().all(|one| digests.contains(&one.digest))
+    }
+
+    /// Returns the names of the columns in which the row has identifiers.
+    pub(super) fn identity_columns(&self) -> Vec<String> {
+        let mut names = self.shape.identifiers.clone();
+        names.retain(|name| self.identifiers.iter().any(|(own, _)| *own == tag(name)));
+        names
+    }
+
+    fn decode(id: NoteId, facts: &[u8], shapes: &HashMap<Tag, Arc<Shape>>) -> Option<Self> {
+        let facts = facts.as_chunks::<FACT_LEN>().0.iter();
+        let mut facts =
+            facts.map(|&[a, b, c, d, digest @ ..]| ([a, b, c, d], Digest::from_le_bytes(digest)));
+        let (table, key) = facts.next()?;
+        let (shape, bare_key) = facts.next()?;
         let mut note = Self {
             id,
+            table,
+            key,
+            shape: Arc::clone(shapes.get(&shape)?),
+            bare_key: bare_key as u64,
             ..Self::default()
         };
-        for (at, &[a, b, c, d, ref digest @ ..]) in
-            facts.as_chunks::<FACT_LEN>().0.iter().enumerate()
-        {
-            let digest = Digest::from_le_bytes(*digest);
-            match [a, b, c, d] {
-                table if at == 0 => {
-                    note.table = table;
-                    note.key = digest;
-                }
-                VALUE => note.values.push(digest),
-                KEY_AS_IDENTIFIER => note.key_as_identifier = Some(digest),
-                column => note.identifiers.push((column, digest)),
+        for (tag, digest) in facts {
+            let [kind, text @ ..] = tag;
+            if let Some(kind) = Kind::decode(kind) {
+                note.values.push(Value { kind, digest, text });
+            } else if tag == KEY_AS_IDENTIFIER {
+                note.key_as_identifier = Some(digest);
+            } else {
+                note.identifiers.push((tag, digest));
             }
         }
-        note
+        Some(note)
     }
 }
 
@@ -289,6 +377,28 @@ impl Cipher {
             ids: derive(b"souverain 1 ids of delivered persons"),
             stream: derive(b"souverain 1 notes of delivered persons"),
         }
+    }
+
+    fn at(home: &Path) -> io::Result<Self> {
+        let home = Home::open(home).map_err(|cause| io::Error::other(cause.to_string()))?;
+        Ok(Self::of(&home))
+    }
+
+    fn seal(&self, id: NoteId, plain: &[u8], file: &mut Vec<u8>) {
+        file.push((plain.len() / FACT_LEN) as u8);
+        file.extend(id);
+        file.extend(self.apply(id, plain));
+    }
+
+    fn open(&self, record: &[u8]) -> Vec<u8> {
+        self.apply(id_of(record), &record[1 + ID_LEN..])
+    }
+
+    /// Returns the note and the delivery of a departure, or `None` for another record.
+    fn departure(&self, record: &[u8]) -> Option<(NoteId, Tag)> {
+        let plain = (record[0] == 1).then(|| self.open(record))?;
+        let (delivery, note) = plain[TAG_LEN..].split_first_chunk()?;
+        Some((*note.first_chunk()?, *delivery))
     }
 
     fn id(&self, plain: &[u8]) -> NoteId {

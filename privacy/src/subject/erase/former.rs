@@ -2,65 +2,48 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{
-    delivered::{Note, tag},
-    versions::Shown,
-    withheld::KeyedRows,
-};
-use crate::subject::{
-    person::{Digest, KnownRow, Person},
-    search::Search,
-};
-
-/// Table for rows whose keys must not count. In each real table, a restore then needs an identifier and one of their values.
-const ANY_TABLE: &str = "(any table)";
+use super::{delivered::Note, versions::Shown, withheld::KeyedRows};
+use crate::subject::person::{KnownRow, Person};
 
 /// Extends the `part` of a person that the present rows of a tenant have, and the rows that only their keys identify.
-pub(super) fn add(
-    search: &Search<'_>,
-    shown: &Shown,
-    part: &mut Person,
-    keyed: &mut Vec<KeyedRows>,
-) {
+pub(super) fn add(shown: &Shown, part: &mut Person, keyed: &mut Vec<KeyedRows>) {
     let present = part.clone();
     part.identifiers.extend(&shown.identifiers);
     for note in &shown.rows {
-        let mut tables = search.schema.tables.iter().zip(&search.map.rules);
-        let Some((table, Some(rule))) = tables.find(|(table, _)| tag(table.name()) == note.table)
-        else {
-            add_without_key(part, note.key, KnownRow::from(note));
-            continue;
-        };
+        let shape = &note.shape;
         let mut row = KnownRow::from(note);
         let now = present
             .rows
-            .get(table.name())
+            .get(&shape.table)
             .and_then(|rows| rows.get(&note.key));
-        let same_table = keyed.iter_mut().find(|rows| rows.table == table.name());
+        let person = |row| Person {
+            rows: [(shape.table.clone(), BTreeMap::from([(note.key, row)]))].into(),
+            ..Person::default()
+        };
         let is_current = now.is_some_and(|now| {
             !row.values.is_empty()
                 && row.values.is_subset(&now.values)
                 && row.identifiers == now.identifiers
         });
-        if is_current {
-            continue;
-        }
-        let person = |row| Person {
-            rows: [(table.name().to_owned(), BTreeMap::from([(note.key, row)]))].into(),
-            ..Person::default()
-        };
-        if let Some(key) = note.key_as_identifier.filter(|_| table.primary.len() == 1) {
+        if let (Some(key), [column]) = (note.key_as_identifier, &shape.key[..]) {
             let row = KnownRow::by_key(BTreeSet::from([key]), row.values);
-            if let Some(rows) = same_table {
+            if let Some(rows) = keyed
+                .iter_mut()
+                .find(|rows| rows.table == shape.table && rows.key == *column)
+            {
                 rows.person.extend(person(row));
-            } else {
-                keyed.extend(KeyedRows::new(
-                    table,
-                    &rule.declared.identifiers,
+            } else if !is_current || keyed.iter().any(|rows| rows.table == shape.table) {
+                keyed.push(KeyedRows::new(
+                    &shape.table,
+                    column,
+                    &shape.identifiers,
                     [(note.key, row)].into(),
                     part,
                 ));
             }
+            continue;
+        }
+        if is_current {
             continue;
         }
         // With an identifier, the values must not count by themselves: a namesake can have had the key.
@@ -71,32 +54,49 @@ pub(super) fn add(
         }
         part.extend(person(row));
     }
-    for note in &shown.lookalikes {
+    for note in &shown.rivals {
         spare(part, note);
+        // One equal value would be enough for a row that only its key describes.
+        for rows in keyed
+            .iter_mut()
+            .flat_map(|one| one.person.rows.values_mut())
+        {
+            rows.retain(|key, row| {
+                *key != note.key || !note.digests().any(|value| row.values.contains(&value))
+            });
+        }
     }
 }
 
-/// Keeps a restore from taking a row in doubt because it has both her key and her identifier.
+/// Keeps a restore from taking the row of a rival because it has her identifier, and perhaps her key.
+///
+/// If an entry gives an identifier to a row with another key in the same table, a restore needs all values to agree.
 fn spare(part: &mut Person, note: &Note) {
-    let table = part
-        .rows
-        .iter_mut()
-        .find(|(name, _)| tag(name) == note.table);
-    if let Some(row) = table.and_then(|(_, rows)| rows.get_mut(&note.key))
+    let shape = &note.shape;
+    let identifiers = BTreeSet::from_iter(note.identifiers());
+    if let Some(rows) = part.rows.get_mut(&shape.table)
+        && let Some(row) = rows.get_mut(&note.key)
         && note.has_any(&row.identifiers)
+        && !shape
+            .key
+            .iter()
+            .any(|name| shape.identifiers.contains(name))
     {
+        row.evidence.extend(&row.values);
         let whole = row.clone();
-        row.identifiers = &row.identifiers - &note.identifiers().collect();
-        row.evidence.extend(&whole.values);
-        add_without_key(part, note.key, whole);
+        row.identifiers = &row.identifiers - &identifiers;
+        rows.entry(!note.key).or_insert(whole);
     }
-}
-
-fn add_without_key(part: &mut Person, key: Digest, mut row: KnownRow) {
-    // A restore expects a value for each identifier.
-    row.values.extend(&row.identifiers);
-    part.extend(Person {
-        rows: [(ANY_TABLE.to_owned(), BTreeMap::from([(key, row)]))].into(),
-        ..Person::default()
-    });
+    for identifier in &identifiers & &part.identifiers {
+        let rows = part.rows.entry(shape.table.clone()).or_default();
+        if !rows
+            .values()
+            .any(|row| row.identifiers.contains(&identifier))
+        {
+            rows.entry(identifier)
+                .or_default()
+                .identifiers
+                .insert(identifier);
+        }
+    }
 }

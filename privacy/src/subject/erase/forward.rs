@@ -17,22 +17,20 @@ use super::{
     entry_map, former, gaps,
     held::{Dependents, Reach},
     known::Known,
-    list::{Entry, Erasure, ErasureList},
+    list::{Entry, Erasure, ErasureList, database_name, tag},
     origin::{Exports, History},
     own_map::OwnTables,
+    parts::{references_in, unlinked_part, visible_part},
+    renamed,
     versions::{Shown, Trail},
     withheld,
 };
 use crate::{
     PrivacyError, Problem,
     subject::{
-        StoredMap, TenantName, TenantScope, Who, failure,
-        found::{Found, neighbours},
-        person::{self, Person},
-        search::{Positions, Search},
+        StoredMap, TenantName, TenantScope, Who, failure, person::Person, search::Search,
         tenants::Coverage,
     },
-    subset::RowSet,
 };
 
 /// Tenant that has got its rows of a database.
@@ -61,6 +59,8 @@ pub(super) struct Forwarding<'a> {
     failures: BTreeMap<PathBuf, PrivacyError>,
     /// Versions of the person in the deliveries from the current database.
     shown: BTreeMap<PathBuf, Shown>,
+    /// Names of the rows that may be the person's, and stay in the current database.
+    living: BTreeSet<String>,
     /// See [`Shown::obsolete`].
     obsolete: BTreeMap<PathBuf, BTreeSet<NoteId>>,
     /// Homes of the tenants that a request for another tenant concerns.
@@ -97,6 +97,7 @@ impl<'a> Forwarding<'a> {
             parcels: BTreeMap::new(),
             failures: BTreeMap::new(),
             shown: BTreeMap::new(),
+            living: BTreeSet::new(),
             obsolete: BTreeMap::new(),
             third_parties: BTreeSet::new(),
         }
@@ -104,22 +105,17 @@ impl<'a> Forwarding<'a> {
 
     /// Prepares an entry for each tenant whose deliveries can hold erased rows of a database, or to which the request is limited.
     /// Returns a gap for each tenant with rows in doubt.
-    pub(super) fn add(&mut self, mut before: Before<'_>, coverage: &Coverage) -> Vec<Problem> {
-        let source = &before.database.description().source;
-        let name = format!("{}\0{}", source.engine, source.name);
+    pub(super) fn add(
+        &mut self,
+        mut before: Before<'_>,
+        coverage: &Coverage,
+        history: &History,
+    ) -> Vec<Problem> {
+        let name = database_name(before.database.description());
         let limit = coverage.scope.limit();
-        let noted = Vec::from_iter(self.addressees.iter().filter(|one| {
-            one.database == name
-                && limit.is_none_or(|limit| coverage.is_same(limit, &one.tenant))
-                && !matches!(DeliveredPersons::path(&one.home).try_exists(), Ok(false))
-        }));
-        self.shown.clear();
-        if let Err(error) = self.trace(&mut before, &noted, &coverage.scope) {
-            for one in noted {
-                self.failures
-                    .insert(one.home.clone(), unusable_notes(&one.home, &error));
-            }
-        }
+        let known = before.known.clone();
+        let own = self.addressees.iter().filter(|one| one.database == name);
+        let mut gaps = self.trace(&mut before, own.collect(), coverage);
         let mut by_column = BTreeMap::<_, Vec<&Addressee>>::new();
         for addressee in self.addressees.iter().filter(|one| one.database == name) {
             match limit {
@@ -142,10 +138,36 @@ impl<'a> Forwarding<'a> {
                 }
             }
         }
-        self.shown
-            .iter()
-            .flat_map(|(home, shown)| gaps::delivered(home, shown))
-            .collect()
+        // A database without a map can be this one under an earlier name.
+        let mut unmapped = BTreeMap::<_, Vec<&Addressee>>::new();
+        for one in self.addressees.iter().filter(|one| one.database != name) {
+            if one
+                .database
+                .split_once('\0')
+                .is_some_and(|(engine, name)| !history.has_map(engine, name))
+            {
+                unmapped.entry(&one.database).or_default().push(one);
+            }
+        }
+        for addressees in unmapped.into_values() {
+            gaps.extend(self.trace(&mut before, addressees.clone(), coverage));
+            for old in addressees {
+                let now = self
+                    .addressees
+                    .iter()
+                    .find(|one| one.home == old.home && one.database == name);
+                let addressee = Addressee {
+                    tenant: now.unwrap_or(old).tenant.clone(),
+                    ..old.clone()
+                };
+                self.add_entry(&mut before, &addressee, None, limit.map(|_| &old.tenant));
+            }
+        }
+        gaps.extend(gaps::left_behind(&std::mem::take(&mut self.living)));
+        if gaps.is_empty() {
+            *before.known = known;
+        }
+        gaps
     }
 
     /// Adds the entries to the lists of their homes, or gives them a later time.
@@ -173,8 +195,37 @@ impl<'a> Forwarding<'a> {
         done.chain(failed).collect()
     }
 
-    /// Finds the person in the notes of some tenants.
+    /// Finds the person in the notes of those of some tenants that the request covers. Returns the gaps in their deliveries.
     fn trace(
+        &mut self,
+        before: &mut Before<'_>,
+        mut noted: Vec<&Addressee>,
+        coverage: &Coverage,
+    ) -> Vec<Problem> {
+        if let Some(limit) = coverage.scope.limit() {
+            // The column of the tenant can have had another name.
+            let named = self
+                .addressees
+                .iter()
+                .filter(|one| coverage.is_same(limit, &one.tenant));
+            let homes = BTreeSet::from_iter(named.map(|one| &one.home));
+            noted.retain(|one| homes.contains(&one.home));
+        }
+        noted.retain(|one| !matches!(DeliveredPersons::path(&one.home).try_exists(), Ok(false)));
+        self.shown.clear();
+        if let Err(error) = self.follow(before, &noted, &coverage.scope) {
+            for one in noted {
+                self.failures
+                    .insert(one.home.clone(), unusable_notes(&one.home, &error));
+            }
+        }
+        self.shown
+            .iter()
+            .flat_map(|(home, shown)| gaps::delivered(home, shown))
+            .collect()
+    }
+
+    fn follow(
         &mut self,
         before: &mut Before<'_>,
         addressees: &[&Addressee],
@@ -201,13 +252,14 @@ impl<'a> Forwarding<'a> {
         }
         let mut trail = Trail::read(&mut search, &found, addressees, known)?;
         self.shown = trail.follow(before.is_fully_known);
+        self.living.extend(trail.left_behind(&mut search, &found)?);
+        self.living
+            .extend(self.shown.values().flat_map(|shown| shown.living.clone()));
         for (home, cause) in trail.unread {
             let error = unusable_notes(&home, &cause);
             self.failures.insert(home, error);
         }
-        if !self.shown.values().all(Shown::is_settled) {
-            *before.known = trail.known;
-        }
+        *before.known = trail.known;
         Ok(())
     }
 
@@ -278,7 +330,8 @@ impl<'a> Forwarding<'a> {
         }
         let home = Home::open(&addressee.home)?;
         let recipients = home.default_recipients()?;
-        let entry = Entry::new(before.database.description(), erasure, &recipients)?;
+        let mut entry = Entry::new(before.database.description(), erasure, &recipients)?;
+        entry.source = tag(addressee.database.as_bytes());
         let parcel = self.parcels.entry(addressee.home.clone());
         let parcel = parcel.or_insert_with(|| Parcel {
             // The time matters only if the clock has gone back, so a damaged store is no reason to leave the entry out.
@@ -377,12 +430,8 @@ impl Before<'_> {
             &mut person,
         )?;
         person.extend(named.unwrap_or_default());
-        let present = BTreeSet::from_iter(person.rows.keys().cloned());
-        former::add(&search, shown, &mut person, &mut keyed);
+        former::add(shown, &mut person, &mut keyed);
         let tables = OwnTables::new(&search, &stored.map, &found, tenant)?;
-        person
-            .rows
-            .retain(|table, _| present.contains(table) || tables.has(table));
         for by_table in [&mut person.traces.keys, &mut person.traces.left] {
             by_table.retain(|table, _| tables.has(table));
         }
@@ -393,10 +442,20 @@ impl Before<'_> {
             exports: Exports::default(),
             tenant: limit.cloned(),
         };
+        let old = Vec::from_iter(
+            shown
+                .tables
+                .iter()
+                .filter(|one| !one.is_current(&search.schema)),
+        );
+        let renamed = (!old.is_empty())
+            .then(|| renamed::erasure(&search.schema, &old, &main))
+            .transpose()?;
         let mut all = keyed
             .into_iter()
-            .map(|rows| rows.erasure(&main))
+            .map(|rows| rows.erasure(renamed.as_ref().unwrap_or(&main)))
             .collect::<Result<Vec<_>, _>>()?;
+        all.extend(renamed);
         all.push(main);
         Ok(all)
     }
@@ -410,65 +469,4 @@ fn unusable_notes(home: &Path, cause: &dyn Display) -> PrivacyError {
         ),
         "check the permissions of the file, or replace it with a copy",
     )
-}
-
-/// Returns the references to a person that the rows of the tenant of a limited search contain.
-fn visible_part(search: &mut Search<'_>, found: &Found) -> Result<Person, PrivacyError> {
-    let mut rows = found.visible();
-    let has_orphans = found.traced.orphans.iter().any(|row| rows.contains(row));
-    rows.extend(found.naming.keys().copied());
-    let mut part = references_in(search, found, &rows)?;
-    if has_orphans {
-        part.traces = found.traced.used.clone();
-    }
-    // The tenant must not learn that others still need a row, and its own copy no longer does.
-    let keys = part.rows.values().flat_map(BTreeMap::keys);
-    part.is_spared = keys.map(|key| (*key, false)).collect();
-    Ok(part)
-}
-
-/// Returns references to those held rows that belong to the person through a row that the holder lacks, as after
-/// `--foreign-rows unlink`. Only their own keys lead to them.
-fn unlinked_part(
-    search: &mut Search<'_>,
-    found: &mut Found,
-    held: &RowSet,
-) -> Result<Person, PrivacyError> {
-    let mut rows = Positions::new();
-    for row in held.iter().filter(|&row| found.own.contains(row)) {
-        let mut owners = neighbours(&mut found.graph.to_parents, row)?;
-        owners.retain(|one| search.map.is_via(one.reference) && found.own.contains(one.row));
-        if !owners.is_empty() && !owners.iter().any(|owner| held.contains(owner.row)) {
-            let (table, position) = found.graph.locate(row);
-            rows.entry(table).or_default().insert(position);
-        }
-    }
-    search.describe(&rows)
-}
-
-/// Returns the references to a person that some rows contain.
-fn references_in(
-    search: &mut Search<'_>,
-    found: &Found,
-    rows: &RowSet,
-) -> Result<Person, PrivacyError> {
-    let (mut part, mut identifiers) = (Person::default(), BTreeSet::new());
-    for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
-        // Personal rows without a tenant are in no delivery.
-        let Some(rule) = rule.as_ref().filter(|rule| rule.personal_without.is_none()) else {
-            continue;
-        };
-        let known = found.person.rows.get(table.name());
-        Search::read(&mut search.input, &found.graph, table, rows, |_, row| {
-            identifiers.extend(person::matching_identifiers(row, &rule.identifiers)?);
-            let key = person::key(row)?;
-            if let Some(known) = known.and_then(|known| known.get(&key)) {
-                let own = part.rows.entry(table.name().to_owned()).or_default();
-                own.insert(key, known.clone());
-            }
-            Ok(())
-        })?;
-    }
-    part.identifiers = &identifiers & &found.person.identifiers;
-    Ok(part)
 }

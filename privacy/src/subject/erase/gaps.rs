@@ -135,13 +135,6 @@ pub(super) fn delivered(home: &Path, shown: &Shown) -> Vec<Problem> {
             format!("if they are all this person's, repeat the command with `--same-person-in {name}`, which erases them for ever; otherwise run {CLOSE}"),
         ));
     }
-    if !shown.living.is_empty() {
-        let rows = Vec::from_iter(shown.living.iter().take(NAMED_ROWS_MAX).cloned()).join(", ");
-        gaps.push(Problem::new(
-            format!("the database keeps rows that the tenant {name} has got with a key or an identifier that the person had: {rows}"),
-            format!("if they are this person's, run `souverain subject erase` with each of these names, and repeat this command; otherwise run {CLOSE}"),
-        ));
-    }
     if let rows @ 1.. = shown.unreachable.len() {
         gaps.push(Problem::new(
             format!("earlier deliveries of the tenant {name} keep rows that may be the person's, but that no erasure can tell from those of others: {rows}"),
@@ -149,4 +142,13 @@ pub(super) fn delivered(home: &Path, shown: &Shown) -> Vec<Problem> {
         ));
     }
     gaps
+}
+
+/// Returns the reason that the rows with an earlier key or identifier of the person give.
+pub(super) fn left_behind(names: &BTreeSet<String>) -> Option<Problem> {
+    let rows = Vec::from_iter(names.iter().take(NAMED_ROWS_MAX).cloned()).join(", ");
+    (!names.is_empty()).then(|| Problem::new(
+        format!("the database keeps rows with a key or an identifier that the person had: {rows}"),
+        format!("if they are this person's, run `souverain subject erase` with each of these names, and repeat this command; otherwise run {CLOSE}"),
+    ))
 }

@@ -31,6 +31,8 @@ pub struct Reach {
     /// Columns with placeholders in the rows of others.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unlisted: BTreeSet<String>,
+    #[serde(skip_serializing_if = "super::Shapes::is_empty")]
+    pub shapes: super::Shapes,
     /// Persons of a new delivery. They have a file of their own.
     #[serde(skip)]
     pub persons: super::DeliveredPersons,
@@ -63,6 +65,7 @@ impl Reach {
         self.shared.extend(other.shared);
         self.withheld.extend(other.withheld);
         self.unlisted.extend(other.unlisted);
+        self.shapes.extend(other.shapes);
     }
 }
 

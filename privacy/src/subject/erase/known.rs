@@ -4,11 +4,15 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::delivered::{NO_KEY, Note, Tag};
-use crate::subject::person::{Digest, KnownRow, Person};
-
-/// Number of values at the start of a note that usually are a name.
-pub(super) const NAME_VALUES: usize = 2;
+use super::{
+    delivered::{NO_KEY, Note, Tag},
+    shape::{Kind, TextHash, Value, bare_key},
+};
+use crate::{
+    PrivacyError,
+    input::Row,
+    subject::person::{self, Digest, KnownRow, Person},
+};
 
 /// Versions of the rows of a person. An open request keeps them, because her rows and her notes are gone by then.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -17,18 +21,22 @@ pub(super) struct Known {
     /// Her identifiers at the erasure. Earlier ones can be somebody else's by now.
     pub(super) identifiers: BTreeSet<Digest>,
     pub(super) versions: Vec<Version>,
-    /// Tables in which notes of her were found.
-    #[serde(default)]
-    pub(super) tables: BTreeSet<Tag>,
 }
 
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Version {
     pub(super) key: Digest,
     pub(super) row: KnownRow,
     /// False if the row has only identifiers.
     pub(super) has_values: bool,
+    pub(super) table: String,
+    /// 0 if it is unknown.
+    pub(super) bare_key: u64,
+    pub(super) texts: BTreeSet<TextHash>,
+    pub(super) departure: Option<Tag>,
+    /// False for a row that an erasure has found in the database.
+    pub(super) is_noted: bool,
 }
 
 impl Known {
@@ -39,19 +47,24 @@ impl Known {
     pub(super) fn extend(&mut self, other: Self) {
         self.identifiers.extend(other.identifiers);
         self.versions.extend(other.versions);
-        self.tables.extend(other.tables);
     }
 
     pub(super) fn add_rows(&mut self, person: &Person) {
-        for (&key, row) in person.rows.values().flatten() {
-            // The values of such a row include its identifiers.
-            let has_values = row.values.len() > row.identifiers.len();
-            self.versions.push(Version {
-                key,
-                row: row.clone(),
-                has_values,
-            });
+        for (table, rows) in &person.rows {
+            self.versions.extend(
+                rows.iter()
+                    .map(|(&key, row)| Version::new(table, key, row.clone())),
+            );
         }
+    }
+
+    /// Returns the identifiers of the versions in notes, or those of the others.
+    pub(super) fn identifiers_of(&self, is_noted: bool) -> BTreeSet<Digest> {
+        let versions = self.versions.iter().filter(|one| one.is_noted == is_noted);
+        versions
+            .flat_map(|one| &one.row.identifiers)
+            .copied()
+            .collect()
     }
 
     /// Returns true if an identifier is hers, or was at some time.
@@ -73,21 +86,52 @@ impl Known {
 }
 
 impl Version {
-    /// Returns true if the values of a note have a wholly different name, and share at most one other, such as the phone of a desk.
-    pub(super) fn contradicts(&self, values: &[Digest]) -> bool {
-        let shared = |part: &[Digest]| {
-            part.iter()
-                .filter(|one| self.row.values.contains(one))
-                .count()
+    /// Describes a present row with all its columns. `telling` are those of [`crate::subject::evidence`].
+    pub(super) fn read(
+        row: Row<'_>,
+        identifiers: &[usize],
+        telling: &[usize],
+    ) -> Result<Self, PrivacyError> {
+        let mut known = KnownRow {
+            identifiers: person::identifiers(row, identifiers)?,
+            ..KnownRow::default()
         };
-        self.has_values
-            && values
-                .split_at_checked(NAME_VALUES)
-                .is_some_and(|(name, rest)| shared(name) == 0 && shared(rest) <= 1)
+        let mut texts = BTreeSet::new();
+        for &column in telling {
+            if let Some(value) = Value::read(row, column, Kind::Other)? {
+                known.values.insert(value.digest);
+                texts.insert(value.text);
+            }
+        }
+        Ok(Self {
+            texts,
+            bare_key: bare_key(row)?,
+            ..Self::new(row.table.name(), person::key(row)?, known)
+        })
     }
 
-    pub(super) fn has_all(&self, values: &[Digest]) -> bool {
-        values.iter().all(|value| self.row.values.contains(value))
+    fn new(table: &str, key: Digest, row: KnownRow) -> Self {
+        Self {
+            table: table.to_owned(),
+            key,
+            // The values of such a row include its identifiers.
+            has_values: row.values.len() > row.identifiers.len(),
+            row,
+            ..Self::default()
+        }
+    }
+
+    /// Returns true if the row has a value, perhaps in a column with another name.
+    pub(super) fn has(&self, value: &Value) -> bool {
+        self.row.values.contains(&value.digest) || self.texts.contains(&value.text)
+    }
+
+    pub(super) fn has_any(&self, values: &[Value]) -> bool {
+        values.iter().any(|value| self.has(value))
+    }
+
+    pub(super) fn has_all(&self, values: &[Value]) -> bool {
+        values.iter().all(|value| self.has(value))
     }
 }
 
@@ -95,7 +139,7 @@ impl From<&Note> for KnownRow {
     fn from(note: &Note) -> Self {
         Self {
             identifiers: note.identifiers().collect(),
-            values: note.values.iter().copied().collect(),
+            values: note.digests().collect(),
             evidence: BTreeSet::new(),
         }
     }
@@ -107,15 +151,11 @@ impl From<&Note> for Version {
             key: note.key,
             row: KnownRow::from(note),
             has_values: !note.values.is_empty(),
+            table: note.shape.table.clone(),
+            bare_key: note.bare_key,
+            texts: note.values.iter().map(|value| value.text).collect(),
+            departure: note.departure,
+            is_noted: true,
         }
     }
-}
-
-/// Returns true if the first values of a note are among the `known` ones.
-pub(super) fn has_name_in(values: &[Digest], known: &BTreeSet<Digest>) -> bool {
-    !values.is_empty()
-        && values
-            .iter()
-            .take(NAME_VALUES)
-            .all(|one| known.contains(one))
 }

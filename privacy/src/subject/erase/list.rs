@@ -249,6 +249,11 @@ pub(super) fn source_tag(source: &SourceMeta) -> u64 {
     tag(format!("{}\0{}", source.engine, source.name).as_bytes())
 }
 
+/// Returns the name that [`super::Addressee::database`] has for a database.
+pub(super) fn database_name(database: &Description) -> String {
+    format!("{}\0{}", database.source.engine, database.source.name)
+}
+
 pub(super) fn tag(bytes: &[u8]) -> u64 {
     u64::from_be_bytes(blake3::hash(bytes).as_bytes().as_chunks().0[0])
 }

@@ -16,10 +16,13 @@ mod list;
 mod origin;
 mod outcome;
 mod own_map;
+mod parts;
 mod plan;
 mod recognise;
 mod remains;
+mod renamed;
 mod restore;
+mod shape;
 mod step;
 mod transaction;
 mod versions;
@@ -30,10 +33,11 @@ use std::{collections::BTreeSet, path::PathBuf};
 use snapshot::{home::Home, keys::Identities, progress::Progress};
 
 pub use delivered::DeliveredPersons;
-pub(crate) use delivered::PersonColumns;
 pub use forward::{Addressee, Forwarded};
 pub use held::Reach;
 pub use list::ErasureList;
+pub(crate) use shape::PersonColumns;
+pub use shape::Shapes;
 pub use step::{Action, Step};
 
 use self::{

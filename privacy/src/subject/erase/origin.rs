@@ -84,11 +84,7 @@ impl History {
             .iter()
             .filter_map(|source| source.argument.as_ref())
             .chain(other_maps.map(|map| &map.url));
-        let is_name_shared = urls.any(|url| {
-            let path = Path::new(url.split('?').next().unwrap_or_default());
-            url.starts_with(&engine.to_string())
-                && path.file_stem().is_some_and(|stem| stem == &**name)
-        });
+        let is_name_shared = urls.any(|url| has_name(url, &engine.to_string(), name));
         let unclear = own
             .iter()
             .filter(|source| is_name_shared || source.name != *name);
@@ -96,6 +92,11 @@ impl History {
             is_name_shared,
             sources: unclear.map(|source| source.tag).collect(),
         }
+    }
+
+    /// Returns true if the home has a map for a database with this engine and name.
+    pub(super) fn has_map(&self, engine: &str, name: &str) -> bool {
+        self.maps.iter().any(|map| has_name(&map.url, engine, name))
     }
 
     fn add_snapshots(&mut self, home: &Home, engines: &dyn Engines) -> Result<(), CatalogError> {
@@ -174,6 +175,11 @@ fn addresses(engine: &Engine, location: &str) -> Option<Vec<u64>> {
         ends.map(|end| tag(format!("{engine}\0{}", &location[..end]).as_bytes()))
             .collect()
     })
+}
+
+fn has_name(url: &str, engine: &str, name: &str) -> bool {
+    let path = Path::new(url.split('?').next().unwrap_or_default());
+    url.starts_with(engine) && path.file_stem().is_some_and(|stem| stem == name)
 }
 
 fn position_tag(root: &[u8], source: usize) -> u64 {

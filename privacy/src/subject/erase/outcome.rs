@@ -12,18 +12,19 @@ use tables::{
 use super::{
     checks, entry_map,
     plan::{Plan, RowEdit},
-    recognise::{Rows, recognise},
+    recognise::{Rows, mentions, recognise},
 };
 use crate::{
     PrivacyError,
     input::{Input, Row},
     map::Map,
+    model::names::emails,
     subject::{
         TenantName, TenantScope,
         found::Found,
         map::{SubjectMap, adapted, table_names},
         person::Person,
-        search::Search,
+        search::{Search, all_columns},
     },
     subset::edges::ABSENT,
 };
@@ -33,6 +34,9 @@ type Edits = BTreeMap<usize, BTreeMap<u64, RowEdit>>;
 
 /// Advice for rows that a restore keeps, although they may be an erased person's.
 const ADVICE: &str = "check them, and run `souverain subject erase` on the restored database if they are the person's";
+
+const UNKNOWN_TABLE: &str =
+    "have an identifier of an erased person, in a table that the erasure does not describe";
 
 /// The parts of an erasure that decide on its search.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +68,28 @@ impl Outcome {
     ) -> Result<(), PrivacyError> {
         let (mut search, map, detached) = search(database, rules, progress)?;
         let (search, detached) = (&mut search, &detached[..]);
+        let declared = entry_map::decode(&rules.map)?.personal;
+        for table in search
+            .schema
+            .user_tables()
+            .filter(|one| !one.is_shadow && !detached.contains(&one.index))
+        {
+            let has_identifiers = search.map.rules[table.index]
+                .as_ref()
+                .is_some_and(|rule| !rule.identifiers.is_empty());
+            let needs_them = !rules.tables.iter().any(|name| name == table.name())
+                || declared
+                    .get(table.name())
+                    .is_some_and(|rule| !rule.identifiers.is_empty());
+            if needs_them && !has_identifiers {
+                let mut columns = all_columns(table);
+                columns.retain(|&column| table.columns[column].domain.is_text());
+                self.doubt(
+                    UNKNOWN_TABLE,
+                    mentions(&mut search.input, table, &columns, person)?,
+                );
+            }
+        }
         if let Some(tenant) = &rules.tenant {
             match search.read_tenants(&map, &TenantScope::One(tenant.clone())) {
                 Err(PrivacyError::Rules(_)) => {
@@ -141,6 +167,21 @@ impl Outcome {
         if 2 * common >= names.len() {
             let (_, similar) = recognise(&mut search(database, rules, progress)?.0, person)?;
             self.doubt("may be those of a person who was erased from a database with the same tables, but perhaps not from this one", similar);
+            return Ok(());
+        }
+        let declared = entry_map::decode(&rules.map)?.personal;
+        let mut input = Input::new(Box::new(database), progress);
+        for table in schema.user_tables().filter(|one| !one.is_shadow) {
+            let mut names = BTreeSet::from_iter(emails(table));
+            names.extend(declared.values().flat_map(|rule| rule.identifiers.clone()));
+            let mut columns =
+                Vec::from_iter(names.iter().filter_map(|name| table.column(name).ok()));
+            columns.sort_unstable();
+            columns.dedup();
+            self.doubt(
+                UNKNOWN_TABLE,
+                mentions(&mut input, table, &columns, person)?,
+            );
         }
         Ok(())
     }

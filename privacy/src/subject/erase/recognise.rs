@@ -6,7 +6,7 @@ use tables::{schema::Table, values::TypeKind};
 
 use crate::{
     PrivacyError,
-    input::Row,
+    input::{Input, Row},
     subject::{
         evidence,
         person::{self, Digest, KnownRow, Person},
@@ -100,6 +100,25 @@ pub(super) fn recognise(
     confirmed.identifiers = &erased.identifiers - &confirmed.disputed;
     (confirmed.traces, confirmed.is_spared) = (erased.traces.clone(), erased.is_spared.clone());
     Ok((confirmed, similar))
+}
+
+/// Returns the rows of a table that have an identifier of the persons in one of some columns.
+pub(super) fn mentions(
+    input: &mut Input<'_>,
+    table: &Table,
+    columns: &[usize],
+    erased: &Person,
+) -> Result<Rows, PrivacyError> {
+    let mut rows = Rows::new();
+    if !columns.is_empty() && !erased.identifiers.is_empty() {
+        input.rows(table, columns, |row| {
+            if !person::matching_identifiers(row, columns)?.is_disjoint(&erased.identifiers) {
+                rows.insert((table.index, row.number));
+            }
+            Ok(())
+        })?;
+    }
+    Ok(rows)
 }
 
 /// Returns true if a row has values such as a name, and the erased rows with its identifiers had only other ones.

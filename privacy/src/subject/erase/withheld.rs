@@ -24,6 +24,7 @@ use crate::{
 /// Rows of one table that only their key identifies.
 pub(super) struct KeyedRows {
     pub(super) table: String,
+    pub(super) key: String,
     identifiers: Vec<String>,
     pub(super) person: Person,
 }
@@ -111,12 +112,16 @@ pub(super) fn remove(
             known.identifiers = &known.identifiers & &person::identifiers(row, &shown)?;
             Ok(())
         })?;
-        keyed.extend(KeyedRows::new(
-            table,
-            &rule.declared.identifiers,
-            by_key,
-            part,
-        ));
+        if !by_key.is_empty() {
+            let key = &table.columns[table.primary[0]].name;
+            keyed.push(KeyedRows::new(
+                table.name(),
+                key,
+                &rule.declared.identifiers,
+                by_key,
+                part,
+            ));
+        }
     }
     if !removed.is_empty() {
         let shown = shown_identifiers(search, found, map, reach)?;
@@ -164,29 +169,28 @@ fn shown_identifiers(
 }
 
 impl KeyedRows {
-    /// Returns `None` without `rows`. `declared` are the identity columns of the table.
+    /// Describes rows by their column `key`. `declared` are the identity columns of the table.
     pub(super) fn new(
-        table: &Table,
+        table: &str,
+        key: &str,
         declared: &[String],
         rows: BTreeMap<person::Digest, KnownRow>,
         part: &Person,
-    ) -> Option<Self> {
-        if rows.is_empty() {
-            return None;
-        }
+    ) -> Self {
         // A column such as `staff_number` could have the key of this person in the row of another.
         let mut identifiers = declared.to_vec();
         identifiers.retain(|name| name.to_lowercase().contains("mail"));
-        identifiers.push(table.columns[table.primary[0]].name.clone());
-        Some(Self {
-            table: table.name().to_owned(),
+        identifiers.push(key.to_owned());
+        Self {
+            table: table.to_owned(),
+            key: key.to_owned(),
             identifiers,
             person: Person {
-                rows: [(table.name().to_owned(), rows)].into(),
+                rows: [(table.to_owned(), rows)].into(),
                 is_spared: part.is_spared.clone(),
                 ..Person::default()
             },
-        })
+        }
     }
 
     /// Returns the entry that goes with the `main` one. No other table has identifiers in it, since one could equal the key.

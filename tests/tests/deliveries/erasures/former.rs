@@ -23,7 +23,12 @@ fn change_carol(service: &Service, change: &str) {
 
 /// Erases Alice. Checks who gets the erasure, and which tenant keeps the request open.
 #[track_caller]
-fn assert_erases(service: &Service, options: &[&str], told: &[&str], in_doubt: Option<&str>) {
+pub(super) fn assert_erases(
+    service: &Service,
+    options: &[&str],
+    told: &[&str],
+    in_doubt: Option<&str>,
+) {
     let (tenants, ran) = service.erase(options);
     let output = ran.stdout + &ran.stderr;
     assert_eq!(
@@ -149,7 +154,12 @@ fn tenant_of_an_earlier_holder_of_the_address_learns_nothing() {
 
 #[test]
 fn former_tenant_learns_only_what_it_had_and_an_earlier_holder_of_the_key_stays() {
-    let service = Service::shop();
+    let server = Sandbox::new();
+    server.sqlite(
+        "shop.sqlite",
+        &SHOP.replace("KEY, email", "KEY AUTOINCREMENT, email"),
+    );
+    let service = Service::new(server, "sqlite:shop.sqlite", "tenant_id", ["1", "2", "3"]);
     service.server.sqlite(
         "shop.sqlite",
         "DELETE FROM orders WHERE id = 1; UPDATE users SET last_name = 'Newer' WHERE id = 7;
@@ -273,11 +283,12 @@ fn orders_of_an_earlier_holder_of_the_address_do_not_count_as_hers() {
     assert_lacks_carol(&service);
 }
 
-const NEW_ADDRESS: &str = "UPDATE customers SET email = 'alice@example.org' WHERE phone = '222';";
-const RENAME: &str = "ALTER TABLE customers RENAME TO clients;";
+pub(super) const NEW_ADDRESS: &str =
+    "UPDATE customers SET email = 'alice@example.org' WHERE phone = '222';";
+pub(super) const RENAME: &str = "ALTER TABLE customers RENAME TO clients;";
 
 /// Delivers Carol and two others to `initech`, whose node keeps that delivery. Then delivers after each of the `changes`.
-fn history(start: &str, changes: &[&str]) -> Service {
+pub(super) fn history(start: &str, changes: &[&str]) -> Service {
     let server = Sandbox::new();
     server.sqlite("shop.sqlite", &format!("
         CREATE TABLE tenants (id INTEGER PRIMARY KEY);
@@ -297,20 +308,20 @@ fn history(start: &str, changes: &[&str]) -> Service {
     service
 }
 
-fn keep_delivery(service: &Service, name: &str) {
+pub(super) fn keep_delivery(service: &Service, name: &str) {
     let car = service.nodes[2].path(name).display().to_string();
     service.hosted(2, &["car", "export", "latest", &car]);
 }
 
 /// Returns the keys that a restore of a delivery gives `initech`.
-fn restored(service: &Service, car: &str, table: &str) -> String {
+pub(super) fn restored(service: &Service, car: &str, table: &str) -> String {
     let node = &service.nodes[2];
     node.write("list", service.list(2).expect("a list"));
     let rows = node.ok(&["dump", car, table, "--format", "csv", "--erasures", "list"]);
     Vec::from_iter(rows.lines().skip(1).filter_map(|row| row.split(',').next())).join(" ")
 }
 
-const CONFIRM: [&str; 2] = ["--same-person-in", "initech"];
+pub(super) const CONFIRM: [&str; 2] = ["--same-person-in", "initech"];
 
 #[test]
 fn follows_her_through_new_keys_and_renames() {
@@ -329,14 +340,21 @@ fn follows_her_through_new_keys_and_renames() {
 
 #[test]
 fn version_without_proof_stays_until_the_operator_confirms() {
-    let at_once = format!("{NEW_ADDRESS}{RENAME}");
+    let at_once = format!(
+        "{NEW_ADDRESS} UPDATE customers SET first_name = 'Al', last_name = 'Wed', phone = '9' WHERE id = 2; {RENAME}"
+    );
+    let new_key = format!("{NEW_ADDRESS} UPDATE customers SET id = 9 WHERE id = 2");
+    let gone = "DELETE FROM customers WHERE id = 2";
+    let namesake =
+        "INSERT INTO customers VALUES (2, 3, 'alice@example.org', 'Carol', 'Cook', '999')";
     let wed = "UPDATE customers SET id = 9, last_name = 'Wed' WHERE id = 2";
-    let successor =
-        "UPDATE customers SET first_name = 'Max', last_name = 'Ott', phone = '999' WHERE id = 2";
+    let successor = "UPDATE customers SET first_name = 'Max' WHERE id = 2";
     for (start, changes, table) in [
         ("", &[at_once.as_str()][..], "clients"),
         ("", &[wed, NEW_ADDRESS], "customers"),
+        ("", &[new_key.as_str()], "customers"),
         (NEW_ADDRESS, &[successor], "customers"),
+        (NEW_ADDRESS, &[gone, namesake], "customers"),
     ] {
         let service = history(start, changes);
         keep_delivery(&service, "last.car");
@@ -383,6 +401,34 @@ fn next_holder_of_her_address_stays_after_a_rename() {
         format!("{NEW_ADDRESS} UPDATE customers SET email = 'carol@example.org' WHERE id = 4");
     let service = history("", &[&change, RENAME]);
     keep_delivery(&service, "last.car");
-    assert_stays_open(&service, "no erasure can tell");
+    assert_erases(&service, &[], &["initech"], None);
+    assert_eq!(restored(&service, "first.car", "customers"), "3 4");
     assert_eq!(restored(&service, "last.car", "clients"), "3 4");
+}
+
+#[test]
+fn address_alone_does_not_choose_between_two_holders() {
+    let next = "DELETE FROM customers WHERE id = 2; INSERT INTO customers VALUES (9, 3, 'alice@example.org', 'Max', 'Cook', '222')";
+    let service = history(NEW_ADDRESS, &[next, "DELETE FROM customers WHERE id = 9"]);
+    let options = ["--tenant", "tenant_id=3", "--same-person-in", "initech"];
+    assert_erases(&service, &options[..2], &["initech"], Some("initech"));
+    assert_eq!(restored(&service, "first.car", "customers"), "2 3 4");
+    assert_erases(&service, &options, &["initech"], None);
+    assert_eq!(restored(&service, "first.car", "customers"), "3 4");
+}
+
+#[test]
+fn undelivered_order_with_her_earlier_address_keeps_the_request_open_but_a_dropped_table_does_not()
+{
+    let users = "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT, last_name TEXT);
+        INSERT INTO users VALUES (2, 3, 'eve@example.org', 'Eden')";
+    let service = history(users, &[&format!("{NEW_ADDRESS} DROP TABLE users")]);
+    service.server.sqlite("shop.sqlite", "INSERT INTO orders VALUES (5, 1, NULL, 'carol@example.org'); UPDATE customers SET phone = '9' WHERE id = 2");
+    for _ in 0..2 {
+        assert_stays_open(&service, ": `orders.id=5`;");
+    }
+    service.ok(&["subject", "erase", "orders.id=5", "--yes"]);
+    assert_erases(&service, &[], &[], None);
+    assert_eq!(restored(&service, "first.car", "customers"), "3 4");
+    assert_eq!(restored(&service, "first.car", "users"), "2");
 }

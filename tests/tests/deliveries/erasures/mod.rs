@@ -3,6 +3,7 @@
 mod foreign_rows;
 mod former;
 mod hand_on;
+mod migrations;
 mod new_ids;
 mod withheld;
 

@@ -5,9 +5,9 @@ use tables::schema::Table;
 use crate::subject::{
     erase::{
         Addressee,
-        delivered::{Note, tag},
-        known::{NAME_VALUES, Version, has_name_in},
-        withheld::may_be_reused,
+        delivered::{NAME_VALUES, NO_KEY, Note, tag},
+        known::Version,
+        shape::Kind,
     },
     evidence,
     search::Search,
@@ -16,7 +16,7 @@ use crate::subject::{
 /// Number of values that outweigh another address under a reusable key. A namesake has the first two.
 const VALUES_NEEDED: usize = 3;
 
-/// Note with a key or an identifier of the person.
+/// Note with a key, an identifier or the name of the person.
 #[derive(Clone)]
 pub(super) struct Candidate<'a> {
     pub(super) addressee: &'a Addressee,
@@ -27,8 +27,8 @@ pub(super) struct Candidate<'a> {
     pub(super) is_of_other: bool,
     /// Name of a row that stays in the database, and is hers if this note is.
     pub(super) living: Option<String>,
-    /// Columns have got other names since, and so their values other hashes.
-    pub(super) has_old_columns: bool,
+    /// A row that stays has the key, and something else of the note.
+    pub(super) may_live_on: bool,
 }
 
 /// Properties of a table.
@@ -40,8 +40,12 @@ pub(super) struct Layout {
     pub(super) is_key_reused: bool,
     /// The key says nothing that the identifier does not say.
     pub(super) is_key_natural: bool,
-    /// The table was renamed or dropped. The hash of a key includes the name, which no note has.
+    /// The table was renamed or dropped.
     pub(super) is_gone: bool,
+    /// Position of the table that has the rows now.
+    pub(super) heir: Option<usize>,
+    /// No map says whose the rows are, so only the operator can.
+    pub(super) is_unmapped: bool,
 }
 
 impl Candidate<'_> {
@@ -49,7 +53,7 @@ impl Candidate<'_> {
     pub(super) fn has_moved_to(&self, known: &Version) -> bool {
         let values = &self.note.values;
         let agrees = if self.layout.is_gone {
-            has_name_in(values, &known.row.values)
+            !values.is_empty() && !self.contradicts(known)
         } else {
             values.len() >= NAME_VALUES && known.has_all(values)
         };
@@ -61,33 +65,72 @@ impl Candidate<'_> {
         !(self.layout.has_persons && self.layout.has_values)
     }
 
-    /// Returns true if a version with the same key is one of the same row.
-    pub(super) fn continues(&self, known: &Version) -> bool {
+    pub(super) fn needs_confirmation(&self) -> bool {
+        self.layout.is_unmapped && !self.addressee.is_confirmed
+    }
+
+    /// Returns true if a version has the name of the note. A part of a name needs a second value.
+    pub(super) fn has_name_of(&self, known: &Version) -> bool {
         let values = &self.note.values;
-        if !self.layout.has_persons {
+        self.note.has_name_in(&known.row.values)
+            && match values[0].kind {
+                Kind::WholeName => true,
+                Kind::PartOfName => known.has_any(&values[1..]),
+                Kind::Fixed | Kind::Other => false,
+            }
+    }
+
+    /// Returns true if the table is gone, and a version in another one has the key.
+    pub(super) fn has_bare_key_of(&self, known: &Version) -> bool {
+        self.layout.is_gone && known.bare_key != 0 && known.bare_key == self.note.bare_key
+    }
+
+    /// Returns true if a version has the same key, and is one of the same row.
+    pub(super) fn continues(&self, known: &Version) -> bool {
+        let note = &self.note;
+        let values = &note.values;
+        let has_identifier = note.has_any(&known.row.identifiers);
+        // A migration can have given the rows new keys.
+        let is_equal = note.identifiers.is_empty() && !values.is_empty() && known.has_all(values);
+        let has_key = (known.key == note.key && note.key != NO_KEY)
+            || (self.has_bare_key_of(known) && (has_identifier || is_equal));
+        if !self.layout.has_persons || !has_key {
             false
         } else if self.layout.is_key_natural {
             known.has_all(values)
-        } else if self.note.has_any(&known.row.identifiers) {
-            !(self.layout.is_key_reused || self.layout.is_gone)
-                || self.has_old_columns
-                || !known.contradicts(values)
         } else if !self.layout.is_key_reused {
-            values.is_empty() || values.iter().any(|value| known.row.values.contains(value))
-        } else if !self.note.identifiers.is_empty() {
-            values
-                .get(..VALUES_NEEDED)
-                .is_some_and(|first| known.has_all(first))
-        } else if values.is_empty() {
-            known.row.values.is_empty() && known.row.identifiers.is_empty()
+            has_identifier || values.is_empty() || known.has_any(values)
+        } else if self.contradicts(known) {
+            false
+        } else if !note.identifiers.is_empty() {
+            has_identifier
+                || values
+                    .get(..VALUES_NEEDED)
+                    .is_some_and(|first| known.has_all(first))
         } else {
-            known.has_all(values)
+            is_equal
+                || (values.is_empty()
+                    && known.row.values.is_empty()
+                    && known.row.identifiers.is_empty())
+        }
+    }
+
+    /// Returns true if another holder of the key or the identifier would explain how a version differs.
+    fn contradicts(&self, known: &Version) -> bool {
+        let values = &self.note.values;
+        if self.note.departure == known.departure {
+            !known.has_all(self.note.name())
+                || values
+                    .iter()
+                    .any(|value| value.kind == Kind::Fixed && !known.has(value))
+        } else {
+            !known.has_all(values) || (values.is_empty() && known.has_values)
         }
     }
 }
 
 impl Layout {
-    /// Returns the layout of the table of a note. Drops the addresses that the map takes for no identifiers, such as a manager's.
+    /// Returns the layout of a note whose rows are in `table` now. Drops the addresses that the map takes for no identifiers.
     pub(super) fn apply(search: &Search<'_>, table: &Table, note: &mut Note) -> Self {
         let rule = search.map.rules[table.index].as_ref();
         let is_identifier =
@@ -98,24 +141,29 @@ impl Layout {
         });
         Self {
             has_persons: rule.is_some_and(|rule| rule.via.is_empty()),
-            has_values: !evidence::columns(table, &[]).iter().all(is_identifier),
-            is_key_reused: table
-                .primary
-                .iter()
-                .any(|&column| may_be_reused(&search.schema, table, column)),
-            is_key_natural: table.primary.iter().any(is_identifier),
-            is_gone: false,
+            has_values: !note.values.is_empty()
+                || !evidence::columns(table, &[]).iter().all(is_identifier),
+            is_gone: table.name() != note.shape.table,
+            heir: Some(table.index),
+            is_unmapped: false,
+            ..Self::of_dropped(note)
         }
     }
 
-    /// Returns the layout of a table that no longer exists, as far as a note shows it.
-    pub(super) fn of_gone(search: &Search<'_>, note: &Note) -> Self {
+    /// Returns the layout of a table whose rows are in no other.
+    pub(super) fn of_dropped(note: &Note) -> Self {
+        let shape = &note.shape;
         Self {
-            has_persons: !note.values.is_empty(),
+            has_persons: shape.has_persons,
             has_values: !note.values.is_empty(),
-            is_key_reused: !search.schema.syntax.features().is_strict,
-            is_key_natural: false,
+            is_key_reused: shape.is_key_reused,
+            is_key_natural: shape
+                .key
+                .iter()
+                .any(|name| shape.identifiers.contains(name)),
             is_gone: true,
+            heir: None,
+            is_unmapped: !shape.has_persons,
         }
     }
 }

@@ -1,9 +1,11 @@
 //! Decides which versions of delivered rows are the person's. Keys are reused and addresses change hands, so neither is enough.
 //!
-//! The search begins with her present rows. Each version that continues a known one becomes known too, whichever tenant has it.
-//! A version with only her key or her identifier stays *in doubt*: its tenant learns nothing, and the operator decides.
+//! The search begins with her present rows. A version is hers if it continues a known one, and another person would not explain how
+//! it differs. It is not hers if it has none of her keys, identifiers and names, or lives on as somebody else. Any other version is
+//! *in doubt*: its tenant learns nothing, and the operator decides.
 
 mod candidate;
+mod lineage;
 mod read;
 
 use std::{
@@ -12,10 +14,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use self::candidate::Candidate;
+use self::{candidate::Candidate, lineage::Lineage};
 use super::{
     delivered::{NO_KEY, Note, NoteId, tag},
-    known::{Known, Version, has_name_in},
+    known::{Known, Version},
+    renamed::OldTable,
 };
 use crate::subject::person::Digest;
 
@@ -26,8 +29,10 @@ pub(super) struct Shown {
     pub(super) identifiers: BTreeSet<Digest>,
     /// Keys and identifiers of the rows in doubt.
     pub(super) doubts: BTreeSet<(Digest, Vec<Digest>)>,
-    /// Notes in doubt that a restore would take for hers by a key and an identifier.
-    pub(super) lookalikes: Vec<Note>,
+    /// Notes of rows that can be those of other persons, and that a restore must not take for hers.
+    pub(super) rivals: Vec<Note>,
+    /// Tables in which `rows` and `identifiers` occur, as the deliveries have them.
+    pub(super) tables: BTreeSet<OldTable>,
     /// Names of rows that may be hers, and stay in the database.
     pub(super) living: BTreeSet<String>,
     /// Keys of rows that no entry can describe without those of others.
@@ -41,8 +46,8 @@ impl Shown {
         self.doubts.insert((note.key, note.identifiers().collect()));
     }
 
-    pub(super) fn is_settled(&self) -> bool {
-        self.doubts.is_empty() && self.living.is_empty() && self.unreachable.is_empty()
+    fn add_table(&mut self, one: &Candidate<'_>) {
+        self.tables.insert(OldTable::of(&one.note, one.layout.heir));
     }
 }
 
@@ -51,6 +56,7 @@ pub(super) struct Trail<'a> {
     pub(super) known: Known,
     pub(super) unread: BTreeMap<PathBuf, io::Error>,
     candidates: Vec<Candidate<'a>>,
+    lineage: Lineage<'a>,
     /// Keys of the rows that the erasure takes from the database.
     erased: BTreeSet<Digest>,
     /// Keys of her rows that stay for other tenants.
@@ -68,14 +74,16 @@ impl<'a> Trail<'a> {
         self.spread();
         self.spread_others();
         if is_fully_known && !self.known.versions.iter().any(|one| one.has_values) {
-            self.trust_identifiers(self.is_limited && !self.has_rows);
+            self.trust_identifiers();
         }
         for at in self.positions(|one| one.addressee.is_confirmed && self.is_in_doubt(one)) {
             self.accept(at);
         }
         self.spread();
         let is_rival = |other: &&Candidate<'_>| {
-            !other.is_hers && (other.is_of_other || self.is_in_doubt(other))
+            !other.is_hers
+                && other.layout.has_persons
+                && (other.is_of_other || self.is_in_doubt(other))
         };
         let rivals = Vec::from_iter(self.candidates.iter().filter(is_rival));
         let mut homes = BTreeMap::<PathBuf, Shown>::new();
@@ -93,13 +101,27 @@ impl<'a> Trail<'a> {
             } else if !self.is_stranger(one) {
                 self.judge(one, &rivals, shown);
             }
+            if is_rival(&one) && !one.only_mentions() {
+                shown.rivals.push(one.note.clone());
+            }
+            // Her account leads to such a row.
+            if one.layout.is_gone && self.erased.contains(&one.note.key) {
+                shown.add_table(one);
+            }
             if let Some(name) = living {
                 shown.living.insert(name.clone());
                 // The note keeps the request open in the next run too.
                 shown.obsolete.remove(&one.note.id);
             }
         }
-        if self.is_limited && !self.has_rows {
+        if self.is_limited
+            && !self.has_rows
+            && rivals.is_empty()
+            && !self
+                .candidates
+                .iter()
+                .any(|one| one.addressee.is_confirmed || one.layout.is_unmapped)
+        {
             // The entry has the identifier of the request, which finds these rows by itself.
             for shown in homes.values_mut() {
                 if shown
@@ -123,20 +145,19 @@ impl<'a> Trail<'a> {
     fn accept(&mut self, at: usize) {
         let one = &mut self.candidates[at];
         one.is_hers = true;
-        self.known.tables.insert(one.note.table);
         self.known.versions.push(Version::from(&one.note));
     }
 
     /// Follows the living rows of others back into tables that were renamed.
     fn spread_others(&mut self) {
         let mut next = self.positions(|one| one.is_of_other);
+        let open = self.positions(|one| one.layout.is_gone && !one.is_hers && !one.is_of_other);
         while let Some(from) = next.pop() {
             let other = Version::from(&self.candidates[from].note);
             let living = self.candidates[from].living.clone();
-            for (at, one) in self.candidates.iter_mut().enumerate() {
-                let is_open = one.layout.is_gone && !one.is_hers && !one.is_of_other;
-                let has_key = one.note.key == other.key && other.key != NO_KEY;
-                if is_open && (one.has_moved_to(&other) || (has_key && one.continues(&other))) {
+            for &at in &open {
+                let one = &mut self.candidates[at];
+                if !one.is_of_other && (one.has_moved_to(&other) || one.continues(&other)) {
                     one.is_of_other = true;
                     one.living.clone_from(&living);
                     next.push(at);
@@ -149,7 +170,11 @@ impl<'a> Trail<'a> {
     fn spread(&mut self) {
         loop {
             let next = self.positions(|one| {
-                one.layout.has_persons && !one.is_hers && !one.is_of_other && self.is_proven(one)
+                one.layout.has_persons
+                    && !one.is_hers
+                    && !one.is_of_other
+                    && !one.needs_confirmation()
+                    && self.is_proven(one)
             });
             if next.is_empty() {
                 return;
@@ -163,8 +188,8 @@ impl<'a> Trail<'a> {
         self.known.versions.iter().any(|known| {
             let has_key = known.key == note.key && note.key != NO_KEY;
             let agrees = !note.values.is_empty() && known.has_all(&note.values);
-            let unique = note.values.iter().filter(|value| known.row.evidence.contains(value));
-            (has_key && one.continues(known))
+            let unique = note.digests().filter(|value| known.row.evidence.contains(value));
+            one.continues(known)
                 || one.has_moved_to(known)
                 || (agrees && note.has_any(&self.known.identifiers))
                 // Within one tenant, this is enough for each restore too.
@@ -172,8 +197,8 @@ impl<'a> Trail<'a> {
         })
     }
 
-    /// Lets the identifiers alone decide, unless the notes show several holders. With `is_forced`, they do even then.
-    fn trust_identifiers(&mut self, is_forced: bool) {
+    /// Lets the identifiers alone decide, unless the notes show several holders.
+    fn trust_identifiers(&mut self) {
         let named = self
             .positions(|one| one.layout.has_persons && one.note.has_any(&self.known.identifiers));
         let fullest = named
@@ -186,10 +211,21 @@ impl<'a> Trail<'a> {
         let known = self.known.clone();
         self.accept(fullest);
         self.spread();
-        let fits =
-            |one: &Candidate<'_>| !one.is_of_other && (one.is_hers || one.note.values.is_empty());
-        if is_forced || named.iter().all(|&at| fits(&self.candidates[at])) {
-            named.into_iter().for_each(|at| self.accept(at));
+        let fits = |one: &Candidate<'_>| {
+            !one.is_of_other
+                && !one.needs_confirmation()
+                && (one.is_hers || one.note.values.is_empty())
+        };
+        let all_fit = named.iter().all(|&at| fits(&self.candidates[at]));
+        named.into_iter().for_each(|at| self.accept(at));
+        // Another row of the same table is another holder, although it has no value that could differ.
+        let first = &candidates[fullest].note;
+        let is_second = |one: &Version| {
+            !one.has_values
+                && one.table == first.shape.table
+                && (one.key != first.key || one.departure != first.departure)
+        };
+        if all_fit && (first.values.is_empty() || !self.known.versions.iter().any(is_second)) {
             self.spread();
         } else {
             self.candidates = candidates;
@@ -211,7 +247,11 @@ impl<'a> Trail<'a> {
     }
 
     fn is_in_doubt(&self, one: &Candidate<'_>) -> bool {
-        if one.is_hers || !one.layout.has_persons || self.is_stranger(one) {
+        if one.is_hers || self.is_stranger(one) {
+            false
+        } else if one.needs_confirmation() && self.known.has_had_identifier(&one.note) {
+            true
+        } else if !one.layout.has_persons {
             false
         } else if one.note.has_any(&self.known.identifiers) {
             // Without values, a row says no more than one that mentions her.
@@ -219,19 +259,32 @@ impl<'a> Trail<'a> {
         } else {
             self.known.has_key(one.note.key)
                 || (one.layout.has_values && self.known.has_had_identifier(&one.note))
-                || self.has_her_name_before_rename(one)
+                || self
+                    .known
+                    .versions
+                    .iter()
+                    .any(|known| self.resembles(one, known))
         }
     }
 
-    /// Returns true if only her name leads into a table that is gone, as when she got another address at the same time.
-    fn has_her_name_before_rename(&self, one: &Candidate<'_>) -> bool {
-        one.layout.is_gone
-            && self
-                .known
-                .versions
-                .iter()
-                .any(|known| has_name_in(&one.note.values, &known.row.values))
-            && !self.known.tables.contains(&one.note.table)
+    /// Returns true if a note has the name of a version, or had its key before the table was renamed.
+    fn resembles(&self, one: &Candidate<'_>, known: &Version) -> bool {
+        let note = &one.note;
+        let table = &note.shape.table;
+        let may_precede = || {
+            one.layout.is_gone
+                && self
+                    .lineage
+                    .may_have_become(one.addressee, table, &known.table)
+        };
+        // A part of a name is enough if nothing else leads into such a table.
+        let is_only_lead = || {
+            note.has_name_in(&known.row.values)
+                && may_precede()
+                && self.known.versions.iter().all(|own| own.table != *table)
+        };
+        (one.has_bare_key_of(known) && (known.has_any(&note.values) || may_precede()))
+            || (!one.may_live_on && (one.has_name_of(known) || is_only_lead()))
     }
 
     /// Returns true for a row without a known account that has only an earlier identifier of her, such as the order of a guest.
@@ -286,6 +339,7 @@ impl<'a> Trail<'a> {
             shown.doubt(&one.note);
         } else {
             shown.identifiers.extend(sent);
+            shown.add_table(one);
         }
         !is_shared && !is_unsure
     }
@@ -312,9 +366,8 @@ impl<'a> Trail<'a> {
                         && other.note.key == note.key
                         && other
                             .note
-                            .values
-                            .iter()
-                            .any(|value| note.values.contains(value))
+                            .digests()
+                            .any(|value| note.digests().any(|own| own == value))
                 })
         } else {
             let may_name_other = is_contested_here || (is_contested && !is_erased && !has_her());
@@ -322,12 +375,13 @@ impl<'a> Trail<'a> {
         };
         if is_in_doubt {
             shown.doubt(note);
-            if !one.only_mentions() && !one.layout.is_key_natural {
-                shown.lookalikes.push(note.clone());
-            }
             return;
         }
-        if one.is_hers && one.layout.is_gone && !self.send_identifiers(one, shown) {
+        if one.is_hers
+            && note.key == NO_KEY
+            && named.is_empty()
+            && !self.send_identifiers(one, shown)
+        {
             return;
         }
         // A row that mentions two persons keeps its note for the other one.
@@ -345,6 +399,9 @@ impl<'a> Trail<'a> {
             || reach.shared.iter().any(|name| tag(name) == note.table);
         if is_obsolete && !(self.is_limited && may_stay) {
             shown.obsolete.insert(note.id);
+        }
+        if one.is_hers || !named.is_empty() {
+            shown.add_table(one);
         }
         shown.rows.extend(one.is_hers.then(|| note.clone()));
         // A restore finds her row by its key. The identifier could take a rival too, but it makes a natural key need all values.

@@ -1,10 +1,11 @@
 //! Collects the notes that can concern a person, and compares them with the present rows.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Trail,
     candidate::{Candidate, Layout},
+    lineage::Lineage,
 };
 use crate::{
     PrivacyError,
@@ -13,19 +14,20 @@ use crate::{
         erase::{
             Addressee,
             delivered::{self, NO_KEY, Note, Tag, tag},
-            known::{Known, Version, has_name_in},
+            known::{Known, Version},
+            list::database_name,
+            shape::{Kind, bare_key},
         },
         evidence,
         found::Found,
         map::TableRule,
-        person::{self, Digest, KnownRow},
+        person::{self, Digest},
         search::{Search, all_columns},
     },
 };
 
-/// Numbers of other persons whose notes show that columns were renamed.
-const WITNESSES_MIN: usize = 2;
-const WITNESSES_MAX: usize = 16;
+/// Number of times that the search goes on from the bare keys of its notes. Most lead to strangers, and theirs to more.
+const BARE_KEY_ROUNDS: usize = 2;
 
 impl<'a> Trail<'a> {
     /// Reads the notes that can concern the person. `found` is the result of `search`.
@@ -38,6 +40,7 @@ impl<'a> Trail<'a> {
         let mut trail = Self {
             has_rows: !known.versions.is_empty(),
             known,
+            lineage: Lineage::read(search, addressees)?,
             unread: BTreeMap::new(),
             candidates: Vec::new(),
             erased: BTreeSet::new(),
@@ -45,21 +48,102 @@ impl<'a> Trail<'a> {
             of_accounts: BTreeSet::new(),
             is_limited: search.tenants.is_limited(),
         };
+        trail.complete_versions(search, found)?;
         let mut leads = trail.leads();
+        let mut keys = BTreeSet::from_iter(trail.known.versions.iter().map(|one| one.bare_key));
+        let mut rounds = if trail.lineage.has_gone_tables {
+            BARE_KEY_ROUNDS
+        } else {
+            0
+        };
         loop {
-            trail.read_notes(search, addressees, &leads);
-            let count = leads.len();
+            trail.read_notes(search, addressees, &leads, &keys);
+            let count = leads.len() + keys.len();
             leads.extend(trail.leads());
-            if leads.len() == count {
+            if leads.len() + keys.len() == count && rounds > 0 {
+                rounds -= 1;
+                let persons = trail.candidates.iter().filter(|one| one.layout.has_persons);
+                keys.extend(persons.map(|one| one.note.bare_key));
+            }
+            if leads.len() + keys.len() == count {
                 break;
             }
         }
-        for at in trail.positions(|one| trail.is_contradicted(one)) {
-            let one = &mut trail.candidates[at];
-            one.has_old_columns = has_old_columns(search, one)?;
-        }
         trail.read_rows(search, found)?;
         Ok(trail)
+    }
+
+    /// Returns the names of the rows that stay with an earlier identifier of her, and that nothing gives to somebody else.
+    pub(in crate::subject::erase) fn left_behind(
+        &self,
+        search: &mut Search<'_>,
+        found: &Found,
+    ) -> Result<BTreeSet<String>, PrivacyError> {
+        let present = &self.known.identifiers_of(false) | &self.known.identifiers;
+        let earlier = &self.known.identifiers_of(true) - &present;
+        let mut names = BTreeSet::new();
+        for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
+            let Some(rule) = rule
+                .as_ref()
+                .filter(|rule| !earlier.is_empty() && !rule.identifiers.is_empty())
+            else {
+                continue;
+            };
+            let mut telling = evidence::columns(table, &[]);
+            telling.retain(|column| !rule.identifiers.contains(column));
+            search.input.rows(table, &all_columns(table), |row| {
+                let identifiers = person::matching_identifiers(row, &rule.identifiers)?;
+                let number = found.graph.rows[table.index].start + row.number;
+                if identifiers.is_disjoint(&earlier)
+                    || !identifiers.is_disjoint(&present)
+                    || found.own.contains(number)
+                    || found.spared.contains(number)
+                    || has_account(row, rule)?
+                    || (self.is_limited && !search.tenants.claims((table.index, row.number))?.own)
+                {
+                    return Ok(());
+                }
+                let now = Version::read(row, &[], &telling)?;
+                let versions = &self.known.versions;
+                let is_next_holder = now.has_values
+                    && versions.iter().any(|one| one.table == now.table)
+                    && versions.iter().all(|one| one.texts.is_disjoint(&now.texts));
+                if !is_next_holder {
+                    names.insert(name_of(row, rule)?);
+                }
+                Ok(())
+            })?;
+        }
+        Ok(names)
+    }
+
+    /// Gives the versions of her present rows the hashes that do not depend on the names of tables and columns.
+    fn complete_versions(
+        &mut self,
+        search: &mut Search<'_>,
+        found: &Found,
+    ) -> Result<(), PrivacyError> {
+        for table in &search.schema.tables {
+            if !found.person.rows.contains_key(table.name()) {
+                continue;
+            }
+            let telling = evidence::columns(table, &[]);
+            search.input.rows(table, &all_columns(table), |row| {
+                let key = person::key(row)?;
+                for one in &mut self.known.versions {
+                    if one.key == key
+                        && one.bare_key == 0
+                        && found.person.has_key(table.name(), key)
+                    {
+                        let now = Version::read(row, &[], &telling)?;
+                        one.bare_key = now.bare_key;
+                        one.texts.extend(now.texts);
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        Ok(())
     }
 
     /// Returns the keys, identifiers and values that can lead to more notes.
@@ -74,8 +158,12 @@ impl<'a> Trail<'a> {
             if layout.has_persons || (layout.is_gone && note.identifiers.len() == 1) {
                 leads.extend(note.identifiers());
             }
-            if self.known.has_key(note.key) || note.has_any(&self.known.identifiers) {
-                leads.extend(&note.values);
+            if self.known.has_had_identifier(note)
+                || self.known.versions.iter().any(|one| {
+                    one.key == note.key || (layout.is_gone && one.bare_key == note.bare_key)
+                })
+            {
+                leads.extend(note.digests());
             }
         }
         leads.remove(&NO_KEY);
@@ -87,6 +175,7 @@ impl<'a> Trail<'a> {
         search: &Search<'_>,
         addressees: &[&'a Addressee],
         leads: &BTreeSet<Digest>,
+        bare_keys: &BTreeSet<u64>,
     ) {
         let tables = BTreeMap::from_iter(
             search
@@ -95,25 +184,32 @@ impl<'a> Trail<'a> {
                 .map(|one| (tag(one.name()), one)),
         );
         let plain = plain_columns(search);
+        let database = database_name(search.input.database.description());
         self.candidates.clear();
         for &addressee in addressees {
-            let read = delivered::read(&addressee.home, &addressee.database, |mut note| {
+            let read = delivered::read(addressee, |mut note| {
                 let table = tables.get(&note.table);
                 let is_wanted = |note: &Note| {
                     leads.contains(&note.key)
                         || note.has_any(leads)
-                        || (table.is_none() && has_name_in(&note.values, leads))
+                        || (note.has_name_in(leads)
+                            && (table.is_none() || note.values[0].kind <= Kind::PartOfName))
+                        || (table.is_none()
+                            && note.bare_key != 0
+                            && bare_keys.contains(&note.bare_key))
                 };
                 if !is_wanted(&note) {
                     return;
                 }
-                let layout = if let Some(table) = table {
+                let heir = || tables.get(&tag(self.lineage.heir(&note.shape.table)?));
+                let mut layout = if let Some(table) = table.or_else(heir) {
                     Layout::apply(search, table, &mut note)
                 } else {
                     note.identifiers
                         .retain(|(column, _)| !plain.contains(column));
-                    Layout::of_gone(search, &note)
+                    Layout::of_dropped(&note)
                 };
+                layout.is_unmapped |= addressee.database != database;
                 if is_wanted(&note) {
                     self.candidates.push(Candidate {
                         addressee,
@@ -122,7 +218,7 @@ impl<'a> Trail<'a> {
                         is_hers: false,
                         is_of_other: false,
                         living: None,
-                        has_old_columns: false,
+                        may_live_on: false,
                     });
                 }
             });
@@ -131,48 +227,61 @@ impl<'a> Trail<'a> {
         }
     }
 
-    fn is_contradicted(&self, one: &Candidate<'_>) -> bool {
-        let differs = |other: &Version| {
-            other.key == one.note.key
-                && one.note.has_any(&other.row.identifiers)
-                && other.contradicts(&one.note.values)
-        };
-        one.layout.is_key_reused
-            && one.layout.has_persons
-            && (self.known.versions.iter().any(differs)
-                || self.candidates.iter().any(|other| {
-                    other.note.key == one.note.key && differs(&Version::from(&other.note))
-                }))
-    }
-
     /// Looks up the present rows that have the keys of the candidates.
     fn read_rows(&mut self, search: &mut Search<'_>, found: &Found) -> Result<(), PrivacyError> {
-        let keys = BTreeSet::from_iter(self.candidates.iter().map(|one| one.note.key));
-        let tables = BTreeSet::from_iter(self.candidates.iter().map(|one| one.note.table));
+        let mut by_table = BTreeMap::<&str, BTreeMap<Digest, Vec<usize>>>::new();
+        for (at, Candidate { note, layout, .. }) in self.candidates.iter().enumerate() {
+            if let Some(heir) = layout.heir {
+                let key = if note.bare_key == 0 {
+                    note.key
+                } else {
+                    note.bare_key.into()
+                };
+                by_table
+                    .entry(search.schema.tables[heir].name())
+                    .or_default()
+                    .entry(key)
+                    .or_default()
+                    .push(at);
+            }
+        }
         for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
-            let Some(rule) = rule
-                .as_ref()
-                .filter(|_| tables.contains(&tag(table.name())))
-            else {
+            let (Some(rule), Some(by_key)) = (rule, by_table.get(table.name())) else {
                 continue;
             };
+            let telling = evidence::columns(table, &rule.identifiers);
             search.input.rows(table, &all_columns(table), |row| {
-                let key = person::key(row)?;
-                if !keys.contains(&key) {
+                let key = if table.primary.is_empty() {
+                    person::key(row)?
+                } else {
+                    bare_key(row)?.into()
+                };
+                let Some(positions) = by_key.get(&key) else {
                     return Ok(());
-                }
+                };
+                let now = Version::read(row, &rule.identifiers, &telling)?;
+                let notes = positions.iter().map(|&at| &self.candidates[at].note);
+                let same =
+                    notes.filter(|note| note.key == now.key || note.has_any(&now.row.identifiers));
+                let keys = Vec::from_iter(same.map(|note| note.key));
                 let place = (table.index, row.number);
                 if found
                     .own
                     .contains(found.graph.rows[table.index].start + row.number)
                 {
-                    self.erased.insert(key);
-                } else if found.person.has_key(table.name(), key) {
-                    self.spared.insert(key);
+                    self.erased.extend(keys);
+                } else if found.person.has_key(table.name(), now.key) {
+                    self.spared.extend(keys);
                 } else if !search.tenants.is_foreign(place)? {
+                    if has_account(row, rule)? {
+                        self.of_accounts.extend(keys);
+                    }
                     // A tenant must not learn by its request that an account lives on elsewhere.
                     let may_name = !self.is_limited || search.tenants.claims(place)?.own;
-                    self.compare(row, rule, may_name)?;
+                    let name = name_of(row, rule)?;
+                    for &at in positions {
+                        self.compare(at, &now, may_name.then_some(name.as_str()));
+                    }
                 }
                 Ok(())
             })?;
@@ -180,57 +289,27 @@ impl<'a> Trail<'a> {
         Ok(())
     }
 
-    /// Compares a row that the erasure has not found with the notes that have its key.
-    fn compare(
-        &mut self,
-        row: Row<'_>,
-        rule: &TableRule,
-        may_name: bool,
-    ) -> Result<(), PrivacyError> {
-        let other = version_of(row, rule)?;
-        for &column in &rule.via {
-            if row.value(column)?.is_some() {
-                self.of_accounts.insert(other.key);
-            }
+    /// Compares a row that the erasure has not found with a note that has its key.
+    fn compare(&mut self, at: usize, other: &Version, name: Option<&str>) {
+        let one = &mut self.candidates[at];
+        let is_known = self.known.versions.iter().any(|known| one.continues(known));
+        one.is_of_other = !is_known && one.continues(other);
+        one.may_live_on =
+            one.note.has_any(&other.row.identifiers) || other.has_any(&one.note.values);
+        let layout = one.layout;
+        if one.may_live_on || (layout.has_persons && !layout.is_key_reused && !layout.is_gone) {
+            one.living = name.map(str::to_owned);
         }
-        for one in self
-            .candidates
-            .iter_mut()
-            .filter(|one| one.note.key == other.key)
-        {
-            let is_known = self
-                .known
-                .versions
-                .iter()
-                .any(|known| known.key == other.key && one.continues(known));
-            one.is_of_other = !is_known && one.continues(&other);
-            let may_be_same = one.note.has_any(&other.row.identifiers)
-                || one
-                    .note
-                    .values
-                    .iter()
-                    .any(|value| other.row.values.contains(value))
-                || (one.layout.has_persons && !one.layout.is_key_reused);
-            if may_name && may_be_same {
-                one.living = Some(name_of(row, rule)?);
-            }
-        }
-        Ok(())
     }
 }
 
-fn version_of(row: Row<'_>, rule: &TableRule) -> Result<Version, PrivacyError> {
-    let telling = evidence::columns(row.table, &rule.identifiers);
-    let known = KnownRow {
-        identifiers: person::identifiers(row, &rule.identifiers)?,
-        values: BTreeSet::from_iter(person::evidence(row, &telling)?),
-        evidence: BTreeSet::new(),
-    };
-    Ok(Version {
-        key: person::key(row)?,
-        has_values: known.values.len() > known.identifiers.len(),
-        row: known,
-    })
+fn has_account(row: Row<'_>, rule: &TableRule) -> Result<bool, PrivacyError> {
+    for &column in &rule.via {
+        if row.value(column)?.is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Names a row as `subject erase` takes it, if its key is a number or a UUID. Other keys can be personal data.
@@ -263,46 +342,4 @@ fn plain_columns(search: &Search<'_>) -> BTreeSet<Tag> {
         }
     }
     &all - &identifiers
-}
-
-/// Returns true if all persons that were noted at the time of a note seem to have other names now.
-fn has_old_columns(search: &mut Search<'_>, one: &Candidate<'_>) -> Result<bool, PrivacyError> {
-    let mut witnesses = VecDeque::<Note>::new();
-    let mut is_past = false;
-    let mut is_done = false;
-    let read = delivered::read(&one.addressee.home, &one.addressee.database, |note| {
-        is_past |= note.id == one.note.id;
-        if note.table != one.note.table || note.key == one.note.key {
-            return;
-        }
-        if !is_past {
-            witnesses.push_front(note);
-            witnesses.truncate(WITNESSES_MAX);
-        } else if !is_done {
-            // A second version can be the first with the new columns, so nothing after it counts.
-            is_done = witnesses.len() == WITNESSES_MAX
-                || witnesses.iter().any(|other| other.key == note.key);
-            witnesses.extend((!is_done).then_some(note));
-        }
-    });
-    let mut verdicts = Vec::new();
-    for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
-        let Some(rule) = rule
-            .as_ref()
-            .filter(|_| tag(table.name()) == one.note.table)
-        else {
-            continue;
-        };
-        search.input.rows(table, &all_columns(table), |row| {
-            let key = person::key(row)?;
-            if let Some(note) = witnesses.iter().find(|note| note.key == key) {
-                let now = version_of(row, rule)?;
-                if note.has_any(&now.row.identifiers) {
-                    verdicts.push(!has_name_in(&note.values, &now.row.values));
-                }
-            }
-            Ok(())
-        })?;
-    }
-    Ok(read.is_ok() && verdicts.len() >= WITNESSES_MIN && !verdicts.contains(&false))
 }

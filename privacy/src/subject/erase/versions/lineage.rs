@@ -1,0 +1,127 @@
+//! Finds out what has become of the delivered tables that the database no longer has.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::{
+    PrivacyError,
+    subject::{
+        TenantName,
+        erase::{
+            Addressee,
+            delivered::{self, Note},
+            known::Version,
+            shape::bare_key,
+        },
+        evidence,
+        map::table_names,
+        search::{Search, all_columns},
+    },
+};
+
+/// Maximum number of notes of one table in one home that are compared with the present rows.
+const WITNESSES_MAX: usize = 32;
+
+#[derive(Default)]
+pub(super) struct Lineage<'a> {
+    pub(super) has_gone_tables: bool,
+    together: BTreeSet<&'a BTreeSet<String>>,
+    /// For each table that is gone, the number of its rows that each present table has, with their keys.
+    copies: BTreeMap<String, BTreeMap<String, usize>>,
+}
+
+impl<'a> Lineage<'a> {
+    /// Reads nothing if no table is gone.
+    pub(super) fn read(
+        search: &mut Search<'_>,
+        addressees: &[&'a Addressee],
+    ) -> Result<Self, PrivacyError> {
+        let mut lineage = Self::default();
+        let present = table_names(&search.schema);
+        let mut witnesses = BTreeMap::<u64, Vec<Note>>::new();
+        let mut columns = BTreeSet::new();
+        for &addressee in addressees {
+            let shapes = &addressee.reach.shapes;
+            lineage.together.extend(&shapes.together);
+            let mut room = BTreeMap::new();
+            for shape in shapes
+                .by_id
+                .values()
+                .filter(|one| !present.contains(&*one.table))
+            {
+                room.insert(shape.table.as_str(), WITNESSES_MAX);
+                columns.extend(&shape.identifiers);
+            }
+            if !room.is_empty() {
+                lineage.has_gone_tables = true;
+                // The search for the person reports a file that cannot be read.
+                let _ = delivered::read(addressee, |note| {
+                    if let Some(left) = room.get_mut(&*note.shape.table).filter(|left| **left > 0) {
+                        *left -= 1;
+                        witnesses.entry(note.bare_key).or_default().push(note);
+                    }
+                });
+            }
+        }
+        for table in search
+            .schema
+            .user_tables()
+            .filter(|_| !witnesses.is_empty())
+        {
+            let rule = search.map.rules[table.index].as_ref();
+            let mut identifiers =
+                Vec::from_iter(columns.iter().filter_map(|name| table.column(name).ok()));
+            identifiers.extend(rule.into_iter().flat_map(|rule| &rule.identifiers));
+            if identifiers.is_empty() && rule.is_none_or(|rule| !rule.via.is_empty()) {
+                continue;
+            }
+            let telling = evidence::columns(table, &[]);
+            search.input.rows(table, &all_columns(table), |row| {
+                if let Some(notes) = witnesses.get(&bare_key(row)?) {
+                    let now = Version::read(row, &identifiers, &telling)?;
+                    for note in notes.iter().filter(|note| is_copy(note, &now)) {
+                        let copies = lineage.copies.entry(note.shape.table.clone()).or_default();
+                        *copies.entry(now.table.clone()).or_default() += 1;
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        Ok(lineage)
+    }
+
+    /// Returns the new name of a table that is gone.
+    pub(super) fn heir(&self, gone: &str) -> Option<&str> {
+        let copies = self.copies.get(gone)?.iter();
+        let later = copies.filter(|(table, _)| !self.were_together(gone, table));
+        later
+            .max_by_key(|(_, count)| **count)
+            .map(|(table, _)| table.as_str())
+    }
+
+    /// Returns false if the rows of a table that is gone have not become those of `table`, as far as anything shows.
+    pub(super) fn may_have_become(&self, addressee: &Addressee, gone: &str, table: &str) -> bool {
+        let now = self.heir(table).unwrap_or(table);
+        let is_of_other = match (&addressee.tenant, table.split_once('.')) {
+            (TenantName::Schema(own), Some((schema, _))) => own != schema,
+            _ => false,
+        };
+        self.copies
+            .get(gone)
+            .is_some_and(|copies| copies.contains_key(now))
+            || !(is_of_other || self.heir(gone).is_some() || self.were_together(gone, table))
+    }
+
+    fn were_together(&self, one: &str, other: &str) -> bool {
+        self.together
+            .iter()
+            .any(|tables| tables.contains(one) && tables.contains(other))
+    }
+}
+
+fn is_copy(note: &Note, now: &Version) -> bool {
+    if note.identifiers.is_empty() {
+        !note.values.is_empty() && now.has_all(&note.values)
+    } else {
+        note.has_any(&now.row.identifiers)
+    }
+}
