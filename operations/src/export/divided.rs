@@ -21,7 +21,7 @@ use super::{
     one_time::AcceptedLosses,
     orphans, report,
     spared::Newest,
-    strays::{Comparison, Losses},
+    strays::{Comparison, Findings, Losses},
     tenant::OpenSources,
     uploads::Present,
 };
@@ -41,6 +41,7 @@ pub(crate) struct Divided<'a> {
     /// Snapshot of another node that the rows come from. An import must not trust the new snapshots more than that one.
     pub(super) foreign: Vec<Cid>,
     pub(crate) orphan_check: Option<OrphanCheck>,
+    pub(crate) strays: Findings,
 }
 
 pub(super) enum Shares<'a> {
@@ -170,18 +171,20 @@ impl Divided<'_> {
             .try_for_each(|text| session.caution("tenant", Printable(text)))?;
         let other_warnings = session.reporter.unaccepted_warnings();
         let losses = match &self.shares {
-            Shares::Rows(division) if !options.dry_run => {
+            Shares::Rows(division) => {
                 let accepts_losses = self.accepted_losses == AcceptedLosses::Reported;
                 Comparison {
                     session,
                     home,
                     plan,
                     position,
+                    findings: &self.strays,
                     accepts_losses,
+                    is_dry_run: options.dry_run,
                 }
                 .losses(&source, division.strays())?
             }
-            _ => Losses::default(),
+            Shares::Databases(_) => Losses::default(),
         };
         let stray_warnings = session.reporter.unaccepted_warnings() - other_warnings;
         if let Some(tracking) = tracking {

@@ -13,7 +13,7 @@ use snapshot::{home::Home, location};
 
 use super::{
     Choice, Divided, KeyMode, Options, Reading, RowOptions, TenantOptions, binding::Bindings,
-    divided::Shares, divider::Divider,
+    divided::Shares, divider::Divider, leftovers, strays::Findings,
 };
 use crate::{
     Error, Session,
@@ -149,6 +149,7 @@ impl Options {
             let of_any = tenant.each().request(request.clone(), "");
             let mut claims = tenant.file_claims(session, &of_any)?;
             super::tenant_files::skip_dropped(session, &mut claims, &*database, &of_any)?;
+            let mut strays = Findings::default();
             let shares = if let Some(pattern) = example.pattern {
                 let mut hosted = tenant.hosted_ids(home)?;
                 hosted.extend(Vec::from_iter(hosted.iter().map(|id| pattern.name(id))));
@@ -192,6 +193,8 @@ impl Options {
                 if let Reading::Chosen(choice) = reading {
                     division.assume_ownerless(&choice.ownerless);
                 }
+                strays.arrivals =
+                    leftovers::arrivals(home.path(), &tenant.plan, &division, self.dry_run)?;
                 Shares::Rows(Box::new(division))
             };
             let mut options = self.clone();
@@ -210,6 +213,7 @@ impl Options {
                 claims,
                 source_options,
                 foreign,
+                strays,
             }))
             .map(Some)
         })

@@ -192,7 +192,7 @@ impl Folders {
             .iter()
             .filter(|(_, one)| one.tags.iter().any(|tag| tag == plan));
         let is_first = own.count() <= 1;
-        let command = accepting_command(&session.home()?, plan);
+        let command = accepting_command(Some(&session.home()?), plan);
         for (what, is_large) in missing {
             let text = format!(
                 "its old deliveries stay, because new ones lack {what}; if that is intended, run `{command}`"
@@ -226,11 +226,14 @@ impl Folders {
     }
 }
 
-/// Returns the command that accepts the losses of the tenant with this home, and of no other.
-pub(super) fn accepting_command(home: &Path, plan: &str) -> String {
+/// Returns the command that accepts the losses of the tenant with this home, or else those of all.
+pub(super) fn accepting_command(home: Option<&Path>, plan: &str) -> String {
     if plan.is_empty() {
         return "souverain export … --accept-smaller".to_owned();
     }
+    let Some(home) = home else {
+        return format!("souverain run {plan} --accept-smaller");
+    };
     let name = home.file_name().unwrap_or_default().display();
     format!("souverain run {plan} --only {name} --accept-smaller")
 }

@@ -17,6 +17,7 @@ mod folder;
 mod gaps;
 mod json_file;
 mod last_round;
+mod leftovers;
 mod one_time;
 mod options;
 mod orphans;

@@ -98,7 +98,7 @@ pub(crate) fn retired_sources(
     let consent = options.one_time.accepted_losses();
     let text = format!(
         "its last delivery with files stays, because it has no files left in a folder; if that is intended, run `{}`",
-        accepting_command(&home, plan)
+        accepting_command(Some(&home), plan)
     );
     if consent != AcceptedLosses::All && !session.reporter.would_accept("smaller", &text) {
         retired.retain(|id| {
@@ -189,7 +189,7 @@ impl Newest<'_> {
         let text = format!(
             "its delivery {} stays, because {loss}; if that is intended, run `{}`",
             spared.root,
-            accepting_command(home.path(), self.plan),
+            accepting_command(Some(home.path()), self.plan),
         );
         Printable(&text).to_string()
     }

@@ -1,9 +1,13 @@
-//! Tells the rows that a tenant has lost to an id that nobody has from the leftovers of a deleted tenant.
+//! Finds the tenants that may have lost rows to an id that nobody has.
 //!
-//! While a table has such [`Strays`], the home of each tenant has the hashes of its keys there. Those from before the first stray are
-//! unknown, because keeping them would cost all plans. So that row can have been anybody's.
+//! Each stray that is not among the [leftovers](super::leftovers) puts a tenant in doubt, unless the tenant is known to have kept all
+//! its keys. Its home has their hashes only while a table has [`Strays`], because keeping them always would cost all plans.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    sync::{Mutex, PoisonError},
+};
 
 use delivery::subscription::kept_contents;
 use privacy::tenant::{Strays, TenantSource};
@@ -13,11 +17,22 @@ use snapshot::{
     omission::{Omission, OmissionKind},
 };
 
-use super::{gaps, orphans::new_mark};
-use crate::{Error, Session, text::Printable};
+use super::{gaps, leftovers::Arrivals, orphans::new_mark};
+use crate::{
+    Error, Session,
+    text::{Printable, first_few},
+};
 
 /// Key of the mark in [`delivery::Contents::orphan_marks`] that counts for all tables.
 pub(crate) const ANY_TABLE: &str = "";
+
+/// Strays of a round.
+#[derive(Default)]
+pub(crate) struct Findings {
+    pub(super) arrivals: BTreeMap<String, Arrivals>,
+    /// Tables of which each tenant may have lost rows.
+    doubts: Mutex<BTreeMap<String, Vec<String>>>,
+}
 
 /// Share of one tenant, before its export.
 pub(super) struct Comparison<'a> {
@@ -25,8 +40,10 @@ pub(super) struct Comparison<'a> {
     pub(super) home: &'a Home,
     pub(super) plan: &'a str,
     pub(super) position: usize,
+    pub(super) findings: &'a Findings,
     /// True if the operator accepts the losses of which earlier runs have warned.
     pub(super) accepts_losses: bool,
+    pub(super) is_dry_run: bool,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -41,16 +58,44 @@ struct Known {
     own: Vec<u64>,
     /// Sum of the keys of all strays.
     sum: u64,
+    /// Latest arrival of a stray.
+    latest: u64,
     /// Strays that were the tenant's.
     lost: Vec<u64>,
-    /// True if the first strays can have been the tenant's.
-    is_in_doubt: bool,
-    /// True if the tenant has lost rows in the round that has found these.
+    /// Arrival after which any stray can have been the tenant's.
+    doubt_after: Option<u64>,
+    /// True if the tenant has lost rows in the round that has found the first strays.
     has_shrunk: bool,
 }
 
+impl Findings {
+    /// Gives one warning for all tenants that are in doubt.
+    pub(crate) fn warn_of_doubts(&self, session: &Session, plan: &str) -> Result<(), Error> {
+        let doubts = self.doubts.lock().unwrap_or_else(PoisonError::into_inner);
+        let (who, only) = match Vec::from_iter(doubts.keys())[..] {
+            [] => return Ok(()),
+            [name] => (format!("tenant {name}"), Some(Path::new(name))),
+            _ => (
+                format!(
+                    "{} tenants ({})",
+                    doubts.len(),
+                    first_few(doubts.keys().cloned())
+                ),
+                None,
+            ),
+        };
+        let tables = BTreeSet::from_iter(doubts.values().flatten().cloned());
+        let text = describe(
+            &format!("{who} may have"),
+            &Vec::from_iter(tables).join(", "),
+            &gaps::accepting_command(only, plan),
+        );
+        session.caution("smaller", text)
+    }
+}
+
 impl Comparison<'_> {
-    /// Warns of each loss until its rows are back or deleted. Durable on return.
+    /// Reports each loss until its rows are back or deleted. Durable on return.
     pub(super) fn losses(
         &self,
         source: &TenantSource<'_>,
@@ -69,34 +114,35 @@ impl Comparison<'_> {
             let Some(strays) = all.get(&table.name) else {
                 continue;
             };
+            let arrivals = &self.findings.arrivals[&table.name];
             let mut known = Known {
                 own: strays.own.get(&self.position).cloned().unwrap_or_default(),
-                sum: strays.keys.iter().copied().fold(0, u64::wrapping_add),
+                sum: arrivals.sum,
+                latest: arrivals.latest,
                 ..Known::default()
             };
-            let is_stray = |key: &u64| strays.keys.binary_search(key).is_ok();
             let last = earlier.remove(&table.name);
-            match &last {
-                Some(last) if last.sum == known.sum => {}
-                Some(last) => known.lost = gone(&last.own, &known.own).filter(is_stray).collect(),
-                None => self.judge_first(&table.name, table.rows, strays, &mut known)?,
+            if let Some(last) = &last {
+                known.compare(last, arrivals, strays.is_exact);
+            } else if known.latest > 0 {
+                self.judge_first(&table.name, table.rows, strays, &mut known)?;
             }
             if known.is_open() {
                 losses.mark = new_mark()?;
             }
             if let Some(last) = last.filter(|_| !self.accepts_losses) {
-                known.lost.extend(last.lost.into_iter().filter(is_stray));
-                known.is_in_doubt = last.is_in_doubt;
-                known.has_shrunk = last.has_shrunk;
+                known.inherit(&last, arrivals);
             }
-            self.report(&table.name, strays, &known)?;
+            self.report(&table.name, &known)?;
             losses.tables.insert(table.name, known);
         }
-        gaps::write_record(&path, &losses)?;
+        if !self.is_dry_run {
+            gaps::write_record(&path, &losses)?;
+        }
         Ok(losses)
     }
 
-    /// Judges the first strays of a table by the number of rows in the last delivery.
+    /// Judges unexplained strays without earlier keys, by the number of rows in the last delivery.
     fn judge_first(
         &self,
         name: &str,
@@ -115,29 +161,35 @@ impl Comparison<'_> {
             .map(|table| table.rows);
         let has_fewer = before > Some(rows);
         let had_none = before == Some(0) && contents.orphan_check.is_none();
-        known.is_in_doubt = has_fewer || (strays.has_unknown_id && !had_none);
+        known.doubt_after = (!had_none).then_some(0);
         // In a whole day, ordinary deletions are too likely.
         known.has_shrunk = has_fewer && strays.has_unknown_id && last.is_frequent;
         Ok(())
     }
 
-    fn report(&self, name: &str, strays: &Strays, known: &Known) -> Result<(), Error> {
-        let text = |verb: &str| {
-            let command = gaps::accepting_command(self.home.path(), self.plan);
-            let text = format!(
-                "it {verb} lost rows of {name} to an id that no tenant has, so its delivery from before stays; correct or delete the rows with such ids, or run `{command}`"
-            );
-            Printable(&text).to_string()
+    fn report(&self, table: &str, known: &Known) -> Result<(), Error> {
+        let home = self.home.path();
+        let text = |start| {
+            describe(
+                start,
+                table,
+                &gaps::accepting_command(Some(home), self.plan),
+            )
         };
-        if strays.is_exact && !known.lost.is_empty() {
-            self.session.warn("unowned-rows", text("has"))
+        if !known.lost.is_empty() {
+            self.session.warn("unowned-rows", text("it has"))?;
         } else if known.has_shrunk {
-            self.session.warn("unowned-rows", text("has probably"))
+            self.session.warn("unowned-rows", text("it has probably"))?;
         } else if known.is_open() {
-            self.session.caution("smaller", text("may have"))
-        } else {
-            Ok(())
+            let name = home.file_name().unwrap_or_default().display().to_string();
+            let mut doubts = self
+                .findings
+                .doubts
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
+            doubts.entry(name).or_default().push(table.to_owned());
         }
+        Ok(())
     }
 }
 
@@ -175,8 +227,42 @@ impl Losses {
 
 impl Known {
     fn is_open(&self) -> bool {
-        self.is_in_doubt || !self.lost.is_empty()
+        self.doubt_after.is_some() || !self.lost.is_empty()
     }
+
+    /// Finds the losses since the last comparison.
+    fn compare(&mut self, last: &Self, strays: &Arrivals, is_exact: bool) {
+        let is_lost = |key: &u64| is_exact && self.sum != last.sum && strays.keys.contains_key(key);
+        let (lost, deleted): (Vec<_>, Vec<_>) = gone(&last.own, &self.own).partition(is_lost);
+        self.lost = lost;
+        // If tenants can have equal keys, a new row can have taken the place of a lost one.
+        let is_taken = |key: &u64| !is_exact && strays.keys.get(key) > Some(&last.latest);
+        if self.latest > last.latest && (!deleted.is_empty() || last.own.iter().any(is_taken)) {
+            self.doubt_after = Some(last.latest);
+        }
+    }
+
+    /// Adds the earlier losses whose rows can still be among the strays, also under another key.
+    fn inherit(&mut self, last: &Self, strays: &Arrivals) {
+        for key in &last.lost {
+            if strays.keys.contains_key(key) {
+                self.lost.push(*key);
+            } else if self.latest > last.latest && self.own.binary_search(key).is_err() {
+                self.doubt_after = Some(last.latest);
+            }
+        }
+        if last.doubt_after.is_some_and(|after| self.latest > after) {
+            self.doubt_after = last.doubt_after;
+            self.has_shrunk = last.has_shrunk;
+        }
+    }
+}
+
+fn describe(start: &str, tables: &str, command: &str) -> String {
+    let text = format!(
+        "{start} lost rows of {tables} to an id that no tenant has, so the delivery from before stays; correct or delete the rows with such ids, or run `{command}`"
+    );
+    Printable(&text).to_string()
 }
 
 /// Returns the difference of two sorted lists, in which repetitions count.

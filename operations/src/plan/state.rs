@@ -23,8 +23,18 @@ use store::file_lock::try_lock;
 use crate::{Error, Session};
 
 /// Extensions of the files with results of runs.
-pub(super) const RESULTS: [&str; 9] = [
-    "json", "dialects", "tables", "round", "owners", "stamps", "sums", "clean", "mirrored",
+pub(super) const RESULTS: [&str; 11] = [
+    "json",
+    "dialects",
+    "tables",
+    "round",
+    "owners",
+    "stamps",
+    "sums",
+    "clean",
+    "mirrored",
+    "keys.sums",
+    "all.orphans",
 ];
 const CONTINUOUS_LOCK: &str = "continuous.lock";
 const QUEUE_LOCK: &str = "queue.lock";

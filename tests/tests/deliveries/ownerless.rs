@@ -1,5 +1,6 @@
 //! The rules of a subscriber spare rows that have lost their owner.
 
+use snapshot::keys::Identities;
 use souverain_tests::{federation::wait_until, postgres::PostgresServer, program::Sandbox};
 
 use super::service::{Service, run, sync};
@@ -24,6 +25,8 @@ replies = { via = ["note_id", "parent_id"] }"#;
 const WITH_MAP: &str = "--map map.toml --keep-last 1";
 const ORPHAN: &str = "DELETE FROM notes WHERE id = 2;";
 const STRAY: &str = "UPDATE notes SET tenant_id = 77 WHERE id = 2;";
+const REKEYED: &str = "UPDATE notes SET id = 900, tenant_id = 2 WHERE id = 2;";
+const WARNING: &str = "an id that no tenant has";
 const UNCHECKED: &str = "SET session_replication_role = replica;";
 
 #[test]
@@ -146,19 +149,17 @@ fn leftovers_fail_no_plan_and_hide_no_loss_to_their_id() {
             kept.len() == on_server.len() && kept.iter().all(|cid| on_server.contains(cid)),
             "{sql}"
         );
-        assert_eq!(
-            output.stderr.contains("an id that no tenant has"),
-            kept.len() > 1,
-            "{sql}"
-        );
+        assert_eq!(output.stderr.contains(WARNING), kept.len() > 1, "{sql}");
         kept
     };
     let insert = "INSERT INTO notes (tenant_id) VALUES (1), (1), (1), (2);";
     let first = deliver(insert, "", 0).remove(0);
-    let leave = "DELETE FROM tenants WHERE id = 2; DELETE FROM notes WHERE id = 4";
+    // The insert hides the loss from a count.
+    let leave = "DELETE FROM tenants WHERE id = 2; UPDATE notes SET tenant_id = 2 WHERE id = 4;
+        INSERT INTO notes (tenant_id) VALUES (1)";
     assert!(deliver(leave, "", 0).contains(&first));
     assert_eq!(deliver(insert, " --accept-smaller", 0).len(), 1);
-    let complete = deliver(&format!("{insert} DELETE FROM notes WHERE id = 5"), "", 0);
+    let complete = deliver("DELETE FROM notes WHERE id IN (3, 5)", "", 0);
     assert_eq!(complete.len(), 1);
     deliver(
         &format!("{insert} UPDATE notes SET tenant_id = 2 WHERE id = 1"),
@@ -167,10 +168,93 @@ fn leftovers_fail_no_plan_and_hide_no_loss_to_their_id() {
     );
     let kept = deliver(insert, "", 1);
     assert!(kept.contains(&complete[0]) && kept.len() == 2, "{kept:?}");
+    let mended = deliver("UPDATE notes SET tenant_id = 1 WHERE id = 1", "", 0);
+    assert_eq!(mended.len(), 1);
+    assert!(deliver(REKEYED, "", 0).contains(&mended[0]));
     assert_eq!(
-        deliver("UPDATE notes SET tenant_id = 1 WHERE id = 1", "", 0).len(),
+        deliver("UPDATE notes SET tenant_id = 1 WHERE id = 900", "", 0).len(),
         1
     );
+}
+
+#[test]
+fn only_unexplained_strays_warn_and_once_for_all_tenants() {
+    let operator = Sandbox::empty();
+    operator.ok(&["init"]);
+    operator.sqlite(
+        "app.db",
+        "CREATE TABLE tenants (id INTEGER PRIMARY KEY);
+         CREATE TABLE notes (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants);
+         CREATE TABLE settings (tenant_id INTEGER PRIMARY KEY REFERENCES tenants);
+         CREATE TABLE visits (page TEXT, tenant_id INT NOT NULL REFERENCES tenants);
+         INSERT INTO tenants VALUES (1), (2), (3), (4), (5);
+         INSERT INTO notes (tenant_id) SELECT a.id FROM tenants a, tenants b ORDER BY a.id;
+         INSERT INTO settings SELECT id FROM tenants;
+         INSERT INTO visits SELECT 'home', tenant_id FROM notes",
+    );
+    std::fs::create_dir(operator.path("tenants")).expect("creates");
+    for id in 1..=4 {
+        host(&operator, id);
+    }
+    run(
+        &operator,
+        "plan add nightly sqlite:app.db --each-tenant tenants.id --tenants tenants",
+    )
+    .succeeded();
+    let check = |sql: &str, options: &str, code, expected: Option<&str>| {
+        operator.sqlite("app.db", sql);
+        let output = run(&operator, &format!("run nightly{options}"));
+        let said = output.stderr;
+        assert_eq!(output.code, Some(code), "{said}");
+        assert_eq!(
+            said.matches(WARNING).count(),
+            usize::from(expected.is_some()),
+            "{sql}: {said}"
+        );
+        assert!(said.contains(expected.unwrap_or_default()), "{said}");
+    };
+    check("", "", 0, None);
+    run(&operator, "tenant remove t4 --tenants tenants --yes").succeeded();
+    // The run fails only for the deleted tenant that is still hosted.
+    let leave = "DELETE FROM tenants WHERE id > 2; DELETE FROM notes WHERE id = 1";
+    check(leave, " --dry-run", 1, None);
+    check("", "", 1, None);
+    run(&operator, "tenant remove t3 --tenants tenants --yes").succeeded();
+    let moved = "UPDATE notes SET id = 900, tenant_id = 3 WHERE id = 2";
+    check(moved, " --dry-run", 0, Some("tenant t1 may have"));
+    // A dry run records nothing, so this loss is still too new to accept.
+    check("", " --accept-smaller", 0, Some("tenant t1 may have"));
+    let replaced =
+        "UPDATE settings SET tenant_id = 77 WHERE tenant_id = 2; INSERT INTO settings VALUES (2)";
+    check(
+        replaced,
+        "",
+        0,
+        Some("2 tenants (t1, t2) may have lost rows of notes, settings"),
+    );
+    check("", " --accept-smaller", 0, None);
+    // Earlier releases kept no keys.
+    for file in ["all.orphans", "keys.sums"] {
+        std::fs::remove_file(operator.home().join(format!("plans/nightly.{file}")))
+            .expect("deletes");
+    }
+    for name in ["t1", "t2"] {
+        std::fs::remove_file(
+            operator.path(&format!("tenants/{name}/plans/nightly.strays.orphans")),
+        )
+        .expect("deletes");
+    }
+    check("", "", 0, Some("`souverain run nightly --accept-smaller`"));
+}
+
+#[test]
+fn rounds_notice_a_new_key_among_leftovers_by_sums() {
+    assert_rounds_explain_leftovers("sums");
+}
+
+#[test]
+fn rounds_notice_a_new_key_among_leftovers_by_a_slot() {
+    assert_rounds_explain_leftovers("slot");
 }
 
 #[test]
@@ -198,18 +282,7 @@ fn runs_for_one_tenant_replace_nothing_until_foreign_keys_are_checked() {
 fn assert_rounds_spare_orphans(method: &str, loss: &str, staying: usize) {
     let server = PostgresServer::start_with("-c wal_level=logical");
     let (service, acme) = subscribe_to(&server, &format!(" --every 1s --changes {method}"));
-    let deliver = |word: &str, sql: &str| {
-        server.psql(
-            &server.url("app"),
-            &format!("BEGIN; {sql} UPDATE notes SET text = '{word}' WHERE id = 1; COMMIT"),
-        );
-        wait_until(word, || {
-            let cid = sync(&acme).last()?["cid"].as_str()?.to_owned();
-            acme.ok(&["dump", &cid, "public.notes"])
-                .contains(word)
-                .then_some(cid)
-        })
-    };
+    let deliver = |word: &str, sql: &str| deliver_word(&server, &acme, word, sql);
     deliver("anvil", "");
     // No full pass has seen this row.
     let complete = deliver("barrel", "INSERT INTO remarks (note_id) VALUES (2);");
@@ -233,6 +306,56 @@ fn assert_rounds_spare_orphans(method: &str, loss: &str, staying: usize) {
         });
         assert!(kept.contains(&complete), "{kept:?}");
     }
+}
+
+fn assert_rounds_explain_leftovers(method: &str) {
+    let server = PostgresServer::start_with("-c wal_level=logical");
+    let (service, acme) = subscribe_to(
+        &server,
+        &format!(" --every 1s --changes {method} {WITH_MAP}"),
+    );
+    let deliver =
+        |word: &str, sql: &str| deliver_word(&server, &acme, word, &format!("{UNCHECKED} {sql}"));
+    deliver("anvil", "INSERT INTO tenants VALUES (3);");
+    host(&service.operator, 3);
+    deliver("barrel", "");
+    deliver("chisel", "INSERT INTO notes VALUES (30, 3, '');");
+    // Only rounds have seen the rows of the third tenant, and only the full pass those of the second.
+    let replaced = deliver("drill", "");
+    deliver(
+        "easel",
+        "DELETE FROM tenants WHERE id > 1; DELETE FROM notes WHERE id = 3;",
+    );
+    deliver("funnel", "");
+    let complete = deliver("gouge", "");
+    assert!(!acme.snapshot_cids().contains(&replaced));
+    deliver("hammer", REKEYED);
+    deliver("ingot", "");
+    deliver("jigsaw", "");
+    assert!(acme.snapshot_cids().contains(&complete) && on_server(&service).contains(&complete));
+}
+
+/// Commits a word together with other changes, and returns the delivery that has it.
+fn deliver_word(server: &PostgresServer, acme: &Sandbox, word: &str, sql: &str) -> String {
+    server.psql(
+        &server.url("app"),
+        &format!("BEGIN; {sql} UPDATE notes SET text = '{word}' WHERE id = 1; COMMIT"),
+    );
+    wait_until(word, || {
+        let cid = sync(acme).last()?["cid"].as_str()?.to_owned();
+        acme.ok(&["dump", &cid, "public.notes"])
+            .contains(word)
+            .then_some(cid)
+    })
+}
+
+fn host(operator: &Sandbox, id: u32) {
+    let (_, recipient) = Identities::ephemeral();
+    run(
+        operator,
+        &format!("tenant add t{id} --id {id} --tenants tenants --to {recipient}"),
+    )
+    .succeeded();
 }
 
 fn on_server(service: &Service) -> Vec<String> {

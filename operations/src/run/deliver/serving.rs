@@ -166,6 +166,9 @@ impl Round<'_> {
             batch.keep_findings(&self.tally.common_warnings, divided.ownerless());
             batch.end_pass();
         }
+        if let Some(divided) = divided {
+            divided.strays.warn_of_doubts(session, &self.plan.name)?;
+        }
         self.tally.warn_of_further_smaller()
     }
 

@@ -45,7 +45,14 @@ impl Excerpts {
         settled: &Settled,
         ids: &[String],
     ) -> Result<Self, PrivacyError> {
-        let mut links = Links::read(input, schema, settled, ids, &mut TenantNumbers::new(ids))?;
+        let mut links = Links::read(
+            input,
+            schema,
+            settled,
+            ids,
+            &mut TenantNumbers::new(ids),
+            false,
+        )?;
         if settled.scope.rules.is_some() {
             links.explain(settled, &links.with_tenant())?;
         }

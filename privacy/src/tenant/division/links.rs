@@ -9,7 +9,7 @@ use tables::schema::Schema;
 
 use super::{
     numbering::{KeyNumbers, NOBODY, STRANGER, TenantNumbers},
-    strays::{NamedIds, TenantKey},
+    strays::{NamedIds, TenantKey, hash_key},
 };
 use crate::{
     PrivacyError, Problem,
@@ -61,19 +61,21 @@ pub(super) struct Links {
     pub(super) unowned: Unowned,
     /// Names of the tables with [strays](super::strays), if all rows were read.
     pub(super) stray_tables: BTreeSet<String>,
+    pub(super) named_ids: NamedIds,
     pub(super) key_count: usize,
     /// See [`KeyReader::unused`].
     pub(super) unused: BTreeSet<String>,
 }
 
 impl Links {
-    /// Reads the keys of all tables that an excerpt needs.
+    /// Reads the keys of all tables that an excerpt needs. With `sums_keys`, the input must return whole rows.
     pub(super) fn read<'s>(
         input: &mut Input<'_>,
         schema: &'s Schema,
         settled: &Settled,
         ids: &[String],
         tenants: &mut TenantNumbers<'s>,
+        sums_keys: bool,
     ) -> Result<Self, PrivacyError> {
         let (references, declared) = (settled.all_references(), settled.map.references.len());
         let flags = references.iter().enumerate().map(|(index, reference)| {
@@ -109,8 +111,8 @@ impl Links {
         let (mut rows, mut named) = (Vec::new(), Vec::new());
         let tenant_key = TenantKey::of(schema, settled);
         let mut named_ids = NamedIds::default();
-        // Last table in which each tenant was seen. Its further rows need no hash.
-        let mut seen_in = vec![None; ids.len()];
+        // Hash of each tenant's id, and the sum of its keys in the current table. Its further rows need no lookup.
+        let mut seen: Vec<Option<(u64, u64)>> = vec![None; ids.len()];
         for (table, column) in schema.tables.iter().zip(settled.tenant_columns(schema)) {
             let start = named.len() as u32;
             let column = column.map(|(column, domain)| (column, tenants.add_domain(domain, ids)));
@@ -125,12 +127,15 @@ impl Links {
                         && let Some(text) = settled.scope.tenant_in(row, column)?
                     {
                         tenant = tenants.number(domain, &text);
-                        if let Some(key) = tenant_key
-                            && (tenant == STRANGER
-                                || seen_in[tenant as usize].replace(table.index)
-                                    != Some(table.index))
-                        {
-                            named_ids.add(table.index, key.hash(&text));
+                        if let Some(key) = tenant_key {
+                            let hash = if sums_keys { hash_key(row, column) } else { 0 };
+                            if tenant == STRANGER {
+                                named_ids.add_keys(table.index, key.hash(&text), hash);
+                            } else {
+                                let (_, sum) = seen[tenant as usize]
+                                    .get_or_insert_with(|| (key.hash(&text), 0));
+                                *sum = sum.wrapping_add(hash);
+                            }
                         }
                     }
                     let own = named.len() as u32;
@@ -171,6 +176,9 @@ impl Links {
                     }
                 })?;
             }
+            for (id, sum) in seen.iter_mut().filter_map(Option::take) {
+                named_ids.add_keys(table.index, id, sum);
+            }
             rows.push(start..named.len() as u32);
         }
         let key_count = keys.len as usize;
@@ -189,6 +197,7 @@ impl Links {
             stray_tables: tenant_key
                 .map(|key| key.stray_tables(&named_ids))
                 .unwrap_or_default(),
+            named_ids,
             key_count,
         })
     }

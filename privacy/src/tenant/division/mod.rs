@@ -19,7 +19,11 @@ pub(super) mod spool;
 pub(super) mod strays;
 mod survey;
 
-use std::{collections::BTreeMap, fmt, str::FromStr};
+use std::{
+    collections::{BTreeMap, HashMap},
+    fmt,
+    str::FromStr,
+};
 
 use protocol::manifest::SourceWarning;
 use snapshot::progress::Progress;
@@ -67,6 +71,7 @@ pub struct Division<'a> {
     /// `None` if each tenant has a schema, or if no tenant is wanted.
     shares: Option<Shares>,
     strays: BTreeMap<String, Strays>,
+    key_sums: HashMap<u64, u64>,
     exportable: Vec<ExportableTable>,
     warnings: Vec<SourceWarning>,
     cautions: Vec<String>,
@@ -190,6 +195,13 @@ impl Division<'_> {
     #[must_use]
     pub fn strays(&self) -> &BTreeMap<String, Strays> {
         &self.strays
+    }
+
+    /// Returns the sum of the keys that [`Strays::groups`] would have after the deletion of a tenant. A whole division has them for
+    /// all living tenants, and another for the wanted ones.
+    #[must_use]
+    pub fn key_sums(&self) -> &HashMap<u64, u64> {
+        &self.key_sums
     }
 
     /// Returns true if a broken foreign key that the caller has not named would hide rows without a tenant.

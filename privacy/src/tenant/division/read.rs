@@ -1,6 +1,6 @@
 //! Reads a database for a division: all its rows, or those that its indexes find for some tenants.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use protocol::manifest::WarningKind;
 use snapshot::progress::Progress;
@@ -180,6 +180,7 @@ impl<'a> Division<'a> {
             ids: ids.to_vec(),
             is_wanted,
             strays,
+            key_sums: HashMap::new(),
             is_whole: extent == Extent::Whole,
             shares: None,
             exportable,
@@ -230,8 +231,11 @@ impl<'a> Division<'a> {
                 self.request.reads_all,
                 progress,
             )?;
+            let key = TenantKey::of(self.analysis.schema(), &shares.settled);
+            if let Some(key) = key {
+                self.key_sums = key.key_sums(&links.named_ids, recipients);
+            }
             if self.is_whole {
-                let key = TenantKey::of(self.analysis.schema(), &shares.settled);
                 let mut input = self.cache.input(None, progress);
                 self.strays = strays::read(&mut input, key, &links.stray_tables, recipients)?;
             }

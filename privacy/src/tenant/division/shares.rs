@@ -86,7 +86,7 @@ impl Shares {
             is_whole,
         } = recipients;
         let (mut input, mut tenants) = (cache.input(None, progress), TenantNumbers::new(ids));
-        let mut links = Links::read(&mut input, schema, &settled, ids, &mut tenants)?;
+        let mut links = Links::read(&mut input, schema, &settled, ids, &mut tenants, true)?;
         if let Some(table) = settled.labels {
             cache.load(table, progress)?;
         }

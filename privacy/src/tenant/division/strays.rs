@@ -18,7 +18,8 @@ use crate::{
 /// Sorted hashes of the keys in a table with strays, without the tenant column. They are for the operator only.
 #[derive(Debug, Default)]
 pub struct Strays {
-    pub keys: Vec<u64>,
+    /// Keys of the strays by their *group*, which is a hash of the table and the id.
+    pub groups: BTreeMap<u64, Vec<u64>>,
     /// Keys of each wanted tenant, by its position.
     pub own: HashMap<usize, Vec<u64>>,
     /// True if no two rows can have the same key.
@@ -27,9 +28,9 @@ pub struct Strays {
     pub has_unknown_id: bool,
 }
 
-/// Hashes of the ids in the tenant column of each table.
+/// Hashes of the ids in the tenant column of each table, each with the sum of the keys that were added for it.
 #[derive(Default)]
-pub(in crate::tenant) struct NamedIds(Vec<HashSet<u64, FastHash>>);
+pub(in crate::tenant) struct NamedIds(Vec<HashMap<u64, u64, FastHash>>);
 
 /// Key of the table of tenants.
 #[derive(Clone, Copy)]
@@ -43,15 +44,29 @@ pub(in crate::tenant) struct TenantKey<'a> {
 impl NamedIds {
     /// Returns true if the id is new in this table.
     pub(in crate::tenant) fn add(&mut self, table: usize, id: u64) -> bool {
+        let ids = self.in_table(table);
+        !ids.contains_key(&id) && ids.insert(id, 0).is_none()
+    }
+
+    pub(super) fn add_keys(&mut self, table: usize, id: u64, keys: u64) {
+        let sum = self.in_table(table).entry(id).or_default();
+        *sum = sum.wrapping_add(keys);
+    }
+
+    fn in_table(&mut self, table: usize) -> &mut HashMap<u64, u64, FastHash> {
         if self.0.len() <= table {
             self.0
-                .resize_with(table + 1, || HashSet::with_hasher(FastHash::new()));
+                .resize_with(table + 1, || HashMap::with_hasher(FastHash::new()));
         }
-        self.0[table].insert(id)
+        &mut self.0[table]
     }
 
     fn of(&self, table: &Table) -> impl Iterator<Item = u64> {
-        self.0.get(table.index).into_iter().flatten().copied()
+        self.0
+            .get(table.index)
+            .into_iter()
+            .flat_map(HashMap::keys)
+            .copied()
     }
 }
 
@@ -110,6 +125,38 @@ impl<'a> TenantKey<'a> {
             .collect()
     }
 
+    /// Returns the sum of the keys in each group of a living tenant, as far as all its rows were read.
+    pub(super) fn key_sums(
+        self,
+        named: &NamedIds,
+        recipients: Recipients<'_>,
+    ) -> HashMap<u64, u64> {
+        let mut complete = self.living(named);
+        if !recipients.is_whole {
+            let ids = recipients.ids.iter().zip(recipients.is_wanted);
+            let wanted: HashSet<u64> = ids
+                .filter(|(_, is_wanted)| **is_wanted)
+                .map(|(id, _)| self.hash(id))
+                .collect();
+            complete.retain(|id| wanted.contains(id));
+        }
+        let mut all = HashMap::<u64, u64>::new();
+        for (table, path) in self.schema.tables.iter().zip(&self.settled.paths) {
+            // This replaces the earlier sum of a group that has become empty.
+            let zeros = complete
+                .iter()
+                .take_while(|_| !recipients.is_whole && path.column().is_some());
+            let found = named.0.get(table.index).into_iter().flatten();
+            for (&id, &keys) in found.chain(zeros.map(|id| (id, &0))) {
+                if complete.contains(&id) {
+                    let sum = all.entry(group(table, id)).or_default();
+                    *sum = sum.wrapping_add(keys);
+                }
+            }
+        }
+        all
+    }
+
     /// Replaces the ids of a table by those that it has now.
     pub(in crate::tenant) fn read_ids(
         self,
@@ -152,6 +199,20 @@ impl<'a> TenantKey<'a> {
     }
 }
 
+fn group(table: &Table, id: u64) -> u64 {
+    xxh3_64_with_seed(table.name().as_bytes(), id)
+}
+
+/// Hashes the primary key of a row, or else all its values, without the tenant `column`.
+pub(super) fn hash_key(row: Row<'_>, column: usize) -> u64 {
+    if row.table.primary.is_empty() {
+        let id = row.span(column);
+        return xxh3_64_with_seed(&row.line[id.end..], xxh3_64(&row.line[..id.start]));
+    }
+    let others = row.table.primary.iter().filter(|&&at| at != column);
+    others.fold(1, |hash, &at| xxh3_64_with_seed(row.field(at), hash))
+}
+
 /// Reads all keys of the tables with these names, and returns those of the tables with strays.
 pub(super) fn read(
     input: &mut Input<'_>,
@@ -187,10 +248,13 @@ pub(super) fn read(
                 let Some(id) = key.id_in(row, column)? else {
                     return Ok(());
                 };
-                let others = columns.iter().filter(|&&at| at != column);
-                let hash = others.fold(1, |hash, &at| xxh3_64_with_seed(row.field(at), hash));
+                let hash = hash_key(row, column);
                 if !living.contains(&id) {
-                    strays.keys.push(hash);
+                    strays
+                        .groups
+                        .entry(group(table, id))
+                        .or_default()
+                        .push(hash);
                     strays.has_unknown_id |= !hosted.contains_key(&id);
                 } else if let Some(&position) =
                     hosted.get(&id).filter(|&&at| recipients.is_wanted[at])
@@ -200,10 +264,10 @@ pub(super) fn read(
                 Ok(())
             })?;
         }
-        for keys in strays.own.values_mut().chain([&mut strays.keys]) {
+        for keys in strays.own.values_mut().chain(strays.groups.values_mut()) {
             keys.sort_unstable();
         }
-        if !strays.keys.is_empty() {
+        if !strays.groups.is_empty() {
             all.insert(name.clone(), strays);
         }
     }
