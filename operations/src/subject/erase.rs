@@ -170,14 +170,17 @@ impl<'a> Planned<'a> {
             }
             tenants.drop_replaced(session, &self.search.maps);
             let (progress, marks) = (&session.progress, self.erasure.marks(home));
-            let done = (self.erasure).run(home, &tenants.addressees, is_exact, progress);
-            let mut done = done.map_err(|error| self.search.censor(error.into()))?;
-            let deleted = download::delete_marked(home, &marks, self.search.tenants.limit());
-            let told = tenants.publish(session, std::mem::take(&mut done.forwarded));
+            let addressees = std::mem::take(&mut tenants.addressees);
+            let publish = |forwarded| tenants.publish(session, forwarded);
+            let result = self
+                .erasure
+                .run(home, &addressees, publish, is_exact, progress);
             mirrored.append(&mut tenants.told);
+            let done = result.map_err(|error| self.search.censor(error.into()))?;
+            let deleted = download::delete_marked(home, &marks, self.search.tenants.limit());
             drop(step);
             log_requests(session, &done.requests);
-            let report = Report::new(&done, told);
+            let report = Report::new(&done, std::mem::take(&mut tenants.names));
             let reported = (tenants.report_failures(session))
                 .and(deleted.or_else(|error| warn_of_download(session, &error)))
                 .and(report.send(session, &done, on_event));

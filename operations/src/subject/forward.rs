@@ -12,7 +12,7 @@ use delivery::{
     homes,
     roster::{Cause, Roster},
 };
-use privacy::subject::{Addressee, Forwarded, StoredMap};
+use privacy::subject::{Addressee, Forwarded, Published, StoredMap};
 use snapshot::home::{Home, lacks_recipients};
 use tlog::LogError;
 
@@ -24,6 +24,8 @@ pub(super) struct Tenants {
     pub(super) addressees: Vec<Addressee>,
     /// Homes whose logs have got the erasure, or whose mirrors must close because there is no key for it.
     pub(super) told: Vec<PathBuf>,
+    /// Names of the tenants whose logs have got the erasure.
+    pub(super) names: Vec<String>,
     bindings: BTreeMap<PathBuf, Binding>,
     /// Names of the tenants whose lists have the erasure, but whose logs wait for the confirmation of a restore.
     paused: Vec<String>,
@@ -189,15 +191,19 @@ impl Tenants {
         Ok(found)
     }
 
-    /// Offers the changed lists to the nodes of their tenants, and returns the names of these tenants.
-    pub(super) fn publish(&mut self, session: &Session, forwarded: Forwarded) -> Vec<String> {
-        let mut names = Vec::new();
+    /// Offers the changed lists to the nodes of their tenants.
+    pub(super) fn publish(&mut self, session: &Session, forwarded: Forwarded) -> Published {
+        let mut reached = BTreeSet::new();
         for (path, recorded) in forwarded {
             let name = name_of(&path);
             match (recorded.map_err(Error::from)).and_then(|()| publish(session, &path)) {
-                Ok(false) => self.paused.push(name),
+                Ok(false) => {
+                    self.paused.push(name);
+                    reached.insert(path);
+                }
                 Ok(true) => {
-                    names.push(name);
+                    self.names.push(name);
+                    reached.insert(path.clone());
                     self.told.push(path);
                 }
                 Err(error) => {
@@ -206,7 +212,10 @@ impl Tenants {
                 }
             }
         }
-        names
+        Published {
+            reached,
+            is_complete: self.failures.is_empty(),
+        }
     }
 
     pub(super) fn report_failures(&self, session: &Session) -> Result<(), Error> {
@@ -240,7 +249,7 @@ fn publish(session: &Session, path: &Path) -> Result<bool, Error> {
 fn warn(session: &Session, whom: &str, error: impl Display) -> Result<(), Error> {
     let text = format!(
         "cannot pass the erasure on to {whom}: {error}; restores of earlier deliveries can bring the person back; \
-         remove the cause (see `souverain status`), and repeat the command with `--tenant` or `--tenant-schema`"
+         remove the cause (see `souverain status`), and erase again with the same options; for deliveries of earlier releases, also repeat the command with `--tenant` or `--tenant-schema`"
     );
     session.warn("erasure-not-forwarded", Printable(&text))
 }

@@ -205,8 +205,9 @@ impl<'a> Search<'a> {
             let row = graph.rows[table].start + position;
             match neighbours(&mut graph.to_parents, row)?
                 .iter()
-                .any(|parent| map.is_via(parent.reference))
-            {
+                .any(|parent| {
+                    map.is_via(parent.reference) || map.maybe_via.contains(&parent.reference)
+                }) {
                 true => drop(naming.insert(row, columns)),
                 false => own.insert(row),
             }
@@ -214,6 +215,21 @@ impl<'a> Search<'a> {
         graph
             .to_children
             .spread(own, |child| map.is_via(child.reference))?;
+        if !map.maybe_via.is_empty() {
+            // A row with her identifier that refers only to her rows is hers, whichever reference gives the owner.
+            for &row in naming.keys() {
+                let mut owners = neighbours(&mut graph.to_parents, row)?;
+                owners.retain(|one| {
+                    map.is_via(one.reference) || map.maybe_via.contains(&one.reference)
+                });
+                if owners.iter().all(|one| own.contains(one.row)) {
+                    own.insert(row);
+                }
+            }
+            graph
+                .to_children
+                .spread(own, |child| map.is_via(child.reference))?;
+        }
         naming.retain(|row, _| !own.contains(*row));
         found.add_private_rows(self)?;
         if self.tenants.is_limited() {
@@ -256,6 +272,12 @@ impl<'a> Search<'a> {
             else {
                 continue;
             };
+            let references = &self.map.links.references;
+            let may_have_owners = self
+                .map
+                .maybe_via
+                .iter()
+                .any(|&at| references[at].child.table == table.index);
             let columns = if has_rows {
                 all_columns(table)
             } else {
@@ -277,7 +299,7 @@ impl<'a> Search<'a> {
                 {
                     return Ok(());
                 }
-                if is_known || rule.via.is_empty() {
+                if is_known || (rule.via.is_empty() && !may_have_owners) {
                     matches
                         .roots
                         .entry(table.index)

@@ -3,7 +3,9 @@
 //! 1. The rows change, and the views are refreshed, in one open transaction for each database.
 //! 2. The list of erasures gets the person, as do the lists of the person's tenants, and the open request the work that remains.
 //! 3. The transactions are committed, and then the files are deleted.
-//! 4. The request is closed, if nothing remains.
+//! 4. The tenants' lists are published. The request is closed, if nothing remains.
+
+use std::collections::BTreeSet;
 
 use snapshot::{home::Home, keys::RecipientSet, progress::Progress};
 use tables::{
@@ -13,9 +15,10 @@ use tables::{
 
 use super::{
     Addressee, CompletedErasure, DatabasePlan, FileAction, Part, PlannedErasure,
+    before::Before,
     earlier::Pending,
     file_actions,
-    forward::{Before, Forwarding},
+    forward::{Forwarded, Forwarding, Published},
     gaps,
     list::{Entry, Erasure, ErasureList, future_warning},
     origin::History,
@@ -52,11 +55,15 @@ impl PlannedErasure<'_> {
         mut self,
         home: &Home,
         addressees: &[Addressee],
+        publish: impl FnOnce(Forwarded) -> Published,
         is_exact: bool,
         progress: &Progress,
     ) -> Result<CompletedErasure, PrivacyError> {
         let recipients = home.default_recipients()?;
         let history = History::read(home, self.inquiry.engines)?;
+        if self.parts.len() > 1 && !addressees.is_empty() {
+            self.share_earlier_identifiers(addressees, progress)?;
+        }
         let (parts, shown) = (
             std::mem::take(&mut self.parts),
             std::mem::take(&mut self.plans),
@@ -64,6 +71,7 @@ impl PlannedErasure<'_> {
         let (mut open, mut gaps) = (Vec::new(), self.gaps_of_records());
         let mut forwarding = Forwarding::new(addressees, self.inquiry.who);
         for ((stored, mut part), shown) in self.inquiry.maps.iter().zip(parts).zip(shown) {
+            forwarding.owed.extend(part.pending.owed.iter().cloned());
             let mut database = match part.is_empty() {
                 true => {
                     gaps.extend(part.unsearched);
@@ -85,7 +93,14 @@ impl PlannedErasure<'_> {
             gaps.extend(forwarding.add(before, &self.coverage, &history));
             let mut changed = self.change(stored, &part, &mut *database, progress)?;
             gaps.append(&mut changed.gaps);
-            let entry = self.entry(&part, &changed, &*database, &history, &recipients)?;
+            let entry = self.entry(
+                &part,
+                &changed,
+                &*database,
+                &history,
+                &recipients,
+                &forwarding,
+            )?;
             let prepared =
                 self.prepare(database, shown.database, part.pending, changed, &mut gaps)?;
             if is_exact
@@ -103,7 +118,37 @@ impl PlannedErasure<'_> {
         }
         self.coverage.check()?;
         stop_if_asked(progress)?;
-        self.commit(home, open, gaps, forwarding, history.newest_ms)
+        self.commit(home, open, gaps, forwarding, publish, history.newest_ms)
+    }
+
+    /// Makes the earlier identifiers in the notes of each database known to the others.
+    fn share_earlier_identifiers(
+        &mut self,
+        addressees: &[Addressee],
+        progress: &Progress,
+    ) -> Result<(), PrivacyError> {
+        let mut all = BTreeSet::new();
+        let parts = self.inquiry.maps.iter().zip(&self.parts);
+        for (stored, part) in parts.filter(|(_, part)| !part.is_empty()) {
+            let mut database = stored
+                .engines
+                .open_writer(&stored.address(), Intent::Erase)?;
+            let before = Before {
+                stored,
+                database: &mut *database,
+                person: &part.person,
+                former: &part.recalled.former,
+                known: &mut part.pending.delivered.clone(),
+                is_fully_known: !self.earlier.is_request_unread,
+                progress,
+            };
+            let forwarding = Forwarding::new(addressees, self.inquiry.who);
+            all.extend(forwarding.earlier_identifiers(before, &self.coverage));
+        }
+        for part in &mut self.parts {
+            part.pending.delivered.elsewhere.extend(&all);
+        }
+        Ok(())
     }
 
     fn change(
@@ -133,6 +178,7 @@ impl PlannedErasure<'_> {
         database: &dyn Writer,
         history: &History,
         recipients: &RecipientSet,
+        forwarding: &Forwarding<'_>,
     ) -> Result<Option<Entry>, PrivacyError> {
         let (description, mut person) = (database.description(), changed.person.clone());
         // The map can now find more than it did then, also in the snapshots before the earlier erasures.
@@ -142,6 +188,7 @@ impl PlannedErasure<'_> {
         if person.is_empty() {
             return Ok(None);
         }
+        forwarding.spare_rivals(&mut person);
         let schema = Schema::read(description)?;
         let erasure = Erasure {
             map: changed.map.clone(),
@@ -210,6 +257,7 @@ impl PlannedErasure<'_> {
         open: Vec<Prepared>,
         mut gaps: Vec<Problem>,
         mut forwarding: Forwarding<'_>,
+        publish: impl FnOnce(Forwarded) -> Published,
         newest_ms: i64,
     ) -> Result<CompletedErasure, PrivacyError> {
         let entries: Vec<Entry> = open
@@ -249,7 +297,10 @@ impl PlannedErasure<'_> {
         // An export that began before the commit still has the rows, so the entries need a later time.
         let (time, mut plans) = (ErasureList::record(home, &entries, newest_ms)?, Vec::new());
         forwarding.record();
-        for (mut plan, mut pending, files) in done? {
+        let committed = done?;
+        gaps.extend(forwarding.finish(publish));
+        for (mut plan, mut pending, files) in committed {
+            pending.owed.clone_from(&forwarding.owed);
             gaps.extend(delete_files(files, &mut plan, &mut pending));
             unfinished.insert(plan.database.clone(), pending);
             plans.push(plan);
@@ -262,8 +313,7 @@ impl PlannedErasure<'_> {
             plans,
             requests,
             gaps,
-            third_parties: std::mem::take(&mut forwarding.third_parties),
-            forwarded: forwarding.finish(),
+            third_parties: forwarding.third_parties,
         })
     }
 }

@@ -1,6 +1,9 @@
 //! Recalls earlier erasures of the same person, whose rows no longer have an identifier.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
 
 use serde::{Deserialize, Serialize};
 use snapshot::{home::Home, keys::Identities};
@@ -37,9 +40,12 @@ pub(super) struct Pending {
     pub(super) files: Vec<OwnFile>,
     /// Materialised views that could not be refreshed.
     pub(super) views: BTreeSet<String>,
-    /// Versions of the person's rows, while rows in the deliveries of a tenant are in doubt.
+    /// Versions of the person's rows in the database and in the deliveries.
     #[serde(default, skip_serializing_if = "Known::is_empty")]
     pub(super) delivered: Known,
+    /// Hosted homes that still lack their entries.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) owed: BTreeSet<PathBuf>,
 }
 
 /// The records of a home that can be about a person.
@@ -100,6 +106,7 @@ impl Earlier {
                 known.files.extend(pending.files);
                 known.views.extend(pending.views);
                 known.delivered.extend(pending.delivered);
+                known.owed.extend(pending.owed);
             }
         }
         let addresses: Vec<u64> = searches.iter().map(address).collect();

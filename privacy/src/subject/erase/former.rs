@@ -74,6 +74,25 @@ pub(super) fn add(shown: &Shown, part: &mut Person, keyed: &mut Vec<KeyedRows>) 
 fn spare(part: &mut Person, note: &Note) {
     let shape = &note.shape;
     let identifiers = BTreeSet::from_iter(note.identifiers());
+    spare_key(part, note);
+    for identifier in &identifiers & &part.identifiers {
+        let rows = part.rows.entry(shape.table.clone()).or_default();
+        if !rows
+            .values()
+            .any(|row| row.identifiers.contains(&identifier))
+        {
+            rows.entry(identifier)
+                .or_default()
+                .identifiers
+                .insert(identifier);
+        }
+    }
+}
+
+/// Does the part of [`spare`] for a rival with both her key and her identifier.
+pub(super) fn spare_key(part: &mut Person, note: &Note) {
+    let shape = &note.shape;
+    let identifiers = BTreeSet::from_iter(note.identifiers());
     if let Some(rows) = part.rows.get_mut(&shape.table)
         && let Some(row) = rows.get_mut(&note.key)
         && note.has_any(&row.identifiers)
@@ -87,16 +106,15 @@ fn spare(part: &mut Person, note: &Note) {
         row.identifiers = &row.identifiers - &identifiers;
         rows.entry(!note.key).or_insert(whole);
     }
-    for identifier in &identifiers & &part.identifiers {
-        let rows = part.rows.entry(shape.table.clone()).or_default();
-        if !rows
-            .values()
-            .any(|row| row.identifiers.contains(&identifier))
-        {
-            rows.entry(identifier)
-                .or_default()
-                .identifiers
-                .insert(identifier);
+}
+
+/// Undoes [`spare_key`].
+pub(super) fn trust_keys(person: &mut Person) {
+    for rows in person.rows.values_mut() {
+        for (key, whole) in rows.clone() {
+            if let Some(row) = rows.get_mut(&!key) {
+                row.identifiers.extend(whole.identifiers);
+            }
         }
     }
 }

@@ -8,27 +8,26 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use snapshot::{home::Home, progress::Progress};
-use tables::database::Writer;
+use snapshot::home::Home;
+use tables::schema::Schema;
 
 use super::{
     DeliveredPersons,
-    delivered::{self, NoteId},
-    entry_map, former, gaps,
-    held::{Dependents, Reach},
-    known::Known,
+    before::Before,
+    delivered::{self, Note, NoteId},
+    former, gaps,
+    held::Reach,
     list::{Entry, Erasure, ErasureList, database_name, tag},
-    origin::{Exports, History},
-    own_map::OwnTables,
-    parts::{references_in, unlinked_part, visible_part},
-    renamed,
+    origin::History,
+    parts::visible_part,
     versions::{Shown, Trail},
-    withheld,
 };
 use crate::{
     PrivacyError, Problem,
     subject::{
-        StoredMap, TenantName, TenantScope, Who, failure, person::Person, search::Search,
+        TenantName, TenantScope, Who, failure,
+        person::{Digest, Person},
+        search::Search,
         tenants::Coverage,
     },
 };
@@ -51,6 +50,14 @@ pub struct Addressee {
 /// Homes of the tenants that an erasure concerns, each with the reason if its list did not get the erasure.
 pub type Forwarded = BTreeMap<PathBuf, Result<(), PrivacyError>>;
 
+/// Result of offering the changed lists to their tenants.
+pub struct Published {
+    /// Homes whose tenants get the erasure without another command.
+    pub reached: BTreeSet<PathBuf>,
+    /// False if any tenant may lack the erasure.
+    pub is_complete: bool,
+}
+
 /// Entries for the homes of tenants. An error concerns only its home, and stops no erasure.
 pub(super) struct Forwarding<'a> {
     addressees: &'a [Addressee],
@@ -61,6 +68,12 @@ pub(super) struct Forwarding<'a> {
     shown: BTreeMap<PathBuf, Shown>,
     /// Names of the rows that may be the person's, and stay in the current database.
     living: BTreeSet<String>,
+    /// See [`Shown::rivals`]. Only those of the current database.
+    rivals: Vec<Note>,
+    /// Tenants of the current database under the names of columns that it no longer has.
+    outdated: Vec<&'a Addressee>,
+    /// Homes that must get an entry, in this run or since an earlier one.
+    pub(super) owed: BTreeSet<PathBuf>,
     /// See [`Shown::obsolete`].
     obsolete: BTreeMap<PathBuf, BTreeSet<NoteId>>,
     /// Homes of the tenants that a request for another tenant concerns.
@@ -75,20 +88,6 @@ struct Parcel {
     entries: Vec<Entry>,
 }
 
-/// State of a database before the erasure changes it.
-pub(super) struct Before<'a> {
-    pub(super) stored: &'a StoredMap,
-    pub(super) database: &'a mut dyn Writer,
-    pub(super) person: &'a Person,
-    /// The person in earlier erasures.
-    pub(super) former: &'a Person,
-    /// Versions from the last run of the request, and afterwards for the next one.
-    pub(super) known: &'a mut Known,
-    /// See [`Trail::follow`].
-    pub(super) is_fully_known: bool,
-    pub(super) progress: &'a Progress,
-}
-
 impl<'a> Forwarding<'a> {
     pub(super) fn new(addressees: &'a [Addressee], who: &'a Who) -> Self {
         Self {
@@ -98,9 +97,73 @@ impl<'a> Forwarding<'a> {
             failures: BTreeMap::new(),
             shown: BTreeMap::new(),
             living: BTreeSet::new(),
+            rivals: Vec::new(),
+            outdated: Vec::new(),
+            owed: BTreeSet::new(),
             obsolete: BTreeMap::new(),
             third_parties: BTreeSet::new(),
         }
+    }
+
+    /// Returns the identifiers that the person has in the notes of a database, but no longer in its rows.
+    pub(super) fn earlier_identifiers(
+        mut self,
+        mut before: Before<'_>,
+        coverage: &Coverage,
+    ) -> BTreeSet<Digest> {
+        let name = database_name(before.database.description());
+        let own = self.addressees.iter().filter(|one| one.database == name);
+        self.trace(&mut before, own.collect(), coverage);
+        &before.known.identifiers_of(true) - &before.known.identifiers
+    }
+
+    /// Keeps the operator's own entry for the current database from taking the rivals that the notes have shown.
+    pub(super) fn spare_rivals(&self, person: &mut Person) {
+        if self.addressees.iter().any(|one| one.is_confirmed) {
+            former::trust_keys(person);
+        }
+        for note in &self.rivals {
+            former::spare_key(person, note);
+        }
+    }
+
+    /// Returns the tenants of a database under names that still fit it. A tenant without such a name is a failure.
+    fn current(&mut self, before: &Before<'_>, coverage: &Coverage) -> Vec<&'a Addressee> {
+        let description = before.database.description();
+        let name = database_name(description);
+        // The erasure itself reports a schema that cannot be read.
+        let schema = Schema::read(description).ok();
+        let exists = |(schema, column): (&Schema, &str)| {
+            schema.find_column(column).is_ok()
+                || schema
+                    .tables
+                    .iter()
+                    .any(|table| table.column(column).is_ok())
+        };
+        let own = self.addressees.iter().filter(|one| one.database == name);
+        let (current, outdated): (Vec<_>, Vec<_>) =
+            own.partition(|one| schema.as_ref().zip(one.tenant.column()).is_none_or(exists));
+        for old in &outdated {
+            let may_be_meant = coverage.scope.limit().is_none_or(|limit| {
+                old.reach.has_foreign_rows
+                    || limit.value() == old.tenant.value()
+                    || !current
+                        .iter()
+                        .any(|one| coverage.is_same(limit, &one.tenant))
+            });
+            if may_be_meant && current.iter().all(|one| one.home != old.home) {
+                let error = failure(
+                    format!(
+                        "the column of `{}` is gone, and it has no delivery by a new one yet",
+                        old.tenant
+                    ),
+                    "run its plan with the new column",
+                );
+                self.failures.insert(old.home.clone(), error);
+            }
+        }
+        self.outdated = outdated;
+        current
     }
 
     /// Prepares an entry for each tenant whose deliveries can hold erased rows of a database, or to which the request is limited.
@@ -113,11 +176,11 @@ impl<'a> Forwarding<'a> {
     ) -> Vec<Problem> {
         let name = database_name(before.database.description());
         let limit = coverage.scope.limit();
-        let known = before.known.clone();
-        let own = self.addressees.iter().filter(|one| one.database == name);
-        let mut gaps = self.trace(&mut before, own.collect(), coverage);
+        self.rivals.clear();
+        let current = self.current(&before, coverage);
+        let mut gaps = self.trace(&mut before, current.clone(), coverage);
         let mut by_column = BTreeMap::<_, Vec<&Addressee>>::new();
-        for addressee in self.addressees.iter().filter(|one| one.database == name) {
+        for &addressee in &current {
             match limit {
                 Some(limit) if coverage.is_same(limit, &addressee.tenant) => {
                     // Earlier deliveries can have rows that the application has deleted since.
@@ -152,10 +215,7 @@ impl<'a> Forwarding<'a> {
         for addressees in unmapped.into_values() {
             gaps.extend(self.trace(&mut before, addressees.clone(), coverage));
             for old in addressees {
-                let now = self
-                    .addressees
-                    .iter()
-                    .find(|one| one.home == old.home && one.database == name);
+                let now = current.iter().copied().find(|one| one.home == old.home);
                 let addressee = Addressee {
                     tenant: now.unwrap_or(old).tenant.clone(),
                     ..old.clone()
@@ -164,9 +224,6 @@ impl<'a> Forwarding<'a> {
             }
         }
         gaps.extend(gaps::left_behind(&std::mem::take(&mut self.living)));
-        if gaps.is_empty() {
-            *before.known = known;
-        }
         gaps
     }
 
@@ -180,19 +237,30 @@ impl<'a> Forwarding<'a> {
         }
     }
 
-    pub(super) fn finish(mut self) -> Forwarded {
-        for (home, ids) in self.obsolete {
-            if self.parcels.contains_key(&home)
-                && !self.failures.contains_key(&home)
-                && let Err(cause) = delivered::remove(&home, &ids)
+    /// Publishes the lists, and only then removes the notes that a second run would need. Returns the gaps.
+    pub(super) fn finish(&mut self, publish: impl FnOnce(Forwarded) -> Published) -> Vec<Problem> {
+        let done = self.parcels.keys().map(|path| (path.clone(), Ok(())));
+        let failed = std::mem::take(&mut self.failures)
+            .into_iter()
+            .map(|(path, error)| (path, Err(error)));
+        let Published {
+            reached,
+            is_complete,
+        } = publish(done.chain(failed).collect());
+        self.owed.retain(|home| !reached.contains(home));
+        let mut gaps = if is_complete {
+            Vec::from_iter(self.owed.iter().map(|home| gaps::owed(home)))
+        } else {
+            vec![gaps::not_forwarded()]
+        };
+        for (home, ids) in &self.obsolete {
+            if reached.contains(home)
+                && let Err(cause) = delivered::remove(home, ids)
             {
-                let error = unusable_notes(&home, &cause);
-                self.failures.insert(home, error);
+                gaps.push(gaps::notes(&DeliveredPersons::path(home), &cause));
             }
         }
-        let done = self.parcels.into_keys().map(|path| (path, Ok(())));
-        let failed = (self.failures.into_iter()).map(|(path, error)| (path, Err(error)));
-        done.chain(failed).collect()
+        gaps
     }
 
     /// Finds the person in the notes of those of some tenants that the request covers. Returns the gaps in their deliveries.
@@ -214,6 +282,12 @@ impl<'a> Forwarding<'a> {
         noted.retain(|one| !matches!(DeliveredPersons::path(&one.home).try_exists(), Ok(false)));
         self.shown.clear();
         if let Err(error) = self.follow(before, &noted, &coverage.scope) {
+            if noted.is_empty() {
+                return vec![Problem::new(
+                    format!("the search for earlier identifiers failed: {error}"),
+                    gaps::AGAIN,
+                )];
+            }
             for one in noted {
                 self.failures
                     .insert(one.home.clone(), unusable_notes(&one.home, &error));
@@ -231,7 +305,7 @@ impl<'a> Forwarding<'a> {
         addressees: &[&Addressee],
         scope: &TenantScope,
     ) -> Result<(), PrivacyError> {
-        if addressees.is_empty() {
+        if addressees.is_empty() && before.known.elsewhere.is_empty() {
             return Ok(());
         }
         let database = Box::new(&mut *before.database);
@@ -255,6 +329,8 @@ impl<'a> Forwarding<'a> {
         self.living.extend(trail.left_behind(&mut search, &found)?);
         self.living
             .extend(self.shown.values().flat_map(|shown| shown.living.clone()));
+        self.rivals
+            .extend(self.shown.values().flat_map(|shown| shown.rivals.clone()));
         for (home, cause) in trail.unread {
             let error = unusable_notes(&home, &cause);
             self.failures.insert(home, error);
@@ -302,12 +378,19 @@ impl<'a> Forwarding<'a> {
                 .or_default()
                 .extend(&shown.obsolete);
         }
+        let outdated = self.outdated.iter().filter(|one| one.home == *home);
+        let mut names = BTreeSet::new();
+        for tenant in outdated.map(|one| &one.tenant).chain([&addressee.tenant]) {
+            names.insert(tenant.clone());
+            names.extend(addressee.former_ids.iter().map(|id| tenant.with_value(id)));
+        }
+        names.remove(&addressee.tenant);
         let packed = erasures.and_then(|erasures| {
             for mut erasure in erasures {
                 self.pack(before, addressee, &erasure)?;
                 if limit == Some(&addressee.tenant) {
-                    for id in &addressee.former_ids {
-                        erasure.tenant = Some(addressee.tenant.with_value(id));
+                    for name in &names {
+                        erasure.tenant = Some(name.clone());
                         self.pack(before, addressee, &erasure)?;
                     }
                 }
@@ -328,6 +411,7 @@ impl<'a> Forwarding<'a> {
         if erasure.person.is_empty() {
             return Ok(());
         }
+        self.owed.insert(addressee.home.clone());
         let home = Home::open(&addressee.home)?;
         let recipients = home.default_recipients()?;
         let mut entry = Entry::new(before.database.description(), erasure, &recipients)?;
@@ -354,110 +438,6 @@ impl Addressee {
         };
         let is_same_kind = |column| coverage.is_same(other, &twin(column));
         self.reach.has_foreign_rows && self.tenant.column().is_some_and(is_same_kind)
-    }
-}
-
-impl Before<'_> {
-    fn search(&mut self, tenant: &TenantName) -> Result<Search<'_>, PrivacyError> {
-        let scope = TenantScope::One(tenant.clone());
-        let database = Box::new(&mut *self.database);
-        Search::new(self.stored, database, &scope, self.progress)
-    }
-
-    /// Returns for each of some tenants the references that its rows contain, if it holds erased rows. All have names of
-    /// the same kind, which need not be the kind that the map knows.
-    fn held_parts<'t>(
-        &mut self,
-        addressees: &[&'t Addressee],
-        limit: Option<&TenantName>,
-    ) -> Result<Vec<(&'t Addressee, Option<Person>)>, PrivacyError> {
-        let (person, stored, first) = (self.person.clone(), self.stored, &addressees[0].tenant);
-        let mut search = self.search(limit.unwrap_or(first))?;
-        let number_of_first = limit
-            .is_none()
-            .then(|| search.tenants.remove_limit())
-            .flatten();
-        let mut found = search.find(person)?;
-        let mut dependents = Dependents::read(&mut search, &stored.map, &found)?;
-        let mut parts = Vec::new();
-        for &addressee in addressees {
-            let numbers = match number_of_first {
-                Some(number) if addressee.tenant == *first => vec![number],
-                _ => search.tenants.numbers(&addressee.tenant),
-            };
-            let held = dependents.held(&mut search, &numbers, &addressee.reach)?;
-            let mut is_concerned = false;
-            for row in held.iter().filter(|&row| !found.spared.contains(row)) {
-                // An entry names the tenant of its limit, which only a holder of that tenant's rows knows.
-                is_concerned |=
-                    limit.is_none() || search.tenants.claims(found.graph.locate(row))?.own;
-            }
-            if is_concerned {
-                let mut part = references_in(&mut search, &found, &held)?;
-                part.extend(unlinked_part(&mut search, &mut found, &held)?);
-                parts.push((addressee, Some(part)));
-            } else {
-                parts.push((addressee, None));
-            }
-        }
-        Ok(parts)
-    }
-
-    /// Returns the erasure as far as one tenant may know it. `known` has references that the tenant is known to hold.
-    fn erasures_for(
-        &mut self,
-        addressee: &Addressee,
-        known: Option<Person>,
-        shown: &Shown,
-        limit: Option<&TenantName>,
-    ) -> Result<Vec<Erasure>, PrivacyError> {
-        let tenant = &addressee.tenant;
-        let is_holder = known.is_some();
-        let mut person = known.unwrap_or_default();
-        // The tenant that received a request knows the name in it.
-        let named = (limit == Some(tenant)).then(|| person.clone());
-        let (whole, stored) = (self.person.clone(), self.stored);
-        let mut search = self.search(tenant)?;
-        let found = search.find(whole)?;
-        if is_holder && limit.is_none_or(|limit| limit == tenant) {
-            person.extend(visible_part(&mut search, &found)?);
-        }
-        let mut keyed = withheld::remove(
-            &mut search,
-            &found,
-            &stored.map,
-            &addressee.reach,
-            &mut person,
-        )?;
-        person.extend(named.unwrap_or_default());
-        former::add(shown, &mut person, &mut keyed);
-        let tables = OwnTables::new(&search, &stored.map, &found, tenant)?;
-        for by_table in [&mut person.traces.keys, &mut person.traces.left] {
-            by_table.retain(|table, _| tables.has(table));
-        }
-        let main = Erasure {
-            map: tables.reduce_map(&entry_map::encode(stored, &search)?)?,
-            tables: tables.names(),
-            person,
-            exports: Exports::default(),
-            tenant: limit.cloned(),
-        };
-        let old = Vec::from_iter(
-            shown
-                .tables
-                .iter()
-                .filter(|one| !one.is_current(&search.schema)),
-        );
-        let renamed = (!old.is_empty())
-            .then(|| renamed::erasure(&search.schema, &old, &main))
-            .transpose()?;
-        let mut all = keyed
-            .into_iter()
-            .map(|rows| rows.erasure(renamed.as_ref().unwrap_or(&main)))
-            .collect::<Result<Vec<_>, _>>()?;
-        all.extend(renamed);
-        all.push(main);
-        Ok(all)
     }
 }
 

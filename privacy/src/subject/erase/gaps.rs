@@ -152,3 +152,33 @@ pub(super) fn left_behind(names: &BTreeSet<String>) -> Option<Problem> {
         format!("if they are this person's, run `souverain subject erase` with each of these names, and repeat this command; otherwise run {CLOSE}"),
     ))
 }
+
+pub(super) fn not_forwarded() -> Problem {
+    Problem::new(
+        "a tenant may lack the erasure",
+        format!(
+            "remove the cause, and repeat the command; if that tenant never had the person, run {CLOSE}"
+        ),
+    )
+}
+
+/// Returns the reason that a home gives which an earlier run did not reach, and for which this one has no entry.
+pub(super) fn owed(home: &Path) -> Problem {
+    let name = home.file_name().unwrap_or_default().display();
+    Problem::new(
+        format!(
+            "an earlier run did not reach the tenant {name}, and no note shows which rows it had"
+        ),
+        format!("erase the person with `--tenant` or `--tenant-schema` for it, and run {CLOSE}"),
+    )
+}
+
+pub(super) fn notes(path: &Path, cause: &dyn Display) -> Problem {
+    Problem::new(
+        format!(
+            "the person's notes cannot be removed from {}: {cause}",
+            path.display()
+        ),
+        "check the permissions of the file, and repeat the command",
+    )
+}

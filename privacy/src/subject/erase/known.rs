@@ -21,6 +21,9 @@ pub(super) struct Known {
     /// Her identifiers at the erasure. Earlier ones can be somebody else's by now.
     pub(super) identifiers: BTreeSet<Digest>,
     pub(super) versions: Vec<Version>,
+    /// Her earlier identifiers in the notes of all databases. They raise doubt, but prove nothing.
+    #[serde(default)]
+    pub(super) elsewhere: BTreeSet<Digest>,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -41,12 +44,13 @@ pub(super) struct Version {
 
 impl Known {
     pub(super) fn is_empty(&self) -> bool {
-        self.identifiers.is_empty() && self.versions.is_empty()
+        self.identifiers.is_empty() && self.versions.is_empty() && self.elsewhere.is_empty()
     }
 
     pub(super) fn extend(&mut self, other: Self) {
         self.identifiers.extend(other.identifiers);
         self.versions.extend(other.versions);
+        self.elsewhere.extend(other.elsewhere);
     }
 
     pub(super) fn add_rows(&mut self, person: &Person) {
@@ -70,6 +74,7 @@ impl Known {
     /// Returns true if an identifier is hers, or was at some time.
     pub(super) fn has_had(&self, identifier: Digest) -> bool {
         self.identifiers.contains(&identifier)
+            || self.elsewhere.contains(&identifier)
             || self
                 .versions
                 .iter()

@@ -1,5 +1,6 @@
 //! Erases a person from live databases, and again from each restore of an older snapshot.
 
+mod before;
 mod blank;
 mod bystanders;
 mod checks;
@@ -13,6 +14,7 @@ mod gaps;
 mod held;
 mod known;
 mod list;
+mod lost_via;
 mod origin;
 mod outcome;
 mod own_map;
@@ -33,7 +35,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 use snapshot::{home::Home, keys::Identities, progress::Progress};
 
 pub use delivered::DeliveredPersons;
-pub use forward::{Addressee, Forwarded};
+pub use forward::{Addressee, Forwarded, Published};
 pub use held::Reach;
 pub use list::ErasureList;
 pub(crate) use shape::PersonColumns;
@@ -90,8 +92,7 @@ pub struct CompletedErasure {
     pub requests: Vec<u64>,
     /// Reasons for which these requests stay open. Without any, they are closed.
     pub gaps: Vec<Problem>,
-    pub forwarded: Forwarded,
-    /// Those homes in `forwarded` that are not the tenant's to which the request is limited.
+    /// Homes with an entry that are not the tenant's to which the request is limited.
     pub third_parties: BTreeSet<PathBuf>,
 }
 
@@ -249,7 +250,10 @@ impl<'a> PlannedErasure<'a> {
 
 impl Part {
     fn is_empty(&self) -> bool {
-        self.person.is_empty() && self.pending.files.is_empty() && self.pending.views.is_empty()
+        self.person.is_empty()
+            && self.pending.files.is_empty()
+            && self.pending.views.is_empty()
+            && self.pending.delivered.elsewhere.is_empty()
     }
 }
 

@@ -10,9 +10,9 @@ use tables::{
 };
 
 use super::{
-    checks, entry_map,
+    checks, entry_map, lost_via,
     plan::{Plan, RowEdit},
-    recognise::{Rows, mentions, recognise},
+    recognise::{Rows, mentions, namesakes, recognise},
 };
 use crate::{
     PrivacyError,
@@ -22,7 +22,7 @@ use crate::{
     subject::{
         TenantName, TenantScope,
         found::Found,
-        map::{SubjectMap, adapted, table_names},
+        map::{adapted, kept, table_names},
         person::Person,
         search::{Search, all_columns},
     },
@@ -37,6 +37,12 @@ const ADVICE: &str = "check them, and run `souverain subject erase` on the resto
 
 const UNKNOWN_TABLE: &str =
     "have an identifier of an erased person, in a table that the erasure does not describe";
+
+const MAYBE_KEPT: &str =
+    "are those of an erased person, in a table that can be a kept one under an earlier name";
+
+const NAMESAKES: &str =
+    "have values of an erased person, in a table that the database no longer had";
 
 /// The parts of an erasure that decide on its search.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -106,14 +112,30 @@ impl Outcome {
             similar,
         );
         let mut found = search.find(confirmed)?;
+        let unsure = lost_via::doubts(&search.map, &mut found)?;
+        let mut kept: Rows = found
+            .own
+            .iter()
+            .map(|row| found.graph.locate(row))
+            .collect();
+        kept.retain(|(table, _)| search.map.maybe_kept.contains(table));
         let known = found
             .own
             .iter()
             .chain(found.spared.iter())
             .chain(found.outside.iter());
         let known = known.chain(found.naming.keys().copied());
-        self.settled
-            .extend(known.map(|row| found.graph.locate(row)));
+        self.settled.extend(
+            known
+                .map(|row| found.graph.locate(row))
+                .filter(|row| !unsure.contains(row) && !kept.contains(row)),
+        );
+        self.doubt(
+            "name an erased person, and the snapshot lacks the column that says whose they are",
+            unsure,
+        );
+        self.doubt(MAYBE_KEPT, kept);
+        self.doubt(NAMESAKES, namesakes(search, &rules.tables, person)?);
         if !search
             .input
             .database
@@ -244,8 +266,10 @@ fn search<'a>(
         Schema::read(database.description())?,
         entry_map::decode(map)?,
     );
-    let adapted = adapted(declared.clone(), &schema, tables)?;
-    let mut map = SubjectMap::resolve(&adapted, &schema)?;
+    let mut adapted = adapted(declared.clone(), &schema, tables)?;
+    let maybe_kept = kept::lend_rules(&declared, &mut adapted, &schema)?;
+    let mut map = lost_via::resolve(&declared, &mut adapted, &schema)?;
+    map.maybe_kept = maybe_kept;
     let is_partial = !database.description().source.selection.is_everything();
     let with_via = declared
         .personal

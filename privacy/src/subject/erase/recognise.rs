@@ -121,6 +121,35 @@ pub(super) fn mentions(
     Ok(rows)
 }
 
+/// Returns the rows that have only values of one erased row, in the tables of persons that are not among the `later_tables`.
+pub(super) fn namesakes(
+    search: &mut Search<'_>,
+    later_tables: &[String],
+    erased: &Person,
+) -> Result<Rows, PrivacyError> {
+    let mut rows = Rows::new();
+    for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
+        if let Some(rule) = rule
+            && rule.declared.has_persons()
+            && !later_tables.iter().any(|name| name == table.name())
+        {
+            let mut telling = evidence::columns(table, &[]);
+            telling.retain(|column| !rule.identifiers.contains(column));
+            search.input.rows(table, &all_columns(table), |row| {
+                let values = person::evidence(row, &telling)?;
+                let mut known = erased.rows.values().flat_map(BTreeMap::values);
+                if known.any(|one| agreement(one, &values) > Some(0))
+                    && !search.tenants.is_foreign((table.index, row.number))?
+                {
+                    rows.insert((table.index, row.number));
+                }
+                Ok(())
+            })?;
+        }
+    }
+    Ok(rows)
+}
+
 /// Returns true if a row has values such as a name, and the erased rows with its identifiers had only other ones.
 fn differs_from_other_tables(erased: &Person, named: &BTreeSet<Digest>, values: &[Digest]) -> bool {
     let rows = erased.rows.values().flat_map(BTreeMap::values);

@@ -12,6 +12,7 @@ pub(super) struct OldTable {
     name: String,
     key: Vec<String>,
     identifiers: Vec<String>,
+    referring: Vec<(usize, String)>,
     /// Position of the table that has its rows now.
     heir: Option<usize>,
 }
@@ -22,8 +23,22 @@ impl OldTable {
             name: note.shape.table.clone(),
             key: note.shape.key.clone(),
             identifiers: note.identity_columns(),
+            referring: note.shape.referring.iter().cloned().collect(),
             heir,
         }
+    }
+
+    pub(super) fn has_same_name(&self, schema: &Schema) -> bool {
+        self.heir
+            .is_some_and(|at| schema.tables[at].name() == self.name)
+    }
+
+    /// Returns the earlier name of a referring column of `heir`, if it was renamed.
+    fn earlier_name(&self, heir: &Table, column: &str) -> Option<&str> {
+        let position = heir.column(column).ok()?;
+        let (_, name) = self.referring.iter().find(|(at, _)| *at == position)?;
+        let is_new = self.referring.iter().all(|(_, own)| own != column);
+        (is_new && heir.column(name).is_err()).then_some(name.as_str())
     }
 
     /// Returns true if the present map has the right names for the table.
@@ -34,6 +49,7 @@ impl OldTable {
                     .key
                     .iter()
                     .chain(&self.identifiers)
+                    .chain(self.referring.iter().map(|(_, name)| name))
                     .all(|name| table.column(name).is_ok())
         })
     }
@@ -70,6 +86,13 @@ pub(super) fn erasure(
             names.retain(|name| !old.identifiers.iter().any(|own| name == own));
             names.extend(old.identifiers.iter().map(|name| json!(name)));
             rule["identifiers"] = names.into();
+        }
+        if let (Some(heir), Some(Value::Array(via))) = (heir, rule.get_mut("via")) {
+            let earlier = Vec::from_iter(
+                via.iter()
+                    .filter_map(|name| old.earlier_name(heir, name.as_str()?)),
+            );
+            via.extend(earlier.into_iter().map(Value::from));
         }
         if let (Some(heir), Some(Value::Array(references))) = (heir, map.get_mut("reference")) {
             // A restore drops the references that do not fit its schema.
@@ -114,7 +137,9 @@ fn rename(schema: &Schema, heir: &Table, old: &OldTable, labels: &mut Value) {
         *labels = format!(
             "{}.{}",
             old.name,
-            key.map_or(column, |(_, name)| name.as_str())
+            key.map(|(_, name)| name.as_str())
+                .or_else(|| old.earlier_name(heir, column))
+                .unwrap_or(column)
         )
         .into();
     }

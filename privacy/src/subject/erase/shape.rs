@@ -15,6 +15,7 @@ use crate::{
     model::{Model, TableKind, names::category},
     subject::{
         evidence,
+        map::{all_references, referring_columns},
         person::{self, Digest},
     },
 };
@@ -32,6 +33,9 @@ pub(super) struct Shape {
     pub(super) table: String,
     pub(super) key: Vec<String>,
     pub(super) identifiers: Vec<String>,
+    /// Names of the columns that refer to other rows, with their positions, which a rename keeps.
+    #[serde(default)]
+    pub(super) referring: BTreeSet<(usize, String)>,
     pub(super) has_persons: bool,
     pub(super) is_key_reused: bool,
 }
@@ -76,6 +80,11 @@ impl PersonColumns {
                 rules[table.index] = Some(rule);
             }
         }
+        // The export itself reports a map that does not fit.
+        let mut referring = all_references(map, schema)
+            .map(|links| referring_columns(&links))
+            .unwrap_or_default();
+        referring.extend(model.guesses.iter().map(|guess| guess.child));
         let of_table = |table: &Table| {
             let rule = rules[table.index];
             let mut names = BTreeSet::from_iter(model.identifiers(table));
@@ -105,6 +114,10 @@ impl PersonColumns {
                 table: table.name().to_owned(),
                 key: table.primary.iter().map(name_of).collect(),
                 identifiers: identifiers.iter().map(name_of).collect(),
+                referring: referring
+                    .range((table.index, 0)..(table.index + 1, 0))
+                    .map(|(_, at)| (*at, name_of(at)))
+                    .collect(),
                 has_persons,
                 is_key_reused: table
                     .primary

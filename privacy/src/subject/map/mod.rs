@@ -1,5 +1,6 @@
 //! The part of a map that describes personal data, and its meaning for one schema.
 
+pub(super) mod kept;
 mod print;
 mod propose;
 mod stored;
@@ -131,6 +132,10 @@ pub(super) struct SubjectMap {
     pub(super) links: ResolvedMap,
     /// Rule of each table, or `None` if it has no personal data or is not classified.
     pub(super) rules: Vec<Option<TableRule>>,
+    /// References of an older schema that can be a `via` under an earlier name.
+    pub(super) maybe_via: BTreeSet<usize>,
+    /// Tables of an older schema that have the rule of another, by [`kept::lend_rules`].
+    pub(super) maybe_kept: BTreeSet<usize>,
 }
 
 impl SubjectMap {
@@ -167,7 +172,12 @@ impl SubjectMap {
                 *role = Role::Excluded;
             }
         }
-        Ok(Self { links, rules })
+        Ok(Self {
+            links,
+            rules,
+            maybe_via: BTreeSet::new(),
+            maybe_kept: BTreeSet::new(),
+        })
     }
 
     /// Returns true if a row belongs to the person of the row that it refers to in this way.
@@ -460,7 +470,7 @@ pub(super) fn all_references(map: &Map, schema: &Schema) -> Result<ResolvedMap, 
     Ok(links)
 }
 
-fn referring_columns(links: &ResolvedMap) -> Columns {
+pub(super) fn referring_columns(links: &ResolvedMap) -> Columns {
     let keys = links.references.iter().map(|reference| &reference.child);
     keys.flat_map(|key| key.columns.iter().map(|&column| (key.table, column)))
         .collect()

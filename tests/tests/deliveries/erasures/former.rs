@@ -343,6 +343,8 @@ fn version_without_proof_stays_until_the_operator_confirms() {
     let at_once = format!(
         "{NEW_ADDRESS} UPDATE customers SET first_name = 'Al', last_name = 'Wed', phone = '9' WHERE id = 2; {RENAME}"
     );
+    let replaced = format!("{at_once} CREATE TABLE customers (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT, last_name TEXT);
+        INSERT INTO customers VALUES (2, 3, 'eve@example.org', 'Eden')");
     let new_key = format!("{NEW_ADDRESS} UPDATE customers SET id = 9 WHERE id = 2");
     let gone = "DELETE FROM customers WHERE id = 2";
     let namesake =
@@ -351,6 +353,7 @@ fn version_without_proof_stays_until_the_operator_confirms() {
     let successor = "UPDATE customers SET first_name = 'Max' WHERE id = 2";
     for (start, changes, table) in [
         ("", &[at_once.as_str()][..], "clients"),
+        ("", &[replaced.as_str()], "clients"),
         ("", &[wed, NEW_ADDRESS], "customers"),
         ("", &[new_key.as_str()], "customers"),
         (NEW_ADDRESS, &[successor], "customers"),
@@ -367,7 +370,7 @@ fn version_without_proof_stays_until_the_operator_confirms() {
 }
 
 #[track_caller]
-fn assert_stays_open(service: &Service, reason: &str) {
+pub(super) fn assert_stays_open(service: &Service, reason: &str) {
     let (_, ran) = service.erase(&CONFIRM);
     let output = ran.stdout + &ran.stderr;
     assert!(

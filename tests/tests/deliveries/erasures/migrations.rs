@@ -2,7 +2,10 @@
 
 use super::{
     Sandbox, Service,
-    former::{CONFIRM, NEW_ADDRESS, RENAME, assert_erases, history, keep_delivery, restored},
+    former::{
+        CONFIRM, NEW_ADDRESS, RENAME, assert_erases, assert_stays_open, history, keep_delivery,
+        restored,
+    },
     fs,
 };
 
@@ -93,6 +96,129 @@ fn deliveries_from_a_database_with_another_name_are_in_doubt() {
     run(&service, &["subject map sqlite:store.sqlite"]);
     assert_erases(&service, &[], &[], Some("initech"));
     assert_own_snapshot_warns(&service, "customers");
+    assert_erases(&service, &CONFIRM, &["initech"], None);
+    assert_eq!(restored(&service, "first.car", "customers"), "3 4");
+}
+
+/// Returns the rows of a table in the newest snapshot of the server, and the warnings.
+fn own_rows(service: &Service, table: &str) -> String {
+    let dump = super::dump(&service.server, table, &[]);
+    dump.stdout + &dump.stderr
+}
+
+fn migrate(service: &Service, change: &str) {
+    run(service, &["export sqlite:shop.sqlite"]);
+    service.server.sqlite("shop.sqlite", change);
+    fs::remove_file(service.server.home().join("subjects/shop.toml")).expect("removes");
+    run(service, &["subject map sqlite:shop.sqlite"]);
+}
+
+#[test]
+fn order_of_another_with_her_address_stays_after_its_via_was_renamed() {
+    let start = format!(
+        "{NEW_ADDRESS} INSERT INTO orders VALUES (5, 3, 4, 'alice@example.org'), (6, 3, 2, 'alice@example.org'), (7, 3, 2, NULL)"
+    );
+    for table in ["", "ALTER TABLE orders RENAME TO purchases"] {
+        let service = history(&start, &[]);
+        migrate(
+            &service,
+            &format!("ALTER TABLE orders RENAME customer_id TO client_id; {table}"),
+        );
+        assert_erases(&service, &[], &["initech"], None);
+        assert_eq!(restored(&service, "first.car", "orders"), "5");
+        let own = own_rows(&service, "orders");
+        assert!(
+            own.contains("5,3,4") && !own.contains("6,3") && !own.contains("alice"),
+            "{own}"
+        );
+        assert_eq!(
+            own.contains("7,3"),
+            own.contains("whose they are: 2"),
+            "{own}"
+        );
+    }
+}
+
+#[test]
+fn renamed_tenant_column_keeps_the_request_open_until_the_next_delivery() {
+    let service = history(NEW_ADDRESS, &[]);
+    migrate(
+        &service,
+        "ALTER TABLE orders RENAME tenant_id TO org_id; ALTER TABLE customers RENAME tenant_id TO org_id",
+    );
+    let options = ["--tenant", "org_id=3"];
+    let (_, ran) = service.erase(&options);
+    assert!(ran.stdout.contains(r#""closed":false"#), "{ran:?}");
+    run(
+        &service,
+        &[
+            "plan add new sqlite:shop.sqlite --each-tenant org_id",
+            "run new --only initech",
+        ],
+    );
+    assert_erases(&service, &options, &["initech"], None);
+    assert_eq!(restored(&service, "first.car", "customers"), "3 4");
+}
+
+#[test]
+fn own_snapshot_keeps_an_earlier_holder_whom_the_notes_doubt() {
+    let service = history(NEW_ADDRESS, &[]);
+    migrate(
+        &service,
+        "UPDATE customers SET first_name = 'Max' WHERE id = 2",
+    );
+    for _ in 0..2 {
+        service.erase(&[]);
+        let own = own_rows(&service, "customers");
+        assert!(
+            own.contains("alice") && own.contains("too little else agrees"),
+            "{own}"
+        );
+    }
+    assert_erases(&service, &CONFIRM, &["initech"], None);
+    assert!(!own_rows(&service, "customers").contains("alice"));
+}
+
+#[test]
+fn earlier_address_in_another_database_keeps_the_request_open() {
+    let service = history("", &[NEW_ADDRESS]);
+    service.server.sqlite("news.sqlite", "CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT); INSERT INTO users VALUES (5, 'carol@example.org')");
+    run(&service, &["subject map sqlite:news.sqlite"]);
+    for _ in 0..2 {
+        assert_stays_open(&service, ": `users.id=5`;");
+    }
+    run(&service, &["subject erase users.id=5 --yes"]);
+    assert_erases(&service, &[], &[], None);
+}
+
+#[test]
+fn kept_rows_stay_under_the_earlier_name_of_their_table() {
+    let service = history(
+        &format!("{NEW_ADDRESS} INSERT INTO orders VALUES (7, 3, 2, NULL)"),
+        &[],
+    );
+    migrate(&service, "ALTER TABLE orders RENAME TO purchases");
+    let path = service.server.home().join("subjects/shop.toml");
+    let map = fs::read_to_string(&path).expect("reads");
+    let rule = "[personal.purchases]\nerase = 'keep'\nground = 'law'\nuntil = '2999-12-31'";
+    fs::write(path, map.replace("[personal.purchases]", rule)).expect("writes");
+    assert_erases(&service, &[], &["initech"], None);
+    assert_eq!(restored(&service, "first.car", "orders"), "7");
+    assert!(own_rows(&service, "orders").contains("under an earlier name: 1"));
+}
+
+#[test]
+fn snapshot_without_notes_warns_of_her_values_in_a_renamed_table() {
+    let service = history("", &[]);
+    migrate(&service, &format!("{NEW_ADDRESS} {RENAME}"));
+    service.erase(&[]);
+    assert!(own_rows(&service, "customers").contains("no longer had: 1"));
+}
+
+#[test]
+fn person_who_has_swapped_keys_with_her_stays() {
+    let swap = "UPDATE customers SET id = -id; UPDATE customers SET id = 6 + id";
+    let service = history(NEW_ADDRESS, &[swap]);
     assert_erases(&service, &CONFIRM, &["initech"], None);
     assert_eq!(restored(&service, "first.car", "customers"), "3 4");
 }

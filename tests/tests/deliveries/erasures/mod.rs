@@ -194,7 +194,7 @@ fn limited_request_reaches_only_its_tenant_even_without_rows() {
 }
 
 #[test]
-fn damaged_home_is_a_warning_and_gets_the_erasure_later() {
+fn damaged_home_keeps_the_request_open_and_gets_the_erasure_later() {
     let service = Service::shop();
     let path = service.server.path("tenants/acme/recipients.txt");
     let recipients = fs::read(&path).expect("reads");
@@ -204,12 +204,12 @@ fn damaged_home_is_a_warning_and_gets_the_erasure_later() {
     let output = ran.stdout + &ran.stderr;
     assert!(output.contains("erasure-not-forwarded"), "{output}");
     assert!(output.contains("the tenant acme"), "{output}");
+    assert!(output.contains(r#""closed":false"#), "{output}");
     let left = service.server.sqlite("shop.sqlite", "SELECT id FROM users");
     assert_eq!(left.trim(), "8");
 
     fs::write(&path, recipients).expect("writes");
-    let (tenants, _) = service.erase(&["--tenant", "tenant_id=1"]);
-    assert_eq!(tenants, json!(["acme"]));
+    former::assert_erases(&service, &["--all-tenants"], &["acme"], None);
     assert!(!dump(service.node(0), "users", &[]).stdout.contains(ALICE));
 }
 

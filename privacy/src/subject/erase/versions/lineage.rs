@@ -1,4 +1,4 @@
-//! Finds out what has become of the delivered tables that the database no longer has.
+//! Finds out what has become of the delivered tables that the database no longer has, or whose names other tables have taken.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,10 +27,11 @@ pub(super) struct Lineage<'a> {
     together: BTreeSet<&'a BTreeSet<String>>,
     /// For each table that is gone, the number of its rows that each present table has, with their keys.
     copies: BTreeMap<String, BTreeMap<String, usize>>,
+    /// For a name that still exists, the tables to which persons have moved with their keys.
+    moves: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl<'a> Lineage<'a> {
-    /// Reads nothing if no table is gone.
     pub(super) fn read(
         search: &mut Search<'_>,
         addressees: &[&'a Addressee],
@@ -43,16 +44,14 @@ impl<'a> Lineage<'a> {
             let shapes = &addressee.reach.shapes;
             lineage.together.extend(&shapes.together);
             let mut room = BTreeMap::new();
-            for shape in shapes
-                .by_id
-                .values()
-                .filter(|one| !present.contains(&*one.table))
-            {
+            for shape in shapes.by_id.values().filter(|one| {
+                (one.has_persons && !one.key.is_empty()) || !present.contains(&*one.table)
+            }) {
+                lineage.has_gone_tables |= !present.contains(&*shape.table);
                 room.insert(shape.table.as_str(), WITNESSES_MAX);
                 columns.extend(&shape.identifiers);
             }
             if !room.is_empty() {
-                lineage.has_gone_tables = true;
                 // The search for the person reports a file that cannot be read.
                 let _ = delivered::read(addressee, |note| {
                     if let Some(left) = room.get_mut(&*note.shape.table).filter(|left| **left > 0) {
@@ -62,6 +61,7 @@ impl<'a> Lineage<'a> {
                 });
             }
         }
+        let mut places = BTreeMap::<_, BTreeSet<String>>::new();
         for table in search
             .schema
             .user_tables()
@@ -79,14 +79,37 @@ impl<'a> Lineage<'a> {
                 if let Some(notes) = witnesses.get(&bare_key(row)?) {
                     let now = Version::read(row, &identifiers, &telling)?;
                     for note in notes.iter().filter(|note| is_copy(note, &now)) {
-                        let copies = lineage.copies.entry(note.shape.table.clone()).or_default();
-                        *copies.entry(now.table.clone()).or_default() += 1;
+                        places
+                            .entry((note.shape.table.clone(), note.id))
+                            .or_default()
+                            .insert(now.table.clone());
                     }
                 }
                 Ok(())
             })?;
         }
+        for ((old, _), tables) in places {
+            if !present.contains(&*old) {
+                let copies = lineage.copies.entry(old).or_default();
+                for table in tables {
+                    *copies.entry(table).or_default() += 1;
+                }
+            } else if !tables.contains(&old) {
+                lineage.moves.entry(old).or_default().extend(tables);
+            }
+        }
         Ok(lineage)
+    }
+
+    /// Returns true if the name of a table can have been that of another one.
+    pub(super) fn may_be_replaced(&self, table: &str) -> bool {
+        self.moves.contains_key(table)
+    }
+
+    pub(super) fn has_moves(&self, from: &str, to: &str) -> bool {
+        self.moves
+            .get(from)
+            .is_some_and(|tables| tables.contains(to))
     }
 
     /// Returns the new name of a table that is gone.

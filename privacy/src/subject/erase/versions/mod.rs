@@ -148,16 +148,22 @@ impl<'a> Trail<'a> {
         self.known.versions.push(Version::from(&one.note));
     }
 
-    /// Follows the living rows of others back into tables that were renamed.
+    /// Follows the living rows of others back into tables that were renamed, and to their earlier keys.
     fn spread_others(&mut self) {
         let mut next = self.positions(|one| one.is_of_other);
-        let open = self.positions(|one| one.layout.is_gone && !one.is_hers && !one.is_of_other);
+        let open = self.positions(|one| {
+            (one.layout.is_gone || !self.known.has_had_identifier(&one.note))
+                && !one.is_hers
+                && !one.is_of_other
+        });
         while let Some(from) = next.pop() {
             let other = Version::from(&self.candidates[from].note);
             let living = self.candidates[from].living.clone();
             for &at in &open {
                 let one = &mut self.candidates[at];
-                if !one.is_of_other && (one.has_moved_to(&other) || one.continues(&other)) {
+                if !one.is_of_other
+                    && (one.has_moved_to(&other) || (one.layout.is_gone && one.continues(&other)))
+                {
                     one.is_of_other = true;
                     one.living.clone_from(&living);
                     next.push(at);
@@ -283,8 +289,12 @@ impl<'a> Trail<'a> {
                 && may_precede()
                 && self.known.versions.iter().all(|own| own.table != *table)
         };
+        // A new table can have taken the name of hers.
+        let may_have_moved = known.bare_key != 0
+            && known.bare_key == note.bare_key
+            && (known.has_any(&note.values) || self.lineage.has_moves(table, &known.table));
         (one.has_bare_key_of(known) && (known.has_any(&note.values) || may_precede()))
-            || (!one.may_live_on && (one.has_name_of(known) || is_only_lead()))
+            || (!one.may_live_on && (may_have_moved || one.has_name_of(known) || is_only_lead()))
     }
 
     /// Returns true for a row without a known account that has only an earlier identifier of her, such as the order of a guest.

@@ -80,7 +80,7 @@ impl<'a> Trail<'a> {
         found: &Found,
     ) -> Result<BTreeSet<String>, PrivacyError> {
         let present = &self.known.identifiers_of(false) | &self.known.identifiers;
-        let earlier = &self.known.identifiers_of(true) - &present;
+        let earlier = &(&self.known.identifiers_of(true) | &self.known.elsewhere) - &present;
         let mut names = BTreeSet::new();
         for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
             let Some(rule) = rule
@@ -148,7 +148,7 @@ impl<'a> Trail<'a> {
 
     /// Returns the keys, identifiers and values that can lead to more notes.
     fn leads(&self) -> BTreeSet<Digest> {
-        let mut leads = self.known.identifiers.clone();
+        let mut leads = &self.known.identifiers | &self.known.elsewhere;
         for one in &self.known.versions {
             leads.insert(one.key);
             leads.extend(one.row.identifiers.iter().chain(&one.row.values));
@@ -188,15 +188,22 @@ impl<'a> Trail<'a> {
         self.candidates.clear();
         for &addressee in addressees {
             let read = delivered::read(addressee, |mut note| {
-                let table = tables.get(&note.table);
+                let is_replaced =
+                    note.shape.has_persons && self.lineage.may_be_replaced(&note.shape.table);
+                let table = tables.get(&note.table).filter(|table| {
+                    let rule = search.map.rules[table.index].as_ref();
+                    !is_replaced || rule.is_some_and(|rule| rule.via.is_empty())
+                });
                 let is_wanted = |note: &Note| {
                     leads.contains(&note.key)
                         || note.has_any(leads)
                         || (note.has_name_in(leads)
                             && (table.is_none() || note.values[0].kind <= Kind::PartOfName))
-                        || (table.is_none()
-                            && note.bare_key != 0
-                            && bare_keys.contains(&note.bare_key))
+                        || (note.bare_key != 0
+                            && bare_keys.contains(&note.bare_key)
+                            && (table.is_none()
+                                || is_replaced
+                                || note.digests().any(|one| leads.contains(&one))))
                 };
                 if !is_wanted(&note) {
                     return;
@@ -296,8 +303,14 @@ impl<'a> Trail<'a> {
         one.is_of_other = !is_known && one.continues(other);
         one.may_live_on =
             one.note.has_any(&other.row.identifiers) || other.has_any(&one.note.values);
+        let has_new_key = self.known.versions.iter().any(|known| {
+            known.table == other.table && known.key != other.key && one.has_moved_to(known)
+        });
         let layout = one.layout;
-        if one.may_live_on || (layout.has_persons && !layout.is_key_reused && !layout.is_gone) {
+        let is_same_table = !layout.is_gone && !self.lineage.may_be_replaced(&other.table);
+        if one.may_live_on
+            || (layout.has_persons && !layout.is_key_reused && is_same_table && !has_new_key)
+        {
             one.living = name.map(str::to_owned);
         }
     }
