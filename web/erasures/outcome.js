@@ -5,7 +5,7 @@ import { Mismatch } from './errors.js';
 import { Guesses } from './guesses.js';
 import { parseMap } from './map.js';
 import { Plan } from './plan.js';
-import { recognise } from './recognise.js';
+import { mentions, recognise } from './recognise.js';
 import { Rules } from './rules.js';
 import { find } from './search.js';
 import { Tenants } from './tenants.js';
@@ -58,6 +58,13 @@ export class Outcome {
     const { map, rules, guesses } = this.#resolve(database, text);
     const search = { database, rules, tenants: new Tenants() };
     rules.dropped(tables, guesses).forEach((table) => this.refused.add(table));
+    const declared = new Map(map.personal);
+    for (const table of database.schema.userTables) {
+      const isHandled = this.refused.has(table) || rules.detached.includes(table) || rules.byTable.get(table)?.identifiers.length;
+      if (!isHandled && (!tables.includes(table.name) || declared.get(table.name)?.identifiers?.length)) {
+        this.#doubt('doubt-table', await mentions(database, table, ({ domain }) => domain.isText, person));
+      }
+    }
     try {
       if (tenant) search.tenants = await Tenants.read(database, tenant, { map, rules, guesses });
     } catch (error) {
@@ -84,7 +91,13 @@ export class Outcome {
    */
   async compare(database, { map, tables, person }) {
     const names = new Set(database.schema.userTables.map(({ name }) => name));
-    if (2 * tables.filter((table) => names.has(table)).length < names.size) return;
+    if (2 * tables.filter((table) => names.has(table)).length < names.size) {
+      const declared = parseMap(map).personal.flatMap(([, { identifiers = [] }]) => identifiers);
+      for (const table of database.schema.userTables) {
+        this.#doubt('doubt-table', await mentions(database, table, ({ name }) => declared.includes(name) || /mail/i.test(name), person));
+      }
+      return;
+    }
     const { rules } = this.#resolve(database, map);
     this.#doubt('doubt-database', (await recognise({ database, rules, tenants: new Tenants() }, person)).similar);
   }

@@ -4,8 +4,9 @@ import { addAll, overlaps } from './collections.js';
 import { Person, evidenceOf, keyOf, matchingIdentifiers, tellingColumns } from './person.js';
 
 /**
- * @import { Row } from './database.js'
+ * @import { Database, Row } from './database.js'
  * @import { KnownRow } from './person.js'
+ * @import { Table } from './schema.js'
  * @import { Search } from './search.js'
  * @import { Located } from './tenants.js'
  */
@@ -49,6 +50,25 @@ export async function recognise({ database, rules, tenants }, erased) {
   addAll(confirmed.disputed, [...contradicted].filter((digest) => !held.has(digest)));
   confirmed.extend(Object.assign(new Person(), erased, { rows: new Map() }));
   return { confirmed, similar };
+}
+
+/**
+ * Returns the rows of a table that have an identifier of the persons in one of some columns.
+ * @param {Database} database
+ * @param {Table} table
+ * @param {(column: Table['columns'][number]) => boolean} isSearched
+ * @param {Person} erased
+ */
+export async function mentions(database, table, isSearched, { identifiers }) {
+  /** @type {Located[]} */
+  const rows = [];
+  const columns = table.columns.flatMap((column, position) => (isSearched(column) ? [position] : []));
+  if (!table.isShadow && columns.length > 0 && identifiers.size > 0) {
+    await database.scan(table, (row) => {
+      if (overlaps(matchingIdentifiers(row, columns), identifiers)) rows.push({ table, position: row.position });
+    });
+  }
+  return rows;
 }
 
 /**

@@ -27,6 +27,8 @@ export class Rules {
   detached = [];
   /** @type {Table[]} tables whose rule can find no row in this schema */
   #lost = [];
+  /** @type {Table[]} tables that lack all their `via` columns, so that rows of others could seem to be the person's */
+  #ownerless = [];
 
   /**
    * @param {DatabaseMap} map
@@ -41,6 +43,7 @@ export class Rules {
         const [hadVia, hadIdentifiers] = [declared.via?.length, declared.identifiers?.length];
         const isLost = (hadVia || hadIdentifiers) && rule.via.length + rule.identifiers.length === 0;
         if (isLost && table.stream.rows) this.#lost.push(table);
+        if (hadVia && table.stream.rows && declared.via?.every((column) => table.position(column) < 0)) this.#ownerless.push(table);
         if (isPartial && hadVia && rule.via.length === 0) this.detached.push(table);
         else if (!isLost) this.byTable.set(table, rule);
       }
@@ -71,6 +74,8 @@ export class Rules {
   checkLost({ clear }) {
     const links = [...this.allReferences, ...clear].filter(({ parents }) => parents.some(({ table }) => this.byTable.has(table)));
     const lost = this.#lost.filter((table) => !this.detached.includes(table) || links.some(({ child }) => child.table === table));
+    lost.push(...this.#ownerless.filter((table) => links.some(({ child, parents }) => child.table === table
+      && parents.some((key) => this.byTable.get(key.table)?.isShared === false))));
     ensureSupported(lost.length === 0, `the map of an erasure does not fit the older columns of ${lost[0]?.name}`);
   }
 

@@ -69,6 +69,7 @@ export type RowChanges = Map<number, Uint8Array | null>;
  * - `doubt-similar`: `rows` rows of `table` have the key or an identifier of an erased person, but too little else agrees.
  * - `doubt-tenant`: they may be the person's, but the snapshot does not show their tenant.
  * - `doubt-orphans`: they refer to rows that the snapshot leaves out.
+ * - `doubt-table`: rows have an identifier of the person, in a table that the erasure does not describe.
  * - `doubt-database`: the person was erased from a database with the same tables, but perhaps not from this one.
  * - `kept-key`, `kept-value`: `column` keeps its value, because it is a key, or has no replacement.
  * - `kept-undated`: `rows` rows of `table` are kept, because their date is unclear.
@@ -78,7 +79,7 @@ export type RowChanges = Map<number, Uint8Array | null>;
  * - `check-ignored`: only in `notes`. `column` was overwritten, but has a CHECK constraint, so `souverain import` may write another value.
  */
 export type WarningCode =
-  | 'doubt-similar' | 'doubt-tenant' | 'doubt-orphans' | 'doubt-database'
+  | 'doubt-similar' | 'doubt-tenant' | 'doubt-orphans' | 'doubt-database' | 'doubt-table'
   | 'kept-key' | 'kept-value' | 'kept-undated'
   | 'other-undecryptable' | 'other-unsearched' | 'future' | 'unclassified' | 'check-ignored';
 

@@ -15,6 +15,7 @@ export const WARNINGS = {
   'doubt-tenant': doubt('may be those of a person who was erased from one tenant, but the snapshot does not show their tenant'),
   'doubt-orphans': doubt('refer to rows that the snapshot leaves out, which may be those of an erased person'),
   'doubt-database': doubt('may be those of a person who was erased from a database with the same tables, but perhaps not from this one'),
+  'doubt-table': doubt('have an identifier of an erased person, in a table that the erasure does not describe'),
   'kept-key': ({ column }) => `${column} keeps its value, because it is a key`,
   'kept-value': ({ column }) => `${column} keeps its value: give it one in \`replacements\``,
   'kept-undated': ({ table, rows }) => `rows of ${table} that are kept because \`since\` is not a date such as 2026-01-31, or does not show `

@@ -120,6 +120,24 @@ test('changes nothing in another database with the same tables, and warns', asyn
   assert.deepEqual(summary(await service.compare('other.car')), [0, 0, 'doubt-database']);
 });
 
+test('warns of an identifier in a table that the erasure does not describe', async () => {
+  const service = new Service(`${USERS} CREATE TABLE zq (reach TEXT); INSERT INTO zq VALUES ('${ALICE}')`);
+  const car = service.snapshot();
+  service.sql('DROP TABLE zq');
+  service.setMap('[personal.users]\nidentifiers = ["email"]');
+  service.erase(ALICE);
+  assert.deepEqual(summary(await service.compare(car)), [1, 0, 'doubt-table']);
+});
+
+test('refuses a table whose `via` had another name', async () => {
+  const service = new Service(SHOP);
+  const car = service.snapshot();
+  service.sql('ALTER TABLE orders RENAME user_id TO buyer_id');
+  service.setMap(shopMap().replace('user_id', 'buyer_id'));
+  service.erase(ALICE);
+  assert.match(JSON.stringify((await service.apply(car)).refusals), /older columns of orders/);
+});
+
 test('tells databases with the same name apart', async () => {
   const service = new Service(USERS);
   service.write('old/empty', '');
