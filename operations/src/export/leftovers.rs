@@ -37,6 +37,8 @@ pub(super) struct Arrivals {
     pub(super) latest: u64,
     /// Sum of all keys.
     pub(super) sum: u64,
+    /// False without the caches, as after a recovery. Old leftovers then seem new.
+    pub(super) has_history: bool,
 }
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
@@ -66,7 +68,10 @@ pub(super) fn arrivals(
     let mut sums = None;
     let mut all = BTreeMap::new();
     for (name, strays) in division.strays() {
-        let mut table = Arrivals::default();
+        let mut table = Arrivals {
+            has_history: sums_path.exists(),
+            ..Arrivals::default()
+        };
         for (group, keys) in &strays.groups {
             let sum = keys.iter().copied().fold(0, u64::wrapping_add);
             let known = last.groups.get(group);

@@ -163,7 +163,10 @@ impl Comparison<'_> {
         let had_none = before == Some(0) && contents.orphan_check.is_none();
         known.doubt_after = (!had_none).then_some(0);
         // In a whole day, ordinary deletions are too likely.
-        known.has_shrunk = has_fewer && strays.has_unknown_id && last.is_frequent;
+        known.has_shrunk = has_fewer
+            && strays.has_unknown_id
+            && last.is_frequent
+            && self.findings.arrivals[name].has_history;
         Ok(())
     }
 
