@@ -78,7 +78,7 @@ pub(super) fn refuse_standby(database: &mut dyn Database) -> Result<(), Error> {
         return Err(Error::failed(
             "cannot tell how current the rows are: the server is a standby, or read-only, or replicates another one",
         )
-        .with_hint("give a plan with `every` an address that leads only to the primary; a promoted server must no longer have a subscription or a source"));
+        .with_hint("give a plan with `every` an address that leads only to the primary; a promoted server must no longer have a subscription or a source; a cluster with several writers needs `wsrep_sync_wait = 1` or `group_replication_consistency = BEFORE`"));
     }
     Ok(())
 }

@@ -36,6 +36,14 @@ fn frequent_round_refuses_a_read_only_server_and_a_replica() {
         home.run(&["run", "live"])
             .exited(1, "replicates another one");
         server.query("RESET REPLICA ALL");
+        if matches!(flavor, Flavor::Mysql) {
+            // The group never starts either.
+            server.query("INSTALL PLUGIN group_replication SONAME 'group_replication.so'");
+            home.ok(&["run", "live"]);
+            server.query("SET GLOBAL group_replication_single_primary_mode = OFF");
+            home.run(&["run", "live"]).exited(1, "several writers");
+            server.query("SET GLOBAL group_replication_consistency = 'BEFORE'");
+        }
         home.ok(&["run", "live"]);
     }
 }

@@ -56,7 +56,9 @@ impl Database for Transaction {
             .value(&format!("SELECT {read_only} AND {innodb}"))
             .map_err(failed("cannot identify the server"))?;
         Ok(is_writable == 0
-            || has_source(&mut self.client).map_err(failed("cannot identify the server"))?)
+            || has_source(&mut self.client).map_err(failed("cannot identify the server"))?
+            || can_lag_in_cluster(&mut self.client)
+                .map_err(failed("cannot identify the server"))?)
     }
 
     fn size_for_lookups(&mut self) -> Option<u64> {
@@ -156,4 +158,25 @@ fn has_source(client: &mut Client) -> Result<bool, Failure> {
         }
     }
     Ok(false)
+}
+
+/// Returns true if other members of a cluster can write, and a read does not wait for their commits.
+fn can_lag_in_cluster(client: &mut Client) -> Result<bool, Failure> {
+    let settings: Vec<[String; 2]> = client.rows(
+        "SHOW SESSION VARIABLES WHERE Variable_name IN \
+        ('wsrep_on', 'wsrep_sync_wait', 'group_replication_single_primary_mode', 'group_replication_consistency')",
+    )?;
+    let value = |name: &str| {
+        let setting = settings.iter().find(|[found, _]| found == name);
+        setting.map_or("", |[_, value]| value.as_str())
+    };
+    if value("wsrep_on") == "ON" {
+        // The lowest bit is for reads.
+        return Ok(value("wsrep_sync_wait").parse::<u32>().unwrap_or(0) & 1 == 0);
+    }
+    let waits = matches!(
+        value("group_replication_consistency"),
+        "BEFORE" | "BEFORE_AND_AFTER"
+    );
+    Ok(value("group_replication_single_primary_mode") == "OFF" && !waits)
 }
