@@ -77,6 +77,8 @@ def mask(args, work):
             "anonymize, no identifiers to search for": lambda: souverain(work, "anonymize", url, "--rules", unchecked),
             "greenmask dump": lambda: ["greenmask", "--config", str(config), "dump"],
         }
+        if args.alone:
+            del commands["greenmask dump"]
         rounds = [{name: Run(command()).seconds for name, command in commands.items()} for _ in range(args.rounds)]
         print(f"| {args.rows:,} rows | seconds | rows per second | MiB |\n|---|---|---|---|")
         for name, command in commands.items():
@@ -145,6 +147,7 @@ def main():
     parser.add_argument("scenarios", nargs="*", metavar="|".join(scenarios))
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--rows", type=int, default=2_000_000, help="rows of the scenario `mask`")
+    parser.add_argument("--alone", action="store_true", help="leave Greenmask out of the scenario `mask`")
     parser.add_argument("--many-rows", type=int, default=100_000_000, help="rows of the scenario `memory`")
     args = parser.parse_args()
     for name in args.scenarios or scenarios:
