@@ -190,7 +190,12 @@ impl<'a> Account<'a> {
         let contents = files::keep(self.home.path(), &contents.encode(&random::<16>()?))?;
         // Before the entry: an erasure must find each tenant that can have the data.
         self.change(|state| {
-            Reaches::add(self.home, &selection.database, reach)?;
+            Reaches::add(
+                self,
+                &selection.database,
+                reach,
+                state.selections.is_empty(),
+            )?;
             Ok(state.selections.insert(selection))
         })?;
         self.change(|state| {

@@ -1,13 +1,16 @@
 //! What the deliveries of a hosted tenant hold besides its own rows, in `HOME/delivery/reach.json`. Erasures of these rows must
 //! reach the tenant too.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use privacy::subject::{DeliveredPersons, Reach};
 use serde::{Deserialize, Serialize};
-use snapshot::home::Home;
 
-use crate::{DeliveryError, files};
+use super::Account;
+use crate::{DeliveryError, files, subscription::kept_contents};
 
 const FILE: &str = "reach.json";
 
@@ -15,6 +18,9 @@ const FILE: &str = "reach.json";
 pub struct Reaches {
     /// Reach of all deliveries so far, by the [name of their database](super::Selection::database).
     databases: BTreeMap<String, Reach>,
+    /// Index in the log from which all deliveries have notes of their persons. Earlier releases made none.
+    #[serde(default)]
+    noted_since: Option<u64>,
 }
 
 impl Reaches {
@@ -27,20 +33,59 @@ impl Reaches {
         self.databases.get(database).cloned().unwrap_or_default()
     }
 
+    /// Returns false only if the file shows that no delivery has included rows of other tenants.
+    #[must_use]
+    pub fn may_have_foreign_rows(&self) -> bool {
+        self.databases.is_empty() || self.databases.values().any(|one| one.has_foreign_rows)
+    }
+
     /// Records the reach of a delivery. The caller has the lock of the account.
-    pub(super) fn add(home: &Home, database: &str, mut reach: Reach) -> Result<(), DeliveryError> {
+    pub(super) fn add(
+        account: &Account<'_>,
+        database: &str,
+        mut reach: Reach,
+        is_first: bool,
+    ) -> Result<(), DeliveryError> {
+        let home = account.home;
         let persons = std::mem::take(&mut reach.persons);
         reach.shapes = persons.shapes();
         let path = home.path();
         let mut all = Self::read(path)?;
-        let before = all.of(database);
+        let before = all.clone();
+        if all.noted_since.is_none() {
+            all.noted_since = Some(if is_first {
+                0
+            } else {
+                account.log()?.head().size
+            });
+        }
         let known = all.databases.entry(database.to_owned()).or_default();
         known.extend(reach);
-        if *known != before {
+        if all != before {
             files::write_state(&files::path(path, FILE), &all)?;
         }
         persons
             .add_to(home)
             .map_err(DeliveryError::io("write", &DeliveredPersons::path(path)))
+    }
+}
+
+impl Account<'_> {
+    /// Returns the names of the tables in each delivery without notes, or no names if its list is lost.
+    pub fn unnoted_tables(&self) -> Result<BTreeSet<BTreeSet<String>>, DeliveryError> {
+        let path = self.home.path();
+        let end = Reaches::read(path)?.noted_since.unwrap_or(u64::MAX);
+        let mut lists = BTreeSet::new();
+        if end == 0 {
+            return Ok(lists);
+        }
+        for delivery in self.history()?.deliveries {
+            if delivery.seq < end && !delivery.is_frequent {
+                let contents = kept_contents(path, &delivery.contents)?.unwrap_or_default();
+                let names = contents.tables.into_iter().map(|table| table.name);
+                lists.insert(names.chain(contents.withheld).collect());
+            }
+        }
+        Ok(lists)
     }
 }

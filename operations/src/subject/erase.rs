@@ -169,6 +169,7 @@ impl<'a> Planned<'a> {
                 tenants.confirm(name)?;
             }
             tenants.drop_replaced(session, &self.search.maps);
+            tenants.excuse_others(home, self.search.tenants.limit());
             let (progress, marks) = (&session.progress, self.erasure.marks(home));
             let addressees = std::mem::take(&mut tenants.addressees);
             let publish = |forwarded| tenants.publish(session, forwarded);

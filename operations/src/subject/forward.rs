@@ -12,7 +12,7 @@ use delivery::{
     homes,
     roster::{Cause, Roster},
 };
-use privacy::subject::{Addressee, Forwarded, Published, StoredMap};
+use privacy::subject::{Addressee, Forwarded, Published, StoredMap, TenantName};
 use snapshot::home::{Home, lacks_recipients};
 use tlog::LogError;
 
@@ -29,6 +29,8 @@ pub(super) struct Tenants {
     bindings: BTreeMap<PathBuf, Binding>,
     /// Names of the tenants whose lists have the erasure, but whose logs wait for the confirmation of a restore.
     paused: Vec<String>,
+    /// Names of the tenants that have the erasure, and deliveries without notes.
+    unnoted: Vec<String>,
     /// Tenants that may lack the erasure, each with the reason.
     failures: Vec<(String, Error)>,
 }
@@ -191,6 +193,36 @@ impl Tenants {
         Ok(found)
     }
 
+    /// Forgets the failures of the homes that would get no entry even if they were intact: the request is limited to another,
+    /// intact tenant, and their own files show that they never had its id or rows of others.
+    pub(super) fn excuse_others(&mut self, home: &Home, limit: Option<&TenantName>) {
+        let Some(TenantName::Key { value, .. }) = limit else {
+            return;
+        };
+        if self.failures.is_empty()
+            || self
+                .addressees
+                .iter()
+                .all(|one| one.tenant.value() != value.as_str())
+        {
+            return;
+        }
+        let Ok(Some(roster)) = Roster::current(home.path()) else {
+            return;
+        };
+        let differs = |id: &String| bare_id(id) != bare_id(value);
+        let mut is_excused = BTreeMap::new();
+        for tenant in roster.tenants().unwrap_or_default() {
+            let whom = format!("the tenant {}", name_of(&tenant.path));
+            *is_excused.entry(whom).or_insert(true) &= tenant.id.as_ref().is_some_and(differs)
+                && Reaches::read(&tenant.path).is_ok_and(|all| !all.may_have_foreign_rows())
+                && Binding::of_home(&tenant.path)
+                    .is_ok_and(|own| own.former_ids.iter().all(differs));
+        }
+        self.failures
+            .retain(|(whom, _)| is_excused.get(whom) != Some(&true));
+    }
+
     /// Offers the changed lists to the nodes of their tenants.
     pub(super) fn publish(&mut self, session: &Session, forwarded: Forwarded) -> Published {
         let mut reached = BTreeSet::new();
@@ -212,13 +244,32 @@ impl Tenants {
                 }
             }
         }
+        let mut unnoted = BTreeMap::new();
+        for path in &reached {
+            // A delivery of which nothing is known lists no tables.
+            let lists =
+                unnoted_tables(session, path).unwrap_or_else(|_| BTreeSet::from([BTreeSet::new()]));
+            if !lists.is_empty() {
+                self.unnoted.push(name_of(path));
+                unnoted.insert(path.clone(), lists);
+            }
+        }
         Published {
             reached,
+            unnoted,
             is_complete: self.failures.is_empty(),
         }
     }
 
     pub(super) fn report_failures(&self, session: &Session) -> Result<(), Error> {
+        if !self.unnoted.is_empty() {
+            let text = format!(
+                "the server cannot know which identifiers the person has in the deliveries that an earlier release made for: {}; \
+                 if the person had another one then, or another tenant, erase that too, with `--tenant` or `--tenant-schema`",
+                self.unnoted.join(", ")
+            );
+            session.warn("personal-data", Printable(&text))?;
+        }
         if !self.paused.is_empty() {
             let text = format!(
                 "these tenants get the erasure as soon as `souverain tenant confirm-restore` has ended their pause: {}",
@@ -233,6 +284,17 @@ impl Tenants {
 /// Returns the name of the tenant of a hosted home.
 pub(super) fn name_of(home: &Path) -> String {
     home.file_name().unwrap_or_default().display().to_string()
+}
+
+fn unnoted_tables(session: &Session, path: &Path) -> Result<BTreeSet<BTreeSet<String>>, Error> {
+    let home = Home::open(path)?;
+    Ok(Account::new(&home, session.id.into_bytes()).unnoted_tables()?)
+}
+
+/// Returns an id without all that can differ between two spellings of one number or UUID.
+fn bare_id(id: &str) -> String {
+    id.to_lowercase()
+        .replace(|one: char| one == '0' || !one.is_alphanumeric(), "")
 }
 
 /// Returns false if the tenant is paused.

@@ -12,6 +12,7 @@ use super::{
     own_map::OwnTables,
     parts::{references_in, unlinked_part, visible_part},
     renamed,
+    unnoted::Described,
     versions::Shown,
     withheld,
 };
@@ -87,7 +88,7 @@ impl Before<'_> {
         known: Option<Person>,
         shown: &Shown,
         limit: Option<&TenantName>,
-    ) -> Result<Vec<Erasure>, PrivacyError> {
+    ) -> Result<(Vec<Erasure>, Described), PrivacyError> {
         let tenant = &addressee.tenant;
         let is_holder = known.is_some();
         let mut person = known.unwrap_or_default();
@@ -99,6 +100,7 @@ impl Before<'_> {
         if is_holder && limit.is_none_or(|limit| limit == tenant) {
             person.extend(visible_part(&mut search, &found)?);
         }
+        let held = person.clone();
         let mut keyed = withheld::remove(
             &mut search,
             &found,
@@ -109,6 +111,7 @@ impl Before<'_> {
         person.extend(named.unwrap_or_default());
         former::add(shown, &mut person, &mut keyed);
         let tables = OwnTables::new(&search, &stored.map, &found, tenant)?;
+        let described = Described::new(&search, &held, shown, tables.names());
         for by_table in [&mut person.traces.keys, &mut person.traces.left] {
             by_table.retain(|table, _| tables.has(table));
         }
@@ -132,14 +135,13 @@ impl Before<'_> {
             .into_iter()
             .map(|rows| rows.erasure(renamed.as_ref().unwrap_or(&main)))
             .collect::<Result<Vec<_>, _>>()?;
-        all.extend(renamed.filter(|_| old.iter().any(|one| !one.has_same_name(&search.schema))));
-        // The main entry applies to these tables too, and would take rows of others without their earlier `via`.
-        old.retain(|one| one.has_same_name(&search.schema));
+        all.extend(renamed.filter(|_| old.iter().any(|one| !one.is_for_main(&search))));
+        old.retain(|one| one.is_for_main(&search));
         all.push(if old.is_empty() {
             main
         } else {
             renamed::erasure(&search.schema, &old, &main)?
         });
-        Ok(all)
+        Ok((all, described))
     }
 }

@@ -72,6 +72,9 @@ impl PlannedErasure<'_> {
         let mut forwarding = Forwarding::new(addressees, self.inquiry.who);
         for ((stored, mut part), shown) in self.inquiry.maps.iter().zip(parts).zip(shown) {
             forwarding.owed.extend(part.pending.owed.iter().cloned());
+            forwarding
+                .missed
+                .extend(part.pending.missed.iter().cloned());
             let mut database = match part.is_empty() {
                 true => {
                     gaps.extend(part.unsearched);
@@ -301,6 +304,7 @@ impl PlannedErasure<'_> {
         gaps.extend(forwarding.finish(publish));
         for (mut plan, mut pending, files) in committed {
             pending.owed.clone_from(&forwarding.owed);
+            pending.missed.clone_from(&forwarding.missed);
             gaps.extend(delete_files(files, &mut plan, &mut pending));
             unfinished.insert(plan.database.clone(), pending);
             plans.push(plan);

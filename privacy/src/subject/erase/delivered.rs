@@ -61,6 +61,8 @@ pub struct DeliveredPersons {
     /// Notes as in the file, but without ids and encryption.
     plain: Vec<u8>,
     shapes: Vec<(u32, Shape)>,
+    /// Names of the delivered tables, also of those without rows.
+    tables: Vec<String>,
     /// Delivered tables whose keys can be reused, also those without rows.
     reusing: BTreeSet<Tag>,
 }
@@ -96,6 +98,7 @@ impl DeliveredPersons {
     pub fn shapes(&self) -> Shapes {
         let tables = self.shapes.iter().map(|(_, shape)| shape.table.clone());
         Shapes {
+            arrivals: self.tables.iter().map(|name| (name.clone(), 0)).collect(),
             by_id: self.shapes.iter().cloned().collect(),
             together: (self.shapes.len() > 1)
                 .then(|| tables.collect())
@@ -192,6 +195,7 @@ impl DeliveredPersons {
     /// Notes that the delivery has a table.
     pub(crate) fn add_table(&mut self, columns: &PersonColumns, has_rows: bool) {
         let shape = &columns.shape;
+        self.tables.push(shape.table.clone());
         self.reusing
             .extend(shape.is_key_reused.then(|| tag(&shape.table)));
         self.shapes

@@ -46,6 +46,9 @@ pub(super) struct Pending {
     /// Hosted homes that still lack their entries.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) owed: BTreeSet<PathBuf>,
+    /// Hosted homes with a delivery that has no notes, and lacks a table of the person.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) missed: BTreeSet<PathBuf>,
 }
 
 /// The records of a home that can be about a person.
@@ -107,6 +110,7 @@ impl Earlier {
                 known.views.extend(pending.views);
                 known.delivered.extend(pending.delivered);
                 known.owed.extend(pending.owed);
+                known.missed.extend(pending.missed);
             }
         }
         let addresses: Vec<u64> = searches.iter().map(address).collect();

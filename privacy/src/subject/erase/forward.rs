@@ -20,6 +20,7 @@ use super::{
     list::{Entry, Erasure, ErasureList, database_name, tag},
     origin::History,
     parts::visible_part,
+    unnoted::Described,
     versions::{Shown, Trail},
 };
 use crate::{
@@ -54,6 +55,8 @@ pub type Forwarded = BTreeMap<PathBuf, Result<(), PrivacyError>>;
 pub struct Published {
     /// Homes whose tenants get the erasure without another command.
     pub reached: BTreeSet<PathBuf>,
+    /// For these homes, the names of the tables in each delivery without notes.
+    pub unnoted: BTreeMap<PathBuf, BTreeSet<BTreeSet<String>>>,
     /// False if any tenant may lack the erasure.
     pub is_complete: bool,
 }
@@ -74,6 +77,9 @@ pub(super) struct Forwarding<'a> {
     outdated: Vec<&'a Addressee>,
     /// Homes that must get an entry, in this run or since an earlier one.
     pub(super) owed: BTreeSet<PathBuf>,
+    described: Vec<(PathBuf, Described)>,
+    /// Homes with a delivery that has no notes and lacks her table, in this run or in an earlier one.
+    pub(super) missed: BTreeSet<PathBuf>,
     /// See [`Shown::obsolete`].
     obsolete: BTreeMap<PathBuf, BTreeSet<NoteId>>,
     /// Homes of the tenants that a request for another tenant concerns.
@@ -100,6 +106,8 @@ impl<'a> Forwarding<'a> {
             rivals: Vec::new(),
             outdated: Vec::new(),
             owed: BTreeSet::new(),
+            described: Vec::new(),
+            missed: BTreeSet::new(),
             obsolete: BTreeMap::new(),
             third_parties: BTreeSet::new(),
         }
@@ -245,6 +253,7 @@ impl<'a> Forwarding<'a> {
             .map(|(path, error)| (path, Err(error)));
         let Published {
             reached,
+            unnoted,
             is_complete,
         } = publish(done.chain(failed).collect());
         self.owed.retain(|home| !reached.contains(home));
@@ -253,6 +262,15 @@ impl<'a> Forwarding<'a> {
         } else {
             vec![gaps::not_forwarded()]
         };
+        for (home, described) in &self.described {
+            let own = self.addressees.iter().filter(|one| one.home == *home);
+            let databases = BTreeSet::from_iter(own.map(|one| &one.database));
+            let mut lists = unnoted.get(home).into_iter().flatten();
+            if lists.any(|tables| described.misses(tables, databases.len() > 1)) {
+                self.missed.insert(home.clone());
+            }
+        }
+        gaps.extend(self.missed.iter().map(|home| gaps::unnoted(home)));
         for (home, ids) in &self.obsolete {
             if reached.contains(home)
                 && let Err(cause) = delivered::remove(home, ids)
@@ -385,7 +403,8 @@ impl<'a> Forwarding<'a> {
             names.extend(addressee.former_ids.iter().map(|id| tenant.with_value(id)));
         }
         names.remove(&addressee.tenant);
-        let packed = erasures.and_then(|erasures| {
+        let packed = erasures.and_then(|(erasures, described)| {
+            self.described.push((home.clone(), described));
             for mut erasure in erasures {
                 self.pack(before, addressee, &erasure)?;
                 if limit == Some(&addressee.tenant) {

@@ -173,6 +173,19 @@ pub(super) fn owed(home: &Path) -> Problem {
     )
 }
 
+/// Returns the reason that a home gives with a delivery that has no notes, and lacks a table of the person.
+pub(super) fn unnoted(home: &Path) -> Problem {
+    let name = home.file_name().unwrap_or_default().display();
+    Problem::new(
+        format!(
+            "the tenant {name} has deliveries of an earlier release that do not list the person's table, and can have the person in another one"
+        ),
+        format!(
+            "erase each identifier that the person had then, with `--tenant` or `--tenant-schema` for it, or ask the tenant to remove these deliveries with `souverain forget`; then run {CLOSE}"
+        ),
+    )
+}
+
 pub(super) fn notes(path: &Path, cause: &dyn Display) -> Problem {
     Problem::new(
         format!(

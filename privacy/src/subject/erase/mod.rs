@@ -27,6 +27,7 @@ mod restore;
 mod shape;
 mod step;
 mod transaction;
+mod unnoted;
 mod versions;
 mod withheld;
 

@@ -4,17 +4,21 @@ use serde_json::{Map as Object, Value, json};
 use tables::schema::{Schema, Table};
 
 use super::{delivered::Note, entry_map, list::Erasure, origin::Exports};
-use crate::{PrivacyError, toml_file::from_toml};
+use crate::{
+    PrivacyError,
+    subject::{map::Treatment, search::Search},
+    toml_file::from_toml,
+};
 
 /// Table as some deliveries have it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct OldTable {
-    name: String,
+    pub(super) name: String,
     key: Vec<String>,
     identifiers: Vec<String>,
     referring: Vec<(usize, String)>,
     /// Position of the table that has its rows now.
-    heir: Option<usize>,
+    pub(super) heir: Option<usize>,
 }
 
 impl OldTable {
@@ -28,9 +32,19 @@ impl OldTable {
         }
     }
 
-    pub(super) fn has_same_name(&self, schema: &Schema) -> bool {
+    fn has_same_name(&self, schema: &Schema) -> bool {
         self.heir
             .is_some_and(|at| schema.tables[at].name() == self.name)
+    }
+
+    /// Returns true if the main entry needs the rule. Without it, that entry would take rows of others for lack of their earlier
+    /// `via`, or make older releases leave out rows that the map keeps.
+    pub(super) fn is_for_main(&self, search: &Search<'_>) -> bool {
+        let treatment = self
+            .heir
+            .and_then(|at| search.map.rules[at].as_ref()?.treatment);
+        self.has_same_name(&search.schema)
+            || matches!(treatment, Some(Treatment::Keep | Treatment::Overwrite))
     }
 
     /// Returns the earlier name of a referring column of `heir`, if it was renamed.

@@ -26,6 +26,9 @@ pub struct Shapes {
     pub(super) by_id: BTreeMap<u32, Shape>,
     /// Sets of tables that had rows in one delivery. None of them is a new name of another.
     pub(super) together: BTreeSet<BTreeSet<String>>,
+    /// Order in which the deliveries first had each table, with rows or without. Tables that came together have one number.
+    #[serde(default)]
+    pub(super) arrivals: BTreeMap<String, usize>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -139,11 +142,15 @@ impl PersonColumns {
 
 impl Shapes {
     pub(super) fn is_empty(&self) -> bool {
-        self.by_id.is_empty()
+        self.by_id.is_empty() && self.arrivals.is_empty()
     }
 
     pub(super) fn extend(&mut self, other: Self) {
         self.by_id.extend(other.by_id);
+        let next = self.arrivals.len();
+        for table in other.arrivals.into_keys() {
+            self.arrivals.entry(table).or_insert(next);
+        }
         for new in other.together {
             if !self.together.iter().any(|old| new.is_subset(old)) {
                 self.together.retain(|old| !old.is_subset(&new));

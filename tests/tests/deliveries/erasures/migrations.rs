@@ -222,3 +222,23 @@ fn person_who_has_swapped_keys_with_her_stays() {
     assert_erases(&service, &CONFIRM, &["initech"], None);
     assert_eq!(restored(&service, "first.car", "customers"), "3 4");
 }
+
+#[test]
+fn her_key_alone_raises_doubt_if_a_new_table_has_taken_the_name_of_hers() {
+    let persons = ", email TEXT, last_name TEXT";
+    for (columns, is_delivered) in [(persons, true), (persons, false), ("", true)] {
+        let change = format!(
+            "{NEW_ADDRESS} UPDATE customers SET first_name = 'Al', last_name = 'Wed', phone = '9'; {RENAME}
+            CREATE TABLE customers (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants{columns})"
+        );
+        let changes = is_delivered.then_some(change.as_str());
+        let service = history("DELETE FROM customers WHERE id > 2", changes.as_slice());
+        if !is_delivered {
+            migrate(&service, &change);
+        }
+        assert_erases(&service, &[], &["initech"], Some("initech"));
+        assert_eq!(restored(&service, "first.car", "customers"), "2");
+        assert_erases(&service, &CONFIRM, &["initech"], None);
+        assert_eq!(restored(&service, "first.car", "customers"), "");
+    }
+}

@@ -214,6 +214,21 @@ fn damaged_home_keeps_the_request_open_and_gets_the_erasure_later() {
 }
 
 #[test]
+fn damaged_home_of_another_tenant_is_excused_only_by_its_own_files() {
+    let service = Service::shop();
+    for (file, is_closed) in [("account", true), ("reach", false)] {
+        service
+            .server
+            .write(&format!("tenants/initech/delivery/{file}.json"), "damaged");
+        let (_, ran) = service.erase(&["--tenant", "tenant_id=1"]);
+        assert!(
+            ran.stdout.contains(&format!(r#""closed":{is_closed}"#)),
+            "{ran:?}"
+        );
+    }
+}
+
+#[test]
 fn entry_names_no_schema_of_another_tenant() {
     let url = SERVER.create_database("forwarded_erasures");
     for (name, email) in NAMES.iter().zip([ALICE, ALICE, "carol@example.org"]) {

@@ -1,6 +1,7 @@
 //! The program continues the service that `tests/homes/make-service` has archived.
 
 mod deliveries;
+mod erasures;
 mod formats;
 mod server;
 

@@ -23,7 +23,10 @@ const WITNESSES_MAX: usize = 32;
 
 #[derive(Default)]
 pub(super) struct Lineage<'a> {
-    pub(super) has_gone_tables: bool,
+    /// True if a table is gone, or came after the first delivery.
+    pub(super) has_changed: bool,
+    /// Present tables whose rows belong to rows of other tables.
+    dependent: BTreeSet<String>,
     together: BTreeSet<&'a BTreeSet<String>>,
     /// For each table that is gone, the number of its rows that each present table has, with their keys.
     copies: BTreeMap<String, BTreeMap<String, usize>>,
@@ -38,16 +41,22 @@ impl<'a> Lineage<'a> {
     ) -> Result<Self, PrivacyError> {
         let mut lineage = Self::default();
         let present = table_names(&search.schema);
+        for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
+            if rule.as_ref().is_some_and(|rule| !rule.via.is_empty()) {
+                lineage.dependent.insert(table.name().to_owned());
+            }
+        }
         let mut witnesses = BTreeMap::<u64, Vec<Note>>::new();
         let mut columns = BTreeSet::new();
         for &addressee in addressees {
             let shapes = &addressee.reach.shapes;
             lineage.together.extend(&shapes.together);
+            lineage.has_changed |= shapes.arrivals.values().any(|&order| order > 0);
             let mut room = BTreeMap::new();
             for shape in shapes.by_id.values().filter(|one| {
                 (one.has_persons && !one.key.is_empty()) || !present.contains(&*one.table)
             }) {
-                lineage.has_gone_tables |= !present.contains(&*shape.table);
+                lineage.has_changed |= !present.contains(&*shape.table);
                 room.insert(shape.table.as_str(), WITNESSES_MAX);
                 columns.extend(&shape.identifiers);
             }
@@ -124,20 +133,51 @@ impl<'a> Lineage<'a> {
     /// Returns false if the rows of a table that is gone have not become those of `table`, as far as anything shows.
     pub(super) fn may_have_become(&self, addressee: &Addressee, gone: &str, table: &str) -> bool {
         let now = self.heir(table).unwrap_or(table);
-        let is_of_other = match (&addressee.tenant, table.split_once('.')) {
-            (TenantName::Schema(own), Some((schema, _))) => own != schema,
-            _ => false,
-        };
         self.copies
             .get(gone)
             .is_some_and(|copies| copies.contains_key(now))
-            || !(is_of_other || self.heir(gone).is_some() || self.were_together(gone, table))
+            || !(is_of_other(addressee, table)
+                || self.heir(gone).is_some()
+                || self.were_together(gone, table))
+    }
+
+    /// Returns true if a version has the key of a note, in a table of persons that is newer than that of the note.
+    pub(super) fn has_key_in_newer_table(
+        &self,
+        addressee: &Addressee,
+        note: &Note,
+        known: &Version,
+    ) -> bool {
+        if note.bare_key == 0 || note.bare_key != known.bare_key || !note.shape.has_persons {
+            return false;
+        }
+        let arrivals = &addressee.reach.shapes.arrivals;
+        let Some(own) = arrivals.get(&note.shape.table) else {
+            return false;
+        };
+        let is_hers = |name: &str| {
+            name == known.table
+                || (name != note.shape.table && self.heir(name) == Some(known.table.as_str()))
+        };
+        !self.dependent.contains(&known.table)
+            && !is_of_other(addressee, &known.table)
+            && arrivals
+                .iter()
+                .all(|(name, order)| order > own || !is_hers(name))
     }
 
     fn were_together(&self, one: &str, other: &str) -> bool {
         self.together
             .iter()
             .any(|tables| tables.contains(one) && tables.contains(other))
+    }
+}
+
+/// Returns true for a table in the schema of another tenant.
+fn is_of_other(addressee: &Addressee, table: &str) -> bool {
+    match (&addressee.tenant, table.split_once('.')) {
+        (TenantName::Schema(own), Some((schema, _))) => own != schema,
+        _ => false,
     }
 }
 

@@ -292,7 +292,11 @@ impl<'a> Trail<'a> {
         // A new table can have taken the name of hers.
         let may_have_moved = known.bare_key != 0
             && known.bare_key == note.bare_key
-            && (known.has_any(&note.values) || self.lineage.has_moves(table, &known.table));
+            && (known.has_any(&note.values)
+                || self.lineage.has_moves(table, &known.table)
+                || self
+                    .lineage
+                    .has_key_in_newer_table(one.addressee, note, known));
         (one.has_bare_key_of(known) && (known.has_any(&note.values) || may_precede()))
             || (!one.may_live_on && (may_have_moved || one.has_name_of(known) || is_only_lead()))
     }

@@ -51,7 +51,7 @@ impl<'a> Trail<'a> {
         trail.complete_versions(search, found)?;
         let mut leads = trail.leads();
         let mut keys = BTreeSet::from_iter(trail.known.versions.iter().map(|one| one.bare_key));
-        let mut rounds = if trail.lineage.has_gone_tables {
+        let mut rounds = if trail.lineage.has_changed {
             BARE_KEY_ROUNDS
         } else {
             0
@@ -187,12 +187,23 @@ impl<'a> Trail<'a> {
         let database = database_name(search.input.database.description());
         self.candidates.clear();
         for &addressee in addressees {
+            let arrivals = &addressee.reach.shapes.arrivals;
+            let newest = arrivals.values().max();
             let read = delivered::read(addressee, |mut note| {
+                let may_precede = note.shape.has_persons
+                    && bare_keys.contains(&note.bare_key)
+                    && (arrivals.get(&note.shape.table) < newest
+                        || self.known.versions.iter().any(|known| {
+                            self.lineage.has_key_in_newer_table(addressee, &note, known)
+                        }));
                 let is_replaced =
                     note.shape.has_persons && self.lineage.may_be_replaced(&note.shape.table);
                 let table = tables.get(&note.table).filter(|table| {
                     let rule = search.map.rules[table.index].as_ref();
-                    !is_replaced || rule.is_some_and(|rule| rule.via.is_empty())
+                    let lacks = |name: &String| table.column(name).is_err();
+                    let is_other =
+                        is_replaced || (may_precede && note.shape.identifiers.iter().any(lacks));
+                    !is_other || rule.is_some_and(|rule| rule.via.is_empty())
                 });
                 let is_wanted = |note: &Note| {
                     leads.contains(&note.key)
@@ -203,6 +214,7 @@ impl<'a> Trail<'a> {
                             && bare_keys.contains(&note.bare_key)
                             && (table.is_none()
                                 || is_replaced
+                                || may_precede
                                 || note.digests().any(|one| leads.contains(&one))))
                 };
                 if !is_wanted(&note) {
