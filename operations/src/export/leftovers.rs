@@ -1,9 +1,12 @@
 //! Decides once for all tenants which strays are the leftovers of a deleted tenant.
 //!
-//! Leftovers begin as exactly the keys that their id had in that table, and can only shrink. Each other stray gets an *arrival*, a
+//! Leftovers begin as the keys that their id had in that table, with those that are too high to have been anybody's.
+//! Then they can only shrink. Each other stray gets an *arrival*, a
 //! number that grows from round to round. Both files are caches: without them, all strays are new and unexplained.
 
 use std::{
+    cell::LazyCell,
+    cmp::Reverse,
     collections::{BTreeMap, HashMap},
     fs::{self, OpenOptions},
     io::{self, Write},
@@ -12,7 +15,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use privacy::tenant::Division;
+use privacy::tenant::{Division, StrayGroup, Strays};
 use serde::{Deserialize, Serialize};
 use snapshot::clock::now_ms;
 
@@ -20,7 +23,7 @@ use super::gaps;
 use crate::Error;
 
 /// Arrival of leftovers.
-const EXPLAINED: u64 = 0;
+pub(super) const EXPLAINED: u64 = 0;
 /// Size of a group with its sum.
 const RECORD_LEN: usize = 16;
 /// The file of sums loses its outdated records whenever it passes a multiple of this size.
@@ -39,13 +42,58 @@ pub(super) struct Arrivals {
     pub(super) sum: u64,
     /// False without the caches, as after a recovery. Old leftovers then seem new.
     pub(super) has_history: bool,
+    /// Ids of the unexplained strays, each after its latest arrival.
+    pub(super) ids: Vec<(u64, String)>,
+    pub(super) past: Past,
+}
+
+/// Facts for the tenants whose export comes in a later round.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Past {
+    /// Former names of the table.
+    pub(super) names: Vec<String>,
+    /// Ids that have kept all their keys at each arrival, with the number of these keys.
+    pub(super) intact: BTreeMap<u64, usize>,
 }
 
 #[derive(Default, PartialEq, Serialize, Deserialize)]
 struct Record {
     latest: u64,
-    /// Sorted keys of each group, with their arrivals.
+    tables: BTreeMap<String, Table>,
+}
+
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+struct Table {
+    latest: u64,
+    /// Sorted keys of each id, with their arrivals.
     groups: BTreeMap<u64, Vec<(u64, u64)>>,
+    past: Past,
+}
+
+impl Record {
+    /// Finds the table that is gone, and whose strays are most like these.
+    fn renamed(&self, strays: &Strays, division: &Division<'_>) -> Option<(&String, &Table)> {
+        let gone = self
+            .tables
+            .iter()
+            .filter(|(name, _)| !division.key_sums().contains_key(&Strays::top_entry(name)));
+        let alike = gone.filter_map(|(name, table)| {
+            let keys = table
+                .groups
+                .iter()
+                .flat_map(|(id, keys)| keys.iter().map(move |key| (id, key.0)));
+            let common = keys
+                .clone()
+                .filter(|(id, key)| {
+                    strays.groups.get(*id).is_some_and(|group| {
+                        group.keys.binary_search_by_key(key, |one| one.0).is_ok()
+                    })
+                })
+                .count();
+            (common > 0).then(|| ((common, Reverse(keys.count())), (name, table)))
+        });
+        alike.max_by_key(|one| one.0).map(|one| one.1)
+    }
 }
 
 /// Compares the strays of each table with the division before. `home` is that of the operator.
@@ -61,32 +109,69 @@ pub(super) fn arrivals(
     let last: Record = gaps::read(&path);
     let mut record = Record {
         latest: last.latest,
-        groups: BTreeMap::new(),
+        tables: BTreeMap::new(),
     };
     // The clock keeps arrivals growing after the loss of the file.
     let unexplained = now_ms().max(last.latest.saturating_add(1));
-    let mut sums = None;
+    let sums = LazyCell::new(|| read_sums(&sums_path));
+    let empty = Table::default();
     let mut all = BTreeMap::new();
     for (name, strays) in division.strays() {
+        let found = last.tables.get_key_value(name).or_else(|| {
+            last.renamed(strays, division)
+                .filter(|_| !sums.contains_key(&Strays::top_entry(name)))
+        });
+        let (former, before) = found.unwrap_or((name, &empty));
         let mut table = Arrivals {
             has_history: sums_path.exists(),
+            past: before.past.clone(),
             ..Arrivals::default()
         };
-        for (group, keys) in &strays.groups {
-            let sum = keys.iter().copied().fold(0, u64::wrapping_add);
-            let known = last.groups.get(group);
-            let is_explained = known.is_none()
-                && sums.get_or_insert_with(|| read_sums(&sums_path)).get(group) == Some(&sum);
+        table
+            .past
+            .names
+            .extend((former != name).then(|| former.clone()));
+        let mut groups = BTreeMap::new();
+        for (&id, group) in &strays.groups {
+            let known = before.groups.get(&id);
+            let is_explained = known.is_none() && are_leftovers(&sums, former, id, group);
             let new = if is_explained { EXPLAINED } else { unexplained };
-            let dated = with_arrivals(keys, known.map_or(&[], Vec::as_slice), new);
+            let dated = with_arrivals(group, known.map_or(&[], Vec::as_slice), new);
             for &(key, arrival) in &dated {
                 let latest = table.keys.entry(key).or_default();
                 *latest = arrival.max(*latest);
-                table.latest = table.latest.max(arrival);
+                table.sum = table.sum.wrapping_add(key);
             }
-            table.sum = table.sum.wrapping_add(sum);
-            record.groups.insert(*group, dated);
+            if let Some(latest) = dated
+                .iter()
+                .map(|one| one.1)
+                .max()
+                .filter(|&at| at > EXPLAINED)
+            {
+                table.latest = table.latest.max(latest);
+                table.ids.push((latest, group.id.clone()));
+            }
+            groups.insert(id, dated);
         }
+        if table.latest == unexplained {
+            let intact = strays.own.values().filter_map(|(id, keys)| {
+                let count = start_with_sum(keys, *sums.get(&Strays::sum_entry(former, *id))?)?;
+                if before.latest == EXPLAINED {
+                    Some((*id, count))
+                } else {
+                    Some((*id, count.min(*before.past.intact.get(id)?)))
+                }
+            });
+            table.past.intact = intact.collect();
+        }
+        record.tables.insert(
+            name.clone(),
+            Table {
+                latest: table.latest,
+                groups,
+                past: table.past.clone(),
+            },
+        );
         record.latest = record.latest.max(table.latest);
         all.insert(name.clone(), table);
     }
@@ -101,14 +186,46 @@ pub(super) fn arrivals(
     Ok(all)
 }
 
+/// Returns true if a tenant had this id and exactly these keys, apart from those above all that the table had.
+fn are_leftovers(sums: &HashMap<u64, u64>, table: &str, id: u64, group: &StrayGroup) -> bool {
+    let top = sums
+        .get(&Strays::top_entry(table))
+        .copied()
+        .unwrap_or(u64::MAX);
+    let old = group.keys.iter().filter(|(_, rank)| *rank <= top);
+    let sum = old.map(|one| one.0).fold(0, u64::wrapping_add);
+    sums.contains_key(&Strays::living_entry(id))
+        && sums
+            .get(&Strays::sum_entry(table, id))
+            .copied()
+            .unwrap_or(0)
+            == sum
+}
+
+/// Returns the number of keys at the start of a list that have this sum.
+fn start_with_sum(keys: &[u64], sum: u64) -> Option<usize> {
+    let mut rest = sum;
+    let last = keys.iter().position(|key| {
+        rest = rest.wrapping_sub(*key);
+        rest == 0
+    });
+    last.map(|at| at + 1)
+}
+
 /// Gives each key its known arrival, or else the `new` one. Both lists are sorted, and repetitions count.
-fn with_arrivals(keys: &[u64], known: &[(u64, u64)], new: u64) -> Vec<(u64, u64)> {
+fn with_arrivals(group: &StrayGroup, known: &[(u64, u64)], new: u64) -> Vec<(u64, u64)> {
     let mut rest = known.iter().copied().peekable();
-    let date = |&key: &u64| {
+    let date = |&(key, _): &(u64, u64)| {
         while rest.next_if(|other| other.0 < key).is_some() {}
-        rest.next_if(|other| other.0 == key).unwrap_or((key, new))
+        let arrival = if group.shared.contains(&key) {
+            EXPLAINED
+        } else {
+            new
+        };
+        rest.next_if(|other| other.0 == key)
+            .unwrap_or((key, arrival))
     };
-    keys.iter().map(date).collect()
+    group.keys.iter().map(date).collect()
 }
 
 /// Returns the last sum of each group.

@@ -17,7 +17,11 @@ use snapshot::{
     omission::{Omission, OmissionKind},
 };
 
-use super::{gaps, leftovers::Arrivals, orphans::new_mark};
+use super::{
+    gaps,
+    leftovers::{Arrivals, EXPLAINED},
+    orphans::new_mark,
+};
 use crate::{
     Error, Session,
     text::{Printable, first_few},
@@ -25,6 +29,9 @@ use crate::{
 
 /// Key of the mark in [`delivery::Contents::orphan_marks`] that counts for all tables.
 pub(crate) const ANY_TABLE: &str = "";
+
+/// Number of ids that a warning names.
+const IDS_MAX: usize = 3;
 
 /// Strays of a round.
 #[derive(Default)]
@@ -84,13 +91,35 @@ impl Findings {
                 None,
             ),
         };
-        let tables = BTreeSet::from_iter(doubts.values().flatten().cloned());
-        let text = describe(
+        let tables = BTreeSet::from_iter(doubts.values().flatten().map(String::as_str));
+        let text = self.describe(
             &format!("{who} may have"),
-            &Vec::from_iter(tables).join(", "),
+            &Vec::from_iter(tables),
             &gaps::accepting_command(only, plan),
         );
         session.caution("smaller", text)
+    }
+
+    /// Describes a loss for the operator, with the ids that have got rows most recently.
+    fn describe(&self, start: &str, tables: &[&str], command: &str) -> String {
+        let all = BTreeSet::from_iter(tables.iter().flat_map(|name| &self.arrivals[*name].ids));
+        let mut seen = BTreeSet::new();
+        let mut ids = Vec::from_iter(
+            all.into_iter()
+                .rev()
+                .filter(|one| seen.insert(&one.1))
+                .map(|one| format!("{:?}", one.1)),
+        );
+        if ids.len() > IDS_MAX {
+            ids.truncate(IDS_MAX);
+            ids.push("…".to_owned());
+        }
+        let text = format!(
+            "{start} lost rows of {} to an id that no tenant has ({}), so the delivery from before stays; correct or delete the rows that belong to such ids, or run `{command}`",
+            tables.join(", "),
+            ids.join(", "),
+        );
+        Printable(&text).to_string()
     }
 }
 
@@ -109,20 +138,26 @@ impl Comparison<'_> {
         if all.is_empty() && losses.tables.is_empty() {
             return Ok(losses);
         }
-        let mut earlier = std::mem::take(&mut losses.tables);
+        let earlier = std::mem::take(&mut losses.tables);
         for table in source.tables() {
             let Some(strays) = all.get(&table.name) else {
                 continue;
             };
             let arrivals = &self.findings.arrivals[&table.name];
             let mut known = Known {
-                own: strays.own.get(&self.position).cloned().unwrap_or_default(),
+                own: strays
+                    .own
+                    .get(&self.position)
+                    .map(|own| own.1.clone())
+                    .unwrap_or_default(),
                 sum: arrivals.sum,
                 latest: arrivals.latest,
                 ..Known::default()
             };
-            let last = earlier.remove(&table.name);
-            if let Some(last) = &last {
+            known.own.sort_unstable();
+            let names = arrivals.past.names.iter().chain([&table.name]);
+            let last = names.rev().find_map(|name| earlier.get(name));
+            if let Some(last) = last {
                 known.compare(last, arrivals, strays.is_exact);
             } else if known.latest > 0 {
                 self.judge_first(&table.name, table.rows, strays, &mut known)?;
@@ -131,7 +166,7 @@ impl Comparison<'_> {
                 losses.mark = new_mark()?;
             }
             if let Some(last) = last.filter(|_| !self.accepts_losses) {
-                known.inherit(&last, arrivals);
+                known.inherit(last, arrivals);
             }
             self.report(&table.name, &known)?;
             losses.tables.insert(table.name, known);
@@ -142,7 +177,7 @@ impl Comparison<'_> {
         Ok(losses)
     }
 
-    /// Judges unexplained strays without earlier keys, by the number of rows in the last delivery.
+    /// Judges unexplained strays without earlier keys, by their sum and the number of rows in the last delivery.
     fn judge_first(
         &self,
         name: &str,
@@ -160,22 +195,36 @@ impl Comparison<'_> {
             .find(|table| table.name == name)
             .map(|table| table.rows);
         let has_fewer = before > Some(rows);
-        let had_none = before == Some(0) && contents.orphan_check.is_none();
-        known.doubt_after = (!had_none).then_some(0);
+        let arrivals = &self.findings.arrivals[name];
+        let intact = strays
+            .own
+            .get(&self.position)
+            .and_then(|(id, _)| arrivals.past.intact.get(id));
+        // The sums are a cache, so they can be older than the delivery.
+        let has_all = intact
+            .zip(before)
+            .is_some_and(|(&kept, before)| before + known.own.len() as u64 <= rows + kept as u64)
+            && known
+                .own
+                .iter()
+                .all(|key| arrivals.keys.get(key) <= Some(&EXPLAINED));
+        // An unchecked delivery can already lack the row.
+        if (has_all || before == Some(0)) && contents.orphan_check.is_none() {
+            return Ok(());
+        }
+        known.doubt_after = Some(EXPLAINED);
         // In a whole day, ordinary deletions are too likely.
-        known.has_shrunk = has_fewer
-            && strays.has_unknown_id
-            && last.is_frequent
-            && self.findings.arrivals[name].has_history;
+        known.has_shrunk =
+            has_fewer && strays.has_unknown_id && last.is_frequent && arrivals.has_history;
         Ok(())
     }
 
     fn report(&self, table: &str, known: &Known) -> Result<(), Error> {
         let home = self.home.path();
         let text = |start| {
-            describe(
+            self.findings.describe(
                 start,
-                table,
+                &[table],
                 &gaps::accepting_command(Some(home), self.plan),
             )
         };
@@ -235,7 +284,8 @@ impl Known {
 
     /// Finds the losses since the last comparison.
     fn compare(&mut self, last: &Self, strays: &Arrivals, is_exact: bool) {
-        let is_lost = |key: &u64| is_exact && self.sum != last.sum && strays.keys.contains_key(key);
+        let is_lost =
+            |key: &u64| is_exact && self.sum != last.sum && strays.keys.get(key) > Some(&EXPLAINED);
         let (lost, deleted): (Vec<_>, Vec<_>) = gone(&last.own, &self.own).partition(is_lost);
         self.lost = lost;
         // If tenants can have equal keys, a new row can have taken the place of a lost one.
@@ -259,13 +309,6 @@ impl Known {
             self.has_shrunk = last.has_shrunk;
         }
     }
-}
-
-fn describe(start: &str, tables: &str, command: &str) -> String {
-    let text = format!(
-        "{start} lost rows of {tables} to an id that no tenant has, so the delivery from before stays; correct or delete the rows with such ids, or run `{command}`"
-    );
-    Printable(&text).to_string()
 }
 
 /// Returns the difference of two sorted lists, in which repetitions count.

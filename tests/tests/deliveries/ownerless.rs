@@ -189,6 +189,12 @@ fn only_unexplained_strays_warn_and_once_for_all_tenants() {
          CREATE TABLE visits (page TEXT, tenant_id INT NOT NULL REFERENCES tenants);
          INSERT INTO tenants VALUES (1), (2), (3), (4), (5);
          INSERT INTO notes (tenant_id) SELECT a.id FROM tenants a, tenants b ORDER BY a.id;
+         CREATE TABLE remarks (id INTEGER PRIMARY KEY, note_id INT NOT NULL REFERENCES notes);
+         CREATE TABLE stars (id INTEGER PRIMARY KEY, remark_id INT NOT NULL REFERENCES remarks);
+         INSERT INTO remarks SELECT id, id FROM notes WHERE id % 5 = 0;
+         INSERT INTO stars SELECT id, id FROM remarks;
+         CREATE TABLE tags (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants);
+         INSERT INTO tags VALUES (1, 1), (2, 2);
          INSERT INTO settings SELECT id FROM tenants;
          INSERT INTO visits SELECT 'home', tenant_id FROM notes",
     );
@@ -216,7 +222,8 @@ fn only_unexplained_strays_warn_and_once_for_all_tenants() {
     check("", "", 0, None);
     run(&operator, "tenant remove t4 --tenants tenants --yes").succeeded();
     // The run fails only for the deleted tenant that is still hosted.
-    let leave = "DELETE FROM tenants WHERE id > 2; DELETE FROM notes WHERE id = 1";
+    let leave = "INSERT INTO notes VALUES (26, 5); INSERT INTO remarks VALUES (26, 26);
+        DELETE FROM tenants WHERE id > 2; DELETE FROM notes WHERE id = 1";
     check(leave, " --dry-run", 1, None);
     check("", "", 1, None);
     run(&operator, "tenant remove t3 --tenants tenants --yes").succeeded();
@@ -233,6 +240,20 @@ fn only_unexplained_strays_warn_and_once_for_all_tenants() {
         Some("2 tenants (t1, t2) may have lost rows of notes, settings"),
     );
     check("", " --accept-smaller", 0, None);
+    check("ALTER TABLE notes RENAME TO papers", "", 0, None);
+    let repointed = "UPDATE stars SET remark_id = 15 WHERE id = 5";
+    check(
+        repointed,
+        "",
+        1,
+        Some(r#"it has lost rows of stars to an id that no tenant has ("3")"#),
+    );
+    check("UPDATE stars SET remark_id = 5 WHERE id = 5", "", 0, None);
+    // Sums clear only the second tenant, also after a run has replaced them.
+    let first =
+        "UPDATE tags SET tenant_id = 77 WHERE id = 1; INSERT INTO tags VALUES (3, 1), (4, 2)";
+    check(first, " --only t2", 0, None);
+    check("", "", 0, Some("tenant t1 may have lost rows of tags"));
     // Earlier releases kept no keys.
     for file in ["all.orphans", "keys.sums"] {
         std::fs::remove_file(operator.home().join(format!("plans/nightly.{file}")))
@@ -245,6 +266,32 @@ fn only_unexplained_strays_warn_and_once_for_all_tenants() {
         .expect("deletes");
     }
     check("", "", 0, Some("`souverain run nightly --accept-smaller`"));
+}
+
+/// A recovered server has no caches.
+#[test]
+fn leftovers_without_a_history_fail_no_frequent_plan() {
+    let service = Service::start();
+    let operator = &service.operator;
+    run(operator, "plan remove nightly --yes").succeeded();
+    let _acme = service.acme();
+    run(
+        operator,
+        "plan add live sqlite:app.db --each-tenant tenants.id --every 1h",
+    )
+    .succeeded();
+    run(operator, "run live").succeeded();
+    std::fs::remove_file(operator.home().join("plans/live.keys.sums")).expect("deletes");
+    operator.sqlite(
+        "app.db",
+        "DELETE FROM tenants WHERE id = 2; DELETE FROM notes WHERE id = 1",
+    );
+    let output = run(operator, "run live");
+    assert!(
+        output.code == Some(0) && output.stderr.contains("may have lost"),
+        "{}",
+        output.stderr
+    );
 }
 
 #[test]
@@ -319,7 +366,10 @@ fn assert_rounds_explain_leftovers(method: &str) {
     deliver("anvil", "INSERT INTO tenants VALUES (3);");
     host(&service.operator, 3);
     deliver("barrel", "");
-    deliver("chisel", "INSERT INTO notes VALUES (30, 3, '');");
+    deliver(
+        "chisel",
+        "INSERT INTO notes VALUES (30, 3, ''); INSERT INTO replies VALUES (30, 30, NULL), (31, NULL, 30);",
+    );
     // Only rounds have seen the rows of the third tenant, and only the full pass those of the second.
     let replaced = deliver("drill", "");
     deliver(
@@ -331,8 +381,13 @@ fn assert_rounds_explain_leftovers(method: &str) {
     assert!(!acme.snapshot_cids().contains(&replaced));
     deliver("hammer", REKEYED);
     deliver("ingot", "");
-    deliver("jigsaw", "");
-    assert!(acme.snapshot_cids().contains(&complete) && on_server(&service).contains(&complete));
+    let with_reply = deliver("jigsaw", "");
+    deliver("kiln", "UPDATE replies SET parent_id = 31 WHERE id = 14;");
+    deliver("lathe", "");
+    deliver("mallet", "");
+    for cid in [complete, with_reply] {
+        assert!(acme.snapshot_cids().contains(&cid) && on_server(&service).contains(&cid));
+    }
 }
 
 /// Commits a word together with other changes, and returns the delivery that has it.

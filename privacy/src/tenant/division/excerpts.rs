@@ -5,6 +5,7 @@ use std::{cell::OnceCell, collections::BTreeSet, ops::Range};
 use tables::schema::Schema;
 
 use super::{
+    lineage::Hashing,
     links::Links,
     numbering::{NOBODY, STRANGER, TenantNumbers},
     search::Search,
@@ -51,7 +52,7 @@ impl Excerpts {
             settled,
             ids,
             &mut TenantNumbers::new(ids),
-            false,
+            Hashing::Nothing,
         )?;
         if settled.scope.rules.is_some() {
             links.explain(settled, &links.with_tenant())?;

@@ -8,8 +8,9 @@ use std::{
 use tables::schema::Schema;
 
 use super::{
+    lineage::{Hashing, Lineage},
     numbering::{KeyNumbers, NOBODY, STRANGER, TenantNumbers},
-    strays::{NamedIds, TenantKey, hash_key},
+    strays::{NamedIds, TenantKey},
 };
 use crate::{
     PrivacyError, Problem,
@@ -62,20 +63,21 @@ pub(super) struct Links {
     /// Names of the tables with [strays](super::strays), if all rows were read.
     pub(super) stray_tables: BTreeSet<String>,
     pub(super) named_ids: NamedIds,
+    pub(super) lineage: Option<Lineage>,
     pub(super) key_count: usize,
     /// See [`KeyReader::unused`].
     pub(super) unused: BTreeSet<String>,
 }
 
 impl Links {
-    /// Reads the keys of all tables that an excerpt needs. With `sums_keys`, the input must return whole rows.
+    /// Reads the keys of all tables that an excerpt needs.
     pub(super) fn read<'s>(
         input: &mut Input<'_>,
         schema: &'s Schema,
         settled: &Settled,
         ids: &[String],
         tenants: &mut TenantNumbers<'s>,
-        sums_keys: bool,
+        hashing: Hashing<'_>,
     ) -> Result<Self, PrivacyError> {
         let (references, declared) = (settled.all_references(), settled.map.references.len());
         let flags = references.iter().enumerate().map(|(index, reference)| {
@@ -111,8 +113,9 @@ impl Links {
         let (mut rows, mut named) = (Vec::new(), Vec::new());
         let tenant_key = TenantKey::of(schema, settled);
         let mut named_ids = NamedIds::default();
-        // Hash of each tenant's id, and the sum of its keys in the current table. Its further rows need no lookup.
-        let mut seen: Vec<Option<(u64, u64)>> = vec![None; ids.len()];
+        let mut lineage = tenant_key.and_then(|_| Lineage::new(schema.tables.len(), hashing));
+        // Root of each tenant that the current table has named. Its further rows need no lookup.
+        let mut seen = vec![None; ids.len()];
         for (table, column) in schema.tables.iter().zip(settled.tenant_columns(schema)) {
             let start = named.len() as u32;
             let column = column.map(|(column, domain)| (column, tenants.add_domain(domain, ids)));
@@ -120,27 +123,43 @@ impl Links {
             let mut uses = reader.uses_of(table);
             uses.columns.extend(column.map(|(column, _)| column));
             let is_excluded = settled.paths[table.index] == Path::Excluded;
-            if roles[table.index] != Role::Excluded {
+            let mut is_needed = roles[table.index] != Role::Excluded;
+            if let Hashing::Tables(flags) = hashing {
+                is_needed &= flags[table.index];
+                uses.columns.extend(
+                    (0..table.columns.len())
+                        .filter(|at| table.primary.is_empty() || table.primary.contains(at)),
+                );
+            }
+            if is_needed {
                 let read = input.rows(table, &uses.columns, |row| {
                     let mut tenant = NOBODY;
+                    let mut root = None;
                     if let Some((column, domain)) = column
                         && let Some(text) = settled.scope.tenant_in(row, column)?
                     {
                         tenant = tenants.number(domain, &text);
                         if let Some(key) = tenant_key {
-                            let hash = if sums_keys { hash_key(row, column) } else { 0 };
-                            if tenant == STRANGER {
-                                named_ids.add_keys(table.index, key.hash(&text), hash);
+                            let mut find = || {
+                                let id = key.hash(&text);
+                                named_ids.add(table.index, id);
+                                lineage
+                                    .as_mut()
+                                    .map_or(0, |lineage| lineage.root(id, &text))
+                            };
+                            root = Some(if tenant == STRANGER {
+                                find()
                             } else {
-                                let (_, sum) = seen[tenant as usize]
-                                    .get_or_insert_with(|| (key.hash(&text), 0));
-                                *sum = sum.wrapping_add(hash);
-                            }
+                                *seen[tenant as usize].get_or_insert_with(find)
+                            });
                         }
+                    }
+                    if let Some(lineage) = &mut lineage {
+                        lineage.add(row, column.map(|(column, _)| column), root);
                     }
                     let own = named.len() as u32;
                     named.push(tenant);
-                    if tenant == NOBODY {
+                    if tenant == NOBODY && !matches!(hashing, Hashing::Tables(_)) {
                         unowned.read(&settled.scope, &clues[table.index], u64::from(own), row)?;
                     }
                     unclear.extend(is_excluded.then_some(u64::from(own)));
@@ -176,9 +195,7 @@ impl Links {
                     }
                 })?;
             }
-            for (id, sum) in seen.iter_mut().filter_map(Option::take) {
-                named_ids.add_keys(table.index, id, sum);
-            }
+            seen.fill(None);
             rows.push(start..named.len() as u32);
         }
         let key_count = keys.len as usize;
@@ -198,6 +215,7 @@ impl Links {
                 .map(|key| key.stray_tables(&named_ids))
                 .unwrap_or_default(),
             named_ids,
+            lineage,
             key_count,
         })
     }

@@ -9,6 +9,7 @@
 mod cache;
 pub(super) mod excerpts;
 mod exportable;
+mod lineage;
 mod links;
 mod numbering;
 mod read;
@@ -34,7 +35,7 @@ use self::{cache::Cache, shares::Shares, strays::TenantKey};
 pub use self::{
     exportable::ExportableTable,
     row_keys::RowKeys,
-    strays::Strays,
+    strays::{StrayGroup, Strays},
     survey::{Survey, TableOwner},
 };
 use super::{TenantSource, analysis::Analysis, lookup::dangling::is_trusted};
@@ -191,14 +192,14 @@ impl Division<'_> {
             .unwrap_or_default()
     }
 
-    /// Returns the keys of each table in which a row names a tenant that does not exist.
+    /// Returns the keys of each table in which a row belongs to an id that no tenant has.
     #[must_use]
     pub fn strays(&self) -> &BTreeMap<String, Strays> {
         &self.strays
     }
 
     /// Returns the sum of the keys that [`Strays::groups`] would have after the deletion of a tenant. A whole division has them for
-    /// all living tenants, and another for the wanted ones.
+    /// all living tenants, and another for the wanted ones. See [`Strays::sum_entry`] and the two functions after it.
     #[must_use]
     pub fn key_sums(&self) -> &HashMap<u64, u64> {
         &self.key_sums

@@ -112,7 +112,7 @@ impl KeyNumbers {
 }
 
 /// Parses up to 19 digits without a leading zero, so no two texts give the same integer.
-fn positive_integer(text: &[u8]) -> Option<u64> {
+pub(super) fn positive_integer(text: &[u8]) -> Option<u64> {
     if text.len() > 19 || *text.first()? == b'0' {
         return None;
     }

@@ -232,9 +232,7 @@ impl<'a> Division<'a> {
                 progress,
             )?;
             let key = TenantKey::of(self.analysis.schema(), &shares.settled);
-            if let Some(key) = key {
-                self.key_sums = key.key_sums(&links.named_ids, recipients);
-            }
+            self.key_sums = std::mem::take(&mut shares.key_sums);
             if self.is_whole {
                 let mut input = self.cache.input(None, progress);
                 self.strays = strays::read(&mut input, key, &links.stray_tables, recipients)?;

@@ -2,7 +2,7 @@
 
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap},
     ops::{ControlFlow, Range},
     panic,
     sync::atomic::{AtomicUsize, Ordering},
@@ -15,11 +15,13 @@ use tables::schema::Schema;
 
 use super::{
     cache::{Cache, Excerpt},
+    lineage::Hashing,
     links::Links,
     numbering::TenantNumbers,
     row_keys::{self, RowKeys, TableKeys},
     search::{Search, Share},
     spool::{BLOCK_LEN_MAX, Block, SpoolWriter},
+    strays::TenantKey,
 };
 use crate::{
     PrivacyError,
@@ -49,6 +51,7 @@ pub(super) struct Shares {
     is_divided: Vec<bool>,
     shares: Vec<Share>,
     keys: Vec<TableKeys>,
+    pub(super) key_sums: HashMap<u64, u64>,
     /// Blocks of each tenant, with their tables.
     blocks: Vec<Vec<(usize, Block)>>,
     /// Tenants whose id is equal to another one.
@@ -86,11 +89,22 @@ impl Shares {
             is_whole,
         } = recipients;
         let (mut input, mut tenants) = (cache.input(None, progress), TenantNumbers::new(ids));
-        let mut links = Links::read(&mut input, schema, &settled, ids, &mut tenants, true)?;
+        let mut links = Links::read(
+            &mut input,
+            schema,
+            &settled,
+            ids,
+            &mut tenants,
+            Hashing::All,
+        )?;
         if let Some(table) = settled.labels {
             cache.load(table, progress)?;
         }
-        let with_tenant = links.with_tenant();
+        let (with_tenant, key_sums) =
+            match TenantKey::of(schema, &settled).zip(links.lineage.take()) {
+                Some((key, lineage)) => key.key_sums(&links, &lineage, recipients),
+                None => (links.with_tenant(), HashMap::new()),
+            };
         let mut ownerless = links.explain(&settled, &with_tenant)?;
         let unexplained = owners::unexplained_rows(schema, &ownerless);
         let owner_counts = if counts_owners {
@@ -165,6 +179,7 @@ impl Shares {
             )?,
             warnings: unused.chain(counted).chain(unexplained).collect(),
             owner_counts,
+            key_sums,
             tenantless,
             caution: owners::referrers(&referrers),
             is_divided: is_divided.collect(),
