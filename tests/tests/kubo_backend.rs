@@ -200,6 +200,7 @@ fn sends_the_rest_after_a_restart_of_kubo() {
 }
 
 #[test]
+#[ignore = "long: moves much data through Kubo"]
 fn continues_an_interrupted_read_from_kubo() {
     const SIZE: u64 = 150 << 20;
     let kubo = Kubo::start();

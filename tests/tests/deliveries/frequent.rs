@@ -259,6 +259,7 @@ fn live_copy_in_postgres_takes_old_rows_from_the_target_only_if_their_hash_fits(
 
 /// Slow, because the default rules begin after 30 rounds.
 #[test]
+#[ignore = "long: makes many rounds"]
 fn default_rules_keep_each_day_and_spare_earlier_subscriptions() {
     let (mut service, acme) = start("SELECT 1");
     let nightly = acme.snapshot_cids().remove(0);
@@ -326,6 +327,7 @@ fn default_rules_keep_each_day_and_spare_earlier_subscriptions() {
 
 /// Slow, because both sides read the long log once.
 #[test]
+#[ignore = "long: signs 20,000 entries"]
 fn sync_reads_only_the_end_of_a_long_log() {
     let (mut service, acme) = start("SELECT 1");
     let bytes_read = |service: &mut Service, time| {

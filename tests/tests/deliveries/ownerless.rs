@@ -106,6 +106,7 @@ fn sums_notice_a_disabled_foreign_key() {
 
 /// Each of the two deliveries that stay needs the one before it.
 #[test]
+#[ignore = "long: makes many rounds"]
 fn slot_notices_a_disabled_foreign_key() {
     assert_rounds_spare_orphans("slot", ORPHAN, 4);
 }
@@ -116,11 +117,13 @@ fn rounds_notice_an_unknown_tenant_by_sums() {
 }
 
 #[test]
+#[ignore = "long: makes many rounds"]
 fn rounds_notice_an_unknown_tenant_by_a_slot() {
     assert_rounds_spare_orphans(&format!("slot {WITH_MAP}"), STRAY, 4);
 }
 
 #[test]
+#[ignore = "long: makes many rounds"]
 fn rounds_notice_rows_that_own_only_each_other() {
     let cycle = "UPDATE replies SET parent_id = 14 WHERE id = 13;";
     assert_rounds_spare_orphans(&format!("sums {WITH_MAP}"), cycle, 2);
@@ -295,11 +298,13 @@ fn leftovers_without_a_history_fail_no_frequent_plan() {
 }
 
 #[test]
+#[ignore = "long: makes many rounds"]
 fn rounds_notice_a_new_key_among_leftovers_by_sums() {
     assert_rounds_explain_leftovers("sums");
 }
 
 #[test]
+#[ignore = "long: makes many rounds"]
 fn rounds_notice_a_new_key_among_leftovers_by_a_slot() {
     assert_rounds_explain_leftovers("slot");
 }

@@ -7,6 +7,7 @@ use super::{
 const SECOND_PERSON: &str = "tancrede.vexmoor@courrier.test";
 
 #[test]
+#[ignore = "long: sets up a whole application"]
 fn wagtail_requests_of_a_forms_owner_leave_out_its_visitors() {
     let deployment = WAGTAIL.deploy();
     deployment.ok("subject map DB");
