@@ -49,7 +49,9 @@ impl Before<'_> {
         addressees: &[&'t Addressee],
         limit: Option<&TenantName>,
     ) -> Result<Vec<(&'t Addressee, Option<Person>)>, PrivacyError> {
-        let (person, stored, first) = (self.person.clone(), self.stored, &addressees[0].tenant);
+        let person = self.person.clone();
+        let stored = self.stored;
+        let first = &addressees[0].tenant;
         let mut search = self.search(limit.unwrap_or(first))?;
         let number_of_first = limit
             .is_none()
@@ -94,7 +96,8 @@ impl Before<'_> {
         let mut person = known.unwrap_or_default();
         // The tenant that received a request knows the name in it.
         let named = (limit == Some(tenant)).then(|| person.clone());
-        let (whole, stored) = (self.person.clone(), self.stored);
+        let whole = self.person.clone();
+        let stored = self.stored;
         let mut search = self.search(tenant)?;
         let found = search.find(whole)?;
         if is_holder && limit.is_none_or(|limit| limit == tenant) {

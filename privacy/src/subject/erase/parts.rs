@@ -52,7 +52,8 @@ pub(super) fn references_in(
     found: &Found,
     rows: &RowSet,
 ) -> Result<Person, PrivacyError> {
-    let (mut part, mut identifiers) = (Person::default(), BTreeSet::new());
+    let mut part = Person::default();
+    let mut identifiers = BTreeSet::new();
     for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
         // Personal rows without a tenant are in no delivery.
         let Some(rule) = rule.as_ref().filter(|rule| rule.personal_without.is_none()) else {
