@@ -6,11 +6,13 @@ use std::{
     path::Path,
 };
 
+use cid::Cid;
 use privacy::subject::{DeliveredPersons, Reach};
+use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
 
 use super::Account;
-use crate::{DeliveryError, files, subscription::kept_contents};
+use crate::{Contents, DeliveryError, files, history::Delivery};
 
 const FILE: &str = "reach.json";
 
@@ -18,7 +20,8 @@ const FILE: &str = "reach.json";
 pub struct Reaches {
     /// Reach of all deliveries so far, by the [name of their database](super::Selection::database).
     databases: BTreeMap<String, Reach>,
-    /// Index in the log from which all deliveries have notes of their persons. Earlier releases made none.
+    /// Index in the log from which all deliveries have notes of their persons, unless the newest one has none.
+    /// Earlier releases make no notes, and can leave this member as it is.
     #[serde(default)]
     noted_since: Option<u64>,
 }
@@ -39,6 +42,12 @@ impl Reaches {
         self.databases.is_empty() || self.databases.values().any(|one| one.has_foreign_rows)
     }
 
+    /// Returns false if no delivery of an earlier release precedes the newest one of this release.
+    #[must_use]
+    pub fn may_lack_notes(&self) -> bool {
+        self.noted_since != Some(0)
+    }
+
     /// Records the reach of a delivery. The caller has the lock of the account.
     pub(super) fn add(
         account: &Account<'_>,
@@ -52,12 +61,10 @@ impl Reaches {
         let path = home.path();
         let mut all = Self::read(path)?;
         let before = all.clone();
-        if all.noted_since.is_none() {
-            all.noted_since = Some(if is_first {
-                0
-            } else {
-                account.log()?.head().size
-            });
+        if is_first {
+            all.noted_since.get_or_insert(0);
+        } else if all.noted_since.is_none() || account.is_newest_unnoted().unwrap_or(true) {
+            all.noted_since = Some(account.log()?.head().size);
         }
         let known = all.databases.entry(database.to_owned()).or_default();
         known.extend(reach);
@@ -74,18 +81,44 @@ impl Account<'_> {
     /// Returns the names of the tables in each delivery without notes, or no names if its list is lost.
     pub fn unnoted_tables(&self) -> Result<BTreeSet<BTreeSet<String>>, DeliveryError> {
         let path = self.home.path();
-        let end = Reaches::read(path)?.noted_since.unwrap_or(u64::MAX);
+        let end = if self.is_newest_unnoted()? {
+            u64::MAX
+        } else {
+            Reaches::read(path)?.noted_since.unwrap_or(u64::MAX)
+        };
         let mut lists = BTreeSet::new();
         if end == 0 {
             return Ok(lists);
         }
         for delivery in self.history()?.deliveries {
             if delivery.seq < end && !delivery.is_frequent {
-                let contents = kept_contents(path, &delivery.contents)?.unwrap_or_default();
-                let names = contents.tables.into_iter().map(|table| table.name);
-                lists.insert(names.chain(contents.withheld).collect());
+                let (contents, is_noted) = self.contents_of(&delivery)?.unwrap_or_default();
+                if !is_noted {
+                    let names = contents.tables.into_iter().map(|table| table.name);
+                    lists.insert(names.chain(contents.withheld).collect());
+                }
             }
         }
         Ok(lists)
+    }
+
+    /// Returns true if the list of the newest delivery shows that an earlier release has made it, as in a downgrade.
+    fn is_newest_unnoted(&self) -> Result<bool, DeliveryError> {
+        let newest = tlog::pick_newest(self.home, &Action::DELIVER, |fields| {
+            Delivery::of(Cid::default(), fields)
+        })?;
+        // Those releases make no frequent deliveries.
+        let Some(newest) = newest.filter(|one| !one.is_frequent) else {
+            return Ok(false);
+        };
+        Ok(self
+            .contents_of(&newest)?
+            .is_some_and(|(_, is_noted)| !is_noted))
+    }
+
+    /// See [`Contents::parse_noted`].
+    fn contents_of(&self, delivery: &Delivery) -> Result<Option<(Contents, bool)>, DeliveryError> {
+        let bytes = files::kept(self.home.path(), &delivery.contents)?;
+        Ok(bytes.and_then(|bytes| Contents::parse_noted(&bytes)))
     }
 }

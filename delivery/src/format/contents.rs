@@ -76,6 +76,9 @@ struct Wire {
     v: u64,
     /// Keeps readers of the log from guessing the numbers.
     salt: String,
+    /// True if the server has made notes of the persons in the delivery. Earlier releases made none.
+    #[serde(default)]
+    noted: bool,
     #[serde(flatten)]
     contents: Contents,
 }
@@ -85,6 +88,7 @@ impl Contents {
         let wire = Wire {
             v: 1,
             salt: data_encoding::HEXLOWER.encode(salt),
+            noted: true,
             contents: self.clone(),
         };
         serde_json::to_vec(&wire).expect("plain structures serialize")
@@ -92,8 +96,13 @@ impl Contents {
 
     #[must_use]
     pub fn parse(bytes: &[u8]) -> Option<Self> {
+        Self::parse_noted(bytes).map(|(contents, _)| contents)
+    }
+
+    /// Returns the list, and true if the server has made notes of the persons in its delivery.
+    pub(crate) fn parse_noted(bytes: &[u8]) -> Option<(Self, bool)> {
         let wire: Wire = serde_json::from_slice(bytes).ok()?;
-        (wire.v == 1).then_some(wire.contents)
+        (wire.v == 1).then_some((wire.contents, wire.noted))
     }
 
     /// Returns the tables of an earlier delivery that have disappeared with rows, or lost at least half of them.

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::{
     PersonOptions, Search, Who, download,
-    forward::{Tenants, name_of},
+    forward::{Tenants, count_and_names, name_of},
     log_requests, mirrors, rows, warn_of_all, warn_of_gaps,
 };
 use crate::{Error, Session, input::KeyOptions, text::Printable};
@@ -52,6 +52,9 @@ pub struct Report {
     /// Names of the hosted tenants that get the erasure with their deliveries.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tenants: Vec<String>,
+    /// Names of the hosted tenants with deliveries of an earlier release, in which the server cannot search for the person.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unsearched_tenants: Vec<String>,
     /// Those of `tenants` that only hold rows of the tenant to which the request is limited.
     #[serde(skip)]
     pub(super) third_parties: Vec<String>,
@@ -170,6 +173,9 @@ impl<'a> Planned<'a> {
             }
             tenants.drop_replaced(session, &self.search.maps);
             tenants.excuse_others(home, self.search.tenants.limit());
+            if let Some(limit) = self.search.tenants.limit() {
+                tenants.cover_only(limit);
+            }
             let (progress, marks) = (&session.progress, self.erasure.marks(home));
             let addressees = std::mem::take(&mut tenants.addressees);
             let publish = |forwarded| tenants.publish(session, forwarded);
@@ -181,7 +187,7 @@ impl<'a> Planned<'a> {
             let deleted = download::delete_marked(home, &marks, self.search.tenants.limit());
             drop(step);
             log_requests(session, &done.requests);
-            let report = Report::new(&done, std::mem::take(&mut tenants.names));
+            let report = Report::new(&done, &tenants);
             let reported = (tenants.report_failures(session))
                 .and(deleted.or_else(|error| warn_of_download(session, &error)))
                 .and(report.send(session, &done, on_event));
@@ -206,7 +212,7 @@ impl Report {
         format!("{deleted} deleted, {overwritten} overwritten, {kept} kept, {unlinked} unlinked")
     }
 
-    fn new(erasure: &CompletedErasure, tenants: Vec<String>) -> Self {
+    fn new(erasure: &CompletedErasure, tenants: &Tenants) -> Self {
         let done = &erasure.plans;
         let files = done.iter().flat_map(|plan| &plan.files);
         let count = |actions: &[Action]| -> u64 {
@@ -231,7 +237,8 @@ impl Report {
             views: done.iter().map(|plan| plan.views.len()).sum(),
             requests: erasure.requests.clone(),
             closed: erasure.gaps.is_empty(),
-            tenants,
+            tenants: tenants.names.clone(),
+            unsearched_tenants: tenants.unnoted.clone(),
             third_parties: erasure
                 .third_parties
                 .iter()
@@ -261,6 +268,10 @@ impl Report {
         if !self.tenants.is_empty() {
             let names = self.tenants.join(", ");
             session.log_entry.add_detail("tenants", &names);
+        }
+        if !self.unsearched_tenants.is_empty() {
+            let names = count_and_names(&self.unsearched_tenants);
+            session.log_entry.add_detail("unsearched", &names);
         }
         on_event(Event::Erased(self))?;
         session.note("keep a new copy of the list of erasures outside this home: `souverain subject erasures FILE`");

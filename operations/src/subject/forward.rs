@@ -18,6 +18,9 @@ use tlog::LogError;
 
 use crate::{Error, Session, export::binding, text::Printable};
 
+/// Maximum number of tenants that the warning about deliveries without notes names.
+const NAMED_TENANTS_MAX: usize = 5;
+
 /// The tenants that have got deliveries from a server's home.
 #[derive(Default)]
 pub(super) struct Tenants {
@@ -29,8 +32,10 @@ pub(super) struct Tenants {
     bindings: BTreeMap<PathBuf, Binding>,
     /// Names of the tenants whose lists have the erasure, but whose logs wait for the confirmation of a restore.
     paused: Vec<String>,
-    /// Names of the tenants that have the erasure, and deliveries without notes.
-    unnoted: Vec<String>,
+    /// Homes whose deliveries the request covers, whether they get the erasure or not.
+    covered: BTreeSet<PathBuf>,
+    /// Names of their tenants, if they have deliveries without notes.
+    pub(super) unnoted: Vec<String>,
     /// Tenants that may lack the erasure, each with the reason.
     failures: Vec<(String, Error)>,
 }
@@ -51,6 +56,13 @@ impl Tenants {
             Vec::new()
         });
         for hosted in all {
+            if hosted
+                .state
+                .as_ref()
+                .is_ok_and(|state| !state.selections.is_empty())
+            {
+                tenants.covered.insert(hosted.path.clone());
+            }
             match hosted
                 .state
                 .and_then(|state| Ok((state, Binding::of_home(&hosted.path)?)))
@@ -223,6 +235,16 @@ impl Tenants {
             .retain(|(whom, _)| is_excused.get(whom) != Some(&true));
     }
 
+    /// Narrows the covered homes to those that can have rows of one tenant.
+    pub(super) fn cover_only(&mut self, limit: &TenantName) {
+        let holders = self.addressees.iter().filter(|one| {
+            one.reach.has_foreign_rows
+                || one.tenant.value() == limit.value()
+                || one.former_ids.iter().any(|id| id == limit.value())
+        });
+        self.covered = holders.map(|one| one.home.clone()).collect();
+    }
+
     /// Offers the changed lists to the nodes of their tenants.
     pub(super) fn publish(&mut self, session: &Session, forwarded: Forwarded) -> Published {
         let mut reached = BTreeSet::new();
@@ -245,13 +267,17 @@ impl Tenants {
             }
         }
         let mut unnoted = BTreeMap::new();
-        for path in &reached {
-            // A delivery of which nothing is known lists no tables.
-            let lists =
-                unnoted_tables(session, path).unwrap_or_else(|_| BTreeSet::from([BTreeSet::new()]));
+        for path in reached.union(&self.covered) {
+            let lists = unnoted_tables(session, path).unwrap_or_else(|_| {
+                // A delivery of which nothing is known lists no tables. An unreadable reach is already a failure.
+                let may_exist = Reaches::read(path).is_ok_and(|all| all.may_lack_notes());
+                may_exist.then(BTreeSet::new).into_iter().collect()
+            });
             if !lists.is_empty() {
                 self.unnoted.push(name_of(path));
-                unnoted.insert(path.clone(), lists);
+                if reached.contains(path) {
+                    unnoted.insert(path.clone(), lists);
+                }
             }
         }
         Published {
@@ -264,9 +290,10 @@ impl Tenants {
     pub(super) fn report_failures(&self, session: &Session) -> Result<(), Error> {
         if !self.unnoted.is_empty() {
             let text = format!(
-                "the server cannot know which identifiers the person has in the deliveries that an earlier release made for: {}; \
-                 if the person had another one then, or another tenant, erase that too, with `--tenant` or `--tenant-schema`",
-                self.unnoted.join(", ")
+                "the server cannot know whether, and with which identifiers, the person is in the deliveries that an earlier release made for {}; \
+                 ask the person, or look into your own snapshots; if the person had another identifier or another tenant then, \
+                 erase that too, with `--tenant` or `--tenant-schema`",
+                count_and_names(&self.unnoted)
             );
             session.warn("personal-data", Printable(&text))?;
         }
@@ -284,6 +311,22 @@ impl Tenants {
 /// Returns the name of the tenant of a hosted home.
 pub(super) fn name_of(home: &Path) -> String {
     home.file_name().unwrap_or_default().display().to_string()
+}
+
+/// Returns the number of some tenants and the first names, such as `2 tenants: acme, birch`.
+pub(super) fn count_and_names(names: &[String]) -> String {
+    let count = names.len();
+    let first = names[..count.min(NAMED_TENANTS_MAX)].join(", ");
+    if count == 1 {
+        format!("1 tenant: {first}")
+    } else if count <= NAMED_TENANTS_MAX {
+        format!("{count} tenants: {first}")
+    } else {
+        format!(
+            "{count} tenants: {first} and {} more",
+            count - NAMED_TENANTS_MAX
+        )
+    }
 }
 
 fn unnoted_tables(session: &Session, path: &Path) -> Result<BTreeSet<BTreeSet<String>>, Error> {

@@ -135,6 +135,46 @@ fn new_subscriber_gets_deliveries_and_changes_its_key_at_an_old_server() {
     }
 }
 
+#[test]
+#[ignore = "long: builds the program of 1f65b96e"]
+fn erasure_names_the_tenants_with_a_delivery_from_a_downgrade() {
+    let build = old_build();
+    let files = Sandbox::new();
+    files.sqlite(
+        "app.sqlite",
+        "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1), (2), (3), (4), (5), (6);
+        CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT);
+        INSERT INTO users SELECT id, id, id || '@example.org' FROM tenants",
+    );
+    files.write("home/serve.toml", "tenants = '../tenants'");
+    let today = |line: &str| files.run(&words(line)).succeeded();
+    for id in 1..=6 {
+        today(&format!(
+            "tenant add t{id} --id {id} --to home/recipients.txt"
+        ));
+    }
+    let deliver = "export sqlite:app.sqlite --each-tenant tenants.id";
+    let erase = || today("subject erase gone@example.org --yes").stderr;
+    let map = format!(
+        "database = 'sqlite:{}'\nnot-personal = ['tenants']\npersonal.users.identifiers = ['email']",
+        files.path("app.sqlite").display()
+    );
+    files.write("home/subjects/app.toml", map);
+    today(deliver);
+    assert!(!erase().contains("earlier release"));
+
+    let line = format!("--home home {deliver}");
+    CommandOutput::run(&mut old_command(&build, &files, &line)).succeeded();
+    for _ in 0..3 {
+        let warnings = erase();
+        assert!(
+            warnings.contains("6 tenants: t1, t2, t3, t4, t5 and 1 more;"),
+            "{warnings}"
+        );
+        today(deliver);
+    }
+}
+
 impl Service {
     fn start() -> Self {
         let homes = repository().join("tests/homes");

@@ -277,10 +277,14 @@ impl Options {
         if let Some(report) = report {
             (erased.requests, erased.closed) = (self.ids(&report.requests), report.closed);
             (erased.files, erased.tenants) = (report.files, report.tenants);
+            erased.unsearched_tenants = report.unsearched_tenants;
             if self.is_from_tenant {
                 erased
                     .tenants
                     .retain(|name| !report.third_parties.contains(name));
+                erased
+                    .unsearched_tenants
+                    .retain(|name| erased.tenants.contains(name));
             }
         } else if let Some(id) = request {
             close_unless_closed(search, id)?;

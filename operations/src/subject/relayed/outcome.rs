@@ -38,6 +38,9 @@ pub struct Erased {
     pub requests: Vec<String>,
     pub closed: bool,
     pub tenants: Vec<String>,
+    /// See [`crate::subject::erase::Report::unsearched_tenants`]. A tenant sees only itself.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unsearched_tenants: Vec<String>,
 }
 
 /// Result of an erasure or of its dry run.
