@@ -284,7 +284,13 @@ impl Erasures {
                 if rows == 1 { "row" } else { "rows" }
             ));
         }
+        if self.is_optional {
+            for warning in &warnings.uncertain {
+                session.caution("erasure-uncertain", Printable(warning))?;
+            }
+        }
         warnings
+            .incomplete
             .iter()
             .try_for_each(|warning| session.warn("erasure-incomplete", Printable(warning)))
     }

@@ -41,7 +41,7 @@ export function mayApply(entries, snapshot) {
 export async function applyErasures(entries, input) {
   const later = laterEntries(entries, input.snapshot);
   /** @type {Applied} */
-  const applied = { later: later.length, changes: new Map(), deleted: 0, overwritten: 0, warnings: [], notes: [], refusals: [] };
+  const applied = { later: later.length, changes: new Map(), deleted: 0, overwritten: 0, warnings: [], uncertain: [], notes: [], refusals: [] };
   const sources = [...input.sources.keys()].filter((source) => later.length > 0 && !FILE_ENGINES.includes(input.sources[source].engine));
   const opened = sources.length > 0 ? await openAll(later, input) : [];
   for (const source of sources) {
@@ -49,6 +49,7 @@ export async function applyErasures(entries, input) {
     try {
       for (const [stream, rows] of outcome.changes(await search(input, outcome, opened))) applied.changes.set(stream, rows);
       for (const warning of outcome.warnings()) applied[warning.code === 'check-ignored' ? 'notes' : 'warnings'].push(warning);
+      applied.uncertain.push(...outcome.likeness.uncertain(outcome.edits));
       applied.refusals.push(...refusedTables(outcome));
     } catch (error) {
       applied.refusals.push({ source, ...explain(error) });

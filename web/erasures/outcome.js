@@ -3,6 +3,7 @@
 import { entry } from './collections.js';
 import { Mismatch } from './errors.js';
 import { Guesses } from './guesses.js';
+import { Likeness } from './likeness.js';
 import { parseMap } from './map.js';
 import { Plan } from './plan.js';
 import { mentions, recognise } from './recognise.js';
@@ -43,7 +44,8 @@ export class Outcome {
    * @param {number} index
    * @param {Input['sources'][number]} source
    */
-  constructor(index, { name, selection }) {
+  constructor(index, { name, selection, warnings = [] }) {
+    this.likeness = new Likeness(warnings);
     this.index = index;
     this.name = name;
     this.isPartial = Boolean(selection?.only?.length || selection?.without?.length);
@@ -74,6 +76,7 @@ export class Outcome {
     const { confirmed, similar } = await recognise(search, person);
     this.#doubt('doubt-similar', similar);
     const found = await find(search, confirmed);
+    await this.likeness.compare(search, ownRows(found, similar), person);
     for (const row of [...found.own, ...found.spared, ...found.naming.keys()]) addRow(this.#settled, found.graph.locate(row));
     if (this.isPartial) this.#doubt('doubt-orphans', orphans(found));
     await new Plan(found, this).apply(timeMs);
@@ -177,6 +180,18 @@ export class Outcome {
   #doubt(code, rows) {
     for (const row of rows) addRow(entry(this.#doubts, code, () => new Map()), row);
   }
+}
+
+/**
+ * Returns those of some rows that belong to the erased persons.
+ * @param {Found} found
+ * @param {Located[]} rows
+ */
+function ownRows({ graph, own }, rows) {
+  /** @type {Map<Table, Set<number>>} */
+  const taken = new Map();
+  for (const row of rows) if (own.has(graph.number(row))) addRow(taken, row);
+  return taken;
 }
 
 /**

@@ -50,7 +50,7 @@ export interface Input {
   /** JSON of the `snapshot` line. */
   snapshot: { session: string; created: string };
   /** JSON of the `source` lines. */
-  sources: { engine: string; name: string; selection?: { only?: string[]; without?: string[] } }[];
+  sources: { engine: string; name: string; selection?: { only?: string[]; without?: string[] }; warnings?: string[] }[];
   streams: StreamMeta[];
   /** Yields all bytes of a stream, with its head and tail, in pieces of any size. Throws a `ReadError` if a part is damaged. */
   read(stream: number): AsyncIterable<Uint8Array>;
@@ -121,6 +121,8 @@ export interface Applied {
   deleted: number;
   overwritten: number;
   warnings: Warning[];
+  /** Numbers of changed rows that can be those of an earlier holder of a key or an identifier. */
+  uncertain: { table: string; rows: number }[];
   /** Differences from the program that put no data at risk: those with the code `check-ignored`. */
   notes: Warning[];
   refusals: Refusal[];

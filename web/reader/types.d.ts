@@ -1,6 +1,6 @@
 // The messages between the page and its worker.
 
-import type { Warning } from '../erasures/types.js';
+import type { Applied, Warning } from '../erasures/types.js';
 import type { ListStatus, Report, Signer } from '../log/types.js';
 import type { Cursor, Damage, Entry, Manifest, Place, Snapshot } from '../snapshot/types.js';
 
@@ -110,6 +110,7 @@ export interface Erased {
   /** Numbers of rows that are left out, by the index of their table. */
   deleted: Map<number, number>;
   warnings: Warning[];
+  uncertain?: Applied['uncertain'];
   /** Number of files that are left out, because no later delivery confirms them. */
   hiddenFiles?: number;
   /** Reason why no table is shown or saved. */

@@ -184,6 +184,10 @@ export const WORDS = {
   erasuresIgnored: ['You ignore the erasures, so the page may show erased persons.', 'Vous ignorez les effacements : la page peut montrer des personnes effacées.'],
   ignoreErasures: ['Show the data without erasures', 'Afficher les données sans les effacements'],
   erasureDoubts: ['Some data of erased persons may remain.', 'Des données de personnes effacées peuvent subsister.'],
+  uncertainRows: [
+    'Some erased rows of {table} ({count}) may be another person’s. To see them, run souverain dump with --ignore-erasures.',
+    'Des lignes effacées de {table} ({count}) sont peut-être celles d’une autre personne. Pour les voir, lancez souverain dump avec --ignore-erasures.',
+  ],
   doubtRows: [
     '{count} row of {table} may be an erased person’s, and is kept.|{count} rows of {table} may be an erased person’s, and are kept.',
     '{count} ligne de {table} est peut-être celle d’une personne effacée, et reste affichée.|{count} lignes de {table} sont peut-être celles d’une personne effacée, et restent affichées.',

@@ -103,7 +103,9 @@ export class Service extends Scratch {
     this.attempt('--home', 'other', 'export', target, '--car', copy).succeeded();
     const objects = `${stdout}${stderr}`.split('\n').filter((line) => line.startsWith('{')).map((line) => JSON.parse(line));
     const warnings = objects.filter(({ code }) => code === 'erasure-incomplete').map(({ warning }) => warning);
-    return { lines: await linesOf(await openBytes(this.read(copy), await this.keys()), new Map()), warnings };
+    const uncertain = objects.filter(({ code }) => code === 'erasure-uncertain')
+      .map(({ warning }) => /rows of (.*) that are left .*agrees: (\d+);/.exec(warning).slice(1).join());
+    return { lines: await linesOf(await openBytes(this.read(copy), await this.keys()), new Map()), warnings, uncertain };
   }
 
   /** Asserts that the reader gives the rows and the warnings of the program. Returns its result. */
@@ -114,6 +116,7 @@ export class Service extends Scratch {
     assert.deepEqual(adjusted(applied), adjusted(restored));
     // Only the reader warns of unclassified tables.
     assert.deepEqual(applied.warnings.filter(({ code }) => code !== 'unclassified').map(({ text }) => text), restored.warnings);
+    assert.deepEqual(applied.uncertain.map(({ table, rows }) => `${table},${rows}`).sort(), restored.uncertain.sort());
     return applied;
   }
 }

@@ -67,6 +67,16 @@ test('keeps an earlier holder of the key or of the address, and warns', async ()
   assert.deepEqual([applied.changes.size, applied.warnings.map(({ code, table, rows }) => [code, table, rows])], [0, [['doubt-similar', 'users', 2]]]);
 });
 
+test('counts the erased rows that can be those of an earlier holder', async () => {
+  const service = new Service(USERS);
+  const car = service.snapshot();
+  service.sql(`DELETE FROM users; INSERT INTO users VALUES (7, '${ALICE}', 'Cook')`);
+  const later = service.snapshot();
+  service.erase(ALICE);
+  assert.deepEqual((await service.compare(car)).uncertain, [{ table: 'users', rows: 1 }]);
+  assert.deepEqual((await service.compare(later)).uncertain, []);
+});
+
 test('follows declared references with a condition, into JSON, and without regard to case', async () => {
   const script = `${USERS}
     CREATE TABLE comments (id INTEGER PRIMARY KEY, owner_type TEXT, owner_id INT);

@@ -31,7 +31,7 @@ pub use access::{ExportedFile, Language, PersonalData, Scope, text_without_secre
 pub(crate) use erase::PersonColumns;
 pub use erase::{
     Action, Addressee, CompletedErasure, DatabasePlan, DeliveredPersons, ErasureList, FileAction,
-    Forwarded, PlannedErasure, Published, Reach, Shapes, Step,
+    Forwarded, PlannedErasure, Published, Reach, RestoreWarnings, Shapes, Step,
 };
 pub use identify::Inquiry;
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};

@@ -42,6 +42,7 @@ export function erasureNotes({ inputs, unlock, erasures: { result }, listNames, 
     ...hidden,
     result.changed > 0 && Boolean(unlock.result?.trees.length) && element('p', {}, status('warn', say('filesNotErased'))),
     result.warnings.length > 0 && element('p', {}, status('warn', say('erasureDoubts')), ' ', jump('seeWhy', 'erasures')),
+    ...(result.uncertain ?? []).map(({ table, rows }) => element('p', {}, status('warn', say('uncertainRows', { table, count: rows })))),
     listDoubt && element('p', {}, status('warn', say(`list-${listDoubt}`))),
   ];
 }

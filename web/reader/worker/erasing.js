@@ -27,12 +27,12 @@ export async function applyLists(snapshot, { erasures, ignoreErasures }, context
   if (!ignoreErasures && mayLackList(erasures)) return refused('unread', 'a ZIP file cannot be searched for its list of erasures');
   try {
     const entries = ignoreErasures ? [] : (await readLists(erasures)).flatMap((list) => list.entries);
-    const { changes, deleted, overwritten, warnings, refusals } = await applyErasures(entries, toInput(snapshot, allKeys(), context));
+    const { changes, deleted, overwritten, warnings, uncertain, refusals } = await applyErasures(entries, toInput(snapshot, allKeys(), context));
     context.signal.throwIfAborted();
     if (refusals.length) return refused(refusals[0].code, refusals[0].text);
     snapshot.changes = changes;
     const counts = snapshot.tables.map(({ stream }) => [...changes.get(stream.number)?.values() ?? []].filter((line) => !line).length);
-    return { changed: deleted + overwritten, deleted: new Map(counts.entries()), warnings };
+    return { changed: deleted + overwritten, deleted: new Map(counts.entries()), warnings, uncertain };
   } catch (error) {
     const { code, message } = toProblem(error);
     if (DAMAGED.includes(code)) return refused('bad-list', message);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use protocol::manifest::SourceMeta;
 use snapshot::{erased::RowChanges, progress::Progress};
 use tables::{
     database::{Database, Scan},
@@ -10,7 +11,9 @@ use tables::{
 };
 
 use super::{
-    checks, entry_map, lost_via,
+    checks, entry_map,
+    likeness::Likeness,
+    lost_via,
     plan::{Plan, RowEdit},
     recognise::{Rows, mentions, namesakes, recognise},
 };
@@ -56,6 +59,7 @@ pub(super) struct Rules {
 #[derive(Default)]
 pub(super) struct Outcome {
     edits: Edits,
+    likeness: Likeness,
     /// Rows that the searches have attributed to erased persons, or found to name them.
     settled: Rows,
     /// Rows that may be those of erased persons, by the reason.
@@ -64,6 +68,13 @@ pub(super) struct Outcome {
 }
 
 impl Outcome {
+    pub(super) fn new(source: &SourceMeta) -> Self {
+        Self {
+            likeness: Likeness::new(source),
+            ..Self::default()
+        }
+    }
+
     /// Plans the erasure of persons from their own database.
     pub(super) fn erase(
         &mut self,
@@ -107,17 +118,19 @@ impl Outcome {
             }
         }
         let (confirmed, similar) = recognise(search, person)?;
-        self.doubt(
-            "have the key or an identifier of an erased person, but too little else agrees",
-            similar,
-        );
         let mut found = search.find(confirmed)?;
         let unsure = lost_via::doubts(&search.map, &mut found)?;
-        let mut kept: Rows = found
+        let own: Rows = found
             .own
             .iter()
             .map(|row| found.graph.locate(row))
             .collect();
+        self.likeness.compare(search, &(&own & &similar), person)?;
+        self.doubt(
+            "have the key or an identifier of an erased person, but too little else agrees",
+            similar,
+        );
+        let mut kept = own;
         kept.retain(|(table, _)| search.map.maybe_kept.contains(table));
         let known = found
             .own
@@ -228,6 +241,15 @@ impl Outcome {
             format!("rows of {table} that are restored, although they {reason}: {count}; {ADVICE}")
         };
         self.warnings.extend(counts.into_iter().map(warning));
+    }
+
+    /// Returns the warnings about changed rows that can be those of other persons.
+    pub(super) fn uncertain(&self) -> Vec<String> {
+        self.likeness.warnings(|(table, position)| {
+            self.edits
+                .get(&table)
+                .is_some_and(|rows| rows.contains_key(&position))
+        })
     }
 
     /// Returns the changed lines of each table, by the name of its stream.

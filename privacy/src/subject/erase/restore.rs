@@ -21,6 +21,15 @@ use crate::{PrivacyError, subject::person::Person};
 /// Persons who were erased with the same rules, so that one search finds them all, and the time of the last erasure.
 type Groups = BTreeMap<Rules, (Person, i64)>;
 
+/// Doubts that remain after the erasures are applied to a snapshot.
+#[derive(Debug, Default)]
+pub struct RestoreWarnings {
+    /// Warnings about data that stays, and can be an erased person's.
+    pub incomplete: Vec<String>,
+    /// Warnings about rows that are erased, and can be another person's.
+    pub uncertain: Vec<String>,
+}
+
 impl ErasureList {
     /// Returns true if a person was erased from any database after the export of a snapshot began.
     #[must_use]
@@ -39,13 +48,16 @@ impl ErasureList {
         sources: &[usize],
         identities: &Identities,
         progress: &Progress,
-    ) -> Result<Vec<String>, PrivacyError> {
-        let (mut changes, mut warnings, progress) =
-            (TableChanges::new(), Vec::new(), &progress.uncounted());
+    ) -> Result<RestoreWarnings, PrivacyError> {
+        let mut changes = TableChanges::new();
+        let mut warnings = RestoreWarnings::default();
+        let progress = &progress.uncounted();
         for &source in sources {
+            let meta = &snapshot.manifest.sources[source];
             // Erasures from a database of an unknown engine would look like those from another database.
-            engines.check(&snapshot.manifest.sources[source].engine)?;
-            let (mut outcome, origin) = (Outcome::default(), Origin::of(blocks, snapshot, source));
+            engines.check(&meta.engine)?;
+            let mut outcome = Outcome::new(meta);
+            let origin = Origin::of(blocks, snapshot, source);
             let [own, others] =
                 self.groups(snapshot, &origin, identities, &mut outcome.warnings)?;
             let open = || engines.open_stored(blocks, snapshot, source, progress);
@@ -72,16 +84,16 @@ impl ErasureList {
                     "cannot search for persons who were erased from other databases: {error}"
                 ));
             }
-            let meta = &snapshot.manifest.sources[source];
             if !outcome.doubts.is_empty() {
                 outcome.count_doubts(&Schema::read(open()?.description())?);
             }
-            warnings.extend(
-                outcome
-                    .warnings
-                    .iter()
-                    .map(|warning| format!("{}: {warning}", meta.name)),
-            );
+            let named = |warning: &String| format!("{}: {warning}", meta.name);
+            warnings
+                .incomplete
+                .extend(outcome.warnings.iter().map(named));
+            warnings
+                .uncertain
+                .extend(outcome.uncertain().iter().map(named));
         }
         snapshot.erase(changes);
         Ok(warnings)

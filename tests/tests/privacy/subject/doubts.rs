@@ -160,6 +160,40 @@ fn partial_agreement_erases_nobody() {
 }
 
 #[test]
+fn warns_of_erased_rows_that_can_be_those_of_an_earlier_holder() {
+    let warning = "rows of users that are left out or overwritten as an erased person's, although other values differ, or only an identifier agrees: 1;";
+    for (change, is_uncertain) in [
+        ("UPDATE users SET first_name = 'Robert' WHERE id = 2", true),
+        ("UPDATE users SET email = 'new@x.org' WHERE id = 2", true),
+        (
+            "UPDATE users SET id = 3 WHERE id = 2; DELETE FROM orders",
+            false,
+        ),
+        ("DELETE FROM orders", false),
+    ] {
+        let sandbox = Sandbox::new();
+        sandbox.sqlite("app.db", USERS);
+        let old = ok(&sandbox, "export sqlite:app.db");
+        sandbox.sqlite("app.db", change);
+        erase(&sandbox, "app.db", "bob@x.org");
+        let users = format!("{old} users");
+        assert_dump(
+            &sandbox,
+            &users,
+            ("Bob", false),
+            is_uncertain.then_some(warning),
+        );
+        assert_dump(
+            &sandbox,
+            &format!("{users} --ignore-erasures"),
+            ("Bob", true),
+            None,
+        );
+        ok(&sandbox, &format!("drill {old}"));
+    }
+}
+
+#[test]
 fn warns_of_rows_whose_persons_the_snapshot_leaves_out() {
     let sandbox = Sandbox::new();
     sandbox.sqlite("app.db", USERS);
