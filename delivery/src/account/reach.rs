@@ -102,7 +102,7 @@ impl Account<'_> {
         Ok(lists)
     }
 
-    /// Returns true if the list of the newest delivery shows that an earlier release has made it, as in a downgrade.
+    /// Returns true if the list of the newest delivery is lost, or shows that an earlier release has made it, as in a downgrade.
     fn is_newest_unnoted(&self) -> Result<bool, DeliveryError> {
         let newest = tlog::pick_newest(self.home, &Action::DELIVER, |fields| {
             Delivery::of(Cid::default(), fields)
@@ -113,7 +113,7 @@ impl Account<'_> {
         };
         Ok(self
             .contents_of(&newest)?
-            .is_some_and(|(_, is_noted)| !is_noted))
+            .is_none_or(|(_, is_noted)| !is_noted))
     }
 
     /// See [`Contents::parse_noted`].
