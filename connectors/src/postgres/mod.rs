@@ -20,6 +20,7 @@ mod scratch;
 pub(crate) mod script;
 mod session;
 pub mod source;
+pub mod state;
 pub(crate) mod syntax;
 mod types;
 

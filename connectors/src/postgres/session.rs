@@ -2,7 +2,7 @@
 //!
 //! All settings end with their transaction. Behind a pooler, the next transaction on the connection belongs to an application.
 
-use std::{fmt::Write as _, sync::Arc};
+use std::{fmt::Write as _, sync::Arc, time::Duration};
 
 use super::{
     charset::Charset,
@@ -117,7 +117,7 @@ pub(crate) fn connect(
     charset: Option<&Arc<Charset>>,
     stop: &Stop,
 ) -> Result<Client, Failure> {
-    let (host, mut client) = choose(endpoint, stop)?;
+    let (host, mut client) = choose(endpoint, stop, None)?;
     endpoint.hosts = vec![host];
     let charset = match charset {
         Some(known) if known.name() == client.parameter("server_encoding") => known.clone(),
@@ -132,7 +132,12 @@ pub(crate) fn connect(
     Ok(client)
 }
 
-fn choose(endpoint: &Endpoint, stop: &Stop) -> Result<(Host, Client), Failure> {
+/// Connects to the first suitable host. With `silence_max`, a query fails if the server is silent for that long.
+pub(super) fn choose(
+    endpoint: &Endpoint,
+    stop: &Stop,
+    silence_max: Option<Duration>,
+) -> Result<(Host, Client), Failure> {
     let mut hosts = endpoint.hosts.clone();
     if endpoint.is_balanced {
         fastrand::shuffle(&mut hosts);
@@ -146,7 +151,9 @@ fn choose(endpoint: &Endpoint, stop: &Stop) -> Result<(Host, Client), Failure> {
         failures.clear();
         for host in &hosts {
             let connected = client::connect(endpoint, host, stop);
-            match connected.and_then(|client| check_kind(client, *kind)) {
+            match connected
+                .and_then(|client| check_kind(client.with_silence_max(silence_max), *kind))
+            {
                 Ok(client) => return Ok((host.clone(), client)),
                 Err(failure) => failures.push((host, failure)),
             }

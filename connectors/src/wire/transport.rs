@@ -78,6 +78,8 @@ pub(crate) struct Transport {
     pace: Pace,
     /// Time at which waiting fails. It is only set for connecting and closing.
     pub(crate) deadline: Option<Instant>,
+    /// Maximum duration of each wait for the socket.
+    pub(crate) silence_max: Option<Duration>,
     pub(crate) stop: Stop,
 }
 
@@ -103,6 +105,7 @@ impl Transport {
             body: 0..0,
             pace: Pace::default(),
             deadline: Some(Instant::now() + timeout),
+            silence_max: None,
             stop: stop.clone(),
         };
         match transport.socket().connect(address) {
@@ -301,11 +304,14 @@ impl Transport {
     }
 
     fn wait(&self, events: PollFlags) -> io::Result<()> {
+        let deadline = self
+            .deadline
+            .or_else(|| self.silence_max.map(|limit| Instant::now() + limit));
         loop {
             if self.stop.is_set() {
                 return Err(io::Error::other("stopped"));
             }
-            if self.deadline.is_some_and(|end| Instant::now() >= end) {
+            if deadline.is_some_and(|end| Instant::now() >= end) {
                 return Err(ErrorKind::TimedOut.into());
             }
             match poll(

@@ -140,6 +140,7 @@ impl Attempt<'_> {
             notices: Vec::new(),
             error: None,
             state: State::Busy,
+            is_in_transaction: false,
             is_named: self.endpoint.application.is_some(),
         };
         match self.start(&mut client) {

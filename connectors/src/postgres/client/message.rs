@@ -89,7 +89,21 @@ pub(super) fn texts(body: &[u8]) -> impl Iterator<Item = &[u8]> {
     body.split(|byte| *byte == 0)
 }
 
+/// Returns the number of rows that a `CommandComplete` reports.
+pub(super) fn changes(body: &[u8]) -> Option<u64> {
+    let tag = str::from_utf8(texts(body).next()?).ok()?;
+    tag.rsplit(' ').next()?.parse().ok()
+}
+
 pub(super) fn row(body: &[u8], charset: &Charset) -> io::Result<Row> {
+    cells(body, |bytes| Some(charset.decode(bytes?).into_owned())).map(Row)
+}
+
+/// Converts each value of a `DataRow`. NULL is `None`.
+pub(super) fn cells<T>(
+    body: &[u8],
+    mut convert: impl FnMut(Option<&[u8]>) -> T,
+) -> io::Result<Vec<T>> {
     let (count, mut rest) = body.split_first_chunk().ok_or_else(unexpected)?;
     let mut values = Vec::new();
     for _ in 0..u16::from_be_bytes(*count) {
@@ -98,12 +112,12 @@ pub(super) fn row(body: &[u8], charset: &Charset) -> io::Result<Row> {
         values.push(match usize::try_from(i32::from_be_bytes(*len)) {
             Ok(len) => {
                 let bytes = rest.split_off(..len).ok_or_else(unexpected)?;
-                Some(charset.decode(bytes).into_owned())
+                convert(Some(bytes))
             }
-            Err(_) => None,
+            Err(_) => convert(None),
         });
     }
-    Ok(Row(values))
+    Ok(values)
 }
 
 pub(super) fn notice(body: &[u8], charset: &Charset) -> Notice {
@@ -126,5 +140,6 @@ pub(super) fn notice(body: &[u8], charset: &Charset) -> Notice {
 /// Decodes bytes as each kind of message, for the fuzzer.
 pub(crate) fn decode_all(body: &[u8]) {
     let charset = Charset::utf8();
-    drop((row(body, &charset), notice(body, &charset)));
+    drop((row(body, &charset), notice(body, &charset), changes(body)));
+    super::values::decode_all(body);
 }

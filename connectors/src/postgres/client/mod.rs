@@ -1,14 +1,16 @@
 //! Connection to a PostgreSQL server.
 //!
-//! The client sends only simple queries, so it leaves no prepared statement in a pooled connection. It speaks the encoding of the
-//! database, so the server converts nothing, and every byte can pass.
+//! Sources and targets send only simple queries, which leave no prepared statement in a pooled connection. They speak the encoding
+//! of the database, so the server converts nothing, and every byte can pass.
 
 mod binding;
 mod login;
 pub(crate) mod message;
+mod prepared;
 mod rules;
 pub(crate) mod scram;
 mod tls;
+mod values;
 
 use std::{
     collections::BTreeMap,
@@ -22,6 +24,7 @@ use login::Route;
 pub(crate) use login::connect;
 use message::unexpected;
 pub(crate) use message::{FromText, Row};
+pub(crate) use prepared::{Answer, Statements};
 pub(crate) use rules::LoginRules;
 #[cfg(test)]
 pub(crate) use tls::TlsMode;
@@ -51,6 +54,7 @@ pub(crate) struct Client {
     /// First error of the running query.
     error: Option<Failure>,
     state: State,
+    is_in_transaction: bool,
     /// True if the user has given the session an `application_name`.
     pub(crate) is_named: bool,
 }
@@ -108,6 +112,23 @@ impl Client {
         self.state == State::Ready
     }
 
+    pub(crate) fn with_silence_max(mut self, limit: Option<Duration>) -> Self {
+        self.transport.silence_max = limit;
+        self
+    }
+
+    pub(crate) fn is_in_transaction(&self) -> bool {
+        self.is_in_transaction
+    }
+
+    /// Gives up an idle connection on which the server has said anything, as it does before it closes one. Does not wait.
+    pub(crate) fn is_still_open(&mut self) -> bool {
+        if !matches!(self.transport.try_next(), Ok(None)) {
+            self.state = State::Broken;
+        }
+        self.is_usable()
+    }
+
     /// Returns true if another process runs the queries than the one that the login has named.
     pub(crate) fn is_pooled(&mut self) -> Result<bool, Failure> {
         let id: u32 = self.value("SELECT pg_catalog.pg_backend_pid()")?;
@@ -131,12 +152,7 @@ impl Client {
         let mut count = 0;
         self.read_answer(&mut |kind, body| {
             if kind == b'C' {
-                let tag = String::from_utf8_lossy(message::texts(body).next().unwrap_or_default());
-                count = tag
-                    .rsplit(' ')
-                    .next()
-                    .and_then(|digits| digits.parse().ok())
-                    .unwrap_or(count);
+                count = message::changes(body).unwrap_or(count);
             }
             Ok(())
         })?;
@@ -243,14 +259,18 @@ impl Client {
     }
 
     fn send_bytes(&mut self, sql: &[u8]) -> Result<(), Failure> {
+        let mut query = Vec::new();
+        message::frame(b'Q', &[sql, b"\0"], &mut query);
+        self.send_request(&query)
+    }
+
+    fn send_request(&mut self, request: &[u8]) -> Result<(), Failure> {
         if !self.is_usable() {
             return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
         }
         self.notices.clear();
         self.state = State::Busy;
-        let mut query = Vec::new();
-        message::frame(b'Q', &[sql, b"\0"], &mut query);
-        self.send(&query)
+        self.send(request)
     }
 
     fn send(&mut self, bytes: &[u8]) -> Result<(), Failure> {
@@ -291,7 +311,10 @@ impl Client {
     fn note(&mut self, kind: u8) {
         let body = self.transport.body();
         match kind {
-            b'Z' => self.state = State::Ready,
+            b'Z' => {
+                self.state = State::Ready;
+                self.is_in_transaction = body != b"I";
+            }
             b'E' if self.error.is_none() => {
                 self.error = Some(message::notice(body, &self.charset).into());
             }
@@ -324,7 +347,7 @@ impl Client {
     }
 
     /// Cancels the running statement. Otherwise the server could go on with it, or wait for a lock, after the connection has ended.
-    fn abandon(&mut self) {
+    pub(super) fn abandon(&mut self) {
         if self.state == State::Busy
             && !self.cancel_key.is_empty()
             && let Err(error) = self.route.cancel(&self.cancel_key)
