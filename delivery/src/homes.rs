@@ -2,13 +2,14 @@
 
 use std::{
     env,
-    ffi::OsString,
-    fs,
-    os::unix::ffi::{OsStrExt, OsStringExt},
+    ffi::OsStr,
+    fs, io,
+    os::unix::ffi::OsStrExt,
     path::{self, Path, PathBuf},
 };
 
 use snapshot::{disk::durable_file, home, name::Name};
+use store::backing::{self, Visit};
 use toml_edit::{DocumentMut, Item};
 
 use crate::{DeliveryError, account_state::State, files};
@@ -40,6 +41,9 @@ pub(crate) struct Served {
 
 /// Returns the directory of the tenants: the given one, or that of `SOUVERAIN_TENANTS`, of `serve.toml`, or of the last server.
 pub fn directory(home: &Path, given: Option<&Path>) -> Result<Option<PathBuf>, DeliveryError> {
+    if let Some(backing) = backing::of(home) {
+        return Ok(is_shared_server(home).then(|| backing.root().join(backing::TENANTS)));
+    }
     let variable = |name| env::var_os(name).filter(|path| !path.is_empty());
     let named = variable("SOUVERAIN_TENANTS").map(PathBuf::from);
     if let Some(path) = given.map(Path::to_owned).or(named) {
@@ -57,7 +61,11 @@ pub fn directory(home: &Path, given: Option<&Path>) -> Result<Option<PathBuf>, D
 /// Returns the tenants that have an id or a damaged state, in the order of their names.
 pub fn list(directory: &Path) -> Result<Vec<Hosted>, DeliveryError> {
     let mut homes = Vec::new();
-    for path in paths(directory)?.into_iter().filter(|path| path.is_dir()) {
+    for path in paths(directory)?
+        .into_iter()
+        .filter(|path| is_directory(path))
+    {
+        let _visit = visit(&path)?;
         let name = path.file_name().unwrap_or_default().display().to_string();
         let state = State::read(&path);
         if !state.as_ref().is_ok_and(State::is_blank) {
@@ -90,17 +98,56 @@ pub fn is_same_id(a: &str, b: &str) -> bool {
 /// Returns the home of the server that a directory of tenants names.
 #[must_use]
 pub fn server_of(directory: &Path) -> Option<PathBuf> {
-    read_path(&directory.join(SERVER_FILE))
+    match backing::of(directory).map(|backing| backing.root()) {
+        Some(root) => {
+            (directory == root.join(backing::TENANTS)).then(|| root.join(backing::SERVER))
+        }
+        None => read_path(&directory.join(SERVER_FILE)),
+    }
 }
 
 /// Writes the path of the server's home into a directory of tenants.
 pub fn mark(directory: &Path, server: &Path) -> Result<(), DeliveryError> {
-    if server_of(directory).as_deref() == Some(server) {
+    if backing::of(directory).is_some() || server_of(directory).as_deref() == Some(server) {
         return Ok(());
     }
     let path = directory.join(SERVER_FILE);
     durable_file::replace(&path, server.as_os_str().as_bytes())
         .map_err(DeliveryError::io("write", &path))
+}
+
+/// Returns true for the home of the server in a shared state.
+pub(crate) fn is_shared_server(home: &Path) -> bool {
+    backing::of(home).is_some_and(|backing| home == backing.root().join(backing::SERVER))
+}
+
+/// Returns the home of the server, if this is the path of a hosted home in a shared state.
+pub(crate) fn shared_server_of(home: &Path) -> Option<PathBuf> {
+    backing::of(home)?;
+    home.file_name()?.to_str()?.parse::<Name>().ok()?;
+    server_of(home.parent()?)
+}
+
+/// Keeps a hosted home in the cache of a shared state. A damaged home gives no error here, but when it is read.
+pub(crate) fn visit(home: &Path) -> Result<Visit, DeliveryError> {
+    match shared_server_of(home).map(|_| backing::visit(home)) {
+        Some(Ok(visit)) => Ok(visit),
+        Some(Err(cause)) if cause.kind() != io::ErrorKind::InvalidData => {
+            Err(DeliveryError::io("fetch", home)(cause))
+        }
+        _ => Ok(Visit::default()),
+    }
+}
+
+/// Makes the commits of other servers visible, if a home is in a shared state.
+pub(crate) fn refresh(home: &Path) -> Result<(), DeliveryError> {
+    let refreshed = backing::of(home).map_or(Ok(()), |backing| backing.refresh());
+    refreshed.map_err(DeliveryError::io("fetch", home))
+}
+
+/// Returns true for a directory, and for a home that is not cached.
+fn is_directory(path: &Path) -> bool {
+    backing::of(path).is_some() || path.is_dir()
 }
 
 /// Returns the entries of a directory that have the name of a tenant, in the order of their names.
@@ -124,7 +171,7 @@ pub(crate) fn paths(directory: &Path) -> Result<Vec<PathBuf>, DeliveryError> {
 #[must_use]
 pub fn is_bare(directory: &Path) -> bool {
     let is_home = |entry: fs::DirEntry| {
-        entry.file_name().to_string_lossy().parse::<Name>().is_ok() && entry.path().is_dir()
+        entry.file_name().to_string_lossy().parse::<Name>().is_ok() && is_directory(&entry.path())
     };
     let mut entries = fs::read_dir(directory).into_iter().flatten().flatten();
     !directory.join(REMOVED).exists() && !entries.any(is_home)
@@ -133,7 +180,8 @@ pub fn is_bare(directory: &Path) -> bool {
 /// Returns the directories that the settings and the last runs of a server name.
 pub(crate) fn named_directories(home: &Path) -> Vec<PathBuf> {
     // `SOUVERAIN_TENANTS` alone makes no server: it is also set for commands in hosted homes.
-    let is_server = home.join("serve").exists() || home.join("serve.toml").exists();
+    let is_server =
+        is_shared_server(home) || home.join("serve").exists() || home.join("serve.toml").exists();
     let configured = is_server.then(|| directory(home, None).ok().flatten());
     let mut all = Vec::from_iter(configured.flatten().as_deref().map(resolve));
     all.retain(|one| resolve(home).parent() != Some(one));
@@ -229,7 +277,9 @@ fn setting(home: &Path, keys: &[&str]) -> Item {
 }
 
 fn read_path(file: &Path) -> Option<PathBuf> {
-    Some(OsString::from_vec(fs::read(file).ok()?).into())
+    Some(backing::local_path(
+        OsStr::from_bytes(&fs::read(file).ok()?).as_ref(),
+    ))
 }
 
 pub(crate) fn settings(file: &Path) -> Result<DocumentMut, DeliveryError> {

@@ -2,9 +2,10 @@
 
 use std::{io, path::Path, time::Duration};
 
-use rusqlite::{Connection, OpenFlags, Params, Result, params_from_iter, types::Value};
+use rusqlite::{Connection, OpenFlags, Params, Result, params_from_iter};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
+use sql::Value;
 use store::private_file;
 
 use crate::{DeliveryError, files};
@@ -96,10 +97,11 @@ impl From<Value> for Cell {
     fn from(value: Value) -> Self {
         match value {
             Value::Null => Self::Null,
+            Value::Boolean(flag) => Self::Integer(flag.into()),
             Value::Integer(number) => Self::Integer(number),
             Value::Real(number) => Self::Real(number),
             Value::Text(text) => Self::Text(text),
-            Value::Blob(bytes) => Self::Blob(bytes.into()),
+            Value::Bytes(bytes) => Self::Blob(bytes.into()),
         }
     }
 }
@@ -111,7 +113,7 @@ impl From<Cell> for Value {
             Cell::Integer(number) => Self::Integer(number),
             Cell::Real(number) => Self::Real(number),
             Cell::Text(text) => Self::Text(text),
-            Cell::Blob(bytes) => Self::Blob(bytes.into_vec()),
+            Cell::Blob(bytes) => Self::Bytes(bytes.into_vec()),
         }
     }
 }

@@ -1,40 +1,142 @@
-//! Statements within a transaction, and the conversion of their values.
+//! Statements within a transaction of either engine, and the conversion of their values.
 
 use std::{
-    ffi::OsString,
+    ffi::OsStr,
     os::unix::ffi::{OsStrExt, OsStringExt},
     path::{Path, PathBuf},
     str::FromStr,
 };
 
-use rusqlite::{
-    Connection, Error, OptionalExtension, Params, Result, Row,
-    types::{FromSql, Type},
-};
+use ::sql::{Connection, Error, FromValue, Result, ToValue, Value};
+use rusqlite::params_from_iter;
+use store::backing;
+
+use super::{postgres, sealing::Keys};
 
 #[derive(Clone, Copy)]
-pub(super) struct Sql<'a>(pub(super) &'a Connection);
+pub(super) enum Sql<'a> {
+    Sqlite(&'a rusqlite::Connection),
+    Postgres(&'a postgres::Statements<'a>),
+}
+
+/// Row of a result, which converts only the values that are asked for.
+pub(super) struct Row<'a> {
+    cell: &'a dyn Fn(usize) -> Result<Value>,
+    pub(super) width: usize,
+    pub(super) keys: Keys,
+}
+
+pub(super) trait Params {
+    fn into_values(self) -> Vec<Value>;
+}
 
 impl Sql<'_> {
+    /// Runs a statement. PostgreSQL gets it only with the next query or the commit, which then reports its failure.
     pub(super) fn run(self, statement: &str, values: impl Params) -> Result<()> {
-        self.0.prepare_cached(statement)?.execute(values).map(drop)
+        match self {
+            Self::Sqlite(connection) => {
+                connection.query(statement, &values.into_values()).map(drop)
+            }
+            Self::Postgres(statements) => statements.queue(statement, values.into_values()),
+        }
     }
 
     pub(super) fn rows<T>(
         self,
         query: &str,
         values: impl Params,
-        convert: impl FnMut(&Row<'_>) -> Result<T>,
+        mut convert: impl FnMut(&Row<'_>) -> Result<T>,
     ) -> Result<Vec<T>> {
-        let mut statement = self.0.prepare_cached(query)?;
-        statement.query_map(values, convert)?.collect()
+        let keys = self.keys();
+        match self {
+            Self::Sqlite(connection) => {
+                let mut statement = connection.prepare_cached(query)?;
+                let width = statement.column_count();
+                let rows =
+                    statement.query_and_then(params_from_iter(values.into_values()), |row| {
+                        convert(&Row {
+                            cell: &|column| Ok(row.get(column)?),
+                            width,
+                            keys,
+                        })
+                    });
+                rows?.collect()
+            }
+            Self::Postgres(statements) => {
+                let rows = statements.query(query, values.into_values())?.into_iter();
+                rows.map(|row| {
+                    convert(&Row {
+                        cell: &|column| row.get(column),
+                        width: row.0.len(),
+                        keys,
+                    })
+                })
+                .collect()
+            }
+        }
     }
 
     /// Returns the first column of the first row.
-    pub(super) fn value<T: FromSql>(self, query: &str, values: impl Params) -> Result<Option<T>> {
-        let mut statement = self.0.prepare_cached(query)?;
-        statement.query_row(values, |row| row.get(0)).optional()
+    pub(super) fn value<T: FromValue>(self, query: &str, values: impl Params) -> Result<Option<T>> {
+        Ok(self
+            .rows(query, values, |row| row.get(0))?
+            .into_iter()
+            .next())
     }
+
+    pub(super) fn keys(self) -> Keys {
+        match self {
+            Self::Sqlite(_) => Keys::NONE,
+            Self::Postgres(statements) => statements.keys,
+        }
+    }
+}
+
+impl Row<'_> {
+    pub(super) fn get<T: FromValue>(&self, column: usize) -> Result<T> {
+        T::from_value((self.cell)(column)?).ok_or_else(|| invalid(column))
+    }
+
+    pub(super) fn values(&self) -> Result<Vec<Value>> {
+        (0..self.width).map(self.cell).collect()
+    }
+}
+
+impl Params for [Value; 0] {
+    fn into_values(self) -> Vec<Value> {
+        Vec::new()
+    }
+}
+
+impl<T: ToValue> Params for [T; 1] {
+    fn into_values(self) -> Vec<Value> {
+        self.as_slice().into_values()
+    }
+}
+
+impl<T: ToValue> Params for &[T] {
+    fn into_values(self) -> Vec<Value> {
+        self.iter().map(T::to_value).collect()
+    }
+}
+
+macro_rules! tuples {
+    ($(($($type:ident $at:tt),*))*) => {$(
+        impl<$($type: ToValue),*> Params for ($($type,)*) {
+            fn into_values(self) -> Vec<Value> {
+                vec![$(self.$at.to_value()),*]
+            }
+        }
+    )*};
+}
+
+tuples! {
+    (A 0, B 1)
+    (A 0, B 1, C 2)
+    (A 0, B 1, C 2, D 3)
+    (A 0, B 1, C 2, D 3, E 4)
+    (A 0, B 1, C 2, D 3, E 4, F 5)
+    (A 0, B 1, C 2, D 3, E 4, F 5, G 6)
 }
 
 /// Limits a number to the range of SQL. A subscriber can sign any time.
@@ -42,15 +144,21 @@ pub(super) fn number(value: u64) -> i64 {
     value.try_into().unwrap_or(i64::MAX)
 }
 
-pub(super) fn bytes(path: &Path) -> &[u8] {
-    path.as_os_str().as_bytes()
+pub(super) fn bytes(path: &Path) -> Vec<u8> {
+    backing::portable_path(path).into_os_string().into_vec()
 }
 
 pub(super) fn path(row: &Row<'_>, column: usize) -> Result<PathBuf> {
-    Ok(OsString::from_vec(row.get(column)?).into())
+    let stored: Vec<u8> = row.get(column)?;
+    Ok(backing::local_path(OsStr::from_bytes(&stored).as_ref()))
 }
 
 pub(super) fn parsed<T: FromStr>(row: &Row<'_>, column: usize) -> Result<T> {
-    let invalid = |_| Error::FromSqlConversionFailure(column, Type::Text, "invalid value".into());
-    row.get::<_, String>(column)?.parse().map_err(invalid)
+    row.get::<String>(column)?
+        .parse()
+        .map_err(|_| invalid(column))
+}
+
+fn invalid(column: usize) -> Error {
+    Error::Conversion(format!("column {column} of a query of the roster"))
 }
