@@ -8,6 +8,7 @@ use std::{
 };
 
 use snapshot::name::Name;
+use store::backing;
 
 use super::{
     Cause, Heads, Result, Roster, Tenant,
@@ -15,8 +16,7 @@ use super::{
     guard, intake, lost_row,
     places::{self, Place, local_name},
     reading::{self, Reading},
-    recall,
-    sql::Sql,
+    recall, stamps,
 };
 use crate::{DeliveryError, homes};
 
@@ -41,7 +41,7 @@ impl Roster {
     pub fn adopt(&self, directory: &Path) -> Result<()> {
         let directory = homes::resolve(directory);
         self.survey(Some((&directory, Purpose::Serve)))?;
-        for Place { name, path, .. } in self.read(places::all)? {
+        for Place { name, path, .. } in self.look(places::all)? {
             if name != local_name(&path) && path.parent() == Some(&directory) {
                 self.write(|sql| places::give_plain_name(sql, &path))?;
             }
@@ -78,15 +78,17 @@ impl Roster {
     /// Catches up with one home, which can be new or gone.
     pub fn catch_up(&self, hosted_home: &Path) -> Result<()> {
         let path = homes::resolve_parent(hosted_home);
-        let place = self.read(|sql| places::at(sql, &path))?;
+        let place = self.look(|sql| places::at(sql, &path))?;
+        homes::refresh(&path)?;
         self.catch_up_at(&path, place.as_ref())
     }
 
     /// Returns the size and root of the log in each home that has not changed since the roster read it. Opens no home.
     pub(crate) fn unchanged_heads(&self) -> Result<Heads> {
-        let known = self.read(places::all)?;
+        let known = self.look(places::all)?;
+        homes::refresh(self.home())?;
         let paths = Vec::from_iter(known.iter().map(|one| one.path.clone()));
-        let stamped = known.into_iter().zip(reading::stamps(&paths));
+        let stamped = known.into_iter().zip(stamps::of_all(&paths)?);
         let unchanged = stamped.filter(|(place, stamp)| {
             stamp.is_some() && !place.is_behind && is_current(place, stamp.as_deref())
         });
@@ -96,7 +98,7 @@ impl Roster {
     }
 
     pub(super) fn catch_up_at(&self, path: &Path, place: Option<&Place>) -> Result<()> {
-        match (place, reading::stamp(path)) {
+        match (place, stamps::of(path)?) {
             (Some(place), stamp) if is_current(place, stamp.as_deref()) => Ok(()),
             // The home may only have another name.
             (Some(_), None) => self.refresh(),
@@ -106,10 +108,11 @@ impl Roster {
 
     /// Resets the roster's log position and subscribers of a tenant to those in its home, even if they are older. Keeps its stops.
     pub fn accept_home(&self, name: &str) -> Result<()> {
-        let Some(Place { path, .. }) = self.read(|sql| places::named(sql, name))? else {
+        let Some(Place { path, .. }) = self.look(|sql| places::named(sql, name))? else {
             return Ok(());
         };
-        let stamp = reading::stamp(&path);
+        homes::refresh(&path)?;
+        let stamp = stamps::of(&path)?;
         let reading = reading::read(&path, None)?;
         let Reading::Sound(facts) = &reading else {
             return Err(DeliveryError::not_allowed(
@@ -122,15 +125,17 @@ impl Roster {
             intake::rewind(sql, name, &facts.account)?;
             let log = facts.log.as_ref().map(|(identity, _)| identity);
             sql.run("DELETE FROM removals WHERE log = ?1", [log])?;
-            intake::take(sql, name, stamp.as_deref(), &reading)?;
+            intake::take(sql, name, &path, stamp.as_deref(), &reading)?;
             recall::doubt_lost(sql, name, &newest)
         })
     }
 
     /// Passes a change of a home on to its roster. After a failure, the next refresh finds the change.
     pub fn write_through(hosted_home: &Path) {
-        let open = Self::open_with(hosted_home).map(|(roster, place)| (roster, place.path));
-        if let Some((roster, path)) = open.or_else(|| Self::hosting(hosted_home))
+        let open = || Self::open_with(hosted_home).map(|(roster, place)| (roster, place.path));
+        if let Some((roster, path)) = Self::sharing(hosted_home)
+            .or_else(open)
+            .or_else(|| Self::hosting(hosted_home))
             && let Err(error) = roster.visit(&path, Purpose::View)
         {
             tracing::debug!(%error, "cannot update the roster");
@@ -141,7 +146,7 @@ impl Roster {
     pub(crate) fn knows_subscriber(home: &Path, node: &str) -> bool {
         let find = || {
             let (roster, path) = Self::hosting(home)?;
-            let place = roster.read(|sql| places::at(sql, &path)).ok()??;
+            let place = roster.look(|sql| places::at(sql, &path)).ok()??;
             roster.subscribers(&place.name).ok()
         };
         let known = find().unwrap_or_default();
@@ -152,21 +157,35 @@ impl Roster {
 
     /// Returns a roster that this process has open, and its tenant with exactly this path. Resolves no links.
     pub(super) fn open_with(home: &Path) -> Option<(Self, Place)> {
-        Database::all_shared().into_iter().find_map(|database| {
-            let roster = Self { database };
-            // A single query needs no transaction.
-            let place = roster.connected(|connection| places::at(Sql(connection), home));
+        let find = |roster: Self| {
+            let place = roster.look(|sql| places::at(sql, home));
             Some((roster, place.ok()??))
-        })
+        };
+        if backing::of(home).is_some() {
+            return find(Self::sharing(home)?.0);
+        }
+        Database::all_shared()
+            .into_iter()
+            .find_map(|database| find(Self { database }))
+    }
+
+    /// Works like [`Roster::hosting`] for a home in a shared state, without a query. A confined job has no roster.
+    pub(crate) fn sharing(home: &Path) -> Option<(Self, PathBuf)> {
+        let server = homes::shared_server_of(home).filter(|_| ::sql::shared::is_installed())?;
+        let database = Database::shared(&server);
+        Some((Self { database }, home.components().collect()))
     }
 
     /// Returns the roster that has the directory of a home, and the path of the home in it.
     pub(super) fn hosting(home: &Path) -> Option<(Self, PathBuf)> {
+        if backing::of(home).is_some() {
+            return Self::sharing(home);
+        }
         let find = |path: PathBuf| {
             let directory = path.parent()?;
             let has_it = |roster: &Self| {
                 matches!(
-                    roster.read(|sql| places::has_directory(sql, directory)),
+                    roster.look(|sql| places::has_directory(sql, directory)),
                     Ok(true)
                 )
             };
@@ -185,7 +204,7 @@ impl Roster {
         let mut lost = Vec::new();
         for served in homes::served(self.home()) {
             if served.has_delivered
-                && !self.read(|sql| places::has_directory(sql, &served.directory))?
+                && !self.look(|sql| places::has_directory(sql, &served.directory))?
                 && homes::is_bare(&served.directory)
             {
                 lost.push(served);
@@ -195,7 +214,8 @@ impl Roster {
     }
 
     fn survey(&self, chosen: Option<(&Path, Purpose)>) -> Result<()> {
-        let known = self.read(places::all)?;
+        let known = self.look(places::all)?;
+        homes::refresh(self.home())?;
         let mut unseen: HashMap<_, _> = known
             .iter()
             .map(|one| (one.path.as_os_str(), one))
@@ -204,23 +224,32 @@ impl Roster {
         let mut others = homes::named_directories(self.home());
         others.extend(in_use.into_iter().map(homes::resolve));
         let others = others.iter().map(|one| (one.as_path(), Purpose::View));
+        let mut other_homes = self.other_homes()?;
         let mut directories = BTreeSet::new();
         for (directory, purpose) in chosen.into_iter().chain(others) {
-            if !directories.insert(directory) {
+            let is_foreign = self.database.is_postgres && backing::of(directory).is_none();
+            if is_foreign || !directories.insert(directory) {
                 continue;
             }
             // The tenants of a directory that cannot be read fail by their names.
             let paths = homes::paths(directory).unwrap_or_default();
-            for (stamp, path) in reading::stamps(&paths).into_iter().zip(paths) {
+            for (stamp, path) in stamps::of_all(&paths)?.into_iter().zip(paths) {
                 let Some(stamp) = stamp else {
                     continue;
                 };
                 let place = unseen.remove(path.as_os_str());
-                if !place.is_some_and(|place| is_current(place, Some(&stamp))) {
+                let is_known = match place {
+                    Some(place) => is_current(place, Some(&stamp)),
+                    None => other_homes.remove(&path) == Some(stamp),
+                };
+                if !is_known {
                     self.visit(&path, purpose)?;
                 }
             }
             self.mark(directory)?;
+        }
+        for path in other_homes.keys() {
+            self.note_other_home(path, None)?;
         }
         // These come last, so that a moved home is never reported as gone.
         (unseen.values()).try_for_each(|place| self.visit(&place.path, Purpose::View))
@@ -231,7 +260,7 @@ impl Roster {
     fn mark(&self, directory: &Path) -> Result<()> {
         if !self.database.is_in_memory
             && homes::server_of(directory).as_deref() != Some(self.home())
-            && self.read(|sql| places::has_directory(sql, directory))?
+            && self.look(|sql| places::has_directory(sql, directory))?
             && !homes::is_bare(directory)
             && owner(directory).is_none()
             && let Err(error) = homes::mark(directory, self.home())
@@ -252,13 +281,16 @@ impl Roster {
 
     /// Returns false if the place has changed, so that the home must be read again.
     fn try_visit(&self, path: &Path, purpose: Purpose) -> Result<bool> {
-        let place = self.read(|sql| places::at(sql, path))?;
-        let Some(stamp) = reading::stamp(path) else {
+        let place = self.look(|sql| places::at(sql, path))?;
+        // A cache that is older than the place would look like a home that went back in time.
+        homes::refresh(path)?;
+        let Some(stamp) = stamps::of(path)? else {
             return place.map_or(Ok(true), |place| self.miss(&place));
         };
+        let _visit = homes::visit(path)?;
         let is_hosted = || path != self.home() && local_name(path).parse::<Name>().is_ok();
         if place.is_none() && !(is_hosted() && reading::is_tenant(path)) {
-            return Ok(true);
+            return self.note_other_home(path, Some(&stamp)).map(|()| true);
         }
         let known = place.as_ref().map(|place| reading::read(path, place.head));
         let known = known.transpose()?;
@@ -286,18 +318,29 @@ impl Roster {
         if present.is_some_and(|place| place.log == log) {
             return Ok(None);
         }
-        let mut twins = self.read(|sql| places::with_log(sql, log))?;
+        let mut twins = self.look(|sql| places::with_log(sql, log))?;
         twins.retain(|twin| twin.path != path);
-        let is_it = |twin: &Place| local_name(&twin.path) == local_name(path) || is_vacated(twin);
-        Ok(twins.into_iter().find(is_it))
+        for twin in twins {
+            if local_name(&twin.path) == local_name(path) || is_vacated(&twin)? {
+                return Ok(Some(twin));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns another tenant whose home is a copy of this one.
+    fn twin(&self, place: &Place) -> Result<Option<Place>> {
+        for twin in self.look(|sql| places::with_log(sql, place.log))? {
+            if twin.name != place.name && !is_vacated(&twin)? {
+                return Ok(Some(twin));
+            }
+        }
+        Ok(None)
     }
 
     /// Records that a home is gone. If a copy of it is a tenant too, the two become one.
     fn miss(&self, place: &Place) -> Result<bool> {
-        let mut twins = self
-            .read(|sql| places::with_log(sql, place.log))?
-            .into_iter();
-        let Some(twin) = twins.find(|twin| twin.name != place.name && !is_vacated(twin)) else {
+        let Some(twin) = self.twin(place)? else {
             return self.store(
                 &place.path,
                 Some(place),
@@ -334,6 +377,10 @@ impl Roster {
         let pause = stamp.and_then(|_| guard::stop(path, local_name(path)).ok());
         // A home that is behind can also be that of another tenant.
         let binding = lost_row::read(path).filter(|_| !matches!(reading, Reading::Behind));
+        if matches!(reading, Reading::Sound(_)) {
+            // The roster must not get ahead of the home, in which another process may be about to commit what was read.
+            backing::commit(path).map_err(DeliveryError::io("write", path))?;
+        }
         self.write(|sql| {
             if places::at(sql, path)?.as_ref() != place {
                 return Ok(false);
@@ -345,7 +392,7 @@ impl Roster {
             if let Some(pause) = &pause {
                 intake::take_pause(sql, &name, pause.as_ref())?;
             }
-            intake::take(sql, &name, stamp, reading)?;
+            intake::take(sql, &name, path, stamp, reading)?;
             if let Some((copy, change)) = &binding {
                 lost_row::take(sql, path, &name, copy, *change)?;
             }
@@ -370,10 +417,13 @@ fn is_current(place: &Place, stamp: Option<&[u8]>) -> bool {
 }
 
 /// Returns true if the path of a tenant no longer has its home, or only through a link to another directory.
-fn is_vacated(place: &Place) -> bool {
-    reading::stamp(&place.path).is_none()
-        || reading::identity(&place.path) != place.log
-        || homes::resolve_parent(&place.path) != place.path
+fn is_vacated(place: &Place) -> Result<bool> {
+    if stamps::of(&place.path)?.is_none() {
+        return Ok(true);
+    }
+    let _visit = homes::visit(&place.path)?;
+    Ok(reading::identity(&place.path) != place.log
+        || homes::resolve_parent(&place.path) != place.path)
 }
 
 /// Decides whether the home at `path` takes over from an earlier place. An old copy that only lies around does not.
@@ -386,8 +436,8 @@ fn should_move(earlier: &Place, path: &Path, purpose: Purpose) -> Result<bool> {
     };
     match purpose {
         Purpose::Deliver => Ok(true),
-        Purpose::Serve if is_vacated(earlier) => Ok(true),
-        Purpose::View if !earlier.is_behind && !is_vacated(earlier) => Ok(false),
+        Purpose::Serve if is_vacated(earlier)? => Ok(true),
+        Purpose::View if !earlier.is_behind && !is_vacated(earlier)? => Ok(false),
         Purpose::Serve | Purpose::View => is_as_new(),
     }
 }

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use rusqlite::params;
+use ::sql::params;
 
 use super::{
     Attempt, Result, Roster, Stop, StopKind, places, reading,
+    sealing::Slot,
     sql::{Sql, number},
 };
 
@@ -13,14 +14,15 @@ impl Roster {
     /// Replaces the last attempts of a plan, by the names of the tenants. Does not wait for the disk.
     pub fn record(&self, plan: &str, attempts: &[(&str, Attempt)]) -> Result<()> {
         // Catch up first. Otherwise, an older delivery that the roster finds later would clear the new failure.
+        crate::homes::refresh(self.home())?;
         for (name, _) in attempts {
-            if let Some(place) = self.read(|sql| places::named(sql, name))?
+            if let Some(place) = self.look(|sql| places::named(sql, name))?
                 && let Err(error) = self.catch_up_at(&place.path, Some(&place))
             {
                 tracing::debug!(%error, "cannot update the roster");
             }
         }
-        self.write(|sql| (attempts.iter()).try_for_each(|(name, one)| record(sql, name, plan, one)))
+        self.write_each(attempts, |sql, (name, one)| record(sql, name, plan, one))
     }
 
     /// Ends the promises and the failures of a plan that was removed.
@@ -54,7 +56,12 @@ impl Roster {
     pub fn bind(&self, rows: &[(&str, Option<String>)]) -> Result<()> {
         let update = "UPDATE tenants SET bound_row = ?2 WHERE name = ?1";
         self.write_durably(|sql| {
-            (rows.iter()).try_for_each(|(name, row)| sql.run(update, (name, row)))
+            (rows.iter()).try_for_each(|(name, row)| {
+                let row = sql
+                    .keys()
+                    .seal_optional(Slot::Binding(name), row.as_ref())?;
+                sql.run(update, (name, row))
+            })
         })
     }
 
@@ -62,7 +69,7 @@ impl Roster {
     pub(crate) fn knows_removal(&self, home: &Path) -> Result<bool> {
         let log = reading::identity(home);
         let query = "SELECT 1 FROM removals WHERE log = ?1";
-        Ok(self.read(|sql| sql.value::<u8>(query, [log]))?.is_some())
+        Ok(self.look(|sql| sql.value::<u8>(query, [log]))?.is_some())
     }
 
     /// Stops a tenant whose removal the roster has lost.
@@ -89,22 +96,22 @@ impl Roster {
     }
 }
 
-pub(super) fn stop(sql: Sql<'_>, name: &str, stop: &Stop) -> rusqlite::Result<()> {
+pub(super) fn stop(sql: Sql<'_>, name: &str, stop: &Stop) -> ::sql::Result<()> {
     sql.run(
         "INSERT INTO stops SELECT name, ?2, ?3, ?4, ?5, ?6 FROM tenants WHERE name = ?1
         ON CONFLICT (tenant, kind) DO UPDATE SET message = ?3, hint = ?4, detail = ?5",
         (
             name,
             stop.kind.name(),
-            &stop.text,
-            &stop.hint,
+            sql.keys().seal(Slot::Message, &stop.text)?,
+            sql.keys().seal(Slot::Message, &stop.hint)?,
             &stop.detail,
             number(stop.since_ms),
         ),
     )
 }
 
-pub(super) fn clear_stop(sql: Sql<'_>, name: &str, kind: StopKind) -> rusqlite::Result<()> {
+pub(super) fn clear_stop(sql: Sql<'_>, name: &str, kind: StopKind) -> ::sql::Result<()> {
     sql.run(
         "DELETE FROM stops WHERE tenant = ?1 AND kind = ?2",
         (name, kind.name()),
@@ -115,8 +122,9 @@ pub(super) fn clear_stop(sql: Sql<'_>, name: &str, kind: StopKind) -> rusqlite::
     )
 }
 
-fn record(sql: Sql<'_>, name: &str, plan: &str, attempt: &Attempt) -> rusqlite::Result<()> {
+fn record(sql: Sql<'_>, name: &str, plan: &str, attempt: &Attempt) -> ::sql::Result<()> {
     let failure = attempt.failure.as_ref();
+    let seal = |text| sql.keys().seal_optional(Slot::Message, text);
     sql.run(
         "INSERT INTO plans (tenant, plan) SELECT name, ?2 FROM tenants WHERE name = ?1 ON CONFLICT DO NOTHING",
         (name, plan),
@@ -129,8 +137,8 @@ fn record(sql: Sql<'_>, name: &str, plan: &str, attempt: &Attempt) -> rusqlite::
             plan,
             attempt.time_ms,
             failure.map(|failure| failure.cause.name()),
-            failure.map(|failure| &failure.text),
-            failure.and_then(|failure| failure.hint.as_ref()),
+            seal(failure.map(|failure| &failure.text))?,
+            seal(failure.and_then(|failure| failure.hint.as_ref()))?,
             attempt.rows,
             attempt.bytes_read,
             attempt.bytes_written,

@@ -8,19 +8,23 @@ use std::{
     time::Duration,
 };
 
-use rusqlite::{Connection, Error, ErrorCode, OpenFlags, params_from_iter, types::Value};
+use ::sql::Error;
+use rusqlite::{Connection, ErrorCode, OpenFlags, params_from_iter, types::Value};
 use rustix::io::Errno;
 use snapshot::clock::now_ms;
 use store::private_file;
 
 use super::{
     Result,
+    postgres::{self, Mode},
     sql::{self, Sql},
+    tables,
 };
-use crate::{DeliveryError, files};
+use crate::{DeliveryError, files, homes};
 
 const VERSION: u32 = 1;
 const ADDITIONS: &str = include_str!("additions.sql");
+pub(super) const TABLES: [&str; 2] = [include_str!("schema.sql"), ADDITIONS];
 /// Mark of the databases that the job of a tenant refuses as a source.
 const APPLICATION_ID: i32 = i32::from_be_bytes(*b"Svrn");
 /// Empty marker file that distinguishes a lost roster from one that was never created.
@@ -39,6 +43,8 @@ static OPEN: Mutex<Vec<Weak<Database>>> = Mutex::new(Vec::new());
 pub(super) struct Database {
     pub(super) home: PathBuf,
     pub(super) is_in_memory: bool,
+    /// True for the roster of a shared state, which has no file.
+    pub(super) is_postgres: bool,
     pub(super) is_rebuilding: AtomicBool,
     link: Mutex<Option<Link>>,
 }
@@ -63,8 +69,8 @@ pub(super) fn has_existed(home: &Path) -> bool {
 /// Makes the commits of `work` wait for the disk.
 pub(super) fn durably<T>(
     connection: &mut Connection,
-    work: impl FnOnce(&mut Connection) -> rusqlite::Result<T>,
-) -> rusqlite::Result<T> {
+    work: impl FnOnce(&mut Connection) -> ::sql::Result<T>,
+) -> ::sql::Result<T> {
     connection.execute_batch("PRAGMA synchronous = FULL")?;
     let result = work(connection);
     connection.execute_batch("PRAGMA synchronous = NORMAL")?;
@@ -72,8 +78,16 @@ pub(super) fn durably<T>(
 }
 
 /// Reads the roster of any home, and never creates or rebuilds it.
-pub(super) fn peek<T>(home: &Path, work: impl Fn(Sql<'_>) -> rusqlite::Result<T>) -> Option<T> {
-    work(Sql(&open(&path(home)).ok()?)).ok()
+pub(super) fn peek<T>(home: &Path, work: impl Fn(Sql<'_>) -> ::sql::Result<T>) -> Option<T> {
+    work(Sql::Sqlite(&open(&path(home)).ok()?)).ok()
+}
+
+/// Returns an empty roster in memory.
+pub(super) fn empty(is_rebuilt: bool) -> ::sql::Result<Connection> {
+    let mut connection = Connection::open_in_memory()?;
+    configure(&connection)?;
+    create(&mut connection, is_rebuilt)?;
+    Ok(connection)
 }
 
 impl Database {
@@ -95,13 +109,15 @@ impl Database {
 
     pub(super) fn in_memory(home: &Path) -> Result<Self> {
         let path = path(home);
-        let empty = || {
-            let mut connection = Connection::open_in_memory()?;
-            configure(&connection)?;
-            create(&mut connection, files::path(home, CREATED).exists())?;
-            Ok::<_, Error>(connection)
-        };
-        let copied = |source: rusqlite::Result<Connection>| {
+        let empty = || empty(files::path(home, CREATED).exists());
+        if homes::is_shared_server(home) {
+            let copy = postgres::run(home, Mode::Read, |sql| {
+                let copy = empty()?;
+                tables::copy(sql, Sql::Sqlite(&copy)).map(|()| copy)
+            })?;
+            return Ok(Self::new(home, Some(copy)));
+        }
+        let copied = |source: ::sql::Result<Connection>| {
             let mut source = source?;
             let mut target = empty()?;
             let version = version(&source)?;
@@ -122,7 +138,7 @@ impl Database {
     /// Calls `work`. Returns `None` instead if the file was lost or damaged, and is an empty roster now.
     pub(super) fn with<T>(
         &self,
-        work: impl Fn(&mut Connection) -> rusqlite::Result<T>,
+        work: impl Fn(&mut Connection) -> ::sql::Result<T>,
     ) -> Result<Option<T>> {
         let path = path(&self.home);
         let mut slot = lock(&self.link);
@@ -149,6 +165,7 @@ impl Database {
         Self {
             home: home.to_owned(),
             is_in_memory: memory.is_some(),
+            is_postgres: memory.is_none() && homes::is_shared_server(home),
             is_rebuilding: AtomicBool::new(false),
             link: Mutex::new(memory.map(|connection| Link {
                 connection,
@@ -200,7 +217,7 @@ impl Database {
     }
 }
 
-fn open(path: &Path) -> rusqlite::Result<Connection> {
+fn open(path: &Path) -> ::sql::Result<Connection> {
     // Only one thread at a time has a connection, so SQLite need not lock it for each value.
     let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
     let connection = Connection::open_with_flags(path, flags)?;
@@ -209,40 +226,42 @@ fn open(path: &Path) -> rusqlite::Result<Connection> {
 }
 
 /// Opens a file without the shared memory of its readers, which a full or read-only disk cannot provide.
-fn open_immutable(path: &Path) -> rusqlite::Result<Connection> {
+fn open_immutable(path: &Path) -> ::sql::Result<Connection> {
     let escaped = String::from_iter(sql::bytes(path).iter().map(|byte| format!("%{byte:02x}")));
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI;
-    Connection::open_with_flags(format!("file:{escaped}?immutable=1"), flags)
+    Ok(Connection::open_with_flags(
+        format!("file:{escaped}?immutable=1"),
+        flags,
+    )?)
 }
 
-fn configure(connection: &Connection) -> rusqlite::Result<()> {
+fn configure(connection: &Connection) -> ::sql::Result<()> {
     connection.set_prepared_statement_cache_capacity(STATEMENTS_MAX);
-    connection.execute_batch(SETTINGS)
+    Ok(connection.execute_batch(SETTINGS)?)
 }
 
-fn version(connection: &Connection) -> rusqlite::Result<u32> {
-    connection.query_row("PRAGMA user_version", [], |row| row.get(0))
+fn version(connection: &Connection) -> ::sql::Result<u32> {
+    Ok(connection.query_row("PRAGMA user_version", [], |row| row.get(0))?)
 }
 
-fn create(connection: &mut Connection, is_rebuilt: bool) -> rusqlite::Result<()> {
+fn create(connection: &mut Connection, is_rebuilt: bool) -> ::sql::Result<()> {
     let transaction = connection.transaction()?;
-    transaction.execute_batch(include_str!("schema.sql"))?;
-    transaction.execute_batch(ADDITIONS)?;
+    transaction.execute_batch(&TABLES.concat())?;
     transaction.pragma_update(None, "application_id", APPLICATION_ID)?;
     transaction.pragma_update(None, "user_version", VERSION)?;
     // Start the revision at the current time, so that a rebuilt roster does not repeat revisions of the lost one.
     let values = (now_ms(), is_rebuilt.then(now_ms));
     transaction.execute("INSERT INTO roster VALUES (?1, ?2)", values)?;
-    transaction.commit()
+    Ok(transaction.commit()?)
 }
 
-fn copy(source: &mut Connection, target: &mut Connection) -> rusqlite::Result<()> {
+fn copy(source: &mut Connection, target: &mut Connection) -> ::sql::Result<()> {
     let source = source.transaction()?;
     let target = target.transaction()?;
     target.execute("DELETE FROM roster", [])?;
     let tables = "SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY rowid";
-    let present = Sql(&source).rows(tables, [], |row| row.get::<_, String>(0))?;
-    let known = Sql(&target).rows(tables, [], |row| row.get::<_, String>(0))?;
+    let present = Sql::Sqlite(&source).rows(tables, [], |row| row.get::<String>(0))?;
+    let known = Sql::Sqlite(&target).rows(tables, [], |row| row.get::<String>(0))?;
     for table in known.iter().filter(|table| present.contains(table)) {
         let mut query = source.prepare(&format!("SELECT * FROM {table}"))?;
         let width = query.column_count();
@@ -254,7 +273,7 @@ fn copy(source: &mut Connection, target: &mut Connection) -> rusqlite::Result<()
             insert.execute(params_from_iter(values?))?;
         }
     }
-    target.commit()
+    Ok(target.commit()?)
 }
 
 /// Moves the existing file to `roster.damaged`, and creates an empty one.
@@ -275,21 +294,23 @@ fn file_id(path: &Path) -> Option<FileId> {
 
 fn is_damage(error: &Error) -> bool {
     matches!(
-        error.sqlite_error_code(),
+        error.sqlite_code(),
         Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase)
     ) || matches!(
         error,
-        Error::FromSqlConversionFailure(..)
-            | Error::InvalidColumnType(..)
-            | Error::IntegralValueOutOfRange(..)
+        Error::Conversion(_)
+            | Error::Sqlite(
+                rusqlite::Error::FromSqlConversionFailure(..)
+                    | rusqlite::Error::IntegralValueOutOfRange(..)
+            )
     )
 }
 
-fn failure(path: &Path, error: Error) -> DeliveryError {
+pub(super) fn failure(path: &Path, error: Error) -> DeliveryError {
     // SQLite uses other error codes if there is no space for its shared memory.
     let has_no_space =
         || rustix::fs::statvfs(path.with_file_name("")).is_ok_and(|disk| disk.f_bavail == 0);
-    let cause = match error.sqlite_error_code() {
+    let cause = match error.sqlite_code() {
         Some(ErrorCode::DiskFull) => Errno::NOSPC.into(),
         Some(ErrorCode::SystemIoFailure | ErrorCode::CannotOpen) if has_no_space() => {
             Errno::NOSPC.into()

@@ -7,7 +7,7 @@ use tlog::{LogError, excerpt, hosted};
 
 use super::{Roster, Stop, StopKind};
 use crate::{
-    DeliveryError,
+    DeliveryError, homes,
     pause::{Pause, Reason},
 };
 
@@ -33,6 +33,8 @@ pub fn check(home: &Path) -> Result<(), LogError> {
 
 /// Returns true if [`check`] would fail. Changes nothing.
 pub fn is_stopped(home: &Path) -> Result<bool, LogError> {
+    // The next call reports a home that cannot be fetched.
+    let _visit = homes::visit(home);
     Ok(hosted::is_paused(home)? || (hosted::is_hosted(home) && size_in_roster(home)?.is_some()))
 }
 
@@ -96,6 +98,10 @@ pub(crate) fn size_in_roster(home: &Path) -> Result<Option<u64>, LogError> {
     let Some(tenant) = read() else {
         return Ok(None);
     };
+    // Another server can have added entries that this cache lacks.
+    if homes::refresh(home).is_err() {
+        return Ok(None);
+    }
     let (Some(known), Some(log)) = (tenant.checkpoint, tlog::open_own(home)?) else {
         return Ok(None);
     };

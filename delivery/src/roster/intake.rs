@@ -1,35 +1,37 @@
 //! Writes the reading of a home into the roster.
 
+use std::path::Path;
+
+use ::sql::{Result, params};
 use libp2p_identity::PeerId;
-use rusqlite::{Result, params};
 use snapshot::clock::now_ms;
 
 use super::{
-    Cause, PERIODS, Stop, StopKind, changes, fresh, queries,
+    Cause, PERIODS, Stop, StopKind, Subscriber, changes, fresh, queries,
     reading::{Facts, News, Reading},
-    sql::{Sql, number},
+    sealing::Slot,
+    sql::{Sql, bytes, number},
 };
 use crate::account_state::State;
 
-/// Failures of the stages after a delivery, which no further delivery ends.
-pub(super) const LATER_STAGES: [Cause; 4] = [
-    Cause::Incomplete,
-    Cause::Holder,
-    Cause::OwnBucket,
-    Cause::Forget,
-];
+/// Causes of the stages after a delivery, which no further delivery ends, as a list in SQL.
+pub(super) const LATER_STAGES: &str = "'incomplete', 'holder', 'own_bucket', 'forget'";
+pub(super) const END_FAILURE: &str =
+    "UPDATE plans SET cause = NULL, message = NULL, hint = NULL WHERE tenant = ?1 AND plan = ?2";
 
 pub(super) fn take(
     sql: Sql<'_>,
     name: &str,
+    home: &Path,
     stamp: Option<&[u8]>,
     reading: &Reading,
 ) -> Result<()> {
+    let known = queries::subscribers(sql, name)?;
     let (is_behind, defect) = match reading {
         Reading::Defect(cause) => (false, Some(cause.name())),
-        Reading::Sound(facts) if !has_revoked_subscriber(sql, name, &facts.account)? => {
-            take_tenant(sql, name, facts)?;
-            take_subscribers(sql, name, facts)?;
+        Reading::Sound(facts) if !has_revoked_subscriber(&known, &facts.account) => {
+            take_tenant(sql, name, home, facts)?;
+            take_subscribers(sql, name, &known, facts)?;
             take_promises(sql, name, facts)?;
             take_deliveries(sql, name, &facts.news)?;
             take_receipts(sql, name, &facts.news)?;
@@ -48,7 +50,7 @@ pub(super) fn take(
 /// Updates a tenant's rollback stops to match the pause that its home records.
 pub(super) fn take_pause(sql: Sql<'_>, name: &str, pause: Option<&Stop>) -> Result<()> {
     let query = "SELECT kind FROM stops WHERE tenant = ?1";
-    for kind in sql.rows(query, [name], |row| row.get::<_, StopKind>(0))? {
+    for kind in sql.rows(query, [name], |row| row.get::<StopKind>(0))? {
         if kind.cause() == Cause::Rollback && pause.is_none_or(|stop| stop.kind != kind) {
             changes::clear_stop(sql, name, kind)?;
         }
@@ -73,37 +75,58 @@ pub(super) fn rewind(sql: Sql<'_>, name: &str, account: &State) -> Result<()> {
 }
 
 /// Returns true if an old account has come back. A node that subscribes again has a new time.
-fn has_revoked_subscriber(sql: Sql<'_>, name: &str, account: &State) -> Result<bool> {
-    let known = queries::subscribers(sql, name)?;
+fn has_revoked_subscriber(known: &[Subscriber], account: &State) -> bool {
     let mut revoked = known.iter().filter(|one| one.revoked_ms.is_some());
-    Ok(revoked.any(|old| {
+    revoked.any(|old| {
         let mut active = account.subscribers.iter();
         active.any(|one| one.fingerprint == old.fingerprint && one.time_ms == old.since_ms)
-    }))
+    })
 }
 
-fn take_tenant(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
+fn take_tenant(sql: Sql<'_>, name: &str, home: &Path, facts: &Facts) -> Result<()> {
     let account = &facts.account;
     let head = facts.log.as_ref().map(|(_, head)| head);
     let nodes = account
         .subscribers
         .iter()
         .filter(|one| one.node.parse::<PeerId>().is_ok());
+    let log = facts.log.as_ref().map(|(identity, _)| identity);
+    let has_left = account.left().is_some();
+    let is_leaving = account.leaving.is_some() && !has_left;
+    let is_suspended = match facts.is_suspended {
+        None => sql.value("SELECT is_suspended FROM tenants WHERE name = ?1", [name])?,
+        known => known,
+    };
+    let proven = params![
+        name,
+        bytes(home),
+        log,
+        account.id,
+        facts.has_key,
+        is_suspended,
+        is_leaving,
+        has_left
+    ];
+    if let Some(proof) = sql.keys().prove(proven) {
+        sql.run(
+            "UPDATE tenants SET proof = ?2 WHERE name = ?1",
+            (name, proof),
+        )?;
+    }
     sql.run(
-        "UPDATE tenants SET log = ?2, log_size = ?3, log_root = ?4, log_note = ?5, id = ?6, has_key = ?7,
-            is_suspended = coalesce(?8, is_suspended),
+        "UPDATE tenants SET log = ?2, log_size = ?3, log_root = ?4, log_note = ?5, id = ?6, has_key = ?7, is_suspended = ?8,
             is_leaving = ?9, has_left = ?10, subscribers = ?11, nodes = ?12, pending = ?13, misuse_ms = ?14 WHERE name = ?1",
         params![
             name,
-            facts.log.as_ref().map(|(identity, _)| identity),
+            log,
             head.map(|head| head.size),
             head.map(|head| head.root),
             head.map(|head| &head.note),
             account.id,
             facts.has_key,
-            facts.is_suspended,
-            account.leaving.is_some() && account.left().is_none(),
-            account.left().is_some(),
+            is_suspended,
+            is_leaving,
+            has_left,
             account.subscribers.len(),
             nodes.count(),
             account.pending.len(),
@@ -120,16 +143,15 @@ fn take_tenant(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
     let state = serde_json::to_string(account).expect("plain structures serialize");
     sql.run(
         "INSERT INTO accounts VALUES (?1, ?2) ON CONFLICT (tenant) DO UPDATE SET state = ?2",
-        (name, state),
+        (name, sql.keys().seal(Slot::Account(name), &state)?),
     )
 }
 
-fn take_subscribers(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
+fn take_subscribers(sql: Sql<'_>, name: &str, known: &[Subscriber], facts: &Facts) -> Result<()> {
     let put = "INSERT INTO subscribers VALUES (?1, ?2, ?3, ?4, ?5)
-        ON CONFLICT (tenant, fingerprint) DO UPDATE SET since_ms = ?4, revoked_ms = ?5";
+        ON CONFLICT (tenant, fingerprint) DO UPDATE SET node = ?3, since_ms = ?4, revoked_ms = ?5";
     // The account decides who is a subscriber. The log adds those that came and went between two readings.
     let active = &facts.account.subscribers;
-    let known = queries::subscribers(sql, name)?;
     let logged = facts.news.subscribers.values();
     let former = (logged.filter(|one| one.revoked_ms.is_some()))
         .chain(
@@ -139,7 +161,15 @@ fn take_subscribers(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
         )
         .filter(|old| active.iter().all(|one| one.fingerprint != old.fingerprint));
     let store = |fingerprint: String, node: &str, since_ms: u64, revoked_ms: Option<i64>| {
-        sql.run(put, (name, fingerprint, node, number(since_ms), revoked_ms))
+        let since_ms = number(since_ms);
+        let slot = Slot::Node {
+            tenant: name,
+            fingerprint: &fingerprint,
+            since_ms,
+            revoked_ms,
+        };
+        let node = sql.keys().seal(slot, node)?;
+        sql.run(put, (name, fingerprint, node, since_ms, revoked_ms))
     };
     for one in former {
         let revoked_ms = Some(number(one.revoked_ms.unwrap_or_else(now_ms)));
@@ -171,7 +201,7 @@ fn take_promises(sql: Sql<'_>, name: &str, facts: &Facts) -> Result<()> {
             ),
         )?;
         if one.promise.is_none() {
-            end_failure(sql, name, &one.plan)?;
+            sql.run(END_FAILURE, (name, &one.plan))?;
         }
     }
     sql.run(
@@ -207,19 +237,16 @@ fn take_deliveries(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
             )?;
         }
         let newest = deliveries.back().expect("a delivery has added the plan");
-        let cause: Option<Option<Cause>> = sql.value(
+        sql.run(
             "INSERT INTO plans (tenant, plan, deliveries, delivered_seq, delivered_ms, cid) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
             ON CONFLICT (tenant, plan) DO UPDATE
-            SET deliveries = plans.deliveries + ?3, delivered_seq = ?4, delivered_ms = ?5, cid = ?6, is_received = FALSE
-            RETURNING cause",
+            SET deliveries = plans.deliveries + ?3, delivered_seq = ?4, delivered_ms = ?5, cid = ?6, is_received = FALSE",
             (name, plan, count, newest.seq, number(newest.time_ms), newest.root.to_string()),
         )?;
-        if cause
-            .flatten()
-            .is_some_and(|cause| !LATER_STAGES.contains(&cause))
-        {
-            end_failure(sql, name, plan)?;
-        }
+        sql.run(
+            &format!("{END_FAILURE} AND cause NOT IN ({LATER_STAGES})"),
+            (name, plan),
+        )?;
         trim(sql, name, plan)?;
     }
     Ok(())
@@ -242,26 +269,15 @@ fn take_receipts(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn end_failure(sql: Sql<'_>, name: &str, plan: &str) -> Result<()> {
-    sql.run(
-        "UPDATE plans SET cause = NULL, message = NULL, hint = NULL WHERE tenant = ?1 AND plan = ?2",
-        (name, plan),
-    )
-}
-
 /// Deletes old deliveries and promises. Keeps those needed to compute the last [`PERIODS`] periods.
 fn trim(sql: Sql<'_>, name: &str, plan: &str) -> Result<()> {
-    let oldest = "SELECT seq FROM deliveries WHERE tenant = ?1 AND plan = ?2 ORDER BY seq DESC LIMIT 1 OFFSET ?3";
-    let Some(oldest) = sql.value::<u64>(oldest, (name, plan, PERIODS))? else {
-        return Ok(());
-    };
-    sql.run(
-        "DELETE FROM deliveries WHERE tenant = ?1 AND plan = ?2 AND seq < ?3",
-        (name, plan, oldest),
-    )?;
-    sql.run(
-        "DELETE FROM promises WHERE tenant = ?1 AND plan = ?2
-        AND seq < (SELECT max(seq) FROM promises WHERE tenant = ?1 AND plan = ?2 AND seq < ?3)",
-        (name, plan, oldest),
-    )
+    let own = "tenant = ?1 AND plan = ?2";
+    let old = format!(
+        "{own} AND seq < (SELECT seq FROM deliveries WHERE {own} ORDER BY seq DESC LIMIT 1 OFFSET {PERIODS})"
+    );
+    sql.run(&format!("DELETE FROM deliveries WHERE {old}"), (name, plan))?;
+    let delete = format!(
+        "DELETE FROM promises WHERE {own} AND seq < (SELECT max(seq) FROM promises WHERE {old})"
+    );
+    sql.run(&delete, (name, plan))
 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use snapshot::clock::now_ms;
 
-use super::{RowChange, Stop, StopKind, changes, sql::Sql, status::quoted};
+use super::{RowChange, Stop, StopKind, changes, sealing::Slot, sql::Sql, status::location};
 use crate::files;
 
 /// Tenant whose id no longer leads to its row.
@@ -66,9 +66,11 @@ pub(super) fn take(
     name: &str,
     copy: &Value,
     change: RowChange,
-) -> rusqlite::Result<()> {
+) -> ::sql::Result<()> {
     let query = "SELECT bound_row FROM tenants WHERE name = ?1 AND bound_row IS NOT NULL";
-    let known = sql.value::<String>(query, [name])?;
+    let known = sql
+        .value::<String>(query, [name])?
+        .and_then(|stored| sql.keys().open(Slot::Binding(name), stored));
     let known = known.and_then(|text| serde_json::from_str::<Value>(&text).ok());
     let binding = match known.filter(Value::is_object) {
         Some(known) if known["revision"].as_u64() >= copy["revision"].as_u64() => return Ok(()),
@@ -81,7 +83,13 @@ pub(super) fn take(
         None => copy.clone(),
     };
     let update = "UPDATE tenants SET bound_row = ?2 WHERE name = ?1";
-    sql.run(update, (name, binding.to_string()))?;
+    sql.run(
+        update,
+        (
+            name,
+            sql.keys().seal(Slot::Binding(name), &binding.to_string())?,
+        ),
+    )?;
     // A home that cannot be read can have deliveries.
     let query = "SELECT 1 FROM tenants WHERE name = ?1 AND defect IS NULL AND NOT is_behind
         AND NOT EXISTS (SELECT 1 FROM deliveries WHERE tenant = ?1)";
@@ -91,8 +99,7 @@ pub(super) fn take(
 
 /// Describes a change without the database.
 fn stop(home: &Path, name: &str, change: RowChange, has_deliveries: bool) -> Stop {
-    let directory = quoted(&home.parent().unwrap_or(home).to_string_lossy());
-    let location = format!(" --tenants {directory}");
+    let location = location(home);
     let lost = LostRow {
         name,
         location: &location,

@@ -18,13 +18,17 @@ mod intake;
 mod lost_row;
 mod overview;
 mod places;
+mod postgres;
 mod queries;
 mod reading;
 pub(crate) mod recall;
 mod records;
+mod sealing;
 mod spare;
 mod sql;
+mod stamps;
 mod status;
+mod tables;
 #[cfg(test)]
 mod tests;
 mod transfer;
@@ -37,7 +41,7 @@ use std::{
 
 use rusqlite::{Connection, TransactionBehavior};
 
-use self::{database::Database, sql::Sql};
+use self::{database::Database, postgres::Mode, sql::Sql};
 pub use self::{
     fresh::Current,
     lost_row::LostRow,
@@ -52,6 +56,9 @@ use crate::{DeliveryError, homes};
 
 /// Number of periods that the roster knows of each plan and tenant.
 pub const PERIODS: usize = 30;
+
+/// Maximum number of tenants in one transaction of a shared state, for which the writers of all servers wait.
+const BATCH_MAX: usize = 256;
 
 /// Size and root of the log of each hosted home.
 pub(crate) type Heads = HashMap<PathBuf, (u64, [u8; 32])>;
@@ -68,6 +75,12 @@ impl Roster {
     /// Opens the roster in the home of a server, or creates it.
     pub fn open(home: &Path) -> Result<Self> {
         let database = Database::shared(&homes::resolve(home));
+        if !database.is_postgres && store::backing::of(home).is_some() {
+            return Err(DeliveryError::not_allowed(
+                "a hosted home of a shared state cannot have tenants",
+                "run the command without --home",
+            ));
+        }
         let roster = Self { database };
         roster.revision()?;
         Ok(roster)
@@ -85,10 +98,12 @@ impl Roster {
             return Ok(None);
         }
         let refreshed = |roster: Self| roster.refresh().map(|()| roster);
-        let roster = (Self::open(home).and_then(refreshed))
-            .or_else(|_| Self::open_read_only(home).and_then(refreshed))?;
+        let roster = match Self::open(home).and_then(refreshed) {
+            Err(_) if !homes::is_shared_server(home) => refreshed(Self::open_read_only(home)?)?,
+            opened => opened?,
+        };
         let any = "SELECT 1 FROM tenants LIMIT 1";
-        let has_tenants = roster.read(|sql| sql.value::<u8>(any, []))?.is_some();
+        let has_tenants = roster.look(|sql| sql.value::<u8>(any, []))?.is_some();
         Ok((has_tenants || !roster.lost_directories()?.is_empty()).then_some(roster))
     }
 
@@ -99,7 +114,7 @@ impl Roster {
         let Some((roster, path)) = Self::hosting(hosted_home) else {
             return Ok(None);
         };
-        let find = || roster.read(|sql| places::at(sql, &path));
+        let find = || roster.look(|sql| places::at(sql, &path));
         let mut place = find()?;
         // The home may have been renamed since the last refresh.
         if place
@@ -118,23 +133,54 @@ impl Roster {
         &self.database.home
     }
 
+    /// Runs a single query, which needs no transaction.
+    fn look<T>(&self, work: impl Fn(Sql<'_>) -> ::sql::Result<T>) -> Result<T> {
+        if self.database.is_postgres {
+            return postgres::run(self.home(), Mode::Look, work);
+        }
+        self.connected(|connection| work(Sql::Sqlite(connection)))
+    }
+
     /// Runs queries on one state of the roster.
-    fn read<T>(&self, work: impl Fn(Sql<'_>) -> rusqlite::Result<T>) -> Result<T> {
-        self.connected(|connection| work(Sql(&*connection.transaction()?)))
+    fn read<T>(&self, work: impl Fn(Sql<'_>) -> ::sql::Result<T>) -> Result<T> {
+        if self.database.is_postgres {
+            return postgres::run(self.home(), Mode::Read, work);
+        }
+        self.connected(|connection| work(Sql::Sqlite(&*connection.transaction()?)))
     }
 
     /// Commits a change that a kill does not undo, but a power failure can.
-    fn write<T>(&self, work: impl Fn(Sql<'_>) -> rusqlite::Result<T>) -> Result<T> {
+    fn write<T>(&self, work: impl Fn(Sql<'_>) -> ::sql::Result<T>) -> Result<T> {
+        if self.database.is_postgres {
+            return postgres::run(self.home(), Mode::Write, |sql| change(sql, &work));
+        }
         self.connected(|connection| commit(connection, &work))
     }
 
+    /// Commits changes that do not depend on each other.
+    fn write_each<I>(
+        &self,
+        items: &[I],
+        work: impl Fn(Sql<'_>, &I) -> ::sql::Result<()>,
+    ) -> Result<()> {
+        let write = |part: &[I]| self.write(|sql| part.iter().try_for_each(|one| work(sql, one)));
+        if self.database.is_postgres {
+            items.chunks(BATCH_MAX).try_for_each(write)
+        } else {
+            write(items)
+        }
+    }
+
     /// Commits a change and waits for the disk. Use it for changes that cannot be recovered from the homes.
-    fn write_durably<T>(&self, work: impl Fn(Sql<'_>) -> rusqlite::Result<T>) -> Result<T> {
+    fn write_durably<T>(&self, work: impl Fn(Sql<'_>) -> ::sql::Result<T>) -> Result<T> {
+        if self.database.is_postgres {
+            return self.write(work);
+        }
         self.connected(|connection| database::durably(connection, |it| commit(it, &work)))
     }
 
     /// Calls `work`, after rebuilding the roster if it is lost or damaged.
-    fn connected<T>(&self, work: impl Fn(&mut Connection) -> rusqlite::Result<T>) -> Result<T> {
+    fn connected<T>(&self, work: impl Fn(&mut Connection) -> ::sql::Result<T>) -> Result<T> {
         if let Some(value) = self.database.with(&work)? {
             return Ok(value);
         }
@@ -151,12 +197,16 @@ impl Roster {
 
 fn commit<T>(
     connection: &mut Connection,
-    work: impl Fn(Sql<'_>) -> rusqlite::Result<T>,
-) -> rusqlite::Result<T> {
+    work: impl Fn(Sql<'_>) -> ::sql::Result<T>,
+) -> ::sql::Result<T> {
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-    // As the first statement, this also puts all writers in one order.
-    Sql(&transaction).run("UPDATE roster SET revision = revision + 1", [])?;
-    let value = work(Sql(&transaction))?;
+    let value = change(Sql::Sqlite(&transaction), work)?;
     transaction.commit()?;
     Ok(value)
+}
+
+fn change<T>(sql: Sql<'_>, work: impl Fn(Sql<'_>) -> ::sql::Result<T>) -> ::sql::Result<T> {
+    // As the first statement, this also puts all writers in one order.
+    sql.run("UPDATE roster SET revision = revision + 1", [])?;
+    work(sql)
 }

@@ -43,7 +43,7 @@ impl Roster {
         lost.dedup_by(|a, b| a.directory == b.directory);
         overview.groups.splice(..0, lost.iter().map(Group::of_loss));
         let query = "SELECT rebuilt_ms FROM roster WHERE rebuilt_ms IS NOT NULL";
-        if let Some(rebuilt_ms) = self.read(|sql| sql.value::<u64>(query, []))?
+        if let Some(rebuilt_ms) = self.look(|sql| sql.value::<u64>(query, []))?
             && now_ms.saturating_sub(rebuilt_ms) < NOTE_MS
         {
             overview.notes.push(format!(
@@ -59,8 +59,7 @@ impl Roster {
 
     fn describe_lost_settings(&self, is_missing: bool) -> Result<Option<String>> {
         let query = "SELECT tenant FROM lost_settings WHERE is_missing = ?1 ORDER BY tenant";
-        let tenants =
-            self.read(|sql| sql.rows(query, [is_missing], |row| row.get::<_, String>(0)))?;
+        let tenants = self.look(|sql| sql.rows(query, [is_missing], |row| row.get::<String>(0)))?;
         let names = first_names(&tenants);
         Ok(tenants.first().map(|first| if is_missing {
             format!("tenant.toml is missing for {names}, so the defaults apply; `souverain tenant set {first}` writes it again")

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use rusqlite::{Params, Result};
+use ::sql::Result;
 
 use super::{
-    Cause,
-    sql::{self, Sql, bytes},
+    Cause, sealing,
+    sql::{self, Params, Sql, bytes},
 };
 
 /// Location of a tenant, and the point up to which the roster has read its home.
@@ -118,8 +118,9 @@ fn free_name(sql: Sql<'_>, wanted: &str) -> Result<String> {
 }
 
 fn select(sql: Sql<'_>, condition: &str, values: impl Params) -> Result<Vec<Place>> {
+    let proven = sql.keys().proven_columns();
     let query = format!(
-        "SELECT name, path, added, seen, stamp, log, log_size, log_root, is_behind, defect FROM tenants {condition}"
+        "SELECT name, path, added, seen, stamp, log, log_size, log_root, is_behind, defect{proven} FROM tenants {condition}"
     );
     sql.rows(&query, values, |row| {
         Ok(Place {
@@ -127,7 +128,11 @@ fn select(sql: Sql<'_>, condition: &str, values: impl Params) -> Result<Vec<Plac
             path: sql::path(row, 1)?,
             added: row.get(2)?,
             seen: row.get(3)?,
-            stamp: row.get(4)?,
+            stamp: if sealing::is_proven(row)? {
+                row.get(4)?
+            } else {
+                None
+            },
             log: row.get(5)?,
             head: Option::zip(row.get(6)?, row.get(7)?),
             is_behind: row.get(8)?,

@@ -5,12 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rusqlite::{Row, params_from_iter};
-
 use super::{
     Attempt, Cause, Checkpoint, Failure, PERIODS, PlanRecord, Result, Roster, Stop, Subscriber,
     Tenant,
-    sql::{self, Sql, parsed},
+    sealing::{self, Slot},
+    sql::{self, Row, Sql, parsed},
 };
 use crate::{
     History, Promise,
@@ -32,18 +31,18 @@ impl Roster {
 
     /// Returns the names of the tenants that have an id, in any directory.
     pub fn names_with_id(&self, id: &str) -> Result<Vec<String>> {
-        let query = "SELECT id, name FROM tenants WHERE id IS NOT NULL";
+        let query = |proven| format!("SELECT id, name{proven} FROM tenants WHERE id IS NOT NULL");
         let convert = |row: &Row<'_>| {
-            let has_it = homes::is_same_id(&row.get::<_, String>(0)?, id);
-            has_it.then(|| row.get::<_, String>(1)).transpose()
+            let has_it = homes::is_same_id(&row.get::<String>(0)?, id) && sealing::is_proven(row)?;
+            has_it.then(|| row.get::<String>(1)).transpose()
         };
-        let found = self.read(|sql| sql.rows(query, [], convert))?;
+        let found = self.look(|sql| sql.rows(&query(sql.keys().proven_columns()), [], convert))?;
         Ok(found.into_iter().flatten().collect())
     }
 
     /// Returns the subscribers of a tenant with the revoked ones, oldest first.
     pub fn subscribers(&self, name: &str) -> Result<Vec<Subscriber>> {
-        self.read(|sql| subscribers(sql, name))
+        self.look(|sql| subscribers(sql, name))
     }
 
     /// Returns the last [`PERIODS`] periods of each plan, oldest first.
@@ -61,32 +60,43 @@ impl Roster {
     /// Returns the directories that have tenants.
     pub fn directories(&self) -> Result<Vec<PathBuf>> {
         let query = "SELECT path FROM tenants";
-        let homes = self.read(|sql| sql.rows(query, [], |row| sql::path(row, 0)))?;
+        let homes = self.look(|sql| sql.rows(query, [], |row| sql::path(row, 0)))?;
         let directories = BTreeSet::from_iter(homes.iter().filter_map(|home| home.parent()));
         Ok(directories.into_iter().map(Path::to_owned).collect())
     }
 
     /// Returns a number that differs after each change.
     pub fn revision(&self) -> Result<u64> {
-        let revision = self.read(|sql| sql.value("SELECT revision FROM roster", []))?;
+        let revision = self.look(|sql| sql.value("SELECT revision FROM roster", []))?;
         Ok(revision.unwrap_or_default())
     }
 }
 
-pub(super) fn subscribers(sql: Sql<'_>, name: &str) -> rusqlite::Result<Vec<Subscriber>> {
+pub(super) fn subscribers(sql: Sql<'_>, name: &str) -> ::sql::Result<Vec<Subscriber>> {
     let query = "SELECT fingerprint, node, since_ms, revoked_ms FROM subscribers WHERE tenant = ?1 ORDER BY since_ms";
-    sql.rows(query, [name], |row| {
-        Ok(Subscriber {
-            fingerprint: parsed(row, 0)?,
-            node: row.get(1)?,
+    let found = sql.rows(query, [name], |row| {
+        let slot = Slot::Node {
+            tenant: name,
+            fingerprint: &row.get::<String>(0)?,
             since_ms: row.get(2)?,
             revoked_ms: row.get(3)?,
-        })
-    })
+        };
+        let Some(node) = row.keys.open(slot, row.get(1)?) else {
+            return Ok(None);
+        };
+        Ok(Some(Subscriber {
+            fingerprint: parsed(row, 0)?,
+            node,
+            since_ms: row.get(2)?,
+            revoked_ms: row.get(3)?,
+        }))
+    })?;
+    Ok(found.into_iter().flatten().collect())
 }
 
-fn tenants(sql: Sql<'_>, only: Option<&str>) -> rusqlite::Result<Vec<Tenant>> {
-    let mut tenants = BTreeMap::from_iter(select(sql, "name", TENANT, only, tenant)?);
+fn tenants(sql: Sql<'_>, only: Option<&str>) -> ::sql::Result<Vec<Tenant>> {
+    let columns = format!("{TENANT}{} FROM tenants", sql.keys().proven_columns());
+    let mut tenants = BTreeMap::from_iter(select(sql, "name", &columns, only, tenant)?);
     for (name, plan) in select(sql, "tenant", PLAN, only, plan)? {
         tenants.entry(name).and_modify(|one| one.plans.push(plan));
     }
@@ -106,21 +116,40 @@ fn select<T>(
     key: &str,
     columns: &str,
     only: Option<&str>,
-    convert: fn(&Row<'_>) -> rusqlite::Result<T>,
-) -> rusqlite::Result<Vec<(String, T)>> {
+    convert: fn(&Row<'_>) -> ::sql::Result<T>,
+) -> ::sql::Result<Vec<(String, T)>> {
     let condition = only.map_or(String::new(), |_| format!("WHERE {key} = ?1"));
     let query = format!("SELECT {key}, {columns} {condition}");
-    sql.rows(&query, params_from_iter(only), |row| {
+    sql.rows(&query, only.as_slice(), |row| {
         Ok((row.get(0)?, convert(row)?))
     })
 }
 
 const TENANT: &str = "id, path, has_key, is_suspended, is_leaving, has_left, subscribers, nodes, pending, misuse_ms, bound_row,
-    is_behind, defect, log_size, log_root, log_note, EXISTS (SELECT 1 FROM removals WHERE removals.log = tenants.log) FROM tenants";
+    is_behind, defect, log_size, log_root, log_note, EXISTS (SELECT 1 FROM removals WHERE removals.log = tenants.log)";
 
-fn tenant(row: &Row<'_>) -> rusqlite::Result<Tenant> {
+fn tenant(row: &Row<'_>) -> ::sql::Result<Tenant> {
+    let name: String = row.get(0)?;
+    if !sealing::is_proven(row)? {
+        tracing::warn!(
+            tenant = name,
+            "ignoring a record of the roster that was written without the secret"
+        );
+        let defect = row
+            .get::<Option<Cause>>(13)?
+            .or(Some(Cause::AccountDamaged));
+        return Ok(Tenant {
+            name,
+            path: sql::path(row, 2)?,
+            defect,
+            ..Tenant::default()
+        });
+    }
+    let binding = row
+        .get::<Option<String>>(11)?
+        .and_then(|stored| row.keys.open(Slot::Binding(&name), stored));
     Ok(Tenant {
-        name: row.get(0)?,
+        name,
         id: row.get(1)?,
         path: sql::path(row, 2)?,
         has_key: row.get(3)?,
@@ -131,11 +160,11 @@ fn tenant(row: &Row<'_>) -> rusqlite::Result<Tenant> {
         nodes: row.get(8)?,
         pending: row.get(9)?,
         misuse_ms: row.get(10)?,
-        row: row.get(11)?,
+        row: binding,
         is_behind: row.get(12)?,
         was_removed: row.get(17)?,
         defect: row.get(13)?,
-        checkpoint: match row.get::<_, Option<u64>>(14)? {
+        checkpoint: match row.get::<Option<u64>>(14)? {
             Some(size) => Some(Checkpoint {
                 size,
                 root: row.get(15)?,
@@ -152,12 +181,14 @@ const PLAN: &str = "plan, max_age_s, interval_s, promised_ms, deliveries, delive
     attempt_ms, row_count, bytes_read, bytes_written, cause, message, hint, short_age_s, current_ms
     FROM plans LEFT JOIN freshness USING (tenant, plan)";
 
-fn plan(row: &Row<'_>) -> rusqlite::Result<PlanRecord> {
-    let failure = match row.get::<_, Option<Cause>>(15)? {
+fn plan(row: &Row<'_>) -> ::sql::Result<PlanRecord> {
+    let failure = match row.get::<Option<Cause>>(15)? {
         Some(cause) => Some(Failure {
             cause,
-            text: row.get(16)?,
-            hint: row.get(17)?,
+            text: row.keys.open_message(row.get(16)?),
+            hint: row
+                .get::<Option<String>>(17)?
+                .map(|hint| row.keys.open_message(hint)),
         }),
         None => None,
     };
@@ -176,7 +207,7 @@ fn plan(row: &Row<'_>) -> rusqlite::Result<PlanRecord> {
         is_received: row.get(8)?,
         received_ms: row.get(9)?,
         bytes_total: row.get(10)?,
-        attempt: match row.get::<_, Option<u64>>(11)? {
+        attempt: match row.get::<Option<u64>>(11)? {
             Some(time_ms) => Some(Attempt {
                 time_ms,
                 failure,
@@ -191,17 +222,17 @@ fn plan(row: &Row<'_>) -> rusqlite::Result<PlanRecord> {
 
 const STOP: &str = "kind, message, hint, detail, since_ms FROM stops";
 
-fn stop(row: &Row<'_>) -> rusqlite::Result<Stop> {
+fn stop(row: &Row<'_>) -> ::sql::Result<Stop> {
     Ok(Stop {
         kind: row.get(1)?,
-        text: row.get(2)?,
-        hint: row.get(3)?,
+        text: row.keys.open_message(row.get(2)?),
+        hint: row.keys.open_message(row.get(3)?),
         detail: row.get(4)?,
         since_ms: row.get(5)?,
     })
 }
 
-fn promise(row: &Row<'_>, first: usize) -> rusqlite::Result<Option<Promise>> {
+fn promise(row: &Row<'_>, first: usize) -> ::sql::Result<Option<Promise>> {
     let times: Option<(u64, u64)> = Option::zip(row.get(first)?, row.get(first + 1)?);
     Ok(times.map(|(max_age_s, interval_s)| Promise {
         max_age_s,
@@ -210,7 +241,7 @@ fn promise(row: &Row<'_>, first: usize) -> rusqlite::Result<Option<Promise>> {
 }
 
 /// Returns as much of a history as its periods need: no sessions, and no signatures.
-fn history(sql: Sql<'_>, name: &str) -> rusqlite::Result<History> {
+fn history(sql: Sql<'_>, name: &str) -> ::sql::Result<History> {
     let mut history = History::default();
     for Subscriber {
         node, fingerprint, ..

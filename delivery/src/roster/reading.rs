@@ -119,10 +119,11 @@ pub(super) fn identity(home: &Path) -> Option<[u8; 32]> {
 }
 
 /// Reads a home from `head` on, which is the size and root of a checkpoint. Fails only for lack of file
-/// descriptors: other errors are defects of the home.
+/// descriptors, or if the shared state cannot be reached: other errors are defects of the home.
 pub(super) fn read(home: &Path, head: Option<(u64, [u8; 32])>) -> Result<Reading> {
+    let _visit = homes::visit(home)?;
     let defect = |error, cause| {
-        if lacks_descriptors(&error) {
+        if lacks_descriptors(&error) || store::backing::is_outage(&error) {
             return Err(error);
         }
         Ok(Reading::Defect(cause))

@@ -22,24 +22,17 @@ impl Roster {
     pub(crate) fn unrecalled(&self) -> Result<Vec<(String, PathBuf)>> {
         let query = "SELECT name, path FROM tenants
             WHERE defect IS NULL AND NOT is_behind AND name NOT IN (SELECT tenant FROM recalled)";
-        self.read(|sql| sql.rows(query, [], |row| Ok((row.get(0)?, sql::path(row, 1)?))))
+        self.look(|sql| sql.rows(query, [], |row| Ok((row.get(0)?, sql::path(row, 1)?))))
     }
 
     /// Adds the short promises that the roster lacks, once for each tenant.
     pub(crate) fn recall(&self, found: &[(String, Stated)]) -> Result<()> {
-        self.write(|sql| {
-            found
-                .iter()
-                .try_for_each(|(name, stated)| take(sql, name, stated))
-        })
+        self.write_each(found, |sql, (name, stated)| take(sql, name, stated))
     }
 }
 
 /// Returns the plans with a short promise to a tenant, each with the CID of its newest delivery.
-pub(super) fn newest_deliveries(
-    sql: Sql<'_>,
-    name: &str,
-) -> rusqlite::Result<Vec<(String, String)>> {
+pub(super) fn newest_deliveries(sql: Sql<'_>, name: &str) -> ::sql::Result<Vec<(String, String)>> {
     let query = "SELECT plan, cid FROM plans JOIN freshness USING (tenant, plan) WHERE tenant = ?1 AND cid IS NOT NULL";
     sql.rows(query, [name], |row| Ok((row.get(0)?, row.get(1)?)))
 }
@@ -49,7 +42,7 @@ pub(super) fn doubt_lost(
     sql: Sql<'_>,
     name: &str,
     newest: &[(String, String)],
-) -> rusqlite::Result<()> {
+) -> ::sql::Result<()> {
     let query = "SELECT 1 FROM deliveries WHERE tenant = ?1 AND plan = ?2 AND cid = ?3";
     for (plan, cid) in newest {
         if sql.value::<u8>(query, (name, plan, cid))?.is_none() {
@@ -59,7 +52,7 @@ pub(super) fn doubt_lost(
     Ok(())
 }
 
-fn take(sql: Sql<'_>, name: &str, stated: &Stated) -> rusqlite::Result<()> {
+fn take(sql: Sql<'_>, name: &str, stated: &Stated) -> ::sql::Result<()> {
     let mark = "INSERT INTO recalled SELECT name FROM tenants WHERE name = ?1 ON CONFLICT DO NOTHING RETURNING 1";
     if sql.value::<u8>(mark, [name])?.is_none() {
         return Ok(());
@@ -78,11 +71,11 @@ fn take(sql: Sql<'_>, name: &str, stated: &Stated) -> rusqlite::Result<()> {
 }
 
 /// Sets a time back to the oldest promise. That is true for each delivery, because a round promises before it reads.
-fn doubt(sql: Sql<'_>, name: &str, plan: &str) -> rusqlite::Result<()> {
+fn doubt(sql: Sql<'_>, name: &str, plan: &str) -> ::sql::Result<()> {
     let statements = [
-        "UPDATE freshness SET current_ms = min(current_ms,
-            coalesce((SELECT min(time_ms) FROM promises WHERE tenant = ?1 AND plan = ?2), 0))
-        WHERE tenant = ?1 AND plan = ?2",
+        "UPDATE freshness SET current_ms = oldest_ms
+        FROM (SELECT coalesce(min(time_ms), 0) AS oldest_ms FROM promises WHERE tenant = ?1 AND plan = ?2) AS promised
+        WHERE tenant = ?1 AND plan = ?2 AND current_ms > oldest_ms",
         // A short promise begins with a delivery.
         "DELETE FROM freshness WHERE tenant = ?1 AND plan = ?2
         AND NOT EXISTS (SELECT 1 FROM deliveries WHERE tenant = ?1 AND plan = ?2)",

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
+use ::sql::{FromValue, Value};
 use serde::{Deserialize, Serialize};
 
 use crate::{Fingerprint, Promise, format::round::Freshness};
@@ -27,11 +27,10 @@ macro_rules! named {
             }
         }
 
-        impl FromSql for $kind {
-            fn column_result(value: ValueRef<'_>) -> FromSqlResult<Self> {
-                let name = value.as_str()?;
-                let found = Self::ALL.into_iter().find(|one| one.name() == name);
-                found.ok_or(FromSqlError::InvalidType)
+        impl FromValue for $kind {
+            fn from_value(value: Value) -> Option<Self> {
+                let name = String::from_value(value)?;
+                Self::ALL.into_iter().find(|one| one.name() == name)
             }
         }
     };

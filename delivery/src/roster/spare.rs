@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use super::{Result, Roster};
+use super::{Result, Roster, sealing::Slot};
 use crate::{DeliveryError, account_state::State, files, homes};
 
 impl Roster {
@@ -44,7 +44,10 @@ impl Roster {
 
     fn account(&self, name: &str) -> Result<Option<State>> {
         let query = "SELECT state FROM accounts WHERE tenant = ?1";
-        let text = self.read(|sql| sql.value::<String>(query, [name]))?;
+        let text = self.look(|sql| {
+            let stored = sql.value(query, [name])?;
+            Ok(stored.and_then(|stored| sql.keys().open(Slot::Account(name), stored)))
+        })?;
         Ok(text.and_then(|text| serde_json::from_str(&text).ok()))
     }
 }

@@ -199,17 +199,19 @@ impl Tenant {
     }
 
     fn describe_defect(&self, cause: Cause) -> Failure {
-        let home = self.path.display().to_string();
+        let home = store::backing::portable_path(&self.path)
+            .display()
+            .to_string();
         let remove = format!(
             "`souverain tenant remove {} --yes` gives the tenant up",
             self.name
         );
         let mend_account = || match self.released_id().or(self.id.as_deref()) {
             Some(id) => format!(
-                "`souverain tenant set {} --id={} --tenants {}` writes it again from the roster",
+                "`souverain tenant set {} --id={}{}` writes it again from the roster",
                 self.local_name(),
                 quoted(id),
-                quoted(&self.path.parent().unwrap_or(&self.path).to_string_lossy()),
+                location(&self.path),
             ),
             None => format!("restore {home} from a backup; {remove}"),
         };
@@ -304,4 +306,15 @@ pub(super) fn quoted(text: &str) -> String {
         return text.to_owned();
     }
     format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// Returns the option by which a command finds a hosted home, after a space. A shared state needs none.
+pub(super) fn location(home: &std::path::Path) -> String {
+    if store::backing::of(home).is_some() {
+        return String::new();
+    }
+    format!(
+        " --tenants {}",
+        quoted(&home.parent().unwrap_or(home).to_string_lossy())
+    )
 }
