@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use store::Disk;
+use store::{Disk, backing, private_file};
 use tlog::statement::stored::digest;
 
 use crate::{
@@ -62,8 +62,11 @@ pub fn write(directory: &Path, seq: u64, bytes: &[u8]) -> Result<(), DeliveryErr
         return files::write(&single_path(directory, seq), bytes);
     }
     let path = pack_path(directory, seq);
-    let file = files::lock(&path)?;
+    // Taking a lease can replace the pack with a newer one.
+    let lock = backing::of(&path).map_or(path.clone(), |_| directory.join("changes/packs.lock"));
+    let _lock = files::lock(&lock)?;
     let append = || -> io::Result<()> {
+        let file = private_file().create(true).truncate(false).open(&path)?;
         let size = file.metadata()?.len();
         if size == 0 {
             Disk::default().sync_dir(&directory.join("changes"))?;
@@ -72,7 +75,7 @@ pub fn write(directory: &Path, seq: u64, bytes: &[u8]) -> Result<(), DeliveryErr
         let slot = [offset, bytes.len() as u64].map(u64::to_be_bytes);
         file.write_all_at(bytes, offset)?;
         file.write_all_at(slot.as_flattened(), seq % ROUNDS_PER_PACK * SLOT_LEN)?;
-        file.sync_data()
+        backing::of(&path).map_or_else(|| file.sync_data(), |it| it.commit(&path))
     };
     append().map_err(DeliveryError::io("write", &path))
 }

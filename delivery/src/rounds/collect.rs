@@ -9,6 +9,7 @@ use super::{guard, own::Names, reading};
 use crate::{
     DeliveryError,
     format::round::{Change, FreshPlans, Label, Leaf, LeafOutcome, Leaves},
+    homes,
     roster::{Heads, State, Tenant},
 };
 
@@ -25,14 +26,11 @@ pub(super) struct Collector<'a> {
 
 impl Collector<'_> {
     /// Returns the changes for the tenants of the roster. A home that cannot be read or trusted keeps its last leaf.
-    pub(super) fn changes(&mut self, tenants: &[Tenant]) -> Vec<Change> {
+    pub(super) fn changes(&mut self, tenants: &[Tenant]) -> Result<Vec<Change>, DeliveryError> {
         let mut changes = BTreeMap::<Label, Change>::new();
         let mut outcome_of_others = LeafOutcome::Removed;
         for tenant in tenants {
-            let read = self.read(tenant).unwrap_or_else(|error| {
-                tracing::warn!(%error, tenant = tenant.name, "cannot read a log for the round");
-                None
-            });
+            let read = self.change(tenant)?;
             match (read, self.known_label(tenant)) {
                 // A copy of a home has the same label.
                 (Some(change), _) => {
@@ -71,15 +69,31 @@ impl Collector<'_> {
                 }
             }
         }
-        changes.into_values().collect()
+        Ok(changes.into_values().collect())
     }
 
-    fn read(&mut self, tenant: &Tenant) -> Result<Option<Change>, DeliveryError> {
+    /// Fails if the home cannot be fetched from a shared state: an outage must not show as a stopped tenant.
+    fn change(&mut self, tenant: &Tenant) -> Result<Option<Change>, DeliveryError> {
         let is_doubtful = tenant.defect.is_some() || tenant.is_behind || guard::is_restored(tenant);
         if !is_doubtful && let Some(change) = self.repeat(tenant) {
             self.fresh.insert(change.label, fresh_plans(tenant));
             return Ok(Some(change));
         }
+        let _visit = homes::visit(&tenant.path)?;
+        match self.read(tenant, is_doubtful) {
+            Err(error) if !store::backing::is_outage(&error) => {
+                tracing::warn!(%error, tenant = tenant.name, "cannot read a log for the round");
+                Ok(None)
+            }
+            read => read,
+        }
+    }
+
+    fn read(
+        &mut self,
+        tenant: &Tenant,
+        is_doubtful: bool,
+    ) -> Result<Option<Change>, DeliveryError> {
         let Some(log) = tlog::open_own(&tenant.path)? else {
             return Ok(None);
         };
@@ -145,7 +159,8 @@ impl Collector<'_> {
             .checkpoint
             .as_ref()
             .map_or("", |one| origin(&one.note));
-        let key = format!("{} {log} {}", self.origin, tenant.path.display());
+        let path = store::backing::portable_path(&tenant.path);
+        let key = format!("{} {log} {}", self.origin, path.display());
         let label = Label(sha256(key.as_bytes()));
         self.names
             .logs

@@ -72,7 +72,8 @@ pub(super) fn record(
         // This overwrites the rest of a torn record.
         let end = file.metadata()?.len() / RECORD_LEN * RECORD_LEN;
         file.write_all_at([round, size].map(u64::to_be_bytes).as_flattened(), end)?;
-        file.sync_data()
+        file.sync_data()?;
+        store::backing::commit(&path)
     };
     append().map_err(DeliveryError::io("write", &path))
 }

@@ -163,9 +163,11 @@ impl RoundLog {
         self.path().join("later")
     }
 
-    fn spares(&self, directories: &[PathBuf]) -> Vec<Replica> {
-        // A mount point without its disk must stay empty.
-        let mounted = directories.iter().filter(|one| !homes::is_bare(one));
+    pub(super) fn spares(&self, directories: &[PathBuf]) -> Vec<Replica> {
+        // A mount point without its disk must stay empty. A shared state is only restored as a whole.
+        let mounted = directories
+            .iter()
+            .filter(|one| store::backing::of(one).is_none() && !homes::is_bare(one));
         mounted
             .filter_map(|one| Replica::in_home(&one.join(SPARES), self.origin()).ok())
             .collect()

@@ -1,6 +1,7 @@
 //! Gives the directories and buckets of a server each entry of the log of rounds, before anybody else can read it.
 //!
 //! The state of the server follows only later. So a restored server takes its last rounds from here, and need not ask each node.
+//! In a shared state, an entry commits first: another server could otherwise sign a different one in its place.
 
 use std::time::Duration;
 
@@ -48,6 +49,8 @@ impl Announce for RoundLog {
                 let size = first + entries.len() as u64;
                 let text = format!("{} {size}\n{}\n", tag(self), BASE64.encode(&end));
                 let files = vec![(FILE.to_owned(), text.into_bytes())];
+                store::backing::check_leases()
+                    .map_err(DeliveryError::io("announce", self.path()))?;
                 Ok(within(TIMEOUT, &home, |caller| {
                     holder.put_files(caller, files)
                 })?)

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::PathBuf};
 use serde_bytes::ByteArray;
 use store::log::LogReader;
 
-use super::{Replica, RoundLog, change_files, guard::SPARES, reading};
+use super::{RoundLog, change_files, reading};
 use crate::{
     DeliveryError, files,
     format::round::{Changes, Label, Leaf, Leaves, Map, Round},
@@ -141,10 +141,8 @@ impl RoundLog {
     }
 
     fn spare_directories(&self, directories: &[PathBuf]) -> Vec<PathBuf> {
-        // A mount point without its disk must stay empty.
-        let mounted = directories.iter().filter(|one| !homes::is_bare(one));
-        mounted
-            .flat_map(|one| Replica::in_home(&one.join(SPARES), self.origin()))
+        self.spares(directories)
+            .iter()
             .map(|spare| spare.directory().to_owned())
             .collect()
     }

@@ -2,14 +2,13 @@
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     path::{Path, PathBuf},
 };
 
 use protocol::note::VerifierKey;
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
-use store::log::LogReader;
+use store::{file_lock::FileLock, log::LogReader};
 use tlog::{LogError, OwnLog, hosted, now_ms};
 
 use super::Replica;
@@ -105,7 +104,7 @@ impl RoundLog {
     }
 
     /// Excludes all other writers of the log, and of its leaves.
-    pub fn lock(&self) -> Result<File, DeliveryError> {
+    pub fn lock(&self) -> Result<FileLock, DeliveryError> {
         lock(&self.server)
     }
 
@@ -128,6 +127,6 @@ impl RoundLog {
     }
 }
 
-fn lock(server: &Path) -> Result<File, DeliveryError> {
+fn lock(server: &Path) -> Result<FileLock, DeliveryError> {
     files::lock(&files::path(server, "rounds.lock"))
 }

@@ -16,7 +16,7 @@ use crate::{
         wire::{Answer, Refusal},
     },
     pause::own_log,
-    roster::guard::roster_of,
+    roster::{Roster, guard::roster_of},
 };
 
 /// Cache of the map of the newest round, for the requests of all tenants.
@@ -39,7 +39,11 @@ struct Newest {
 impl RoundLog {
     /// Returns the log of the server that hosts a home.
     pub fn of_hosted(home: &Path) -> Result<Option<Self>, DeliveryError> {
-        roster_of(home).map_or(Ok(None), |(roster, _)| Self::open(roster.home()))
+        // A shared state needs no query, whose failure would tell a node that the log is gone.
+        let roster = Roster::sharing(home)
+            .map(|(roster, _)| roster)
+            .or_else(|| Some(roster_of(home)?.0));
+        roster.map_or(Ok(None), |roster| Self::open(roster.home()))
     }
 
     /// Answers another holder of the log.

@@ -18,6 +18,7 @@ use crate::{
     error::random,
     files,
     format::round::{Changes, FORMER_MAX, Round},
+    homes,
     roster::{Heads, Roster, Tenant},
 };
 
@@ -51,18 +52,18 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
         origin: log.origin(),
         leaves: &leaves,
         names: &mut names,
-        unchanged: if is_frequent {
+        unchanged: if is_frequent || homes::is_shared_server(log.server()) {
             roster.unchanged_heads()?
         } else {
             Heads::new()
         },
         fresh: BTreeMap::new(),
     };
-    let mut changes = Changes::new(random()?, collector.changes(&tenants));
+    let mut changes = Changes::new(random()?, collector.changes(&tenants)?);
     let fresh = collector.fresh;
     let base = leaves.seq;
     if base == 0 {
-        changes.former = former_logs(log, &tenants);
+        changes.former = former_logs(log, &tenants)?;
     }
     leaves.apply(seq, &changes)?;
     changes.fresh = leaves.freshen(&fresh)?;
@@ -95,14 +96,18 @@ pub fn seal_if_any(roster: &Roster, session: [u8; 16]) -> Result<(), DeliveryErr
 }
 
 /// Returns the logs that this one has replaced. Only the tenants' logs still name one that is lost.
-fn former_logs(log: &RoundLog, tenants: &[Tenant]) -> Vec<Cid> {
+fn former_logs(log: &RoundLog, tenants: &[Tenant]) -> Result<Vec<Cid>, DeliveryError> {
     let joined = |tenant: &Tenant| reading::joined(&tlog::open_own(&tenant.path).ok()??).ok();
-    let mut origins = BTreeSet::from_iter(tenants.iter().filter_map(joined).flatten());
+    let mut origins = BTreeSet::new();
+    for tenant in tenants {
+        let _visit = homes::visit(&tenant.path)?;
+        origins.extend(joined(tenant).into_iter().flatten());
+    }
     origins.extend(log.former().iter().map(|one| one.origin().to_owned()));
     origins.remove(log.origin());
-    origins
+    Ok(origins
         .iter()
         .filter_map(|origin| origin.strip_prefix(ORIGIN_PREFIX)?.parse().ok())
         .take(FORMER_MAX)
-        .collect()
+        .collect())
 }

@@ -67,6 +67,10 @@ impl Responder {
         &self.home
     }
 
+    pub(crate) fn stop_waiting(&self) {
+        self.waiting.close();
+    }
+
     pub async fn answer(self: &Arc<Self>, call: Call) -> Vec<u8> {
         let answer = match self.try_answer(Arc::new(call)).await {
             Ok(part) => Answer::Rounds(part),
@@ -96,7 +100,7 @@ impl Responder {
             .ceil();
         let mut ticks = interval_at(self.started + POLL_INTERVAL.mul_f64(past), POLL_INTERVAL);
         let news = async {
-            while replica.stamp() == stamp {
+            while replica.stamp() == stamp && !self.waiting.is_closed() {
                 ticks.tick().await;
             }
         };
@@ -116,6 +120,7 @@ impl Responder {
         let responder = self.clone();
         let done = spawn_blocking(move || {
             let _permit = permit;
+            crate::homes::refresh(&responder.home)?;
             let holder = responder
                 .holder(&call.rounds.origin)?
                 .ok_or(Refusal::Gone)?;
