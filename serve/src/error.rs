@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use operations::{ErrorCode, plan::ScheduleError};
+use operations::{ErrorCode, error::without_cache, plan::ScheduleError};
 use serde::{Deserialize, Serialize};
 use snapshot::{catalog::CatalogError, home::HomeError};
 use store::StoreError;
@@ -35,7 +35,7 @@ pub enum ServeError {
     #[error(transparent)]
     Delivery(#[from] delivery::DeliveryError),
     #[error("cannot use the database of the server")]
-    Database(#[from] rusqlite::Error),
+    Database(#[from] sql::Error),
     #[error("cannot use {}", path.display())]
     File {
         path: PathBuf,
@@ -105,6 +105,12 @@ impl Refusal {
     }
 }
 
+impl From<rusqlite::Error> for ServeError {
+    fn from(error: rusqlite::Error) -> Self {
+        Self::Database(error.into())
+    }
+}
+
 impl From<ScheduleError> for ServeError {
     fn from(error: ScheduleError) -> Self {
         Refusal::Invalid.with(&error, error.hint())
@@ -131,8 +137,8 @@ impl Failure {
 
     pub(crate) fn from_parts(error: String, hint: Option<String>) -> Self {
         Self {
-            error,
-            hint,
+            error: without_cache(error),
+            hint: hint.map(without_cache),
             code: None,
             retryable: None,
         }

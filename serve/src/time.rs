@@ -95,8 +95,8 @@ impl TryFrom<String> for Time {
     }
 }
 
-impl rusqlite::ToSql for Time {
-    fn to_sql(&self) -> rusqlite::Result<rusqlite::types::ToSqlOutput<'_>> {
-        Ok(self.to_string().into())
+impl sql::ToValue for Time {
+    fn to_value(&self) -> sql::Value {
+        sql::Value::Text(self.to_string())
     }
 }
