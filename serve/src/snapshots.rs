@@ -1,6 +1,6 @@
 //! Copies the list of snapshots of each home into the database, so that requests need not open hundreds of stores.
 
-use std::{collections::BTreeMap, fs};
+use std::collections::BTreeMap;
 
 use cid::Cid;
 use holders::copies::{CopyState, Records, UnnamedCopies};
@@ -9,7 +9,8 @@ use snapshot::{
     catalog::{self, ListedSnapshot, history, summary},
     clock,
 };
-use store::Store;
+use sql::Dialect;
+use store::{Store, backing};
 use utoipa::ToSchema;
 
 use crate::{
@@ -66,7 +67,7 @@ pub(crate) struct SnapshotCopy {
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct StoreSummary {
     tenant: String,
-    /// Counter of commits in the home when the store was read.
+    /// Counter of commits in the home, or its revision in a shared state, when the store was read.
     commits: Option<String>,
     /// State of the files of the holders at that time.
     #[serde(default)]
@@ -102,25 +103,31 @@ pub(crate) fn last_good(
     plan: &str,
     now: Time,
 ) -> Result<Option<Snapshot>> {
+    let has_tag = match tables.dialect() {
+        Dialect::Sqlite => "?2 IN (SELECT value FROM json_each(snapshots.json, '$.tags'))",
+        Dialect::Postgres => "json -> 'tags' @> to_jsonb(CAST(?2 AS TEXT))",
+    };
     // Only exports of this home know how much they wrote.
-    let condition = "tenant = ? AND ? IN (SELECT value FROM json_each(snapshots.json, '$.tags'))
-        AND json ->> 'written' NOT NULL AND NOT json ->> 'damaged' AND json ->> 'lacks_data' IS NOT 1 AND created <= ?
-        AND NOT EXISTS (SELECT 1 FROM jobs WHERE id = job AND state <> 'done') ORDER BY created DESC, job DESC";
+    let condition = format!("tenant = ?1 AND {has_tag} AND created <= ?3
+        AND json ->> 'written' IS NOT NULL AND json -> 'damaged' = 'false' AND json -> 'lacks_data' IS DISTINCT FROM 'true'
+        AND NOT EXISTS (SELECT 1 FROM jobs WHERE id = job AND state <> 'done') ORDER BY created DESC, job DESC NULLS LAST");
     tables.first(
-        condition,
+        &condition,
         &[&tenant, &plan, &(now + clock::TOLERANCE.as_secs())],
     )
 }
 
 /// Reads the store of a tenant again if it has changed.
 pub(crate) fn refresh(service: &Service, tenant: &Tenant) -> Result<()> {
-    let commits = Some(fs::read_to_string(tenant.home.join("head")).unwrap_or_default());
-    let holders = copies::stamps(tenant);
+    let (commits, holders) = version(tenant)?;
+    let commits = Some(commits);
     let last = StoreSummary::of(service.database.read(), tenant)?;
     let known = last.commits;
     if commits == known && holders == last.holders {
         return Ok(());
     }
+    // The files must be at least as new as the recorded revision.
+    backing::refresh()?;
     let (bytes, snapshots) = read(tenant)?;
     let damaged = snapshots
         .iter()
@@ -174,8 +181,18 @@ pub(crate) fn made_by(tenant: &Tenant, job: &str) -> Result<Option<Snapshot>> {
         .find(|snapshot| snapshot.job.as_deref() == Some(job)))
 }
 
+/// Returns values that change with the store and with the holders. They are the same on all servers.
+fn version(tenant: &Tenant) -> Result<(String, Vec<Stamp>)> {
+    if let Some(backing) = backing::of(&tenant.home) {
+        let revision = backing.revision(&tenant.home)?.unwrap_or(0);
+        return Ok((format!("revision {revision:020}"), Vec::new()));
+    }
+    Ok((Store::version(&tenant.home), copies::stamps(tenant)))
+}
+
 /// Returns the size of a store in bytes, and its snapshots.
 fn read(tenant: &Tenant) -> Result<(u64, Vec<Snapshot>)> {
+    let _visit = tenant.visit()?;
     let (name, holders) = (tenant.name.clone(), copies::records(tenant));
     let unnamed = UnnamedCopies::read(&tenant.home)?;
     let mut all = delivery::state::refill::remote(&tenant.home)?;

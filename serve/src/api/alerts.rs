@@ -47,20 +47,21 @@ async fn list_incidents(
     Query(paging): Query<Paging>,
 ) -> Result<Written> {
     blocking(move || {
- let (caller, service) = (&caller, &caller.service);
-            let tenant = caller.list_of(of.tenant)?;
-            let sql = format!(
-                "SELECT rowid, json FROM incidents WHERE {} AND (?1 NOT NULL OR {LEADS}) AND (?2 IS NULL OR ?2 = (ended IS NULL)) AND id < ?3 ORDER BY id DESC LIMIT ?4",
-                of_tenant(tenant.as_ref())
-            );
-            let rows = service.database.rows(
- &sql,
-                &[&tenant, &filter.open, &paging.before(), &paging.wanted()?],
-            )?;
-            let show = |incident: Incident| (incident, true);
-            paging.of_rows(caller, rows, show, |incident| incident.id.clone())
-        })
-        .await
+        let tenant = caller.list_of(of.tenant)?;
+        let owner = of_tenant(tenant.as_ref());
+        let condition = format!(
+            "{owner} AND (?1 IS NOT NULL OR {LEADS}) AND (?2 = (ended IS NULL) OR ?2 IS NULL)
+            AND id < ?3 ORDER BY id DESC LIMIT ?4"
+        );
+        let rows = caller.service.database.rows::<Incident>(
+            "json",
+            &condition,
+            &[&tenant, &filter.open, &paging.before(), &paging.wanted()?],
+        )?;
+        let show = |incident: Incident| (incident, true);
+        paging.of_rows(&caller, rows, show, |incident| incident.id.clone())
+    })
+    .await
 }
 
 /// Lists channels by name.

@@ -63,35 +63,44 @@ async fn list_jobs(
     Query(paging): Query<Paging>,
 ) -> Result<Written> {
     blocking(move || {
- let (caller, service) = (&caller, &caller.service);
-            let tenant = caller.list_of(of.tenant)?;
-            let (owner, state) = (
-                of_tenant(tenant.as_ref()),
-                filter.state.map_or("?2 IS NULL", |_| "state = ?2"),
-            );
-            let sql = format!(
-                "SELECT rowid, iif(octet_length(json) > {ROW_SIZE_MAX}, json_remove(json, '$.results'), json)
-             FROM jobs WHERE {owner} AND {state}
-             AND (?3 IS NULL OR task = ?3) AND id < ?4 ORDER BY id DESC LIMIT ?5"
-            );
-            let jobs = service.database.rows(
-                &sql,
-                &[
-                    &tenant,
-                    &filter.state.map(word),
-                    &filter.task,
-                    &paging.before(),
-                    &paging.wanted()?,
-                ],
-            )?;
-            let show = |job: Job| {
-                let has_progress = job.state == JobState::Running;
-                let job = Job { results: None, ..job };
-                (job.with_progress(service).seen_by(&caller.token), !has_progress)
+        let service = &caller.service;
+        let tenant = caller.list_of(of.tenant)?;
+        let owner = of_tenant(tenant.as_ref());
+        let state = filter
+            .state
+            .map_or("CAST(?2 AS TEXT) IS NULL", |_| "state = ?2");
+        let shortened = format!(
+            "iif(octet_length(json) > {ROW_SIZE_MAX}, json_remove(json, '$.results'), json)"
+        );
+        let condition = format!(
+            "{owner} AND {state} AND (task = ?3 OR ?3 IS NULL)
+            AND id < ?4 ORDER BY id DESC LIMIT ?5"
+        );
+        let jobs = service.database.rows::<Job>(
+            &shortened,
+            &condition,
+            &[
+                &tenant,
+                &filter.state.map(word),
+                &filter.task,
+                &paging.before(),
+                &paging.wanted()?,
+            ],
+        )?;
+        let show = |job: Job| {
+            let has_progress = job.state == JobState::Running;
+            let job = Job {
+                results: None,
+                ..job
             };
-            paging.of_rows(caller, jobs, show, |job| job.id.clone())
-        })
-        .await
+            (
+                job.with_progress(service).seen_by(&caller.token),
+                !has_progress,
+            )
+        };
+        paging.of_rows(&caller, jobs, show, |job| job.id.clone())
+    })
+    .await
 }
 
 /// Starts a job.

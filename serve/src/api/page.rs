@@ -22,7 +22,7 @@ const DEFAULT_LIMIT: usize = 100;
 const LIMIT_MAX: usize = 500;
 /// Condition in SQL for the tenant `?1`, or for all if it is NULL. SQLite can use an index for it.
 pub(super) fn of_tenant(tenant: Option<&String>) -> &'static str {
-    tenant.map_or("?1 IS NULL", |_| "tenant = ?1")
+    tenant.map_or("CAST(?1 AS TEXT) IS NULL", |_| "tenant = ?1")
 }
 
 #[derive(Deserialize, IntoParams)]

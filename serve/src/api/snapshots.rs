@@ -10,7 +10,7 @@ use snapshot::catalog::summary::summary;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::page::{OfTenant, Page, Paging, Written};
+use super::page::{OfTenant, Page, Paging, Written, of_tenant};
 use crate::{
     downloads,
     error::Result,
@@ -67,18 +67,24 @@ async fn list_snapshots(
     Query(paging): Query<Paging>,
 ) -> Result<Written> {
     blocking(move || {
- let (caller, service) = (&caller, &caller.service);
         let tenant = caller.list_of(of.tenant)?;
         // Each order has its index.
-        let (owner, order) = match tenant {
-            Some(_) => ("tenant = ?1", "created DESC, cid DESC"),
-            None => ("?1 IS NULL", "created || tenant || cid DESC"),
+        let order = match tenant {
+            Some(_) => "created DESC, cid DESC",
+            None => "created || tenant || cid DESC",
         };
-        let sql = format!("SELECT rowid, json FROM snapshots WHERE {owner} AND created || tenant || cid < ?2 ORDER BY {order} LIMIT ?3");
-        let rows = service.database.rows(&sql, &[&tenant, &paging.before(), &paging.wanted()?])?;
+        let owner = of_tenant(tenant.as_ref());
+        let condition =
+            format!("{owner} AND created || tenant || cid < ?2 ORDER BY {order} LIMIT ?3");
+        let rows = caller.service.database.rows::<Snapshot>(
+            "json",
+            &condition,
+            &[&tenant, &paging.before(), &paging.wanted()?],
+        )?;
         let key = |one: &Snapshot| format!("{}{}{}", one.created, one.tenant, one.cid);
-        paging.of_rows(caller, rows, |snapshot: Snapshot| (snapshot, true), key)
-    }).await
+        paging.of_rows(&caller, rows, |snapshot: Snapshot| (snapshot, true), key)
+    })
+    .await
 }
 
 /// Returns a snapshot with its contents.

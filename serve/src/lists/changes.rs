@@ -35,7 +35,12 @@ struct Watch {
 impl Changes {
     /// Returns a number that grows after each change. It grows with each call if the homes cannot be watched.
     pub(super) fn state(&mut self, database: &Database, tenants: &Tenants) -> Result<u64> {
-        let now = (database.version()?, Time::now());
+        // Other servers can change a shared state at any time.
+        let Some(version) = database.version()? else {
+            self.state += 1;
+            return Ok(self.state);
+        };
+        let now = (version, Time::now());
         let are_homes_unchanged = match &mut self.watch {
             Some(watch) => !watch.take_events(tenants) && watch.is_complete,
             None => {

@@ -1,9 +1,8 @@
 //! Decides when plans and maintenance run, and remembers how they ended. Callers pass the time, so that tests can simulate it.
 
-use std::fs;
-
 use operations::plan::Schedule;
 use serde::{Deserialize, Serialize};
+use sql::Dialect;
 use utoipa::ToSchema;
 
 use crate::{
@@ -115,9 +114,9 @@ impl Task {
     }
 
     fn unfinished_job(&self, tables: Tables<'_>) -> Result<Option<Job>> {
-        // The sign keeps SQLite from reading all jobs of the tenant in the order of their ids.
+        // The expression keeps SQLite from reading all jobs of the tenant in the order of their ids.
         tables.first(
-            &format!("{UNFINISHED} AND tenant = ? AND task = ? ORDER BY +id"),
+            &format!("{UNFINISHED} AND tenant = ? AND task = ? ORDER BY id || ''"),
             &[&self.tenant, &self.name],
         )
     }
@@ -201,6 +200,18 @@ pub(crate) fn synchronize(
     })
 }
 
+/// Returns true if a task is due by the clock of the database.
+pub(crate) fn is_any_due(tables: Tables<'_>) -> Result<bool> {
+    let count = match tables.dialect() {
+        Dialect::Sqlite => tables.count::<Task>("due <= ?", &[&Time::now()])?,
+        Dialect::Postgres => tables.count::<Task>(
+            r#"due <= to_char(now() AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"')"#,
+            &[],
+        )?,
+    };
+    Ok(count > 0)
+}
+
 /// Queues one job for each task that is due, however many of its times have passed. Returns the tenants that missed a run.
 pub(crate) fn queue_due(tables: Tables<'_>, now: Time) -> Result<Vec<String>> {
     let mut tenants = Vec::new();
@@ -243,10 +254,12 @@ pub(crate) fn queue_due(tables: Tables<'_>, now: Time) -> Result<Vec<String>> {
 
 /// Moves runs forward that were planned while the clock was ahead.
 pub(crate) fn correct_clock(tables: Tables<'_>, now: Time) -> Result<()> {
-    for mut task in tables.all::<Task>(
-        "unixepoch(due) - (json ->> 'interval') > ?",
-        &[&(now.0 + LATE)],
-    )? {
+    let due = match tables.dialect() {
+        Dialect::Sqlite => "unixepoch(due)",
+        Dialect::Postgres => "extract(epoch FROM CAST(due AS timestamptz))",
+    };
+    let ahead = format!("{due} - CAST(json ->> 'interval' AS BIGINT) > ?");
+    for mut task in tables.all::<Task>(&ahead, &[&(now.0 + LATE)])? {
         task.reschedule(now);
         tables.put(&task)?;
     }
@@ -281,6 +294,9 @@ pub(crate) fn plan_statuses(
     now: Time,
     is_wanted: impl Fn(&str) -> bool,
 ) -> Result<Vec<PlanStatus>> {
+    if tenant.plans.is_empty() {
+        return Ok(Vec::new());
+    }
     let store = StoreSummary::of(tables, tenant)?;
     let status = |(name, plan): (&String, &Plan)| {
         let task = Task::find(tables, &tenant.name, name, now)?;
@@ -352,7 +368,7 @@ struct Recorded {
 
 impl Recorded {
     fn read(tenant: &Tenant, plan: &str) -> Option<Self> {
-        serde_json::from_slice(&fs::read(tenant.home.join(format!("plans/{plan}.json"))).ok()?).ok()
+        serde_json::from_str(&tenant.read_record(&format!("plans/{plan}.json"))?).ok()
     }
 
     fn on_command_line(self, plan: &str) -> Option<LastRun> {

@@ -32,7 +32,7 @@ fn simulate<T>(
 fn tick(tables: Tables<'_>, now: Time) -> usize {
     queue_due(tables, now).unwrap();
     tables
-        .select::<Job>("DELETE FROM jobs RETURNING json", &[])
+        .query("DELETE FROM jobs RETURNING json", &[])
         .unwrap()
         .len()
 }

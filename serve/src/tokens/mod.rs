@@ -9,6 +9,7 @@ use data_encoding::HEXLOWER;
 use protocol::log::entry::Action;
 use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use utoipa::ToSchema;
 use zeroize::Zeroizing;
 
@@ -35,7 +36,7 @@ const DESCENDANTS_MAX: usize = 1000;
 const NAME_LEN_MAX: usize = 64;
 /// Condition for the token `?1` and all tokens below it.
 const FAMILY: &str = "id IN (WITH RECURSIVE family (id) AS (
-    SELECT ?1 UNION SELECT tokens.id FROM tokens JOIN family ON parent = family.id) SELECT id FROM family)";
+    SELECT id FROM tokens WHERE id = ?1 UNION SELECT tokens.id FROM tokens JOIN family ON parent = family.id) SELECT id FROM family)";
 
 /// Token without its secret.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
@@ -249,13 +250,13 @@ pub(crate) fn log_in(service: &Service, link: &Token, id: &str) -> Result<NewTok
         ..Token::new(id, "console", SESSION_LIFETIME)
     };
     // A used link becomes a child of its session.
-    let claim = "UPDATE tokens SET json = json_set(json, '$.parent', ?2) WHERE id = ?1 AND coalesce(parent, ?2) = ?2 RETURNING json";
-    if !link.scopes.is_empty()
-        || service
-            .database
-            .write(|tables| tables.select::<Token>(claim, &[&link.id, &session.id]))?
-            .is_empty()
-    {
+    let claim = |tables: Tables<'_>| {
+        let unused = "id = ?1 AND coalesce(parent, ?2) = ?2";
+        tables.edit::<Token>(unused, &[&link.id, &session.id], |link| {
+            link["parent"] = json!(session.id)
+        })
+    };
+    if !link.scopes.is_empty() || service.database.write(claim)? == 0 {
         return Err(Refusal::Forbidden.with(
             "this is not an unused login link",
             "`souverain serve login` prints a new one",
@@ -268,22 +269,18 @@ pub(crate) fn log_in(service: &Service, link: &Token, id: &str) -> Result<NewTok
 /// Returns the valid token with this secret. Only its hash is compared, so the time reveals nothing about any secret.
 pub(crate) fn authenticate(service: &Service, secret: &SecretString) -> Result<Token> {
     let now = Time::now();
-    let token = service.database.read().first(
-        "hash = ? AND expires > ?",
-        &[&hash(secret.expose_secret()), &now],
-    )?;
-    let token: Token = token.ok_or_else(unauthenticated)?;
+    let token = with_hash(service.database.read(), &hash(secret.expose_secret()))?;
+    let token = token.ok_or_else(unauthenticated)?;
     if token
         .last_used
         .is_none_or(|used| now - used >= USE_PRECISION)
     {
-        let sql = "UPDATE tokens SET json = json_set(json, '$.last_used', ?) WHERE id = ?";
-        service.report(
-            "record the use of a token",
-            service
-                .database
-                .write(|tables| tables.execute(sql, &[&now, &token.id])),
-        );
+        let recorded = service.database.write(|tables| {
+            tables.edit::<Token>("id = ?", &[&token.id], |used| {
+                used["last_used"] = json!(now)
+            })
+        });
+        service.report("record the use of a token", recorded);
     }
     Ok(token)
 }
@@ -333,10 +330,12 @@ pub fn revoke(service: &Service, caller: Option<&Token>, id: &str) -> Result<()>
 
 /// Deletes expired tokens. Each stays listed for as long as it was valid, and at most for 30 days.
 pub(crate) fn delete_expired(tables: Tables<'_>, now: Time) -> Result<()> {
-    tables.delete::<Token>(
-        "?1 - unixepoch(expires) > min(?2, unixepoch(expires) - unixepoch(json ->> 'created'))",
-        &[&now.0, &(30 * DAY)],
-    )
+    for token in tables.all::<Token>("expires < ?", &[&now])? {
+        if now - token.expires > (token.expires - token.created).min(30 * DAY) {
+            tables.delete::<Token>("id = ?", &[&token.id])?;
+        }
+    }
+    Ok(())
 }
 
 pub(crate) fn unauthenticated() -> crate::ServeError {
@@ -344,6 +343,14 @@ pub(crate) fn unauthenticated() -> crate::ServeError {
         "the token is missing, wrong or expired",
         "send `Authorization: Bearer TOKEN`; `souverain token create` creates a token",
     )
+}
+
+/// Returns the valid token with this hash.
+fn with_hash(tables: Tables<'_>, hash: &str) -> Result<Option<Token>> {
+    let found: Option<StoredToken> = tables.first("hash = ?", &[&hash])?;
+    // The owner of a shared database cannot forge a record, but could make a query return another one.
+    let valid = found.filter(|found| found.hash == hash && found.token.expires > Time::now());
+    Ok(valid.map(|found| found.token))
 }
 
 fn check_room(tables: Tables<'_>, creator: &Token) -> Result<()> {

@@ -7,7 +7,7 @@ use protocol::log::entry::Action;
 use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Serialize};
 
-use super::{NewToken, Scope, Token, current, hash, new_secret, record};
+use super::{NewToken, Scope, Token, current, hash, new_secret, record, with_hash};
 use crate::{
     ServeError, Service, Time,
     database::{Record, Tables},
@@ -81,11 +81,7 @@ impl Stage {
     }
 
     fn find(self, tables: Tables<'_>, secret: &SecretString) -> Result<Token> {
-        let found = tables.first(
-            "hash = ? AND expires > ?",
-            &[&self.hash(secret), &Time::now()],
-        )?;
-        found.ok_or_else(expired)
+        with_hash(tables, &self.hash(secret))?.ok_or_else(expired)
     }
 }
 
@@ -135,7 +131,9 @@ pub(crate) fn authenticate(
 pub(crate) fn open_session(service: &Service, link: &Token) -> Result<NewToken> {
     service.database.write(|tables| {
         let unused = tables.first("id = ? AND hash LIKE 'portal link %'", &[&link.id])?;
-        let mut row: Row = unused.ok_or_else(expired)?;
+        let mut row = unused
+            .filter(|row: &Row| row.token.id == link.id)
+            .ok_or_else(expired)?;
         let creator = current(tables, row.token.parent.as_deref().unwrap_or_default())?;
         row.token.expires = creator.expires.min(Time::now() + SESSION_LIFETIME);
         Stage::Session.store(tables, row.token, row.application)
@@ -150,8 +148,9 @@ pub(crate) fn application(service: &Service, token: &Token) -> Result<Applicatio
 /// Replaces the secret of a download link, so that only the caller can go on, for a day from the first call.
 pub(crate) fn claim(service: &Service, secret: &SecretString) -> Result<NewToken> {
     service.database.write(|tables| {
-        let found = tables.first("hash = ?", &[&Stage::Download.hash(secret)])?;
-        let mut row: Row = found.ok_or_else(expired)?;
+        let hash = Stage::Download.hash(secret);
+        let found: Option<Row> = tables.first("hash = ?", &[&hash])?;
+        let mut row = found.filter(|row| row.hash == hash).ok_or_else(expired)?;
         row.token.expires = row.token.expires.min(Time::now() + DAY);
         Stage::Download.store(tables, row.token, row.application)
     })
