@@ -7,6 +7,7 @@ use holders::{
     pinning,
 };
 
+pub(crate) use crate::tenants::figures::records;
 use crate::{
     Failure, ServeError, Service,
     alerts::{Cause, Finding, Kind},
@@ -30,13 +31,6 @@ pub(crate) fn stamps(tenant: &Tenant) -> Vec<Stamp> {
     };
     let unnamed = tenants::stamps(&tenant.home, &["holders/.unnamed/copies.json"]);
     names.iter().flat_map(of).chain(unnamed).collect()
-}
-
-/// Returns the records of all holders by name. Leaves out unreadable ones, which have their incident.
-pub(crate) fn records(tenant: &Tenant) -> Vec<(String, Records)> {
-    let names = Settings::names(&tenant.home).unwrap_or_default();
-    let read = |name| Some((format!("{name}"), Records::read(&tenant.home, name).ok()?));
-    names.iter().filter_map(read).collect()
 }
 
 /// Returns one finding for each holder at which a copy or a check has failed.

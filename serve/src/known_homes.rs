@@ -5,16 +5,16 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use crate::{Time, database::lock, tenants::Tenant};
+use crate::{
+    database::lock,
+    tenants::{Tenant, figures::Figures},
+};
 
 /// Figures of one home at one time.
 pub(crate) struct HomeFigures {
     pub(crate) tenant: Arc<Tenant>,
     pub(crate) device: Option<u64>,
-    /// Number of entries, and time of the newest cosignature. An unreadable log has its incident.
-    pub(crate) log: Option<(u64, Option<Time>)>,
-    /// Number of copies by holder and state.
-    pub(crate) copies: Vec<(String, String, usize)>,
+    pub(crate) figures: Figures,
     pub(crate) has_socket: bool,
 }
 

@@ -7,7 +7,12 @@ use delivery::{
     roster::{self, Cause, Group, Roster, TenantStatus},
 };
 
-use crate::{Failure, Service, database::lock, error::Result, tenants::Tenant};
+use crate::{
+    Failure, Service,
+    database::lock,
+    error::Result,
+    tenants::{Tenant, if_found},
+};
 
 /// All tenants of a server, also those whose homes are gone.
 pub struct Listing {
@@ -42,11 +47,12 @@ impl Service {
         let overview = roster.map(|roster| roster.overview(tlog::now_ms()));
         let overview = overview.transpose()?.unwrap_or_default();
         let found = match self.tenants.all() {
-            Err(_)
-                if overview
-                    .groups
-                    .iter()
-                    .any(|one| one.cause == Cause::HomeGone) =>
+            Err(error)
+                if !error.is_outage()
+                    && overview
+                        .groups
+                        .iter()
+                        .any(|one| one.cause == Cause::HomeGone) =>
             {
                 Vec::new()
             }
@@ -57,8 +63,11 @@ impl Service {
         for status in overview.tenants {
             let known = &status.tenant;
             if is_everywhere || known.path.parent() == self.tenants_directory() {
-                let tenant = self.tenants.load(&known.name, known.path.clone());
-                let tenant = tenant.unwrap_or_else(|_| without_home(known));
+                let tenant = match by_home.remove(&known.path) {
+                    Some((listed, _)) if listed.name == known.name => listed,
+                    _ => if_found(self.tenants.load(&known.name, known.path.clone()))?
+                        .unwrap_or_else(|| without_home(known)),
+                };
                 by_home.insert(known.path.clone(), (tenant, Some(status)));
             }
         }

@@ -105,12 +105,15 @@ fn reminder(
     }
     let found = service
         .tenants
-        .find(&known.name)
-        .ok()
+        .peek(&known.name)?
         .filter(|tenant| tenant.home == known.path);
     let Some((tenant, tenant_id)) = found.zip(known.id) else {
         return Ok(None);
     };
+    let _visit = tenant
+        .may_have_holders()
+        .then(|| tenant.visit())
+        .transpose()?;
     let copy = OwnCopy::of(roster, &tenant, &known.plans)?;
     let is_due = copy.time().is_none() || !copy.unsaved(age_s).is_empty();
     Ok(is_due.then(|| Reminder {

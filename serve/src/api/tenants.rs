@@ -6,6 +6,7 @@ use axum::{
 };
 use serde::{Deserialize, Serialize};
 use snapshot::keys::RecipientSet;
+use store::backing::portable_path;
 use utoipa::{OpenApi, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -97,7 +98,7 @@ fn status(caller: &Caller, tenant: &Tenant) -> Result<TenantStatus> {
         home: caller
             .token
             .is_operator()
-            .then(|| tenant.home.display().to_string()),
+            .then(|| portable_path(&tenant.home).display().to_string()),
         write_only: !tenant.has_identity,
         settings: tenant.settings.clone(),
         problem: tenant.problem.clone(),
@@ -170,7 +171,7 @@ async fn add_tenant(
                 "the tenant runs `age-keygen`, keeps the file, and sends the public key: age1…",
             ));
         };
-        if !(caller.is_repeated && service.tenants.find(&new.name).is_ok()) {
+        if !(caller.is_repeated && service.tenants.peek(&new.name)?.is_some()) {
             hosting::add_tenant(
                 service,
                 Some(&caller.token.id),
@@ -288,10 +289,9 @@ async fn remove_tenant(caller: Caller, Path(name): Path<String>) -> Result<Json<
                 caller.tenant(&name, Scope::Admin)?
             };
             caller.token.require_operator()?;
+            let moved = hosting::remove_tenant(service, Some(&caller.token.id), &tenant)?;
             Ok(RemovedTenant {
-                moved_to: hosting::remove_tenant(service, Some(&caller.token.id), &tenant)?
-                    .display()
-                    .to_string(),
+                moved_to: portable_path(&moved).display().to_string(),
             })
         })
         .await

@@ -2,21 +2,21 @@
 
 use std::{collections::HashMap, os::unix::fs::MetadataExt, sync::Arc};
 
-use holders::copies::CopyState;
 use network::control::{Client, SOCKET};
 
-use super::{catalogue, text::Metrics, word};
+use super::{catalogue, text::Metrics};
 use crate::{
-    Service, Time, copies,
+    Service, Time,
     deliveries::watch,
+    error::Result,
     known_homes::HomeFigures,
-    logs,
-    tenants::{OWN_TENANT, Tenant},
+    tenants::{OWN_TENANT, Tenant, figures::Figures},
 };
 
 /// Reads the figures of a home for later scrapes, if it only gets deliveries. Each scrape reads the other homes itself.
 pub(crate) fn remember_home(service: &Service, tenant: &Arc<Tenant>) {
-    if watch::only_gets_deliveries(tenant) {
+    // In a shared state, the digest has the figures.
+    if watch::only_gets_deliveries(tenant) && !service.database.is_shared() {
         service
             .known_homes
             .insert(HomeFigures::read(tenant.clone()));
@@ -27,13 +27,14 @@ pub(crate) fn remember_home(service: &Service, tenant: &Arc<Tenant>) {
 
 impl HomeFigures {
     /// Returns the figures of one tenant or of all, in the order of their names.
-    pub(super) fn matching(service: &Service, only: Option<&str>) -> Vec<Arc<Self>> {
+    pub(super) fn matching(service: &Service, only: Option<&str>) -> Result<Vec<Arc<Self>>> {
         let known = only.map_or_else(|| service.known_homes.all(), |_| HashMap::new());
         let others = match service
             .tenants
             .matching(only, |name| !known.contains_key(name))
         {
             Ok(others) => Vec::from_iter(others),
+            Err(error) if error.is_outage() => return Err(error),
             // The metrics must report a lost disk, and not fail with it.
             Err(_) => Vec::from_iter(
                 service
@@ -50,27 +51,14 @@ impl HomeFigures {
                 .chain(known.into_values()),
         );
         all.sort_unstable_by(|a, b| a.tenant.name.cmp(&b.tenant.name));
-        all
+        Ok(all)
     }
 
     fn read(tenant: Arc<Tenant>) -> Arc<Self> {
-        use CopyState::{Copied, Failed, Pending, Unconfirmed};
-
-        let mut copies = Vec::new();
-        for (name, records) in copies::records(&tenant) {
-            for state in [Pending, Copied, Failed, Unconfirmed] {
-                let listed = records.copies().filter(|(_, copy)| !copy.is_forgotten);
-                let count = listed
-                    .filter(|(_, copy)| records.state(copy) == state)
-                    .count();
-                copies.push((name.clone(), word(state), count));
-            }
-        }
         Arc::new(Self {
             device: tenant.home.metadata().ok().map(|found| found.dev()),
-            log: logs::size_and_cosignature(&tenant.home).ok(),
+            figures: Figures::of(&tenant),
             has_socket: tenant.home.join(SOCKET).exists(),
-            copies,
             tenant,
         })
     }
@@ -85,12 +73,12 @@ impl Metrics {
             labels,
             tenant.settings.quota.bytes,
         );
-        if let Some((size, cosigned)) = home.log {
+        if let Some((size, cosigned)) = home.figures.log {
             self.add(&catalogue::LOG_ENTRIES, labels, Some(size));
             let age = cosigned.map(|time| (Time::now() - time).max(0));
             self.add(&catalogue::LOG_COSIGNATURE_AGE_SECONDS, labels, age);
         }
-        for (holder, state, count) in &home.copies {
+        for (holder, state, count) in &home.figures.copies {
             self.add(
                 &catalogue::HOLDER_COPIES,
                 &[&tenant.name, holder, state],

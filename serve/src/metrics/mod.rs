@@ -11,13 +11,14 @@ use std::{
     sync::Arc,
 };
 
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
+use sql::Row;
 
 use self::text::Metrics;
 use crate::{
     Service, Time,
     alerts::{LEADS, outbox::ChannelStatus},
-    database::Tables,
+    database::{Tables, parse},
     error::Result,
     jobs::{Reason, UNFINISHED, usage::Work},
     known_homes::HomeFigures,
@@ -43,7 +44,7 @@ pub(crate) fn collect(service: &Service, token: &Token, format: Format) -> Resul
         tables: service.database.read(),
         only,
     };
-    let homes = HomeFigures::matching(service, only);
+    let homes = HomeFigures::matching(service, only)?;
     for home in &homes {
         if !home.tenant.plans.is_empty() {
             metrics.add_plans(service, &home.tenant)?;
@@ -53,16 +54,20 @@ pub(crate) fn collect(service: &Service, token: &Token, format: Format) -> Resul
     metrics.add_jobs(rows, &homes)?;
     metrics.add_stores(rows, &homes)?;
     let open: Vec<(String, String, u64)> = rows.select(
-        "ifnull(tenant, ''), json ->> 'kind', count(*)",
+        "coalesce(tenant, ''), json ->> 'kind', count(*)",
         "incidents",
         "ended IS NULL GROUP BY tenant, json ->> 'kind'",
+        |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)),
     )?;
     for (tenant, kind, count) in open {
         metrics.add(&catalogue::OPEN_INCIDENTS, &[&tenant, &kind], Some(count));
     }
     if service.tenants_directory().is_some() {
-        // An unreadable roster has its incident.
-        service.report("read the roster", metrics.add_roster(service, only));
+        match metrics.add_roster(service, only) {
+            Err(error) if error.is_outage() => return Err(error),
+            // An unreadable roster has its incident.
+            added => service.report("read the roster", added),
+        };
     }
     if only.is_none() {
         metrics.add_server(service, rows)?;
@@ -78,17 +83,22 @@ struct Rows<'a> {
 }
 
 impl Rows<'_> {
-    /// Returns the columns of each row as a tuple.
-    fn select<T: DeserializeOwned, C: FromIterator<T>>(
+    fn select<T, C: FromIterator<T>>(
         self,
         columns: &str,
         table: &str,
         condition: &str,
+        read: impl Fn(Row) -> Result<T>,
     ) -> Result<C> {
-        let of_tenant = self.only.map_or("?1 IS NULL", |_| "tenant = ?1");
-        let sql =
-            format!("SELECT json_array({columns}) FROM {table} WHERE {of_tenant} AND {condition}");
-        Ok(C::from_iter(self.tables.select(&sql, &[&self.only])?))
+        let of_tenant = self
+            .only
+            .map_or("CAST(?1 AS TEXT) IS NULL", |_| "tenant = ?1");
+        let sql = format!("SELECT {columns} FROM {table} WHERE {of_tenant} AND {condition}");
+        self.tables
+            .query(&sql, &[&self.only])?
+            .into_iter()
+            .map(read)
+            .collect()
     }
 }
 
@@ -141,14 +151,21 @@ impl Metrics {
 
     fn add_jobs(&mut self, rows: Rows<'_>, homes: &[Arc<HomeFigures>]) -> Result<()> {
         let mut usage: HashMap<String, (Work, BTreeMap<Reason, u64>)> = rows.select(
-            "tenant, json_extract(json, '$.total', '$.failures')",
+            "tenant, json -> 'total', json -> 'failures'",
             "usage",
             "TRUE",
+            |row| {
+                let json = |column| row.get::<String>(column);
+                Ok((row.get(0)?, (parse(&json(1)?)?, parse(&json(2)?)?)))
+            },
         )?;
+        // The expression keeps SQLite from reading all jobs in the order of their tenants.
         let unfinished: HashMap<String, (u64, u64)> = rows.select(
-            "tenant, json_array(sum(state = 'waiting'), sum(state = 'running'))",
+            "tenant || '', count(*) FILTER (WHERE state = 'waiting'),
+                count(*) FILTER (WHERE state = 'running')",
             "jobs",
-            &format!("{UNFINISHED} GROUP BY +tenant"),
+            &format!("{UNFINISHED} GROUP BY 1"),
+            two_numbers,
         )?;
         for name in homes.iter().map(|home| home.tenant.name.as_str()) {
             let (total, failures) = usage.remove(name).unwrap_or_default();
@@ -177,9 +194,10 @@ impl Metrics {
 
     fn add_stores(&mut self, rows: Rows<'_>, homes: &[Arc<HomeFigures>]) -> Result<()> {
         let stores: HashMap<String, (u64, u64)> = rows.select(
-            "tenant, json_extract(json, '$.bytes', '$.snapshots')",
+            "tenant, CAST(json ->> 'bytes' AS BIGINT), CAST(json ->> 'snapshots' AS BIGINT)",
             "stores",
             "TRUE",
+            two_numbers,
         )?;
         let mut disks = HashMap::new();
         for home in homes {
@@ -187,6 +205,10 @@ impl Metrics {
             let (bytes, snapshots) = stores.get(&home.tenant.name).copied().unzip();
             self.add(&catalogue::STORE_BYTES, labels, bytes);
             self.add(&catalogue::SNAPSHOTS, labels, snapshots);
+            // A bucket has no known limit.
+            if home.tenant.revision.is_some() {
+                continue;
+            }
             let free: &mut Option<u64> = disks.entry(home.device).or_default();
             *free = free.or_else(|| free_space(&home.tenant.home));
             self.add(&catalogue::STORE_FREE_BYTES, labels, *free);
@@ -203,6 +225,7 @@ impl Metrics {
             "json ->> 'kind', count(*)",
             "incidents",
             &format!("ended IS NULL AND {LEADS} GROUP BY json ->> 'kind'"),
+            |row| Ok((row.get(0)?, row.get(1)?)),
         )?;
         for (kind, count) in open {
             self.add(&catalogue::OPEN_ALERTS, &[&kind], Some(count));
@@ -217,6 +240,10 @@ impl Metrics {
         }
         Ok(())
     }
+}
+
+fn two_numbers(row: Row) -> Result<(String, (u64, u64))> {
+    Ok((row.get(0)?, (row.get(1)?, row.get(2)?)))
 }
 
 fn free_space(path: &Path) -> Option<u64> {

@@ -48,7 +48,11 @@ impl OwnCopy {
     /// Opens neither the log nor the store of the tenant.
     pub(crate) fn of(roster: &Roster, tenant: &Tenant, plans: &[PlanRecord]) -> Result<Self> {
         // Unreadable records have their incident, and prove no copy.
-        let bucket = delivery::bucket::copies(&tenant.home).unwrap_or_default();
+        let bucket = if tenant.may_have_holders() {
+            delivery::bucket::copies(&tenant.home).unwrap_or_default()
+        } else {
+            Vec::new()
+        };
         let bucket: Vec<_> = bucket
             .iter()
             .map(|(root, time)| (root.to_string(), Time(time.as_second())))

@@ -166,7 +166,8 @@ impl Tenants {
 
     /// Returns true if a path without symbolic links contains a home of this server, or is in one.
     pub(crate) fn overlaps_homes(&self, path: &Path) -> bool {
-        let mut homes = self.directory.iter().chain([&self.own_home]);
+        let cache = store::backing::installed().map(|backing| backing.root().to_owned());
+        let mut homes = self.directory.iter().chain([&self.own_home]).chain(&cache);
         homes.any(|homes| homes.starts_with(path) || path.starts_with(homes))
     }
 }

@@ -256,10 +256,12 @@ async fn confirm_restores(
                     revoke: revoke.collect::<Result<_>>()?,
                     force: request.force,
                 };
-                decisions.push((service.tenants.find(&one.tenant)?, decision));
+                service.tenants.find(&one.tenant)?;
+                decisions.push((&one.tenant, decision));
             }
-            let confirmed = decisions.iter().map(|(tenant, decision)| {
-                restore::confirm(service, Some(&caller.token.id), tenant, decision)
+            let confirmed = decisions.iter().map(|(name, decision)| {
+                let tenant = service.tenants.find(name)?;
+                restore::confirm(service, Some(&caller.token.id), &tenant, decision)
             });
             Ok(ConfirmedRestores {
                 tenants: confirmed.collect::<Result<_>>()?,

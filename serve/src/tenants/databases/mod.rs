@@ -111,16 +111,18 @@ impl Databases {
         if tenants.directory.is_none() {
             return Ok(Self::default());
         }
-        let user = |tenant: Arc<Tenant>| User {
-            roots: tenants.roots(&tenant),
-            uses: uses(&tenant),
-            tenant,
-        };
-        let mut users: Vec<User> = tenants.all()?.into_iter().map(user).collect();
+        let mut users = Vec::new();
+        for tenant in tenants.all()? {
+            users.push(User {
+                roots: tenants.roots(&tenant),
+                uses: uses(&tenant)?,
+                tenant,
+            });
+        }
         add_delivered(&mut users);
         // The rows of a removed tenant can still be in a shared database.
-        for tenant in tenants.removed() {
-            let mut uses = uses(&tenant);
+        for tenant in tenants.removed()? {
+            let mut uses = uses(&tenant)?;
             uses.retain(|(_, kind)| *kind == Use::SomeRows);
             let roots = Vec::new();
             users.push(User {
@@ -301,7 +303,7 @@ fn add_delivered(users: &mut [User]) {
 }
 
 /// Returns the databases in the plans, the recent jobs and the URLs of a tenant.
-fn uses(tenant: &Tenant) -> Vec<(Source, Use)> {
+fn uses(tenant: &Tenant) -> Result<Vec<(Source, Use)>> {
     let kind = |selects_rows| match selects_rows {
         true => Use::SomeRows,
         false => Use::AllRows,
@@ -317,7 +319,9 @@ fn uses(tenant: &Tenant) -> Vec<(Source, Use)> {
     named.sort();
     named.dedup();
     let located = |(text, kind): (&String, Use)| (Source::new(tenant, text), kind);
-    named.into_iter().map(located).collect()
+    // An outage must not hide that a database is shared.
+    let _visit = tenant.visit_client_settings()?;
+    Ok(named.into_iter().map(located).collect())
 }
 
 /// Returns the sources of a hosted tenant's plan that has neither a row filter nor `whole-database`.

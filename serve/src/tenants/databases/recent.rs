@@ -6,13 +6,12 @@ use snapshot::disk::durable_file;
 use super::Export;
 use crate::{
     Time,
-    config::read_text,
     error::{Result, at},
     tenants::{Tenant, lock_file},
     time::DAY,
 };
 
-pub(super) const FILE: &str = "databases.json";
+pub(crate) const FILE: &str = "databases.json";
 /// Seconds for which a job counts as a use of its database.
 const LIFETIME: i64 = 90 * DAY;
 const USES_MAX: usize = 100;
@@ -26,7 +25,7 @@ pub(super) struct RecentUse {
 
 /// Returns the uses of a tenant, newest first. The next job replaces a damaged file.
 pub(super) fn read(tenant: &Tenant) -> Vec<RecentUse> {
-    let text = read_text(&tenant.home.join(FILE)).unwrap_or_default();
+    let text = tenant.read_record(FILE).unwrap_or_default();
     let mut uses: Vec<RecentUse> = serde_json::from_str(&text).unwrap_or_default();
     uses.retain(|found| Time::now() - found.time < LIFETIME);
     uses

@@ -32,10 +32,11 @@ pub(super) struct Source {
 
 impl Source {
     pub(super) fn new(tenant: &Tenant, text: &str) -> Self {
+        let visit = tenant.visit_client_settings().ok().flatten();
         // See `Service::command`.
         let variables = |name: &str| match name {
             _ if tenant.name == OWN_TENANT => std::env::var(name).ok(),
-            "HOME" => tenant.home.to_str().map(str::to_owned),
+            "HOME" if visit.is_some() => tenant.home.to_str().map(str::to_owned),
             _ => None,
         };
         let mut source = Self {
