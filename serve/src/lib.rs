@@ -1,6 +1,6 @@
 //! `souverain serve`: runs the commands of many homes, on request and by schedule, and reports problems.
 //!
-//! Homes stay the only source of truth for plans, snapshots and logs. Everything else is in one SQLite database, so that a
+//! Homes stay the only source of truth for plans, snapshots and logs. Everything else is in one database, so that a
 //! killed server loses nothing. Modules depend only on those to their left: `options`, `plans`, `tenants`, `service`, `tokens`, `snapshots`,
 //! `jobs`, `subjects`, `tasks`, `alerts`, `deliveries`, `portal`, `http`, `api`, `server`, `admin`.
 
@@ -14,6 +14,7 @@ mod copies;
 mod database;
 pub mod deliveries;
 mod downloads;
+mod drain;
 pub mod enrolment;
 mod error;
 mod hints;
@@ -22,6 +23,7 @@ pub mod hosting;
 mod http;
 mod jobs;
 mod known_homes;
+mod leadership;
 mod lists;
 mod logs;
 mod metrics;
@@ -33,6 +35,7 @@ pub mod plans;
 mod portal;
 mod process;
 pub mod roster;
+mod round_workers;
 mod runner;
 mod server;
 mod service;
@@ -46,6 +49,7 @@ pub mod tokens;
 
 pub use admin::hosted;
 pub use api::description;
+pub use database::copy_database;
 pub use error::{Failure, Refusal, ServeError};
 pub use jobs::{preview::preview_result, work::Work};
 pub use metrics::{ALERT_RULES, DASHBOARD, describe_metrics};
@@ -54,10 +58,11 @@ pub use service::{FEW_ARENAS, FRESH_PAGES, Service};
 pub use time::Time;
 
 /// Decodes the body of a request for a job, and returns the standard input of the job. For fuzzing, so it also decodes the
-/// body as such an input.
+/// body as such an input, and as a sealed record.
 #[must_use]
 pub fn job_input(body: &[u8]) -> Option<String> {
     let _ = jobs::work::Message::read(body).and_then(|message| message.work());
+    let _ = database::RecordKey::new([0; 32]).open("jobs", "{}", body.to_vec());
     api::requests::decode_all(body);
     let request: jobs::JobRequest = http::input::decode(body).ok()?;
     request.check_syntax().ok()?;

@@ -10,15 +10,17 @@ use delivery::rounds::Prover;
 use protocol::log::entry::Action;
 use serde::{Deserialize, Serialize};
 use snapshot::home::Home;
-use store::Disk;
+use store::{Disk, backing};
 use tlog::{Event, OwnLog, now_ms};
 use uuid::Uuid;
 
 use crate::{
     config::{Config, parse_toml, read_text},
-    database::Database,
+    database::{self, Database},
+    drain::Drain,
     error::{Refusal, Result, at},
     known_homes::KnownHomes,
+    leadership::Leadership,
     lists::{Answers, ShownRows},
     tenants::{OWN_TENANT, Tenant, Tenants},
 };
@@ -50,10 +52,12 @@ pub struct Service {
     pub(crate) program: PathBuf,
     session: Uuid,
     pub(crate) database: Database,
+    pub(crate) leadership: Leadership,
     pub(crate) shown_rows: ShownRows,
     pub(crate) answers: Answers,
     pub(crate) known_homes: KnownHomes,
     pub(crate) prover: Prover,
+    pub(crate) drain: Drain,
     /// Tells the runner that a job may be ready to start.
     pub(crate) wake: (Sender<()>, Receiver<()>),
 }
@@ -73,7 +77,9 @@ impl LastStart {
 
     pub(crate) fn read(home: &Path) -> Result<Self> {
         let path = home.join(Self::FILE);
-        parse_toml(&path, &read_text(&path)?)
+        let mut start: Self = parse_toml(&path, &read_text(&path)?)?;
+        start.tenants = start.tenants.as_deref().map(backing::local_path);
+        Ok(start)
     }
 }
 
@@ -97,8 +103,11 @@ impl Service {
                 .map_err(at(path))
         };
         let own_home = create(home.path())?;
-        let database = open_database(&create(&own_home.join("serve"))?.join("state.sqlite"))?;
-        let directory = config.tenants.as_deref().map(create).transpose()?;
+        let database = open_database(&create(&own_home.join("serve"))?.join(database::FILE))?;
+        let directory = match backing::of(&own_home) {
+            Some(backing) => Some(backing.root().join(backing::TENANTS)),
+            None => config.tenants.as_deref().map(create).transpose()?,
+        };
         // A forgotten option must not stop the schedules of all tenants.
         let directory = directory.or(LastStart::read(&own_home)?.tenants);
         if let Some(path) = directory
@@ -111,6 +120,7 @@ impl Service {
                 "rename it: the home of the server has this name",
             ));
         }
+        let leadership = Leadership::new(own_home.join("serve/leader.lock"));
         let tenants = Tenants::new(own_home, directory);
         Ok(Self {
             config,
@@ -118,10 +128,12 @@ impl Service {
             program: std::env::current_exe()?,
             session,
             database,
+            leadership,
             shown_rows: ShownRows::default(),
             answers: Answers::default(),
             known_homes: KnownHomes::default(),
             prover: Prover::default(),
+            drain: Drain::default(),
             wake: bounded(1),
         })
     }
@@ -129,6 +141,11 @@ impl Service {
     /// Returns the directory with the homes of the tenants, unless the server serves only its own home.
     pub(crate) fn tenants_directory(&self) -> Option<&Path> {
         self.tenants.directory.as_deref()
+    }
+
+    /// Returns true on one server of a shared state at a time, and always with a disk. Takes the lead if nobody has it.
+    pub(crate) fn is_leading(&self) -> bool {
+        self.leadership.is_held()
     }
 
     /// Returns the id of this process in the log.
@@ -143,7 +160,7 @@ impl Service {
     pub(crate) fn remember_start(&self, url: Option<String>, addresses: Vec<String>) -> Result<()> {
         let text = toml_edit::ser::to_string(&LastStart {
             url,
-            tenants: self.tenants.directory.clone(),
+            tenants: self.tenants_directory().map(backing::portable_path),
             addresses,
         })
         .map_err(std::io::Error::other)?;
@@ -175,8 +192,14 @@ impl Service {
     }
 
     /// Returns a command line for the home of a tenant.
-    pub(crate) fn command(&self, tenant: &Tenant) -> Command {
+    pub(crate) fn command(&self, tenant: &Tenant) -> Result<Command> {
+        self.job_command(tenant, false)
+    }
+
+    /// Returns a command line like [`Service::command`]. Of a shared state, a hosted or confined command reaches only its home.
+    pub(crate) fn job_command(&self, tenant: &Tenant, is_confined: bool) -> Result<Command> {
         let mut command = Command::new(&self.program);
+        connectors::state_database::withhold(&mut command);
         // The threads of an export would wait for each other.
         let (variable, value) = FEW_ARENAS;
         if std::env::var_os(variable).is_some_and(|found| found == value) {
@@ -202,7 +225,11 @@ impl Service {
             .arg(&tenant.home)
             .current_dir("/")
             .stdin(Stdio::null());
-        command
+        if let Some(backing) = backing::of(&tenant.home) {
+            let only = (is_confined || tenant.name != OWN_TENANT).then_some(tenant.home.as_path());
+            command.envs(backing.child_environment(only)?);
+        }
+        Ok(command)
     }
 
     /// Appends entries to the log of a home. Callers make their change afterwards, so that no change lacks its entry.
@@ -217,6 +244,7 @@ impl Service {
                 "use fewer or shorter values",
             ));
         }
+        let _visit = backing::visit(home)?;
         delivery::state::ask_for_hosted(home, self.session());
         delivery::rollback::check(home)?;
         let home = Home::open(home)?;

@@ -47,13 +47,17 @@ pub(super) enum Role {
 
 /// Gives each cause with open incidents a lead, and ends summaries without parts. `only` limits this to one cause.
 pub(crate) fn settle(service: &Service, tables: Tables<'_>, only: Option<&Cause>) -> Result<()> {
+    let wanted = only.map(|cause| serde_json::json!(cause).to_string());
     let open: Vec<Tracked> = tables.all(
-        "ended IS NULL AND (?1 IS NULL OR json -> 'cause' = json(?1)) ORDER BY tenant, id",
-        &[&only.map(|cause| serde_json::json!(cause).to_string())],
+        "ended IS NULL AND (json -> 'cause' = ?1 OR ?1 IS NULL) ORDER BY tenant NULLS FIRST, id",
+        // PostgreSQL refuses NUL in JSON.
+        &[&wanted.filter(|text| !text.contains(r"\u0000"))],
     )?;
     let mut by_cause = BTreeMap::<Cause, Vec<Tracked>>::new();
     for tracked in open {
-        if let Some(cause) = tracked.cause.clone() {
+        if let Some(cause) = tracked.cause.clone()
+            && only.is_none_or(|only| *only == cause)
+        {
             by_cause.entry(cause).or_default().push(tracked);
         }
     }

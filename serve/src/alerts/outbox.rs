@@ -8,10 +8,10 @@ use utoipa::ToSchema;
 
 use super::{Incident, Kind, transport};
 use crate::{
-    Failure, Service, Time,
+    Failure, ServeError, Service, Time,
     config::{Channel, Config, Severity},
     database::{Record, Tables},
-    error::{Refusal, Result},
+    error::{Missing, Refusal, Result, not_found},
     time::new_id,
 };
 
@@ -116,7 +116,7 @@ pub(crate) fn check(config: &Config) -> Result<()> {
     })
 }
 
-/// Delivers the alerts of all channels until the process ends, whenever `is_responsible` returns true.
+/// Delivers the alerts of all channels until the process ends, whenever this server leads and `is_responsible` returns true.
 pub(crate) fn spawn(
     service: &Arc<Service>,
     is_responsible: impl Fn() -> bool + Clone + Send + 'static,
@@ -135,8 +135,9 @@ fn run(service: &Service, channel: &str, is_responsible: impl Fn() -> bool) {
         while !is_responsible() {
             thread::sleep(POLL_INTERVAL);
         }
-        let delivered = service.report("deliver an alert", deliver_all(service, channel));
-        if delivered.is_some() {
+        let delivered = deliver_all(service, channel);
+        let is_outage = delivered.as_ref().is_err_and(ServeError::is_outage);
+        if service.report("deliver an alert", delivered).is_some() || is_outage {
             backoff.reset();
         }
         thread::sleep(backoff.next_delay());
@@ -145,23 +146,35 @@ fn run(service: &Service, channel: &str, is_responsible: impl Fn() -> bool) {
 
 fn deliver_all(service: &Service, channel: &str) -> Result<()> {
     // An alert that the receiver always refuses must not block others. Only the end of an incident waits for its beginning.
-    let next = "id IN (SELECT min(id) FROM deliveries WHERE channel = ?1 GROUP BY json ->> '$.incident.id')
-        AND channel = ?1 ORDER BY json ->> 'attempts', id";
-    while let Some(delivery) = service
-        .database
-        .read()
-        .first::<Delivery>(next, &[&channel])?
+    // Its id can be the lower one if the clocks of two servers differ.
+    let next = "id IN (SELECT coalesce(min(id) FILTER (WHERE json -> 'incident' ->> 'ended' IS NULL), min(id))
+            FROM deliveries WHERE channel = ?1 GROUP BY json -> 'incident' ->> 'id')
+        AND channel = ?1 ORDER BY CAST(json ->> 'attempts' AS BIGINT) NULLS FIRST, id";
+    while let Some(_duty) = service.leadership.begin_duty()
+        && let Some(mut delivery) = service
+            .database
+            .read()
+            .first::<Delivery>(next, &[&channel])?
     {
+        store::backing::check_leases()?;
         let sent = send(service, &delivery);
-        service.database.write(|tables| match sent {
-            Ok(()) => {
-                tables.delete::<Delivery>("channel = ? AND id = ?", &[&channel, &delivery.id])
+        delivery.attempts += 1;
+        let record = |tables: Tables<'_>| {
+            record_attempt(service, tables, channel, &sent)?;
+            match sent {
+                Ok(()) => {
+                    tables.delete::<Delivery>("channel = ? AND id = ?", &[&channel, &delivery.id])
+                }
+                Err(_) => tables.put(&delivery),
             }
-            Err(_) => tables.put(&Delivery {
-                attempts: delivery.attempts + 1,
-                ..delivery
-            }),
-        })?;
+        };
+        // Without the record, the alert would be sent again after an outage.
+        while let Err(error) = service.database.write(record) {
+            if !error.is_outage() {
+                return Err(error);
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
         sent?;
     }
     Ok(())
@@ -171,46 +184,49 @@ fn deliver_all(service: &Service, channel: &str) -> Result<()> {
 pub(crate) fn send_test(service: &Service, channel: &str) -> Result<()> {
     let failure = Failure::new("none; this is a test", "nothing needs to be done");
     let incident = Incident::new(None, Kind::Test, None, failure);
-    send(
-        service,
-        &Delivery {
-            id: new_id(),
-            channel: channel.to_owned(),
-            incident,
-            attempts: 0,
-        },
-    )
+    let delivery = Delivery {
+        id: new_id(),
+        channel: channel.to_owned(),
+        incident,
+        attempts: 0,
+    };
+    let sent = send(service, &delivery);
+    service
+        .database
+        .write(|tables| record_attempt(service, tables, channel, &sent))?;
+    sent
 }
 
-fn send(
-    service: &Service,
-    Delivery {
-        id,
-        channel: name,
-        incident,
-        ..
-    }: &Delivery,
-) -> Result<()> {
-    let channel = service
-        .config
-        .alerts
-        .get(name)
-        .ok_or_else(|| crate::error::not_found(crate::error::Missing::Channel))?;
-    let sent = transport::send(&channel.transport, id, incident).map_err(|reason| {
+fn send(service: &Service, delivery: &Delivery) -> Result<()> {
+    let name = &delivery.channel;
+    let channel = find_channel(service, name)?;
+    transport::send(&channel.transport, &delivery.id, &delivery.incident).map_err(|reason| {
         Refusal::Unavailable.with(
             format!("cannot send the alert to {name}: {reason}"),
             format!(
                 "check [alerts.{name}] in serve.toml; `souverain alert test {name}` tries again"
             ),
         )
-    });
-    let failure = sent.as_ref().err().map(crate::ServeError::failure);
-    service.database.write(|tables| {
-        tables.put(&ChannelStatus {
-            last_attempt: Some(Time::now()),
-            failure,
-            ..ChannelStatus::of(tables, name, channel)?
-        })
-    })?;
-    sent
+    })
+}
+
+fn record_attempt(
+    service: &Service,
+    tables: Tables<'_>,
+    name: &str,
+    sent: &Result<()>,
+) -> Result<()> {
+    tables.put(&ChannelStatus {
+        last_attempt: Some(Time::now()),
+        failure: sent.as_ref().err().map(ServeError::failure),
+        ..ChannelStatus::of(tables, name, find_channel(service, name)?)?
+    })
+}
+
+fn find_channel<'a>(service: &'a Service, name: &str) -> Result<&'a Channel> {
+    service
+        .config
+        .alerts
+        .get(name)
+        .ok_or_else(|| not_found(Missing::Channel))
 }

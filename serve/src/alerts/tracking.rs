@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Condition in SQL for the incidents of which the operator gets alerts.
-pub(crate) const LEADS: &str = "json ->> 'role' IS NOT 'part'";
+pub(crate) const LEADS: &str = "json ->> 'role' IS DISTINCT FROM 'part'";
 /// Time for which ended incidents are kept, in seconds.
 const KEPT_TIME: i64 = 30 * DAY;
 
@@ -78,7 +78,11 @@ pub(crate) fn update_where(
     let mut found = Vec::from_iter(findings.into_iter().map(|one| Tracked::new(tenant, one)));
     found.iter_mut().for_each(|new| new.name_home(service));
     let mut unsettled = BTreeSet::new();
-    for mut open in tables.all::<Tracked>("ended IS NULL AND tenant IS ?", &[&tenant])? {
+    let all: Vec<Tracked> = match tenant {
+        Some(name) => tables.all("ended IS NULL AND tenant = ?", &[&name])?,
+        None => tables.all("ended IS NULL AND tenant IS NULL", &[])?,
+    };
+    for mut open in all {
         if open.role == Role::Summary || !is_covered(&open) {
             continue;
         }
@@ -108,7 +112,7 @@ pub(crate) fn clean_up(service: &Service, tables: Tables<'_>, now: Time) -> Resu
     }
     tables.delete::<Incident>("ended < ?", &[&(now + -KEPT_TIME)])?;
     tables.execute(
-        "DELETE FROM deliveries WHERE json ->> '$.incident.id' NOT IN (SELECT id FROM incidents)",
+        "DELETE FROM deliveries WHERE json -> 'incident' ->> 'id' NOT IN (SELECT id FROM incidents)",
         &[],
     )
 }
@@ -202,7 +206,8 @@ impl Tracked {
             && !hint.contains("`souverain tenant ")
             && !hint.contains("--home")
         {
-            let command = format!("`souverain --home {} ", directory.join(name).display());
+            let home = store::backing::portable_path(&directory.join(name));
+            let command = format!("`souverain --home {} ", home.display());
             *hint = hint.replace("`souverain ", &command);
         }
     }

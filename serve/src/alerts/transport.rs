@@ -140,7 +140,7 @@ fn execute(words: &[String], line: &str) -> Result<()> {
         rustix::fs::MemfdFlags::CLOEXEC,
     )?);
     writeln!(input, "{line}").and_then(|()| input.rewind())?;
-    let mut child = Command::new(program)
+    let mut child = connectors::state_database::withhold(&mut Command::new(program))
         .args(arguments)
         .stdin(input)
         .stdout(Stdio::null())

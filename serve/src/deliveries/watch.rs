@@ -23,7 +23,7 @@ use crate::{
 /// Interval for checking a home with subscriptions, and that of a tenant that leaves. The server has few of them.
 const SHORT_INTERVAL: Duration = Duration::from_secs(15);
 /// Interval for checking a home that only gets deliveries. The server can have thousands.
-const LONG_INTERVAL: Duration = Duration::from_secs(6 * 60 * 60);
+pub(crate) const LONG_INTERVAL: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// Promises of the plans in the home of the server, at one time.
 #[derive(Default)]
@@ -51,6 +51,11 @@ impl Promises {
         }
     }
 
+    /// Returns a text that changes with the promises, and is the same on all servers.
+    pub(crate) fn fingerprint(&self) -> String {
+        blake3::hash(serde_json::json!(self.current).to_string().as_bytes()).to_string()
+    }
+
     /// Writes the promises into the log of a tenant. Unless `are_new`, adds only missing ones: a run may have stated newer ones.
     pub(crate) fn state(&self, service: &Service, tenant: &Tenant, are_new: bool) -> Result<()> {
         let stated = &tenant.account.promises;
@@ -66,10 +71,12 @@ impl Promises {
         }));
         let ended = self.ended.iter();
         let ended = Vec::from_iter(ended.filter(|plan| are_new && stated.contains_key(*plan)));
+        if changed.is_empty() && ended.is_empty() {
+            return Ok(());
+        }
+        let _visit = tenant.visit()?;
         // A paused home signs nothing. Its next run states the promise.
-        if (changed.is_empty() && ended.is_empty())
-            || delivery::rollback::check(&tenant.home).is_err()
-        {
+        if delivery::rollback::check(&tenant.home).is_err() {
             return Ok(());
         }
         with_account(service, None, tenant, |account| {

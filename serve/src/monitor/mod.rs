@@ -1,6 +1,7 @@
 //! Watches the server, the homes and the roster for changes and problems.
 
 pub(crate) mod agent;
+mod checks;
 mod groups;
 mod homes;
 mod roster;
@@ -18,8 +19,9 @@ use crossbeam_channel::{Receiver, RecvTimeoutError};
 pub(crate) use self::runs::{apply_change, check_tasks, synchronize};
 use self::{homes::Homes, roster::RosterCheck};
 use crate::{
-    Service, agents,
+    Failure, Service, agents,
     continuous::{self, ContinuousRuns},
+    error::Result,
     subjects,
     tenants::{OWN_TENANT, Tenant},
 };
@@ -30,17 +32,33 @@ const TICK: Duration = Duration::from_secs(3);
 const SCAN_INTERVAL_PER_TENANT: Duration = Duration::from_millis(10);
 /// Interval for the checks of the server that depend on time, such as the expiry of tokens.
 const SERVER_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval for checking the roster of a shared state while no home changes.
+const IDLE_ROSTER_INTERVAL: Duration = Duration::from_secs(12);
 
-/// Watches until the sender of `stop` is dropped. Then stops the agents and the continuous runs.
+/// Watches, if this server leads, until the sender of `stop` is dropped. Then stops the agents and the continuous runs.
 pub(crate) fn run(service: &Service, stop: &Receiver<()>) {
     let mut monitor = Monitor::default();
     loop {
         let deadline = Instant::now() + TICK;
-        monitor.tick(service, deadline);
+        if service.is_leading() {
+            monitor.tick(service, deadline);
+        } else {
+            // The next leader must know the plans that have ended.
+            monitor.homes.promises.refresh(service);
+        }
         if stop.recv_deadline(deadline) == Err(RecvTimeoutError::Disconnected) {
+            service.leadership.resign();
             agents::supervise(service, &[]);
             return monitor.continuous.stop();
         }
+    }
+}
+
+/// Returns the failure that a check has found. An outage is none, and does not show that there is none.
+fn problem(checked: Result<()>) -> Result<Option<Failure>> {
+    match checked {
+        Err(error) if error.is_outage() => Err(error),
+        checked => Ok(checked.err().map(|error| error.failure())),
     }
 }
 
@@ -58,6 +76,7 @@ struct Monitor {
     tenant_count: usize,
     next_scan: Option<Instant>,
     next_server_check: Option<Instant>,
+    next_roster_check: Option<Instant>,
 }
 
 impl Monitor {
@@ -65,8 +84,12 @@ impl Monitor {
         let now = Instant::now();
         let begins = self.waiting.is_empty() && self.next_scan <= Some(now);
         let is_scanning = begins || !self.waiting.is_empty();
-        if begins {
-            self.begin_scan(service);
+        if begins
+            && service
+                .report("list the tenants", self.begin_scan(service))
+                .is_none()
+        {
+            return;
         }
         agents::supervise(service, &self.with_agents);
         self.check_disks(service, false);
@@ -77,11 +100,18 @@ impl Monitor {
                 "delete expired downloads",
                 subjects::case::clean_up(service),
             );
+            service.report("forget removed homes", service.tenants.clean_up());
+            service.report(
+                "delete abandoned downloads",
+                crate::portal::shared_transfers::clean_up(service),
+            );
             service.report("reserve disk space", service.database.reserve_space());
         }
         self.homes.promises.refresh(service);
         if let Ok(own) = service.tenants.find(OWN_TENANT) {
-            self.homes.check_if_changed(service, &own);
+            if self.homes.check_if_changed(service, &own) {
+                self.next_roster_check = None;
+            }
             let tenants = [vec![own], self.with_intervals.clone()].concat();
             self.continuous.supervise(service, &tenants);
         }
@@ -91,8 +121,12 @@ impl Monitor {
                 break;
             }
         }
-        if is_scanning && self.waiting.is_empty() {
-            service.report("check the roster", self.roster.run(service));
+        let is_due = self.roster.is_stale || self.next_roster_check <= Some(now);
+        if is_scanning && self.waiting.is_empty() && is_due {
+            let checked = service.report("check the roster", self.roster.run(service));
+            let may_rest =
+                service.database.is_shared() && checked.is_some() && !self.roster.is_waiting();
+            self.next_roster_check = may_rest.then(|| now + IDLE_ROSTER_INTERVAL);
             // Deliveries that a full disk has failed must join its incident before it ends, or they get a second alert.
             self.check_disks(service, !self.roster.is_waiting());
         }
@@ -106,16 +140,19 @@ impl Monitor {
         );
     }
 
-    fn begin_scan(&mut self, service: &Service) {
-        // Without the disk of the tenants, all other checks must go on.
-        let tenants = service.report("list the tenants", service.tenants.all());
+    fn begin_scan(&mut self, service: &Service) -> Result<()> {
+        let tenants = match service.tenants.all() {
+            Err(error) if error.is_outage() => return Err(error),
+            // Without the disk of the tenants, all other checks must go on.
+            listed => service.report("list the tenants", listed),
+        };
         let tenants = tenants.unwrap_or_else(|| Vec::from_iter(service.tenants.find(OWN_TENANT)));
         if tenants.len() != self.tenant_count {
             self.tenant_count = tenants.len();
             self.next_server_check = None;
             self.roster.is_stale = true;
         }
-        self.homes.retain(service, &tenants);
+        self.homes.retain(service, &tenants)?;
         let interval = SCAN_INTERVAL_PER_TENANT * tenants.len().try_into().unwrap_or(u32::MAX);
         self.next_scan = Some(Instant::now() + interval);
         let with_agents = tenants.iter().filter(|tenant| agents::is_wanted(tenant));
@@ -127,5 +164,6 @@ impl Monitor {
             .iter()
             .filter(|tenant| continuous::plans(tenant).next().is_some());
         self.with_intervals = with_intervals.cloned().collect();
+        Ok(())
     }
 }

@@ -9,7 +9,7 @@ use delivery::roster::{self, Overview, PlanRecord, Roster, Severity, TenantStatu
 
 use super::{groups, runs};
 use crate::{
-    Failure, Service, Time,
+    Failure, ServeError, Service, Time,
     alerts::{self, Cause, Finding, Key, Kind, Tracked, causes},
     database::Tables,
     error::Result,
@@ -33,6 +33,7 @@ pub(super) struct RosterCheck {
 impl RosterCheck {
     /// Checks the roster, and then gives each cause its alert.
     pub(super) fn run(&mut self, service: &Service) -> Result<()> {
+        store::backing::refresh()?;
         let own = service.tenants.find_or_own(OWN_TENANT)?;
         // Read the plans before the roster, so that the roster has the causes of each finished run.
         let plans = tasks::plan_statuses(service.database.read(), &own, Time::now(), |plan| {
@@ -50,7 +51,10 @@ impl RosterCheck {
             return Ok(());
         }
         self.waits_since = None;
-        let overview = self.read(service, !plans.is_empty());
+        let overview = match self.read(service, !plans.is_empty()) {
+            Err(error) if error.is_outage() => return Err(error),
+            read => read,
+        };
         service.database.write(|tables| {
             match &overview {
                 Ok(overview) => update(service, tables, &own, &plans, overview)?,
@@ -82,7 +86,10 @@ impl RosterCheck {
         let roster = if service.tenants_directory().is_some() {
             let roster = service.roster()?;
             if self.is_stale {
-                let refreshed = roster.refresh().map_err(Into::into);
+                let refreshed = match roster.refresh().map_err(ServeError::from) {
+                    Err(error) if error.is_outage() => return Err(error),
+                    refreshed => refreshed,
+                };
                 self.is_stale = service.report("update the roster", refreshed).is_none();
             }
             let revision = Some(roster.revision()?);
@@ -225,8 +232,8 @@ fn update_tenants(
     for finding in of_groups {
         causes.extend(finding.tenants.iter().map(|name| (name, &finding.cause)));
     }
-    let earlier: Vec<String> = tables.select(
-        "SELECT json_quote(tenant) FROM incidents WHERE ended IS NULL AND tenant <> ? AND json ->> 'kind' = 'delivery_missed'",
+    let earlier: Vec<String> = tables.column(
+        "SELECT tenant FROM incidents WHERE ended IS NULL AND tenant <> ? AND json ->> 'kind' = 'delivery_missed'",
         &[&OWN_TENANT],
     )?;
     let mut by_tenant = BTreeMap::from_iter(earlier.iter().map(|name| (name, Vec::new())));
@@ -291,8 +298,8 @@ fn end_incidents_of_old_names(
     tables: Tables<'_>,
     overview: &Overview,
 ) -> Result<()> {
-    let names: Vec<String> = tables.select(
-        "SELECT DISTINCT json_quote(tenant) FROM incidents WHERE ended IS NULL AND tenant NOT NULL
+    let names: Vec<String> = tables.column(
+        "SELECT DISTINCT tenant FROM incidents WHERE ended IS NULL AND tenant IS NOT NULL
             AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.tenant = incidents.tenant)",
         &[],
     )?;
@@ -306,7 +313,7 @@ fn end_incidents_of_old_names(
         .iter()
         .filter(|name| !known.is_empty() && !known.contains(name))
     {
-        if service.tenants.find_or_own(name).is_err() {
+        if name != OWN_TENANT && runs::current(service, name)?.is_none() {
             alerts::update_where(service, tables, Some(name), |_| true, Vec::new())?;
         }
     }

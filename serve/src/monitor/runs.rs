@@ -1,5 +1,7 @@
 //! Keeps the schedules of a home up to date, and finds its failed and missed runs.
 
+use std::sync::Arc;
+
 use crate::{
     Failure, Service, Time,
     alerts::{self, Cause, Finding, Kind, Tracked},
@@ -11,7 +13,7 @@ use crate::{
 };
 
 /// Free space in bytes below which the disk counts as the cause of a failed run.
-const FULL_DISK_BYTES: u64 = 32 << 20;
+pub(super) const FULL_DISK_BYTES: u64 = 32 << 20;
 
 /// Applies changed files at once. If this fails, the next scan applies them.
 pub(crate) fn apply_change(service: &Service, name: &str) {
@@ -25,25 +27,22 @@ pub(crate) fn apply_change(service: &Service, name: &str) {
 
 /// Makes the tasks of a tenant match its files. Reads them within the transaction, so that no older state replaces a newer one.
 pub(crate) fn synchronize(service: &Service, tables: Tables<'_>, name: &str) -> Result<()> {
-    match service.tenants.find(name) {
-        Ok(tenant) => tasks::synchronize(
-            tables,
-            &tenant,
-            service.tenants_directory().is_some(),
-            Time::now(),
-        ),
-        Err(_) => Ok(()),
+    let is_spread = service.tenants_directory().is_some();
+    match current(service, name)? {
+        Some(tenant) => tasks::synchronize(tables, &tenant, is_spread, tables.now()?),
+        None => Ok(()),
     }
+}
+
+/// Returns a tenant with all changes that any server has made so far.
+pub(super) fn current(service: &Service, name: &str) -> Result<Option<Arc<Tenant>>> {
+    store::backing::refresh()?;
+    service.tenants.peek(name)
 }
 
 /// Begins and ends the incidents of failed and missed runs.
 pub(crate) fn check_tasks(service: &Service, tables: Tables<'_>, name: &str) -> Result<()> {
-    let Some(tenant) = service
-        .tenants
-        .find(name)
-        .ok()
-        .filter(|tenant| tenant.problem.is_none())
-    else {
+    let Some(tenant) = current(service, name)?.filter(|tenant| tenant.problem.is_none()) else {
         return Ok(());
     };
     let now = Time::now();
@@ -136,5 +135,7 @@ fn failed(tenant: &Tenant, plan: &PlanStatus) -> Option<Finding> {
 }
 
 pub(super) fn full_disk(tenant: &Tenant) -> Option<Cause> {
-    (store::free_space(&tenant.home) < FULL_DISK_BYTES).then_some(Cause::DiskSpace)
+    // The disk of this server says nothing about a run in a shared state.
+    (tenant.revision.is_none() && store::free_space(&tenant.home) < FULL_DISK_BYTES)
+        .then_some(Cause::DiskSpace)
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::problem;
 use crate::{
     Failure, Service, Time,
     alerts::{self, Cause, Finding, Incident, Kind},
@@ -21,31 +22,32 @@ const WAITING_TIME_MAX: i64 = 60 * 60;
 const EXPIRY_NOTICE: i64 = 7 * DAY;
 
 pub(super) fn check(service: &Service) -> Result<()> {
-    let now = Time::now();
     // If the server's home is also a tenant, the check of that home reports this.
-    let log = logs::check(&service.tenants.own_home)
-        .err()
-        .filter(|_| service.tenants.find(OWN_TENANT).is_err());
-    let mut findings = Vec::from_iter(log.map(|error| {
-        Finding::new(Kind::LogConflict, None, error.failure()).caused_by(Some(Cause::Restore))
+    let is_tenant = service.tenants.peek(OWN_TENANT)?.is_some();
+    let log = problem(logs::check(&service.tenants.own_home))?.filter(|_| !is_tenant);
+    let mut findings = Vec::from_iter(log.map(|failure| {
+        Finding::new(Kind::LogConflict, None, failure).caused_by(Some(Cause::Restore))
     }));
     if findings.is_empty()
-        && let Err(error) = logs::check_rounds(&service.tenants.own_home)
+        && let Some(failure) = problem(logs::check_rounds(&service.tenants.own_home))?
     {
-        findings.push(Finding::new(Kind::LogConflict, None, error.failure()));
+        findings.push(Finding::new(Kind::LogConflict, None, failure));
     }
     service.database.write(|tables| {
+        let now = tables.now()?;
         tasks::correct_clock(tables, now)?;
         tokens::delete_expired(tables, now)?;
         findings.extend(expiring_tokens(tables, now)?);
         findings.extend(missing_homes(service, tables)?);
         findings.extend(stuck_queue(tables, now)?);
-        let kinds = [
+        let mut kinds = vec![
             Kind::LogConflict,
             Kind::TokenExpires,
             Kind::InvalidSettings,
             Kind::RunMissed,
         ];
+        // This ends an incident from before the move into a shared state.
+        kinds.extend(service.database.is_shared().then_some(Kind::LowDiskSpace));
         alerts::update(service, tables, None, &kinds, findings)?;
         alerts::clean_up(service, tables, now)
     })
@@ -53,13 +55,17 @@ pub(super) fn check(service: &Service) -> Result<()> {
 
 /// Checks the disk of the own home, and those of `others`. Ends their incident only if it `may_end`.
 pub(super) fn check_disks(service: &Service, others: &[&Path], may_end: bool) -> Result<()> {
+    // Each server of a shared state has a disk of its own, so the incident would change with the leader. Their metrics cover these.
+    if service.database.is_shared() {
+        return Ok(());
+    }
     let paths = others
         .iter()
         .copied()
         .chain([service.tenants.own_home.as_path()]);
     let fullest = paths.map(|path| (store::free_space(path), path)).min();
     let (free, path) = fullest.expect("there is the own home");
-    let open = "ended IS NULL AND tenant IS NULL AND json ->> 'kind' = 'low_disk_space' AND json ->> 'role' IS NOT 'summary'";
+    let open = "ended IS NULL AND tenant IS NULL AND json ->> 'kind' = 'low_disk_space' AND json ->> 'role' IS DISTINCT FROM 'summary'";
     let was_low = service.database.read().count::<Incident>(open, &[])? > 0;
     // The incident ends only well above the limit, so that temporary files cause no series of alerts.
     let limit = service.config.min_free_space;
@@ -116,11 +122,14 @@ fn expiring_tokens(tables: Tables<'_>, now: Time) -> Result<Vec<Finding>> {
 
 /// Finds tenants with schedules whose homes have disappeared, as when a disk is not mounted.
 fn missing_homes(service: &Service, tables: Tables<'_>) -> Result<Option<Finding>> {
-    let mut names: Vec<String> = tables.select(
-        "SELECT DISTINCT json_quote(tenant) FROM tasks WHERE due NOT NULL",
-        &[],
-    )?;
-    names.retain(|name| service.tenants.find(name).is_err());
+    let scheduled = "SELECT DISTINCT tenant FROM tasks WHERE due IS NOT NULL ORDER BY tenant";
+    let mut names = Vec::new();
+    store::backing::refresh()?;
+    for name in tables.column::<String>(scheduled, &[])? {
+        if !service.tenants.exists(&name)? {
+            names.push(name);
+        }
+    }
     let hint = "put the homes back, and check `--tenants`; if a home is gone for good, add the tenant again and remove it";
     Ok(names.first().map(|name| {
         let error = format!(
