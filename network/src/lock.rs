@@ -9,7 +9,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use store::{StoreError, file_lock::try_lock};
+use store::{
+    StoreError,
+    backing::{self, Access, Lease, Wait},
+    file_lock::try_lock,
+};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{control::Client, node::NodeError};
@@ -59,6 +63,7 @@ pub fn threads() -> Result<Runtime, StartError> {
 /// Lock that makes this process the only agent of a home.
 #[derive(Debug)]
 pub struct Lock {
+    _lease: Lease,
     file: File,
     /// True if the previous agent did not exit cleanly.
     pub after_kill: bool,
@@ -86,11 +91,18 @@ pub fn lock(home: &Path) -> Result<Lock, StartError> {
         let pid = text.trim_end().parse().unwrap_or(0);
         return Err(StartError::Running { pid });
     }
+    let lease = backing::lease(&path, Access::Exclusive, Wait::Never)
+        .map_err(failed)?
+        .ok_or(StartError::Running { pid: 0 })?;
     let after_kill = file.metadata().map_err(failed)?.len() > 0;
     file.set_len(0)
         .and_then(|()| file.write_all_at(format!("{}\n", std::process::id()).as_bytes(), 0))
         .map_err(failed)?;
-    Ok(Lock { file, after_kill })
+    Ok(Lock {
+        _lease: lease,
+        file,
+        after_kill,
+    })
 }
 
 /// Makes this process the agent of the home. Waits while another command is, but not for an agent that keeps running.

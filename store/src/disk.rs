@@ -12,6 +12,7 @@ use std::{
 use rustix::fs::OFlags;
 
 use crate::{
+    backing,
     completion::Completion,
     limits::{PACK_SIZE_MAX, PENDING_VALUES_SIZE_MAX},
 };
@@ -135,12 +136,11 @@ impl Disk {
         })
     }
 
-    /// Makes the content of a file durable.
+    /// Makes the content of a file durable. In a cache, the next commit of its home does that.
     pub(crate) fn sync(&self, file: &File, path: &Path) -> io::Result<()> {
-        let _ = path;
         self.execute(|completion| {
             if completion == Completion::Whole {
-                file.sync_all()?;
+                backing::sync_before(file, path)?;
                 #[cfg(feature = "fault")]
                 self.notify_faults(|faults| faults.synced(path));
             }
@@ -148,14 +148,25 @@ impl Disk {
         })
     }
 
+    /// Makes the data of a file durable, without its times. In a cache, the next commit of its home does that.
+    pub fn sync_data_before(&self, file: &File, path: &Path) -> io::Result<()> {
+        self.execute(|_| backing::of(path).map_or_else(|| file.sync_data(), |_| Ok(())))
+    }
+
     /// Makes the entries of a directory durable.
     ///
     /// # Errors
     /// After an error, it is unknown if the entries are durable.
     pub fn sync_dir(&self, path: &Path) -> io::Result<()> {
+        self.sync_dir_before(path)?;
+        backing::commit(path)
+    }
+
+    /// Like [`Disk::sync_dir`], but leaves a directory in a cache to the next commit of its home.
+    pub fn sync_dir_before(&self, path: &Path) -> io::Result<()> {
         self.execute(|completion| {
             if completion == Completion::Whole {
-                File::open(path)?.sync_all()?;
+                backing::sync_before(&File::open(path)?, path)?;
                 #[cfg(feature = "fault")]
                 self.notify_faults(|faults| faults.dir_synced(path));
             }
@@ -187,6 +198,7 @@ impl Disk {
     /// # Errors
     /// After an error, it is unknown which of the two files is durable.
     pub fn replace(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
+        let _visit = backing::visit(path)?;
         let new = path.with_extension("new");
         let mut created = None;
         self.execute(|completion| {

@@ -18,6 +18,7 @@ use protocol::log::{
 };
 use serde::{Deserialize, Serialize};
 use snapshot::{catalog::SourceId, export::Coverage};
+use store::Disk;
 
 /// Name of the detail with the holders that an operation reached, one per line.
 pub const HOLDER: &str = "holder";
@@ -114,7 +115,7 @@ pub fn abbreviated(recipient: &str) -> &str {
     recipient.get(..RECIPIENT_LEN_MAX).unwrap_or(recipient)
 }
 
-/// Appends the details that an audit needs. Durable on return.
+/// Appends the details that an audit needs. Durable no later than their entry.
 pub(crate) fn append(home: &Path, details: &Details) -> io::Result<()> {
     let mut text = Vec::new();
     for name in NAMES {
@@ -135,11 +136,11 @@ pub(crate) fn append(home: &Path, details: &Details) -> io::Result<()> {
     }
     let (path, mut options) = (home.join(FILE), OpenOptions::new());
     let is_new = !path.exists();
-    let mut file = options.append(true).create(true).mode(0o600).open(path)?;
+    let mut file = options.append(true).create(true).mode(0o600).open(&path)?;
     file.write_all(&text)?;
-    file.sync_data()?;
+    Disk::default().sync_data_before(&file, &path)?;
     match is_new {
-        true => File::open(home)?.sync_all(),
+        true => Disk::default().sync_dir_before(home),
         false => Ok(()),
     }
 }

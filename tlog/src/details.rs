@@ -22,7 +22,7 @@ use protocol::{
 };
 use snapshot::{
     disk::durable_file,
-    home::{Home, HomeError, write_private},
+    home::{Home, HomeError, stage_private},
     keys::{Identities, RecipientError, RecipientSealError, RecipientSet},
 };
 use store::{
@@ -102,8 +102,8 @@ pub(crate) fn salt(details: &[(&'static str, String)]) -> Result<Details, Detail
     Ok(Details::new(salted)?)
 }
 
-/// Seals details to the default recipients of the home and to the auditors, and stores them. Durable on
-/// return.
+/// Seals details to the default recipients of the home and to the auditors, and stores them. Durable no later than
+/// their entry. In a shared state, the caller has the lock of the log.
 pub(crate) fn store(home: &Home, details: &Details, is_packed: bool) -> Result<Cid, DetailsError> {
     let mut recipients = home.default_recipients()?;
     if let Some(auditors) = auditors(home)? {
@@ -118,7 +118,7 @@ pub(crate) fn store(home: &Home, details: &Details, is_packed: bool) -> Result<C
             }
         })?;
     } else {
-        write_private(&file(home.path(), sealed.cid()), sealed.bytes())?;
+        stage_private(&file(home.path(), sealed.cid()), sealed.bytes())?;
     }
     if let Err(error) = clear_details::append(home.path(), details) {
         tracing::warn!(%error, "cannot keep the details of an entry for the audit");

@@ -1,16 +1,19 @@
 //! Removes the logs of nodes that are no longer followed.
 
 use std::{
-    fs::{self, File},
-    io,
+    fs, io,
     path::{Path, PathBuf},
 };
 
 use cid::Cid;
 use protocol::log::{checkpoint::Origin, keys::origin_of};
 use snapshot::{disk::file_tree, federation::Federation};
-use store::file_lock::try_lock;
-use store::{StoreError, log::LogReader};
+use store::{
+    Disk, StoreError,
+    backing::{Access, Wait},
+    file_lock::FileLock,
+    log::LogReader,
+};
 
 use super::{LogError, fork_proofs::read_forks, paths::followed_dir};
 
@@ -43,7 +46,7 @@ pub struct LogRemoval {
     pub bytes: u64,
     /// Number of fork proofs, which remain.
     pub forks: usize,
-    _lock: File,
+    _lock: FileLock,
 }
 
 impl LogRemoval {
@@ -108,18 +111,19 @@ impl LogRemoval {
             Err(e) if e.kind() == io::ErrorKind::DirectoryNotEmpty => &self.dir,
             Err(cause) => return Err(LogError::io("remove", &self.dir, cause).into()),
         };
-        let synced = File::open(synced).and_then(|dir| dir.sync_all());
+        let synced = Disk::default().sync_dir(synced);
         Ok(synced.map_err(|cause| LogError::io("sync", &self.dir, cause))?)
     }
 }
 
 /// Locks the log, so that no other process appends to it.
-fn lock(dir: &Path) -> Result<File, LogError> {
+fn lock(dir: &Path) -> Result<FileLock, LogError> {
     let path = dir.join(LOCK);
-    let (file, is_locked) = try_lock(&path).map_err(|cause| LogError::io("lock", &path, cause))?;
-    match is_locked {
-        true => Ok(file),
-        false => Err(LogError::Store(StoreError::InUse {
+    let lock = FileLock::take(&path, Access::Exclusive, Wait::Never)
+        .map_err(|cause| LogError::io("lock", &path, cause))?;
+    match lock {
+        Some(lock) => Ok(lock),
+        None => Err(LogError::Store(StoreError::InUse {
             pid: 0,
             purpose: "appending to the log".to_owned(),
         })),

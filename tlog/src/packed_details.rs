@@ -20,17 +20,21 @@ use rustix::{
     io::retry_on_intr,
 };
 use snapshot::disk::durable_file;
-use store::{Disk, log::BUNDLE_WIDTH};
+use store::{
+    Disk,
+    backing::{self, Lease},
+    log::BUNDLE_WIDTH,
+};
 
 use crate::{
     file::remove_if_present,
-    paths::{details_dir, make_dir},
+    paths::{details_dir, make_dir, own_dir},
 };
 
 /// Maximum number of bundles by which a log grows between the details of an entry and the entry.
 const LAG_MAX: u64 = 32;
 
-/// Stores a block for a later entry of a log that has `size` entries. Durable on return.
+/// Stores a block for a later entry of a log that has `size` entries. Durable no later than the entry.
 pub(crate) fn append(home: &Path, size: u64, block: &Block) -> io::Result<()> {
     make_dir(&Disk::default(), &details_dir(home))?;
     let directory = lock(home)?;
@@ -40,11 +44,15 @@ pub(crate) fn append(home: &Path, size: u64, block: &Block) -> io::Result<()> {
         .append(true)
         .create(true)
         .mode(0o600)
-        .open(path)?;
+        .open(&path)?;
     // Begin with the newline: a crash may have left half a line.
     file.write_all(format!("\n{} {}", block.cid(), BASE64.encode(block.bytes())).as_bytes())?;
-    file.sync_data()?;
-    if is_new { directory.sync_all() } else { Ok(()) }
+    Disk::default().sync_data_before(&file, &path)?;
+    if is_new {
+        backing::sync_before(&directory, &path)
+    } else {
+        Ok(())
+    }
 }
 
 /// Returns the unverified block of the entry with an index. That of a damaged line is empty.
@@ -72,6 +80,8 @@ pub(crate) fn remove(home: &Path, entries: Range<u64>, cids: &[Cid]) -> io::Resu
         .map(|bundle| file(home, bundle))
         .filter(|path| path.exists())
     {
+        // Other servers append under the lease of the log.
+        let _lease = Lease::wait(&own_dir(home).join("lock"))?;
         let _lock = lock(home)?;
         let text = read(&path)?;
         let stays = |line: &&[u8]| {

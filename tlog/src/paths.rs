@@ -6,7 +6,13 @@ use std::{
 };
 
 use cid::Cid;
-use store::{Disk, StoreError, log::LogReader};
+use store::{
+    Disk, StoreError,
+    backing::{self, Visit},
+    log::LogReader,
+};
+
+use crate::LogError;
 
 /// Returns the directory of the node's own log.
 pub fn own_dir(home: &Path) -> PathBuf {
@@ -53,11 +59,15 @@ pub fn open_followed(home: &Path, genesis: &Cid) -> Result<Option<LogReader>, St
     LogReader::open(&followed_dir(home, genesis))
 }
 
-/// Creates a private directory if it does not exist. Durable on return.
+pub(crate) fn visit(home: &Path) -> Result<Visit, LogError> {
+    backing::visit(home).map_err(|cause| LogError::io("read", home, cause))
+}
+
+/// Creates a private directory if it does not exist. It is durable no later than its first file.
 pub(crate) fn make_dir(disk: &Disk, dir: &Path) -> io::Result<()> {
     if dir.exists() {
         return Ok(());
     }
     disk.create_dir(dir)?;
-    disk.sync_dir(dir.parent().unwrap_or(dir))
+    disk.sync_dir_before(dir.parent().unwrap_or(dir))
 }

@@ -17,7 +17,12 @@ use protocol::log::{
     tree,
 };
 use rustix::fs::{FlockOperation, flock};
-use store::{Disk, log::LogReader, private_file};
+use store::{
+    Disk,
+    backing::{self, Lease},
+    log::LogReader,
+    private_file,
+};
 
 use super::{
     LogError,
@@ -41,6 +46,7 @@ pub fn append(dir: &Path, note: &[u8]) -> Result<(), LogError> {
     }
     let path = dir.join(FILE);
     let failed = |cause| LogError::io("write", &path, cause);
+    let _lease = Lease::wait(&path.with_extension("lock")).map_err(failed)?;
     let mut file = private_file()
         .create(true)
         .append(true)
@@ -62,11 +68,13 @@ pub fn append(dir: &Path, note: &[u8]) -> Result<(), LogError> {
     }
     file.write_all(format!("\n{}", BASE64.encode(note)).as_bytes())
         .map_err(failed)?;
-    file.sync_data().map_err(failed)?;
+    Disk::default()
+        .sync_data_before(&file, &path)
+        .map_err(failed)?;
     if is_first {
-        Disk::default().sync_dir(dir).map_err(failed)?;
+        Disk::default().sync_dir_before(dir).map_err(failed)?;
     }
-    Ok(())
+    backing::commit(dir).map_err(failed)
 }
 
 /// Iterates over all checkpoints in the order of their arrival. Skips damaged ones.

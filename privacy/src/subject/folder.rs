@@ -9,11 +9,16 @@ use std::{
 
 use rustix::fs::{FlockOperation, flock};
 use snapshot::{disk::durable_file, home::Home};
+use store::{
+    Disk,
+    backing::{self, Lease},
+};
 
 use crate::PrivacyError;
 
 /// Exclusive right to change the files of the folder. Readers need no lock, because files are replaced atomically.
 pub(super) struct Lock {
+    _lease: Lease,
     _folder: File,
 }
 
@@ -33,16 +38,20 @@ pub(super) fn lock(home: &Home) -> Result<Lock, PrivacyError> {
             .recursive(true)
             .mode(0o700)
             .create(&folder)?;
-        File::open(home.path())?.sync_all()?;
+        Disk::default().sync_dir_before(home.path())?;
         let file = File::open(&folder)?;
         flock(&file, FlockOperation::LockExclusive)?;
-        Ok(Lock { _folder: file })
+        Ok(Lock {
+            _lease: Lease::wait(&folder.join("lock"))?,
+            _folder: file,
+        })
     };
     lock().map_err(cannot("lock", &folder))
 }
 
 /// Returns `None` if the file does not exist.
 pub(super) fn read(path: &Path) -> Result<Option<Vec<u8>>, PrivacyError> {
+    let _visit = backing::visit(path).map_err(cannot("read", path))?;
     match fs::read(path) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
         read => read.map(Some).map_err(cannot("read", path)),

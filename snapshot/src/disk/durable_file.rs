@@ -8,6 +8,7 @@ use std::{
 };
 
 use rustix::io::Errno;
+use store::backing;
 use tempfile::TempPath;
 
 /// Replaces a file durably. Only its owner can read the new file.
@@ -15,14 +16,15 @@ use tempfile::TempPath;
 /// # Errors
 /// On an error, the old file is still there, unless only syncing the directory failed.
 pub fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
+    let _visit = backing::visit(path)?;
     let directory = path.parent().unwrap_or(path);
     let mut file = tempfile::Builder::new()
         .permissions(Permissions::from_mode(0o600))
         .tempfile_in(directory)?;
     file.write_all(content)?;
-    file.as_file().sync_all()?;
+    backing::sync_before(file.as_file(), path)?;
     file.persist(path).map_err(|failed| failed.error)?;
-    File::open(directory)?.sync_all()
+    backing::sync(&File::open(directory)?, path)
 }
 
 /// Moves a temporary file to a path that must be free. The caller syncs the file and the directory.

@@ -10,6 +10,7 @@ pub(crate) const VERSION: &str = "version";
 /// every home has.
 #[must_use]
 pub fn is_home(directory: &Path) -> bool {
+    let _visit = store::backing::visit(directory);
     let has = |name: &&str| directory.join(name).symlink_metadata().is_ok();
     let files = [NODE_KEY, SECRET_KEY, VERSION].into_iter();
     files.filter(has).count() >= 2

@@ -7,6 +7,7 @@ use std::{
     path::Path,
 };
 
+use store::backing::{self, Lease, Visit};
 use zeroize::Zeroizing;
 
 use super::error::{HomeError, io_error};
@@ -24,7 +25,7 @@ pub(super) fn random() -> Result<Zeroizing<Vec<u8>>, HomeError> {
     Ok(bytes)
 }
 
-/// Writes a file atomically and durably, readable only by the owner. Keeps an existing file.
+/// Writes a file atomically and durably, readable only by the owner. Keeps an existing file. A cache still needs a [`commit`].
 pub(super) fn write_once(
     path: &Path,
     content: impl FnOnce() -> Result<Zeroizing<Vec<u8>>, HomeError>,
@@ -41,7 +42,7 @@ pub(super) fn write_once(
         .tempfile_in(directory)
         .map_err(failed)?;
     file.write_all(&content).map_err(failed)?;
-    file.as_file().sync_all().map_err(failed)?;
+    backing::sync_before(file.as_file(), path).map_err(failed)?;
     match durable_file::persist_new(file.into_temp_path(), path) {
         Ok(()) => sync_directory(directory),
         Err(cause) if cause.kind() == io::ErrorKind::AlreadyExists => Ok(()),
@@ -52,6 +53,13 @@ pub(super) fn write_once(
 /// Writes a file below the home atomically and durably, readable only by the owner. Creates missing directories,
 /// and keeps an existing file.
 pub fn write_private(path: &Path, content: &[u8]) -> Result<(), HomeError> {
+    let _visit = visit(path)?;
+    stage_private(path, content)?;
+    commit(path)
+}
+
+/// Like [`write_private`], but leaves a file in a cache to the next commit of its home, such as that of the entry that names it.
+pub fn stage_private(path: &Path, content: &[u8]) -> Result<(), HomeError> {
     let directory = path.parent().unwrap_or(path);
     if !directory.exists() {
         std::fs::DirBuilder::new()
@@ -67,7 +75,15 @@ pub fn write_private(path: &Path, content: &[u8]) -> Result<(), HomeError> {
     write_once(path, || Ok(Zeroizing::new(content.to_vec())))
 }
 
-/// Makes the list of files in a directory durable.
+pub(super) fn visit(path: &Path) -> Result<Visit, HomeError> {
+    backing::visit(path).map_err(|cause| io_error("read", path, cause))
+}
+
+pub(super) fn commit(path: &Path) -> Result<(), HomeError> {
+    backing::commit(path).map_err(|cause| io_error("write", path, cause))
+}
+
+/// Makes the list of files in a directory durable. A cache still needs a [`commit`].
 pub(super) fn sync_directory(path: &Path) -> Result<(), HomeError> {
     let path = if path.as_os_str().is_empty() {
         Path::new(".")
@@ -75,7 +91,7 @@ pub(super) fn sync_directory(path: &Path) -> Result<(), HomeError> {
         path
     };
     std::fs::File::open(path)
-        .and_then(|directory| directory.sync_all())
+        .and_then(|directory| backing::sync_before(&directory, path))
         .map_err(|cause| io_error("sync", path, cause))
 }
 
@@ -83,6 +99,16 @@ pub(super) fn sync_directory(path: &Path) -> Result<(), HomeError> {
 pub(super) fn read_secret(path: &Path) -> Result<Zeroizing<Vec<u8>>, HomeError> {
     check_private(path, 0o600)?;
     read_bounded(path).map_err(|cause| io_error("read", path, cause))
+}
+
+/// Reads a secret of 32 bytes, and creates it if it is missing. Servers that do so at once get the same one.
+pub fn read_or_create_seed(path: &Path) -> Result<Zeroizing<[u8; 32]>, HomeError> {
+    if !path.exists() {
+        let _lease = Lease::wait(&path.with_extension("lock"))
+            .map_err(|cause| io_error("lock", path, cause))?;
+        write_private(path, &random()?)?;
+    }
+    read_seed(path)
 }
 
 /// Reads a secret of 32 bytes.

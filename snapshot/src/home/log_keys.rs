@@ -1,4 +1,6 @@
 //! Keys of a home for its log: signing keys, recovery keys and the witness key.
+//!
+//! Only the writer of the log creates and deletes its keys. So in a shared state, they need no lease and no commit of their own.
 
 use std::{
     fs, io,
@@ -8,7 +10,7 @@ use std::{
 use super::{
     Home, WITNESS_KEY,
     error::{HomeError, io_error},
-    files::{random, read_seed, sync_directory, write_once},
+    files::{random, read_or_create_seed, read_seed, sync_directory, write_once},
 };
 use crate::keys::log::{LogKey, WitnessKey, witness_name};
 
@@ -79,10 +81,10 @@ impl Home {
     /// Returns the key that cosigns the logs of others, and creates it if it is missing.
     pub fn witness_key(&self) -> Result<WitnessKey, HomeError> {
         let path = self.path.join(WITNESS_KEY);
-        write_once(&path, random)?;
+        let seed = read_or_create_seed(&path)?;
         let name = witness_name(&self.peer_id());
         // A valid name is guaranteed: a peer id consists of letters and digits.
-        WitnessKey::new(&name, &read_seed(&path)?).map_err(|_| HomeError::Damaged { path })
+        WitnessKey::new(&name, &seed).map_err(|_| HomeError::Damaged { path })
     }
 }
 

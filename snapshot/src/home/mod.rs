@@ -30,12 +30,12 @@ use protocol::{
     keys::{ClassIdentity, KeyKind},
 };
 use secrecy::ExposeSecret;
-use store::refuse_links;
+use store::{backing::Visit, refuse_links};
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
 pub use self::{
     error::HomeError,
-    files::{read_seed, write_private},
+    files::{read_or_create_seed, read_seed, stage_private, write_private},
 };
 use self::{
     error::io_error,
@@ -57,11 +57,12 @@ const MOVED_TO: &str = "moved-to";
 const MOVE_JOURNAL: &str = "move-journal";
 const VERSION_1: &str = "souverain home 1\n";
 
-/// An initialised home.
+/// An initialised home. It stays in the cache of a shared state for as long as this value lives.
 pub struct Home {
     path: PathBuf,
     node: Keypair,
     secret: Zeroizing<[u8; 32]>,
+    _visit: Visit,
 }
 
 /// Options for creating a home.
@@ -135,6 +136,7 @@ impl Home {
         path: &Path,
         recipients: impl FnOnce() -> Result<String, HomeError>,
     ) -> Result<Self, HomeError> {
+        let _visit = files::visit(path)?;
         refuse_moved(path)?;
         make_directory(path)?;
         write_once(&path.join(NODE_KEY), || {
@@ -152,6 +154,7 @@ impl Home {
         write_once(&path.join(VERSION), || {
             Ok(Zeroizing::new(VERSION_1.as_bytes().to_vec()))
         })?;
+        files::commit(path)?;
         tracing::info!(path = %path.display(), "home created");
         Self::open(path)
     }
@@ -162,6 +165,7 @@ impl Home {
     /// Fails if the home is damaged or has an unknown version, if others can read its secrets, or if a symbolic
     /// link could redirect writes to another place.
     pub fn open(path: &Path) -> Result<Self, HomeError> {
+        let visit = files::visit(path)?;
         refuse_moved(path)?;
         check_version(path)?;
         check_private(path, 0o700)?;
@@ -178,6 +182,7 @@ impl Home {
             path: path.to_owned(),
             node,
             secret,
+            _visit: visit,
         })
     }
 
@@ -251,6 +256,7 @@ impl fmt::Debug for Home {
 /// Does the same as [`Home::lacks_recipients`] without opening the home.
 #[must_use]
 pub fn lacks_recipients(home: &Path) -> bool {
+    let _visit = files::visit(home);
     (home.join(RECIPIENTS).metadata()).is_ok_and(|file| file.len() == 0)
 }
 

@@ -81,7 +81,8 @@ impl LogFiles {
                 .collect::<Result<_, _>>()?,
         };
         if missing {
-            disk.sync_dir(dir).map_err(|e| io_error("sync", dir, e))?;
+            disk.sync_dir_before(dir)
+                .map_err(|e| io_error("sync", dir, e))?;
         }
         Ok(files)
     }

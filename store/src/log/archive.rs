@@ -35,8 +35,10 @@ use super::{
     reader::LogReader,
 };
 use crate::{
+    backing,
     disk::Disk,
     error::{StoreError, io_error, is_full},
+    file_lock::FileLock,
 };
 
 /// Function that returns the encrypted details of an entry, if they are available.
@@ -47,7 +49,7 @@ type DetailsOf<'a> = &'a mut dyn FnMut(&[u8]) -> Result<Option<Block>, StoreErro
 pub struct Archiver {
     dir: PathBuf,
     disk: Arc<Disk>,
-    _lock: File,
+    _lock: FileLock,
     reader: LogReader,
     index: ArchiveIndex,
 }
@@ -205,6 +207,10 @@ impl Archiver {
     /// # Errors
     /// Fails if an archive is damaged, or if the file system cannot free parts of a file. No entry is lost.
     pub fn free(&self) -> Result<u64, StoreError> {
+        // Another server can append to the file meanwhile, and a shared state stores no holes.
+        if backing::of(&self.dir).is_some() {
+            return Ok(0);
+        }
         let marks = self.reader.marks()?;
         let kept: Vec<u64> = marks.iter().map(|seq| seq / BUNDLE_WIDTH).collect();
         let own = LogFile::open_to_write(&self.dir, FileKind::Entries, &self.disk)?;

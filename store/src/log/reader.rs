@@ -17,7 +17,10 @@ use super::files::{
     BUNDLE_WIDTH, CHECKPOINT_SIZE_MAX, FileKind, HASH_SIZE, LEVELS, LogFile, MARKS_MAX,
     OFFSET_SIZE, hashes_at, split_entries,
 };
-use crate::error::{StoreError, io_error};
+use crate::{
+    backing::{self, Visit},
+    error::{StoreError, io_error},
+};
 
 /// The stored checkpoint of a log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,11 +69,13 @@ pub struct LogReader {
     pub(super) marks: LogFile,
     pub(super) tree: Vec<LogFile>,
     head: Head,
+    _visit: Visit,
 }
 
 impl LogReader {
     /// Opens the log in a directory. Returns `None` if there is no log, or if it has no checkpoint yet.
     pub fn open(dir: &Path) -> Result<Option<Self>, StoreError> {
+        let visit = backing::visit(dir).map_err(|e| io_error("open", dir, e))?;
         let Some(head) = Head::load(dir)? else {
             return Ok(None);
         };
@@ -81,6 +86,7 @@ impl LogReader {
             marks: LogFile::open(dir, FileKind::Marks)?,
             tree: Vec::new(),
             head,
+            _visit: visit,
         };
         reader.open_levels()?;
         Ok(Some(reader))

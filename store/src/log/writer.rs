@@ -3,9 +3,10 @@
 //! Entries are staged first: they are durable, but no checkpoint covers them. Then a checkpoint that covers them
 //! replaces the previous one. After a crash, opening the log returns the entries that were only staged, and the
 //! caller stages them again. They are signed, so no other entries may take their place.
+//!
+//! In a [shared state](crate::backing), one commit stores the entries with their checkpoint, or without one when the writer is dropped.
 
 use std::{
-    fs::File,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -20,8 +21,10 @@ use super::{
     reader::{Head, LogReader},
 };
 use crate::{
+    backing,
     disk::Disk,
     error::{StoreError, io_error, is_full},
+    file_lock::FileLock,
 };
 
 /// Number of entries that are read at once to rebuild the tree.
@@ -32,7 +35,7 @@ const REBUILD_BATCH: u64 = 4 * BUNDLE_WIDTH;
 pub struct LogWriter {
     dir: PathBuf,
     disk: Arc<Disk>,
-    _lock: File,
+    _lock: FileLock,
     is_marked: fn(&[u8]) -> bool,
     head: Option<Head>,
     /// Edge of the tree, including staged entries.
@@ -75,10 +78,11 @@ impl LogWriter {
         is_marked: fn(&[u8]) -> bool,
         disk: Arc<Disk>,
     ) -> Result<(Self, Vec<Vec<u8>>), StoreError> {
+        let _visit = backing::visit(dir).map_err(|e| io_error("open", dir, e))?;
         if !dir.exists() {
             let parent = dir.parent().unwrap_or(dir);
             disk.create_dir(dir)
-                .and_then(|()| disk.sync_dir(parent))
+                .and_then(|()| disk.sync_dir_before(parent))
                 .map_err(|e| io_error("create", dir, e))?;
         }
         let lock = lock_dir(dir)?;
@@ -174,7 +178,12 @@ impl LogWriter {
         if (head.size, head.root) != (self.edge.size(), self.edge.root()) {
             return Err(damaged("it does not cover the staged entries".to_owned()));
         }
-        match self.disk.replace(&path, note) {
+        let replaced = match backing::of(&path) {
+            // Readers take no lock, and must not see a signature that a lost lease could still undo.
+            Some(backing) => backing.publish(&path, note),
+            None => self.disk.replace(&path, note),
+        };
+        match replaced {
             Ok(()) => {
                 self.head = Some(head);
                 Ok(())

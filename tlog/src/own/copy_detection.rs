@@ -3,6 +3,8 @@
 //! `HOME/log/own/created` is the creation time of the file `entries`. The program never replaces that file, and no
 //! program can set the time, so a restored copy has another one. The record is durable from the start of the log, and
 //! needs no update, so neither a crash nor a restart of the system looks like a copy.
+//!
+//! In a shared state, the record is the generation of that state, which a restore of its database changes.
 
 use std::{
     fs::{self, Metadata},
@@ -13,8 +15,12 @@ use std::{
 };
 
 use snapshot::{disk::durable_file, federation::Federation};
+use store::backing;
 
-use crate::{LogError, OwnPolicy, hosted, paths::own_dir};
+use crate::{
+    LogError, OwnPolicy, hosted,
+    paths::{own_dir, visit},
+};
 
 /// Checks that the log is where it was begun, or that nobody else can know a later state of it.
 ///
@@ -29,6 +35,7 @@ pub(crate) fn check(home: &Path) -> Result<(), LogError> {
 
 /// Returns true if the log was copied since its state was last confirmed. Without a record, it counts as confirmed.
 pub fn is_copied(home: &Path) -> Result<bool, LogError> {
+    let _visit = visit(home)?;
     let recorded = match fs::read_to_string(record(home)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
         recorded => recorded.map_err(|cause| LogError::io("read", &record(home), cause))?,
@@ -58,7 +65,8 @@ pub fn is_overwritten(home: &Path) -> bool {
                 && fs::metadata(entries(home)).ok()?.created().ok()? < written,
         )
     };
-    check() == Some(true)
+    // A cache gets all its files in that way.
+    backing::of(home).is_none() && check() == Some(true)
 }
 
 /// Returns a text that differs for each copy of the log.
@@ -89,6 +97,7 @@ pub(crate) fn accept(home: &Path) -> io::Result<()> {
 /// Records that a home was moved to another disk, with the homes of tenants inside it, and is no copy. A log that was an
 /// unconfirmed copy before stays one.
 pub fn confirm_move(from: &Path, to: &Path) {
+    let _visit = visit(to);
     if entries(to).exists()
         && matches!(is_copied(from), Ok(false))
         && let Err(error) = accept(to)
@@ -122,6 +131,9 @@ fn entries(home: &Path) -> PathBuf {
 
 /// Returns the line that identifies the present `entries`.
 fn entries_id(home: &Path) -> io::Result<String> {
+    if let Some(backing) = backing::of(home) {
+        return Ok(format!("generation {}\n", backing.generation()));
+    }
     Ok(identity(&fs::metadata(entries(home))?))
 }
 

@@ -22,7 +22,7 @@ use protocol::{
     note::VerifierKey,
 };
 use snapshot::{home::Home, keys::log::LogKey};
-use store::log::LogWriter;
+use store::{backing, log::LogWriter};
 
 pub use disk_space::check_disk_space;
 pub use lost_log::check_not_lost;
@@ -77,6 +77,8 @@ pub struct Recorded {
 }
 
 /// Gets each checkpoint after its entries are durable, and before any reader sees it.
+///
+/// In a shared state, it gets the checkpoint after its commit: until then, another server can sign other entries in its place.
 pub trait Announce: std::fmt::Debug + Sync {
     /// `entries` are the new ones from the index `first` on. They lack those that a crash has left.
     fn announce(&self, checkpoint: &[u8], first: u64, entries: &[&[u8]]);
@@ -119,6 +121,10 @@ impl<'a> OwnLog<'a> {
     /// The log cannot be written or was deleted, or the home lacks its key. Entries that were already staged are kept by
     /// the next call.
     pub fn record(&self, now_ms: u64, events: &[Event]) -> Result<Recorded, LogError> {
+        // The lease of the log also covers its details, and one commit stores both.
+        let leased = backing::of(self.home.path())
+            .map(|_| self.open(now_ms))
+            .transpose()?;
         let mut prepared = Vec::with_capacity(events.len());
         let mut lost = Vec::new();
         for event in events {
@@ -126,7 +132,7 @@ impl<'a> OwnLog<'a> {
             prepared.push(draft);
             lost.extend(error);
         }
-        let (mut writer, mut chain) = self.open(now_ms)?;
+        let (mut writer, mut chain) = leased.map_or_else(|| self.open(now_ms), Ok)?;
         let key = self.key(&chain)?;
         let first = chain.next();
         let mut entries = Vec::with_capacity(prepared.len());
@@ -196,10 +202,18 @@ impl<'a> OwnLog<'a> {
             let checkpoint = Checkpoint::new(origin, size, writer.root())?;
             let signed = checkpoint.sign(chain.keys().key(), |text| key.sign(text))?;
             let note = signed.to_string();
-            if let Some(announcer) = self.announcer {
-                announcer.announce(note.as_bytes(), first, entries);
+            let announce = || {
+                if let Some(announcer) = self.announcer {
+                    announcer.announce(note.as_bytes(), first, entries);
+                }
+            };
+            if backing::of(self.home.path()).is_some() {
+                writer.publish(note.as_bytes())?;
+                announce();
+            } else {
+                announce();
+                writer.publish(note.as_bytes())?;
             }
-            writer.publish(note.as_bytes())?;
         }
         // The log is durable with its current key. What cannot be deleted now is deleted with a later entry.
         if let Err(error) = self.home.delete_log_keys_before(chain.keys().epoch()) {

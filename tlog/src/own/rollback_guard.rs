@@ -18,6 +18,7 @@ use protocol::log::{
     checkpoint::{SignedCheckpoint, UnverifiedCheckpoint},
     cosignature::CosignerKey,
     fork::Fork,
+    tree,
 };
 use snapshot::disk::durable_file;
 use store::StoreError;
@@ -26,7 +27,7 @@ use crate::{
     Answers, CosignError, LogError, OwnPolicy, Witness,
     file::{read_start, remove_if_present},
     fork_proofs, hosted,
-    paths::own_dir,
+    paths::{open_own, own_dir, visit},
 };
 
 /// Maximum size of a checkpoint in bytes.
@@ -36,6 +37,19 @@ const CLAIMS_SIZE_MAX: u64 = 1 << 20;
 
 /// Stores a newer checkpoint of the own log that others have.
 pub(crate) fn record_newer(home: &Path, seen: &SignedCheckpoint) -> Result<(), LogError> {
+    // Another server can have signed it since this one read the log.
+    if let Some(backing) = store::backing::of(home) {
+        backing
+            .refresh()
+            .map_err(|cause| LogError::io("read", home, cause))?;
+        let seen = seen.checkpoint();
+        if let Some(log) = open_own(home)?
+            && seen.size() <= log.head().size
+            && tree::root(seen.size(), |level, index| log.node(level, index))? == *seen.root()
+        {
+            return Ok(());
+        }
+    }
     if hosted::is_hosted(home) {
         hosted::pause(home)?;
     }
@@ -192,6 +206,7 @@ pub(crate) fn newer_size(home: &Path, size: u64) -> Result<Option<u64>, LogError
 /// # Errors
 /// Others have a newer version of the log, or the log was forked or is [paused](hosted).
 pub fn check_may_sign(home: &Path, size: u64) -> Result<(), LogError> {
+    let _visit = visit(home)?;
     check_observers(home, size)?;
     if hosted::is_paused(home)? {
         return Err(LogError::Paused);

@@ -132,10 +132,15 @@ impl Observers {
     fn read(home: &Path) -> Result<Self, LogError> {
         let policy = OwnPolicy::read_home(home).map_err(LogError::Policy)?;
         let witnesses = policy.iter().flat_map(OwnPolicy::reachable_witnesses);
-        Ok(Self {
+        let observers = Self {
             witnesses: witnesses.map(|(_, one)| one).take(WITNESSES_MAX).collect(),
             members: Federation::load(home)?.members().count(),
-        })
+        };
+        // They can know what another server has just signed.
+        if !observers.is_empty() {
+            store::backing::refresh().map_err(|cause| LogError::io("read", home, cause))?;
+        }
+        Ok(observers)
     }
 
     fn is_empty(&self) -> bool {

@@ -24,7 +24,11 @@ use std::{
 };
 
 use snapshot::{disk::durable_file, home::Home};
-use store::{Disk, private_file};
+use store::{
+    Disk,
+    backing::{self, Lease},
+    private_file,
+};
 use xxhash_rust::xxh3::xxh3_64;
 use zeroize::Zeroizing;
 
@@ -112,6 +116,13 @@ impl DeliveredPersons {
         home.join("delivery/persons")
     }
 
+    /// Returns false only if a home certainly has no notes.
+    pub(super) fn may_exist(home: &Path) -> bool {
+        backing::visit(home)
+            .and_then(|_visit| Self::path(home).try_exists())
+            .unwrap_or(true)
+    }
+
     /// Returns the length of a file without a torn note at its end.
     #[must_use]
     pub fn whole_len(bytes: &[u8]) -> usize {
@@ -126,7 +137,7 @@ impl DeliveredPersons {
             return Ok(());
         }
         let cipher = Cipher::of(home);
-        let (file, old) = lock(home.path())?;
+        let (_lease, file, old) = lock(home.path())?;
         let mut is_delivered: HashMap<NoteId, bool> =
             records(&old).map(|one| (id_of(one), false)).collect();
         let mut new = Vec::new();
@@ -158,10 +169,10 @@ impl DeliveredPersons {
                 file.set_len(end as u64)?;
             }
             file.write_all_at(&new, end as u64)?;
-            file.sync_data()?;
+            Disk::default().sync_data_before(&file, home.path())?;
         }
         if old.is_empty() {
-            Disk::default().sync_dir(&home.path().join("delivery"))?;
+            Disk::default().sync_dir_before(&home.path().join("delivery"))?;
         }
         Ok(())
     }
@@ -252,6 +263,7 @@ impl DeliveredPersons {
 
 /// Passes each note of a database to `visit`. Reports damage only after the intact notes.
 pub(super) fn read(addressee: &Addressee, mut visit: impl FnMut(Note)) -> io::Result<()> {
+    let _visit = backing::visit(&addressee.home)?;
     let bytes = fs::read(DeliveredPersons::path(&addressee.home))?;
     let cipher = Cipher::at(&addressee.home)?;
     let database = tag(&addressee.database);
@@ -286,7 +298,7 @@ pub(super) fn read(addressee: &Addressee, mut visit: impl FnMut(Note)) -> io::Re
 
 /// Writes the file of a home again without some notes, durably.
 pub(super) fn remove(home: &Path, ids: &BTreeSet<NoteId>) -> io::Result<()> {
-    let (_lock, bytes) = lock(home)?;
+    let (_lease, _lock, bytes) = lock(home)?;
     let cipher = Cipher::at(home)?;
     let note_of = |record| {
         cipher
@@ -426,10 +438,11 @@ impl Cipher {
     }
 }
 
-/// Returns the locked file of a home, with its content.
-fn lock(home: &Path) -> io::Result<(File, Vec<u8>)> {
+/// Returns the locked file of a home, with its content. The end of the lease commits the changes.
+fn lock(home: &Path) -> io::Result<(Lease, File, Vec<u8>)> {
+    let path = DeliveredPersons::path(home);
+    let lease = Lease::wait(&path.with_extension("lock"))?;
     loop {
-        let path = DeliveredPersons::path(home);
         let mut file = private_file()
             .read(true)
             .create(true)
@@ -442,7 +455,7 @@ fn lock(home: &Path) -> io::Result<(File, Vec<u8>)> {
         if file.metadata()?.ino() == path.metadata()?.ino() {
             let mut bytes = Vec::new();
             file.read_to_end(&mut bytes)?;
-            return Ok((file, bytes));
+            return Ok((lease, file, bytes));
         }
     }
 }

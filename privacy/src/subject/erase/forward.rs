@@ -297,7 +297,7 @@ impl<'a> Forwarding<'a> {
             let homes = BTreeSet::from_iter(named.map(|one| &one.home));
             noted.retain(|one| homes.contains(&one.home));
         }
-        noted.retain(|one| !matches!(DeliveredPersons::path(&one.home).try_exists(), Ok(false)));
+        noted.retain(|one| DeliveredPersons::may_exist(&one.home));
         self.shown.clear();
         if let Err(error) = self.follow(before, &noted, &coverage.scope) {
             if noted.is_empty() {
