@@ -15,6 +15,7 @@ use protocol::{
 pub use self::directory::Directory;
 use crate::{
     copies::{Address, Caller, CopyError, Folder, Options, Settings, ipfs::failed},
+    holder::error::storage::check_leases,
     in_place::{NamedSource, Reader, Source},
     kubo::{Kubo, KuboError},
 };
@@ -148,6 +149,7 @@ impl Writer {
                 let root = unixfs::directory(entries.collect(), &mut collect(&mut next.new_blocks))
                     .map_err(unbuildable)?;
                 let kubo = kubo(&next.reader).expect("the reader was made for Kubo");
+                check_leases(&next.home)?;
                 kubo.attach(&next.home, &root.cid, &next.new_blocks)
                     .map_err(failed)
             }

@@ -7,7 +7,10 @@ use jiff::SignedDuration;
 use protocol::log::entry::{Action, Outcome, SUBJECTS_MAX};
 use rustix::fs::FlockOperation;
 use snapshot::{catalog, clock};
-use store::Store;
+use store::{
+    Store,
+    backing::{self, Access, Lease, Wait},
+};
 use tlog::{Event, HOLDER_NAME, clear_details::HOLDER};
 
 use super::{
@@ -16,12 +19,15 @@ use super::{
     lock_file::{LockFile, WAITING},
     packs::{Finder, random},
 };
+use crate::holder::error::storage::check_leases;
 
 /// Shortest time between two checks. The longest is three times as long.
 const CHECK_INTERVAL_MIN_S: u32 = 12 * 60 * 60;
 /// Time after which a holder that did not answer is checked again.
 const RECHECK_DELAY: SignedDuration = SignedDuration::from_mins(10);
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Time after which a wait for another server looks for an interruption.
+const LEASE_WAIT: Wait = Wait::AtMost(Duration::from_secs(1));
 
 /// The only user of a holder in this home, for as long as it exists.
 pub struct Copier<'a> {
@@ -29,6 +35,7 @@ pub struct Copier<'a> {
     settings: Settings,
     /// `None` until the first use, so that a failure to connect is recorded like any other.
     holder: Option<Box<dyn Holder + 'a>>,
+    _lease: Lease,
     _lock: LockFile,
 }
 
@@ -61,11 +68,23 @@ impl<'a> Copier<'a> {
             caller.stop_if_interrupted()?;
             thread::sleep(LOCK_POLL_INTERVAL);
         }
+        let path = directory.join("lock");
+        let lease = loop {
+            let lease = backing::lease(&path, Access::Exclusive, LEASE_WAIT);
+            if let Some(lease) = lease.map_err(CopyError::io("lock", &path))? {
+                break lease;
+            }
+            if let Some(notify) = on_wait.take() {
+                notify();
+            }
+            caller.stop_if_interrupted()?;
+        };
         Ok(Self {
             caller,
             // The holder may have been changed or removed meanwhile.
             settings: Settings::find(caller.home.path(), &settings.name)?,
             holder: None,
+            _lease: lease,
             _lock: lock,
         })
     }
@@ -89,6 +108,8 @@ impl<'a> Copier<'a> {
         let before = self.update(|records| records.want(root).clone())?;
         let mut copied = match self.holder().and_then(|holder| holder.copy(root)) {
             Ok(copied) => copied,
+            // This is no fault of the holder.
+            Err(error) if backing::is_outage(&error) => return Err(error),
             Err(error) => return self.fail_copy(root, error),
         };
         let is_new = before.since.is_none() || before.problem.is_some() || copied.blocks > 0;
@@ -124,6 +145,7 @@ impl<'a> Copier<'a> {
         }
         let verdicts = match self.holder().and_then(|holder| holder.check(&roots, depth)) {
             Ok(verdicts) => verdicts,
+            Err(error) if backing::is_outage(&error) => return Err(error),
             Err(error) => return self.fail_check(error),
         };
         let mut checked = Checked::default();
@@ -198,6 +220,7 @@ impl<'a> Copier<'a> {
                 .get_mut(root)
                 .map(|copy| (copy.release, copy.is_kept) = (Some(entry), false))
         })?;
+        check_leases(self.settings.name.as_str())?;
         match self.holder()?.release(root, entry) {
             Ok(()) => self.update(|records| records.remove(root)).map(|()| true),
             Err(CopyError::Kept(until)) => {

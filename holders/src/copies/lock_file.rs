@@ -24,7 +24,13 @@ pub(super) struct LockFile {
 impl LockFile {
     pub(super) fn open(directory: &Path, name: &str) -> Result<Self, CopyError> {
         let path = directory.join(name);
-        let file = File::create(&path).map_err(CopyError::io("lock", &path))?;
+        // Truncating would change the time of the file, which a shared state would commit.
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(&path)
+            .map_err(CopyError::io("lock", &path))?;
         Ok(Self { file, path })
     }
 

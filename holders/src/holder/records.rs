@@ -9,7 +9,7 @@ use snapshot::{clock, name::Name};
 
 use super::{
     CopyError,
-    settings::{directory, lock_directory, read_json, write_json},
+    settings::{directory, lock_directory, read_json, visit, write_json},
 };
 
 const FILE: &str = "copies.json";
@@ -90,6 +90,7 @@ impl Records {
 
     /// Returns all holders of a home with their records, sorted by name.
     pub fn of_all(home: &Path) -> Result<Vec<(super::Settings, Self)>, CopyError> {
+        let _visit = visit(home)?;
         let with_records = |holder: super::Settings| {
             Self::read(home, &holder.name).map(|records| (holder, records))
         };

@@ -13,6 +13,10 @@ use jiff::{Span, Timestamp, tz::TimeZone};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use snapshot::{disk::durable_file, home::Home, name::Name};
+use store::{
+    Disk,
+    backing::{self, Lease, Visit},
+};
 
 use super::{Address, CopyError, Environment};
 
@@ -66,6 +70,7 @@ impl Settings {
     /// Returns true if a tenant has added the holder with this name.
     #[must_use]
     pub fn is_of_tenant(home: &Path, name: &Name) -> bool {
+        let _visit = visit(home);
         name.as_str() == Self::TENANT_BUCKET
             || directory(home, name).join(Self::TENANT_MARK).exists()
     }
@@ -83,12 +88,14 @@ impl Settings {
 
     /// Returns all holders of a home, sorted by name.
     pub fn list(home: &Path) -> Result<Vec<Self>, CopyError> {
+        let _visit = visit(home)?;
         let names = Self::names(home)?;
         names.iter().map(|name| Self::find(home, name)).collect()
     }
 
     /// Returns the sorted names of the holders of a home, also of those whose settings are damaged.
     pub fn names(home: &Path) -> Result<Vec<Name>, CopyError> {
+        let _visit = visit(home)?;
         let directory = home.join(DIRECTORY);
         let mut names = Vec::new();
         for name in names_in(&directory)? {
@@ -109,6 +116,7 @@ impl Settings {
 
     /// Deletes everything that a home knows about a holder.
     pub fn remove(home: &Path, name: &Name) -> Result<(), CopyError> {
+        let _visit = visit(home)?;
         let directory = directory(home, name);
         // After a kill, no other holder of this name must inherit the records. So the directory gets a name that none can have.
         let removed = home.join(DIRECTORY).join(format!(".removed-{name}"));
@@ -117,7 +125,8 @@ impl Settings {
                 fs::remove_dir_all(&removed)?;
             }
             fs::rename(&directory, &removed)?;
-            fs::remove_dir_all(&removed)
+            fs::remove_dir_all(&removed)?;
+            backing::commit(home)
         };
         remove().map_err(CopyError::io("delete", &directory))
     }
@@ -149,7 +158,10 @@ impl Settings {
             }) => Ok(Self {
                 name: name.clone(),
                 address,
-                options,
+                options: Options {
+                    credentials: options.credentials.as_deref().map(backing::local_path),
+                    ..options
+                },
             }),
             Some(_) => Err(CopyError::Damaged(path)),
         }
@@ -157,10 +169,18 @@ impl Settings {
 
     /// Adds the holder to a home, or replaces its settings. Durable on return.
     pub fn save(&self, home: &Path) -> Result<(), CopyError> {
+        let _visit = visit(home)?;
         let stored = Stored {
             v: 1,
             address: self.address.clone(),
-            options: self.options.clone(),
+            options: Options {
+                credentials: self
+                    .options
+                    .credentials
+                    .as_deref()
+                    .map(backing::portable_path),
+                ..self.options.clone()
+            },
         };
         let directory = self.directory(home);
         create_directory(&directory)?;
@@ -206,7 +226,11 @@ pub(crate) fn directory(home: &Path, name: &Name) -> PathBuf {
     home.join(DIRECTORY).join(name.as_str())
 }
 
-/// Creates a private directory and its parents, durably.
+pub(super) fn visit(path: &Path) -> Result<Visit, CopyError> {
+    backing::visit(path).map_err(CopyError::io("read", path))
+}
+
+/// Creates a private directory and its parents. They are durable no later than their first file.
 pub(crate) fn create_directory(path: &Path) -> Result<(), CopyError> {
     let create = || {
         // The last ancestor of a relative path is empty, and cannot be opened.
@@ -214,7 +238,7 @@ pub(crate) fn create_directory(path: &Path) -> Result<(), CopyError> {
         let missing = path.ancestors().take_while(|one| !one.exists()).count();
         DirBuilder::new().recursive(true).mode(0o700).create(path)?;
         let mut parents = path.ancestors().skip(1).take(missing);
-        parents.try_for_each(|parent| File::open(parent)?.sync_all())
+        parents.try_for_each(|parent| Disk::default().sync_dir_before(parent))
     };
     create().map_err(CopyError::io("create", path))
 }
@@ -234,6 +258,7 @@ pub(crate) fn names_in(directory: &Path) -> Result<Vec<OsString>, CopyError> {
 
 /// Returns `None` if the file does not exist.
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, CopyError> {
+    let _visit = visit(path)?;
     let bytes = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         bytes => bytes.map_err(CopyError::io("read", path))?,
@@ -251,12 +276,13 @@ pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> Result<(), Copy
     written.map_err(CopyError::io("write", path))
 }
 
-/// Waits for the lock on a directory, which lasts until the file is closed. Others must hold it only briefly.
-pub(crate) fn lock_directory(path: &Path) -> Result<File, CopyError> {
+/// Waits for the lock on a directory, which lasts until the result is dropped. Others must hold it only briefly.
+pub(crate) fn lock_directory(path: &Path) -> Result<(Lease, File), CopyError> {
+    let _visit = visit(path)?;
     let lock = || {
         let file = File::open(path)?;
         rustix::io::retry_on_intr(|| flock(&file, FlockOperation::LockExclusive))?;
-        Ok(file)
+        Ok((Lease::wait(&path.join("directory.lock"))?, file))
     };
     lock().map_err(CopyError::io("lock", path))
 }

@@ -18,6 +18,7 @@ use snapshot::{
     keys::secret_file::{self, SecretFileError},
     location::redact,
 };
+use store::backing;
 
 const DIRECTORY: &str = "pin-services";
 const SUFFIX: &str = ".json";
@@ -145,9 +146,9 @@ pub fn add(
                 .permissions(PermissionsExt::from_mode(0o600))
                 .tempfile_in(&directory)?;
             file.write_all(&json)?;
-            file.as_file().sync_all()?;
+            backing::sync_before(file.as_file(), &path)?;
             file.persist_noclobber(&path).map_err(|error| error.error)?;
-            File::open(&directory)?.sync_all()
+            backing::sync(&File::open(&directory)?, &path)
         });
     match written {
         Ok(()) => Ok(Service {
@@ -224,7 +225,7 @@ pub fn find(home: &Path, name: &ServiceName) -> Result<Service, ServiceError> {
 /// The home has no such service, or cannot be written.
 pub fn remove(home: &Path, name: &ServiceName) -> Result<(), ServiceError> {
     let path = file_of(home, name);
-    match fs::remove_file(&path) {
+    match fs::remove_file(&path).and_then(|()| backing::commit(home)) {
         Ok(()) => Ok(()),
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => {
             Err(ServiceError::Unknown { name: name.clone() })

@@ -2,6 +2,7 @@
 
 mod bucket;
 mod client;
+mod connection;
 mod credentials;
 mod directory;
 mod encryption;
@@ -24,6 +25,7 @@ use snapshot::progress::Progress;
 
 use self::{bucket::BucketClient, directory::Directory};
 pub use self::{
+    connection::BucketConnection,
     credentials::{Assignments, Profiles, endpoint_in, profile_in, region_in},
     error::is_damage,
     objects::Objects,
@@ -31,7 +33,10 @@ pub use self::{
 };
 pub(super) use super::StorageError;
 use super::{Address, Environment, Options};
-use crate::{holder::error::storage::FILES_MAX, meter::Meter};
+use crate::{
+    holder::error::storage::{FILES_MAX, check_leases},
+    meter::Meter,
+};
 
 /// Maximum number of bytes to read at once.
 pub(super) const READ_SIZE_MAX: u64 = 64 << 20;
@@ -147,6 +152,7 @@ impl Storage {
         bytes: Bytes,
         locked_until: Option<Timestamp>,
     ) -> Result<Stamp, StorageError> {
+        check_leases(name)?;
         match self {
             Self::Directory(directory) => directory.put(name, &bytes),
             Self::Bucket(bucket) => bucket.put(name, bytes, locked_until),
@@ -249,6 +255,7 @@ impl Storage {
 
     /// Deletes a file, in S3 with its version. Succeeds if it is missing.
     pub(super) fn delete(&self, name: &str, stamp: &Stamp) -> Result<Deleted, StorageError> {
+        check_leases(name)?;
         match self {
             Self::Directory(directory) => directory.delete(name).map(|()| Deleted::Gone),
             Self::Bucket(bucket) => bucket.delete(name, stamp),
@@ -257,6 +264,7 @@ impl Storage {
 
     /// Deletes one version in S3, and never hides the others.
     pub(super) fn delete_version(&self, name: &str, stamp: &Stamp) -> Result<(), StorageError> {
+        check_leases(name)?;
         match (self, &stamp.version) {
             (Self::Bucket(bucket), Some(version)) => bucket.delete_version(name, version),
             _ => Ok(()),

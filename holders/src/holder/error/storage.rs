@@ -70,6 +70,15 @@ pub enum StorageError {
     Interrupted,
 }
 
+/// Fails if another server may have taken over. A holder accepts any write, so this belongs before each one.
+pub(crate) fn check_leases(file: &str) -> Result<(), StorageError> {
+    store::backing::check_leases().map_err(|cause| StorageError::Io {
+        verb: "change",
+        path: file.into(),
+        cause,
+    })
+}
+
 impl From<Interrupted> for StorageError {
     fn from(_: Interrupted) -> Self {
         Self::Interrupted
