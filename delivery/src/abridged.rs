@@ -86,7 +86,7 @@ impl History {
             if files::kept(home, &one.contents)?
                 .is_some_and(|bytes| Contents::parse(&bytes).is_some())
             {
-                files::remove(&files::kept_path(home, &one.contents))?;
+                files::stage_removal(&files::kept_path(home, &one.contents))?;
             }
         }
         self.leave_out(stays);

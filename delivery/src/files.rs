@@ -1,16 +1,18 @@
 //! Files in `HOME/delivery/`: states as JSON, and the files that log entries name by their digest.
 
 use std::{
-    fs::{self, File},
-    io,
+    fs, io,
     path::{Path, PathBuf},
 };
 
 use cid::Cid;
-use rustix::fs::{FlockOperation, flock};
 use serde::{Serialize, de::DeserializeOwned};
-use snapshot::{disk::durable_file, home::write_private};
-use store::{Disk, private_file};
+use snapshot::{disk::durable_file, home::stage_private};
+use store::{
+    Disk,
+    backing::{self, Visit},
+    file_lock::FileLock,
+};
 use tlog::statement::stored::digest;
 
 use crate::DeliveryError;
@@ -22,8 +24,22 @@ pub(crate) fn path(home: &Path, name: &str) -> PathBuf {
     home.join("delivery").join(name)
 }
 
+pub(crate) fn visit(path: &Path) -> Result<Visit, DeliveryError> {
+    backing::visit(path).map_err(DeliveryError::io("read", path))
+}
+
+/// Makes visible what other servers have committed. `path` only names the subject of an error.
+pub(crate) fn refresh(path: &Path) -> Result<(), DeliveryError> {
+    backing::refresh().map_err(DeliveryError::io("read", path))
+}
+
+pub(crate) fn commit(path: &Path) -> Result<(), DeliveryError> {
+    backing::commit(path).map_err(DeliveryError::io("write", path))
+}
+
 /// Returns `None` if the file does not exist.
 pub(crate) fn read(path: &Path) -> Result<Option<Vec<u8>>, DeliveryError> {
+    let _visit = visit(path)?;
     match fs::read(path) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
         read => read.map(Some).map_err(DeliveryError::io("read", path)),
@@ -47,11 +63,19 @@ pub(crate) fn write_state(path: &Path, state: &impl Serialize) -> Result<(), Del
 
 /// Replaces a file durably.
 pub(crate) fn write(path: &Path, bytes: &[u8]) -> Result<(), DeliveryError> {
+    let _visit = visit(path)?;
     let written = make_parents(path).and_then(|()| durable_file::replace(path, bytes));
     written.map_err(DeliveryError::io("write", path))
 }
 
 pub(crate) fn remove(path: &Path) -> Result<(), DeliveryError> {
+    let _visit = visit(path)?;
+    stage_removal(path)?;
+    commit(path)
+}
+
+/// Like [`remove`], but other servers see the file until the next commit of its home.
+pub(crate) fn stage_removal(path: &Path) -> Result<(), DeliveryError> {
     match fs::remove_file(path) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed.map_err(DeliveryError::io("delete", path)),
@@ -59,22 +83,20 @@ pub(crate) fn remove(path: &Path) -> Result<(), DeliveryError> {
 }
 
 /// Waits for the lock of a file. Its holders only change the state and append to the log.
-pub(crate) fn lock(path: &Path) -> Result<File, DeliveryError> {
-    let lock = || {
-        make_parents(path)?;
-        let file = private_file().create(true).truncate(false).open(path)?;
-        rustix::io::retry_on_intr(|| flock(&file, FlockOperation::LockExclusive))?;
-        Ok(file)
-    };
-    lock().map_err(DeliveryError::io("lock", path))
+pub(crate) fn lock(path: &Path) -> Result<FileLock, DeliveryError> {
+    let _visit = visit(path)?;
+    make_parents(path)
+        .and_then(|()| FileLock::wait(path))
+        .map_err(DeliveryError::io("lock", path))
 }
 
-/// Stores a file under its digest, and returns that. Durable on return.
+/// Stores a file under its digest, and returns that. Durable no later than the next entry of the log.
 pub(crate) fn keep(home: &Path, bytes: &[u8]) -> Result<Cid, DeliveryError> {
+    let _visit = visit(home)?;
     let digest = digest(bytes);
     let path = kept_path(home, &digest);
     make_parents(&path).map_err(DeliveryError::io("write", &path))?;
-    write_private(&path, bytes)?;
+    stage_private(&path, bytes)?;
     Ok(digest)
 }
 
@@ -93,5 +115,5 @@ pub(crate) fn make_parents(path: &Path) -> io::Result<()> {
     };
     make_parents(directory)?;
     Disk::default().create_dir(directory)?;
-    Disk::default().sync_dir(directory.parent().unwrap_or(directory))
+    Disk::default().sync_dir_before(directory.parent().unwrap_or(directory))
 }

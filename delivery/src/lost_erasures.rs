@@ -3,11 +3,15 @@
 //! Each erasure is encrypted to the tenant, so the server cannot tell a repeated one from a new one. Only the lost list itself, or
 //! the operator, ends the alarm.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use cid::Cid;
 use privacy::subject::ErasureList;
 use snapshot::home::Home;
+use store::backing;
 use tlog::{hosted, statement::stored::digest};
 
 use crate::{DeliveryError, History, account_state::State, files, pause::own_log};
@@ -17,6 +21,10 @@ const MARK: &str = "lacked-erasures";
 
 /// Returns true if a restored home does not offer all erasures that its log has named.
 pub fn lacks_erasures(home: &Path) -> Result<bool, DeliveryError> {
+    if pointer(home).is_some_and(|path| matches!(path.try_exists(), Ok(false))) {
+        return Ok(false);
+    }
+    let _visit = files::visit(home)?;
     let path = files::path(home, MARK);
     if !path.exists() {
         return Ok(false);
@@ -31,6 +39,7 @@ pub fn lacks_erasures(home: &Path) -> Result<bool, DeliveryError> {
 
 /// Returns true if the list of a home lacks erasures that its log has named.
 pub fn is_incomplete(home: &Path) -> Result<bool, DeliveryError> {
+    let _visit = files::visit(home)?;
     if hosted::is_paused(home)? && missing_list(home)?.is_some() {
         return Ok(true);
     }
@@ -65,6 +74,7 @@ pub(crate) fn confirm(home: &Home) -> Result<(), DeliveryError> {
             "repeat each one with `souverain subject erase` and `--tenant`",
         ));
     }
+    point_at(home)?;
     files::write(&files::path(home, MARK), b"")
 }
 
@@ -78,6 +88,7 @@ pub(crate) fn take_back(home: &Home, bytes: &[u8]) -> Result<(), DeliveryError> 
         // A kept file counts as not lost, so it comes last.
         all.add_to(home)?;
         files::keep(home.path(), bytes)?;
+        files::commit(home.path())?;
     }
     Ok(())
 }
@@ -89,10 +100,32 @@ pub(crate) fn mark(home: &Path) -> Result<(), DeliveryError> {
     };
     let mut lost = marked(home)?;
     lost.insert(missing);
+    point_at(home)?;
     files::write(
         &files::path(home, MARK),
         Vec::from_iter(lost).join("\n").as_bytes(),
     )
+}
+
+/// Keeps the alarm of a home that has moved into a shared state.
+pub fn carry_alarm(home: &Path) -> Result<(), DeliveryError> {
+    if files::path(home, MARK).exists() {
+        point_at(home)?;
+    }
+    Ok(())
+}
+
+/// Returns the file that says that a home of a shared state may have a mark. Without it, each round would load all homes.
+fn pointer(home: &Path) -> Option<PathBuf> {
+    let server = backing::of(home)?.root().join(backing::SERVER);
+    Some(
+        files::path(&server, "lacking-erasures")
+            .join(format!("{}.tenant", home.file_name()?.display())),
+    )
+}
+
+fn point_at(home: &Path) -> Result<(), DeliveryError> {
+    pointer(home).map_or(Ok(()), |path| files::write(&path, b""))
 }
 
 /// Returns the digest of the newest list in the log, unless the home has that list.

@@ -7,10 +7,10 @@ use std::{
 };
 
 use snapshot::catalog;
-use store::Store;
+use store::{Store, backing};
 
 use crate::{
-    DeliveryError,
+    DeliveryError, files,
     format::wire::{ANSWER_FILL, Answer, Refusal, Sizes},
     rounds::RoundLog,
     state::refill,
@@ -45,13 +45,25 @@ impl Watch {
 
     /// Returns a value that changes with each checkpoint. This is so fast that a thread for it would cost more.
     pub(crate) fn stamp(&self) -> [Option<(u64, i64, i64)>; 2] {
-        [Some(&self.tenant), self.rounds.as_ref()].map(|home| {
-            let file = fs::metadata(tlog::paths::own_dir(home?).join("checkpoint")).ok()?;
+        let of_checkpoint = |home: &Path| {
+            let file = fs::metadata(tlog::paths::own_dir(home).join("checkpoint")).ok()?;
             Some((file.ino(), file.ctime(), file.ctime_nsec()))
-        })
+        };
+        let tenant = match backing::of(&self.tenant) {
+            // A waiting subscriber keeps no home in the cache.
+            Some(backing) => backing
+                .revision(&self.tenant)
+                .ok()
+                .flatten()
+                .map(|revision| (revision, 0, 0)),
+            None => of_checkpoint(&self.tenant),
+        };
+        [tenant, self.rounds.as_deref().and_then(of_checkpoint)]
     }
 
     pub(crate) fn sizes(&self) -> Result<Sizes, DeliveryError> {
+        // The files must be as new as the last stamp.
+        files::refresh(&self.tenant)?;
         let rounds = self
             .rounds
             .as_ref()

@@ -78,6 +78,7 @@ pub(crate) struct Overruled {
 impl Pause {
     /// Reads the recorded pause. Without a valid record, returns a new pause that begins now.
     pub(crate) fn read(home: &Path) -> Result<Self, DeliveryError> {
+        let _visit = files::visit(home)?;
         let identity = hosted::log_identity(home)?;
         match files::read_state::<Self>(&hosted::pause_file(home)) {
             Ok(Some(pause)) if pause.identity == identity => Ok(pause),
@@ -96,6 +97,7 @@ impl Pause {
         if files::read_state::<Self>(&path).is_ok_and(|old| old.as_ref() == Some(self)) {
             return Ok(());
         }
+        let _lease = hosted::lease_pause_file(home)?;
         files::write_state(&path, self)
     }
 

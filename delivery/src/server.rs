@@ -3,7 +3,10 @@
 use std::{
     collections::HashMap,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, OnceLock, Weak},
+    sync::{
+        Arc, Mutex, OnceLock, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -12,10 +15,10 @@ use libp2p_identity::Keypair;
 use network::node::{self, Handle, Listen, Multiaddr};
 use snapshot::{
     catalog,
-    home::{Home, read_seed, write_private},
+    home::{Home, read_or_create_seed},
     name::Name,
 };
-use store::{Store, log::BUNDLE_WIDTH};
+use store::{Store, backing, log::BUNDLE_WIDTH};
 use tokio::{
     sync::Semaphore,
     task::spawn_blocking,
@@ -25,7 +28,6 @@ use tokio::{
 use crate::{
     Account, DeliveryError,
     account::State,
-    error::random,
     files,
     format::{
         audit::Query,
@@ -68,6 +70,7 @@ pub struct Server {
     pub gossip: OnceLock<Arc<Responder>>,
     directory: PathBuf,
     session: [u8; 16],
+    is_stopping: AtomicBool,
     working: Semaphore,
     fetching: Arc<Semaphore>,
     /// Each request in progress has a clone of the value of its subscriber or tenant.
@@ -85,6 +88,7 @@ struct Admitted {
     refusal: Option<Refusal>,
     /// Limit in bytes per second.
     bandwidth: Option<u64>,
+    needs_refill: bool,
 }
 
 /// Starts the node of a server, with the key in `key_file`. Returns its addresses.
@@ -109,10 +113,8 @@ pub async fn listen(
 
 /// Returns the key of the node of a server. Creates its file if necessary.
 pub fn node_key(key_file: &Path) -> Result<Keypair, DeliveryError> {
-    if !key_file.exists() {
-        write_private(key_file, &random::<32>()?)?;
-    }
-    Ok(Keypair::ed25519_from_bytes(read_seed(key_file)?).expect("any 32 bytes are a key"))
+    let seed = read_or_create_seed(key_file)?;
+    Ok(Keypair::ed25519_from_bytes(seed).expect("any 32 bytes are a key"))
 }
 
 impl Server {
@@ -125,12 +127,21 @@ impl Server {
             gossip: OnceLock::new(),
             directory,
             session,
+            is_stopping: AtomicBool::new(false),
             working: Semaphore::new(WORKING_MAX),
             fetching: Arc::new(Semaphore::new(WORKING_MAX)),
             on_change: OnceLock::new(),
             requests: Mutex::default(),
             stores: Mutex::default(),
         })
+    }
+
+    /// Answers the requests that wait for news, and lets no further one wait.
+    pub fn stop_waiting(&self) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+        if let Some(gossip) = self.gossip.get() {
+            gossip.stop_waiting();
+        }
     }
 
     pub async fn answer(self: Arc<Self>, request: Vec<u8>) -> Vec<u8> {
@@ -149,6 +160,8 @@ impl Server {
         let answer = match self.try_answer(request, hold).await {
             Ok(answer) => return answer,
             Err(DeliveryError::Refused(refusal)) => refusal,
+            // Only this refusal makes a node ask again, and conclude nothing.
+            Err(error) if backing::is_outage(&error) => Refusal::Busy,
             // The roster has the cause, and each node would repeat it.
             Err(DeliveryError::Log(tlog::LogError::Paused)) => Refusal::Failed,
             // The reason can name paths and other facts of the operator.
@@ -168,6 +181,7 @@ impl Server {
     ) -> Result<Vec<u8>, DeliveryError> {
         if Query::is_one(&request) {
             let answer = move |server: &Self| {
+                files::refresh(&server.directory)?;
                 access::answer(server.gossip.get().map(|one| one.home()), &request)
             };
             return Ok(self.work(answer).await?.encode());
@@ -187,7 +201,7 @@ impl Server {
         }
         let _place = self.take_place(format!("{tenant} {is_subscriber}"))?;
         if let Ask::Blocks { root, .. } = admitted.request.ask
-            && refill::is_needed(&admitted.home)
+            && admitted.needs_refill
         {
             self.refill(admitted.home.clone(), root).await?;
         }
@@ -217,13 +231,14 @@ impl Server {
             spawn_blocking(move || {
                 let _permit = permit;
                 match refill::fetch_in(&home, session, &root) {
-// With this answer, nodes of all releases warn, and go on to the later delivery.
-Err(error) if refill::is_superseded(&home, &root).unwrap_or(false) => {
-tracing::warn!(%error, %root, "a subscriber skips a delivery whose holders fail");
-Err(Refusal::Damaged.into())
-}
-fetched => fetched,
-}
+                    Err(error) if backing::is_outage(&error) => Err(error),
+                    // With this answer, nodes of all releases warn, and go on to the later delivery.
+                    Err(error) if refill::is_superseded(&home, &root).unwrap_or(false) => {
+                        tracing::warn!(%error, %root, "a subscriber skips a delivery whose holders fail");
+                        Err(Refusal::Damaged.into())
+                    }
+                    fetched => fetched,
+                }
             })
             .await
         };
@@ -254,6 +269,9 @@ fetched => fetched,
         let request = Request::verify(request).ok_or(Refusal::Malformed)?;
         let name: Name = request.tenant.parse().map_err(|_| Refusal::Unknown)?;
         let home = self.directory.join(name.as_str());
+        // The node can know an entry from another server, and would take its absence for a rollback.
+        files::refresh(&home)?;
+        let _visit = files::visit(&home)?;
         let state = State::read(&home)?;
         // The subscription holds again once the account or the home is back.
         if state.is_blank() && Roster::knows_subscriber(&home, &request.node) {
@@ -280,6 +298,7 @@ fetched => fetched,
         }
         Ok(Admitted {
             bandwidth: homes::bandwidth(&home),
+            needs_refill: matches!(request.ask, Ask::Blocks { .. }) && refill::is_needed(&home),
             home,
             request,
             since,
@@ -304,7 +323,7 @@ fetched => fetched,
             _ => return Ok(()),
         };
         let mut seen = None;
-        while Instant::now() < deadline {
+        while Instant::now() < deadline && !self.is_stopping.load(Ordering::Relaxed) {
             let stamp = watch.stamp();
             if seen.replace(stamp) != Some(stamp) {
                 let watch = watch.clone();
@@ -318,6 +337,7 @@ fetched => fetched,
     }
 
     fn execute(&self, admitted: &Admitted) -> Result<Answer, DeliveryError> {
+        let _visit = files::visit(&admitted.home)?;
         let Request { log, node, ask, .. } = &admitted.request;
         // With a limit of bandwidth, an answer must not take so long that the transport gives up.
         let fill = admitted

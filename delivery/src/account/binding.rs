@@ -101,7 +101,9 @@ impl Binding {
             return Self::read_copy(&tenant.path);
         };
         // A restored roster must not end a stop: the id can have a new row that looks like the old one.
-        if binding.loss.is_none() {
+        // In a shared state, both are restored together, and a round must not fetch each home.
+        let can_be_older = store::backing::of(&tenant.path).is_none() || !tenant.stops.is_empty();
+        if binding.loss.is_none() && can_be_older {
             let later = Stored::in_home(tenant).filter(|copy| copy.revision > revision);
             binding.loss = later.and_then(|copy| copy.binding.loss);
         }

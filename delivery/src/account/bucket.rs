@@ -116,7 +116,8 @@ pub fn send_log(caller: Caller<'_>) -> Result<(), DeliveryError> {
     let Some(settings) = find(home)? else {
         return Ok(());
     };
-    // A restored home must not overwrite a longer log.
+    // Neither a stale cache nor a restored home may overwrite a longer log.
+    files::refresh(home)?;
     crate::roster::guard::check(home)?;
     let log = tlog::open_own(home)?.ok_or(LogError::Empty)?;
     let (size, mut bundle) = (log.head().size, Vec::new());
@@ -183,6 +184,7 @@ pub(crate) fn contents_file(root: &Cid) -> String {
 
 /// Returns the complete copies in the tenant's bucket, each with the time at which it was first wanted.
 pub fn copies(home: &Path) -> Result<Vec<(Cid, jiff::Timestamp)>, DeliveryError> {
+    let _visit = files::visit(home)?;
     if find(home)?.is_none() {
         return Ok(Vec::new());
     }

@@ -13,13 +13,11 @@ pub mod tenure;
 mod terms;
 mod tickets;
 
-use std::fs::File;
-
 use cid::Cid;
 use privacy::subject::{ErasureList, Reach};
 use protocol::log::entry::{Action, UnverifiedEntry};
 use snapshot::{clock::now_ms, home::Home};
-use store::log::LogReader;
+use store::{file_lock::FileLock, log::LogReader};
 use tlog::{Event, LogError, OwnLog, statement::stored::digest};
 
 pub use self::{
@@ -188,8 +186,9 @@ impl<'a> Account<'a> {
         reach: Reach,
     ) -> Result<(), DeliveryError> {
         let contents = files::keep(self.home.path(), &contents.encode(&random::<16>()?))?;
+        let _lock = self.lock()?;
         // Before the entry: an erasure must find each tenant that can have the data.
-        self.change(|state| {
+        self.change_locked(|state| {
             Reaches::add(
                 self,
                 &selection.database,
@@ -198,7 +197,7 @@ impl<'a> Account<'a> {
             )?;
             Ok(state.selections.insert(selection))
         })?;
-        self.change(|state| {
+        self.change_locked(|state| {
             let mark = Vec::from_iter(self.is_frequent.then(frequent_mark));
             let subjects = [vec![root, contents], inline(plan.as_bytes()), mark].concat();
             let mut events = Vec::from_iter(self.export.cloned());
@@ -306,6 +305,13 @@ impl<'a> Account<'a> {
         change: impl FnOnce(&mut State) -> Result<T, DeliveryError>,
     ) -> Result<T, DeliveryError> {
         let _lock = self.lock()?;
+        self.change_locked(change)
+    }
+
+    fn change_locked<T>(
+        &self,
+        change: impl FnOnce(&mut State) -> Result<T, DeliveryError>,
+    ) -> Result<T, DeliveryError> {
         let old = self.state()?;
         let mut state = old.clone();
         let result = change(&mut state)?;
@@ -316,7 +322,7 @@ impl<'a> Account<'a> {
         Ok(result)
     }
 
-    fn lock(&self) -> Result<File, DeliveryError> {
+    fn lock(&self) -> Result<FileLock, DeliveryError> {
         files::lock(&files::path(self.home.path(), "account.lock"))
     }
 

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
     io::Write,
     path::{Path, PathBuf},
 };
@@ -166,6 +165,7 @@ impl Upload {
         // After a kill, the holder can have either version of these files, and neither is damaged.
         self.before.is_unfinished = true;
         self.before.save(&self.path);
+        files::commit(&self.path)?;
         for (name, bytes) in changing {
             self.put(name, bytes)?;
         }
@@ -201,7 +201,8 @@ impl Upload {
 
 impl Sent {
     fn read(path: &Path) -> Self {
-        serde_json::from_slice(&fs::read(path).unwrap_or_default()).unwrap_or_default()
+        serde_json::from_slice(&files::read(path).ok().flatten().unwrap_or_default())
+            .unwrap_or_default()
     }
 
     /// Does not wait for the disk: a torn file counts as a lost one.

@@ -9,7 +9,7 @@ mod forks;
 mod upheld;
 
 use std::{
-    fs::{self, File},
+    fs,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
@@ -18,7 +18,10 @@ use protocol::log::{
     checkpoint::{SignedCheckpoint, UnverifiedCheckpoint},
     keys::{KeyHistory, ORIGIN_PREFIX},
 };
-use store::log::{BUNDLE_WIDTH, LogReader};
+use store::{
+    file_lock::FileLock,
+    log::{BUNDLE_WIDTH, LogReader},
+};
 
 pub(crate) use self::exchange::Take;
 use crate::{DeliveryError, files, format::round::Part};
@@ -213,7 +216,7 @@ impl Replica {
     }
 
     /// Excludes other writers of the files beside the entries.
-    fn lock(&self) -> Result<File, DeliveryError> {
+    fn lock(&self) -> Result<FileLock, DeliveryError> {
         files::lock(&self.directory.join("gossip.lock"))
     }
 }

@@ -15,7 +15,7 @@ use super::{
     removal,
     restore::Restore,
 };
-use crate::{DeliveryError, History, pause::own_log};
+use crate::{DeliveryError, History, files, pause::own_log};
 
 /// Pauses each home that does not know its newest copy in one of these directories or buckets, or was removed according to one.
 pub fn ask_holders(
@@ -61,6 +61,7 @@ fn is_ahead(caller: Caller<'_>, holder: &Settings) -> Result<bool, DeliveryError
     let home = caller.home.path();
     // List the holder first: it is written after the records and the log, so a concurrent copy cannot look unknown.
     let listed = holder.list_snapshots(caller, TIMEOUT)?;
+    files::refresh(home)?;
     let records = Records::read(home, &holder.name)?;
     let is_recorded = |root: &Cid| records.get(root).is_some();
     if knows_newest(&listed, is_recorded) {

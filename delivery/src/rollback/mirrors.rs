@@ -19,7 +19,7 @@ use tlog::excerpt::{Excerpt, Relation};
 
 use super::poll::{TIMEOUT, poll};
 use crate::{
-    DeliveryError,
+    DeliveryError, files,
     format::mirror::ENCRYPTED_FOLDER,
     lost_erasures,
     pause::own_log,
@@ -108,6 +108,7 @@ fn longer_copy(home: &Path, holder: &Settings) -> Result<Option<Excerpt>, Delive
         first: log.first,
         entries: log.entries.into_iter().map(ByteBuf::into_vec).collect(),
     };
+    files::refresh(home)?;
     let relation = copy.compare(&own_log(home)?)?;
     // A former holder can keep a history that the operator has given up.
     if matches!(relation, Relation::Contradicts | Relation::Unproven) {
@@ -128,6 +129,7 @@ fn longer_copy(home: &Path, holder: &Settings) -> Result<Option<Excerpt>, Delive
 }
 
 fn places(home: &Path) -> Vec<Place> {
+    let _visit = files::visit(home);
     let mut own = readable_holders(home);
     let mut places = Vec::new();
     // The server has the present credentials, and a backup can be older than the first copy of its tenant.

@@ -1,8 +1,9 @@
 //! Brings a paused home up to date, and ends its pause.
 
-use std::{fs::File, path::Path};
+use std::path::Path;
 
 use snapshot::home::Home;
+use store::{backing, file_lock::FileLock};
 use tlog::{
     LogError,
     excerpt::{Excerpt, Relation},
@@ -16,10 +17,7 @@ use crate::{
     files, lost_erasures,
     pause::{Overruled, Pause, Reason, own_log},
     recap::Recap,
-    roster::{
-        Tenant,
-        guard::{roster_of, show_in_roster},
-    },
+    roster::{Roster, Tenant, guard::show_in_roster},
 };
 
 /// The operator's answer to a [`Review`].
@@ -118,7 +116,7 @@ pub(super) struct Restore {
     session: [u8; 16],
     pub(super) pause: Pause,
     /// Taken before the lock of the account.
-    _lock: File,
+    _lock: FileLock,
 }
 
 impl Restore {
@@ -256,7 +254,11 @@ impl Restore {
             path: home.to_owned(),
             ..Tenant::default()
         };
-        if let Some((roster, name)) = roster_of(home) {
+        let hosting = match Roster::of_hosted(home) {
+            Err(error) if backing::is_outage(&error) => return Err(error),
+            found => found.ok().flatten(),
+        };
+        if let Some((roster, name)) = hosting {
             roster.accept_home(&name)?;
             tenant = roster.tenant(&name)?.unwrap_or(tenant);
             if recap.lost_row.is_none() {

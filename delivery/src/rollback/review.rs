@@ -7,7 +7,7 @@ use snapshot::home::Home;
 use crate::{
     DeliveryError, Fingerprint,
     account::{State, Subscriber},
-    bucket,
+    bucket, files,
     pause::{Pause, Reason},
     recap::Recap,
 };
@@ -60,6 +60,7 @@ pub enum Awaited {
 impl Review {
     /// Describes a home for which [`is_stopped`](super::is_stopped) holds. Changes nothing.
     pub fn read(home: &Path) -> Result<Self, DeliveryError> {
+        let _visit = files::visit(home)?;
         let pause = Pause::read(home)?;
         Self::new(&Home::open(home)?, &pause, &Recap::read(home, &pause)?)
     }

@@ -41,6 +41,10 @@ static DIRECTORIES: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// Pauses a hosted home if a holder is ahead of it, or of its server. Call this before signing, without the lock of the account.
 pub fn ask_for_hosted(home: &Path, session: [u8; 16]) {
+    // Without the home, the caller cannot sign either.
+    let Ok(_visit) = files::visit(home) else {
+        return;
+    };
     if !tlog::hosted::is_hosted(home) {
         return;
     }

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     path::{Path, PathBuf},
 };
 
@@ -11,6 +10,7 @@ use rusqlite::{Connection, ErrorCode, OptionalExtension};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_bytes::ByteArray;
 use snapshot::name::Name;
+use store::{backing, file_lock::FileLock};
 
 use super::format::{Digest, decode, encode};
 use crate::{DeliveryError, error::random, files, sql_rows};
@@ -78,6 +78,10 @@ pub(super) struct Ledger {
 /// Returns the result of the last attempt by the name of each holder. Writes nothing.
 #[must_use]
 pub fn last_copies(server: &Path) -> BTreeMap<String, LastCopy> {
+    // The record is from before the move into the shared state.
+    if backing::of(server).is_some() {
+        return BTreeMap::new();
+    }
     Position::read(server).copies
 }
 
@@ -101,7 +105,7 @@ pub fn send_anew(server: &Path, holder: &Name, problem: String) -> Result<(), De
     })
 }
 
-pub(super) fn lock(server: &Path) -> Result<File, DeliveryError> {
+pub(super) fn lock(server: &Path) -> Result<FileLock, DeliveryError> {
     files::lock(&path(server, "lock"))
 }
 

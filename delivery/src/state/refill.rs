@@ -68,6 +68,7 @@ struct Numbered {
 /// Returns true if a home has remote snapshots.
 #[must_use]
 pub fn is_needed(home: &Path) -> bool {
+    let _visit = files::visit(home);
     files::path(home, FILE).exists()
 }
 
@@ -88,6 +89,7 @@ pub fn fetch(caller: Caller<'_>, root: &Cid) -> Result<bool, DeliveryError> {
 
 /// Like [`fetch`], with the credentials in the variables of this process.
 pub fn fetch_in(home: &Path, session: [u8; 16], root: &Cid) -> Result<bool, DeliveryError> {
+    let _visit = files::visit(home)?;
     if !is_needed(home) {
         return Ok(true);
     }

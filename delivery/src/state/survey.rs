@@ -26,9 +26,12 @@ pub(super) struct Survey {
     pub(super) homes: BTreeMap<PathBuf, bool>,
 }
 
-/// Returns the directories, buckets and peers that get the state.
+/// Returns the directories, buckets and peers that get the state. None gets a shared state: the backups of its database protect that.
 #[must_use]
 pub fn holders(server: &Path) -> Vec<Settings> {
+    if store::backing::of(server).is_some() {
+        return Vec::new();
+    }
     let mut holders = server_holders::list(server);
     holders.retain(|one| can_hold(&one.address));
     holders

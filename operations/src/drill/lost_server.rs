@@ -87,6 +87,10 @@ pub fn run(
     if names.is_empty() {
         names.extend(known.iter().map(|one| one.name.to_string()));
     }
+    if names.is_empty() && store::backing::installed().is_some() {
+        return Err(Error::failed("no holder gets a copy of a shared state")
+            .with_hint("back up the state database, and test these backups"));
+    }
     if names.is_empty() {
         return Err(Error::failed("no holder has the state of a server in this home")
             .with_hint("give a plan with `--each-tenant` a directory or bucket (Kubo gets no state) with `souverain plan set PLAN copy.to=HOLDER`, or pass `--from ADDRESS`"));

@@ -32,7 +32,8 @@ pub(super) fn report(
     on_event: OnEvent<'_>,
 ) -> Result<Option<Error>, Error> {
     let holders = state::holders(server);
-    if holders.is_empty() {
+    // The backups of its database protect a shared state.
+    if holders.is_empty() && store::backing::of(server).is_none() {
         on_event(Event::StateCopy(&StateCopy::default()))?;
     }
     let mut copies = state::last_copies(server);
