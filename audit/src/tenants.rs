@@ -7,6 +7,7 @@ use std::{
 };
 
 use snapshot::home::Home;
+use store::backing::portable_path;
 
 use crate::{
     AuditError, Finding, Inputs, Status, Tenant, Tenants,
@@ -114,7 +115,10 @@ impl Survey {
             is_hosted: true,
             tenants: Tenants::default(),
             key_directories: Vec::new(),
-            program: format!("souverain --home {}", quote(tenant.home.display())),
+            program: format!(
+                "souverain --home {}",
+                quote(portable_path(&tenant.home).display())
+            ),
             progress: server.inputs.progress.clone(),
         };
         let evidence = Evidence::of_tenant(&inputs, &tenant.name, server, key_files)?;

@@ -142,6 +142,11 @@ impl Message {
 }
 
 impl Value {
+    /// Returns a path as code, without the directory of a cache.
+    pub(crate) fn path(path: &std::path::Path) -> Self {
+        Self::code(store::backing::portable_path(path).display())
+    }
+
     pub(crate) fn code(text: impl fmt::Display) -> Self {
         Self::Code(text.to_string())
     }

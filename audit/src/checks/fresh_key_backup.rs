@@ -3,11 +3,7 @@
 use tlog::clear_details::abbreviated;
 
 use super::{Check, ForTenants};
-use crate::{
-    Finding, Status,
-    evidence::{Evidence, quote},
-    text::message,
-};
+use crate::{Finding, Status, evidence::Evidence, text::message};
 
 pub(super) const CHECK: Check = Check {
     id: "fresh-key-backup",
@@ -48,7 +44,7 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         .inputs
         .home
         .identity_path()
-        .map(|identity| format!("cp -n {} OFFLINE_COPY", quote(identity.display())));
+        .map(|identity| evidence.copy_command(&identity));
     let finding = Finding::new(Status::Fail, message!("backup.fail"))
         .because([line])
         .fixed_by(

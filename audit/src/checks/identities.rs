@@ -67,7 +67,9 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         let searched = [home.path()]
             .into_iter()
             .chain(others.iter().map(PathBuf::as_path));
-        let searched: Vec<_> = searched.map(|path| path.display().to_string()).collect();
+        let searched: Vec<_> = searched
+            .map(|path| store::backing::portable_path(path).display().to_string())
+            .collect();
         let searched = message!(
             "identity.searched",
             directories = Value::code(searched.join(", "))
@@ -77,22 +79,26 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
                 .because(evidence.hosting.is_none().then_some(searched)),
         ];
     }
-    let commands =
-        found.iter().map(
-            |path| match (quote(path.display()), Some(path) == own.as_ref()) {
-                // Delete the identity only after its copy has passed the test.
-                (path, true) => format!(
-                    "cp -n {path} OFFLINE_COPY; {} && rm {path}",
-                    evidence.command("audit backup OFFLINE_COPY")
-                ),
-                (path, false) => format!("mv -n {path} OFFLINE_DIRECTORY/"),
-            },
-        );
+    let commands = found.iter().map(|path| {
+        if Some(path) != own.as_ref() {
+            return evidence.move_command(path);
+        }
+        let removal = match evidence.file_command(path) {
+            Some(print) => format!("{print} --remove"),
+            None => format!("rm {}", quote(path.display())),
+        };
+        // Delete the identity only after its copy has passed the test.
+        format!(
+            "{}; {} && {removal}",
+            evidence.copy_command(path),
+            evidence.command("audit backup OFFLINE_COPY")
+        )
+    });
     let finding = Finding::new(Status::Fail, message!("identity.fail"))
         .examples(
             found
                 .iter()
-                .map(|path| message!("identity.found", file = Value::code(path.display()))),
+                .map(|path| message!("identity.found", file = Value::path(path))),
         )
         .fixed_by(commands)
         .note(message!("identity.note"));

@@ -20,7 +20,7 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     let proofs = log
         .forks
         .iter()
-        .map(|fork| message!("log.fork", file = Value::code(fork.path.display())));
+        .map(|fork| message!("log.fork", file = Value::path(&fork.path)));
     let finding = if log.forks.is_empty() {
         Finding::new(Status::Pass, message!("log.pass"))
             .because([message!("log.verified", log = Value::code(&log.origin))])

@@ -111,7 +111,7 @@ fn classified(evidence: &Evidence<'_>, map: &Classification) -> Finding {
                     )
                 }))
                 .fixed_by([command + &options])
-                .note(message!("map.note", file = Value::code(map.map.display())))
+                .note(message!("map.note", file = Value::path(&map.map)))
         }
     }
 }

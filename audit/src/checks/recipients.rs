@@ -53,10 +53,11 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
         .iter()
         .any(|recipient| !is_declared(recipient));
     let edit = defaults.then(|| {
-        format!(
-            "EDITOR {}",
-            quote(evidence.inputs.home.path().join("recipients.txt").display())
-        )
+        let path = evidence.inputs.home.path().join("recipients.txt");
+        match evidence.file_command(&path) {
+            Some(print) => format!("{print} > FILE && EDITOR FILE && {print} --from FILE"),
+            None => format!("EDITOR {}", quote(path.display())),
+        }
     });
     let known = if others.is_empty() {
         Finding::new(Status::Pass, message!("readers.pass")).examples(declared.iter().map(describe))

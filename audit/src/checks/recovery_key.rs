@@ -42,30 +42,28 @@ fn run(evidence: &Evidence<'_>) -> Vec<Finding> {
     };
     let found: BTreeSet<PathBuf> = home_files(home).filter(is_key).collect();
     let finding = match found.is_empty() {
-        true => Finding::new(Status::Pass, message!("recovery.pass")).because([message!(
-            "recovery.absent",
-            home = Value::code(home.display())
-        )]),
+        true => Finding::new(Status::Pass, message!("recovery.pass"))
+            .because([message!("recovery.absent", home = Value::path(home))]),
         false => Finding::new(Status::Fail, message!("recovery.fail"))
             .examples(
                 found
                     .iter()
-                    .map(|path| message!("recovery.found", file = Value::code(path.display()))),
+                    .map(|path| message!("recovery.found", file = Value::path(path))),
             )
             .fixed_by(found.iter().map(|path| removal(evidence, path))),
     };
     vec![finding]
 }
 
-/// Returns a command that moves a key offline. For a hosted home, it moves this file of every tenant, and prefixes the tenant's name.
+/// Returns a command that moves a key offline. For a hosted home on a disk, it moves this file of every tenant, and prefixes the tenant's name.
 fn removal(evidence: &Evidence<'_>, key: &Path) -> String {
     let home = evidence.inputs.home.path();
     match (&evidence.hosting, home.parent(), key.strip_prefix(home)) {
-        (Some(_), Some(all), Ok(file)) => format!(
+        (Some(_), Some(all), Ok(file)) if evidence.file_command(key).is_none() => format!(
             r#"for home in {}/*; do key="$home"/{}; [ ! -e "$key" ] || mv -n "$key" OFFLINE_DIRECTORY/"${{home##*/}}-${{key##*/}}"; done"#,
             quote(all.display()),
             quote(file.display()),
         ),
-        _ => format!("mv -n {} OFFLINE_DIRECTORY/", quote(key.display())),
+        _ => evidence.move_command(key),
     }
 }

@@ -8,13 +8,17 @@ pub(crate) mod series;
 pub(crate) mod snapshots;
 pub(crate) mod tenant;
 
-use std::{collections::BTreeSet, fmt, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    fmt,
+    path::{Path, PathBuf},
+};
 
 use cid::Cid;
 use holders::copies::Records;
 use jiff::Timestamp;
 use snapshot::{federation::Federation, home::Home, places::Places, progress::Progress};
-use store::Store;
+use store::{Store, backing};
 use tlog::statement::{drill::Drill, stored::stored};
 
 use self::{
@@ -121,6 +125,38 @@ impl<'a> Evidence<'a> {
         of_server.unwrap_or_else(|| format!("{} {arguments}", self.inputs.program))
     }
 
+    /// Returns the command that prints a file of a shared state, which a shell cannot reach. Returns `None` for other files.
+    pub(crate) fn file_command(&self, path: &Path) -> Option<String> {
+        let server = backing::of(path)?.root().join(backing::SERVER);
+        let (program, name) = match path.strip_prefix(self.inputs.home.path()) {
+            Ok(name) => (&self.inputs.program, name),
+            Err(_) => (
+                &self.hosting.as_ref()?.program,
+                path.strip_prefix(server).ok()?,
+            ),
+        };
+        Some(format!("{program} home file {}", quote(name.display())))
+    }
+
+    /// Returns the command that copies a file to `OFFLINE_COPY`, and overwrites nothing.
+    pub(crate) fn copy_command(&self, path: &Path) -> String {
+        match self.file_command(path) {
+            Some(print) => save_output(&print, "OFFLINE_COPY"),
+            None => format!("cp -n {} OFFLINE_COPY", quote(path.display())),
+        }
+    }
+
+    /// Returns the command that moves a file to `OFFLINE_DIRECTORY`, and overwrites nothing.
+    pub(crate) fn move_command(&self, path: &Path) -> String {
+        let Some(print) = self.file_command(path) else {
+            return format!("mv -n {} OFFLINE_DIRECTORY/", quote(path.display()));
+        };
+        let [folder, file] = [path.parent().and_then(Path::file_name), path.file_name()]
+            .map(|name| name.unwrap_or_default().display());
+        let copy = quote(format!("OFFLINE_DIRECTORY/{folder}-{file}"));
+        format!("{} && {print} --remove", save_output(&print, &copy))
+    }
+
     /// Returns true if only a tenant can decrypt the snapshots.
     pub(crate) fn lacks_tenant_key(&self) -> bool {
         self.inputs.is_hosted && self.inputs.home.identity_path().is_none()
@@ -186,4 +222,8 @@ pub fn quote(word: impl fmt::Display) -> String {
         true => word,
         false => format!("'{}'", word.replace('\'', r"'\''")),
     }
+}
+
+fn save_output(command: &str, file: &str) -> String {
+    format!("(set -C; umask 077; {command} > {file})")
 }

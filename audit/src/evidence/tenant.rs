@@ -30,7 +30,7 @@ pub struct Tenant {
 pub(crate) struct Hosting {
     name: String,
     /// Command that runs this program on the home of the server.
-    program: String,
+    pub(super) program: String,
     /// Files with secret keys outside the home of the tenant.
     pub(crate) key_files: Vec<PathBuf>,
     /// Path of the home, if the server has declared a place for it.
@@ -63,7 +63,9 @@ impl<'a> Evidence<'a> {
                 });
             }
         }
-        let path = inputs.home.path().display().to_string();
+        let path = store::backing::portable_path(inputs.home.path())
+            .display()
+            .to_string();
         evidence.hosting = Some(Hosting {
             name: name.to_owned(),
             program: server.inputs.program.clone(),
