@@ -17,6 +17,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// Starts the agents that these tenants want, and stops all others that a server started.
 pub(crate) fn supervise(service: &Service, tenants: &[Arc<Tenant>]) {
+    if service.database.is_shared() {
+        return;
+    }
     let wanted: Vec<_> = tenants.iter().filter(|tenant| is_wanted(tenant)).collect();
     for entry in fs::read_dir(service.path("agents"))
         .into_iter()
@@ -59,6 +62,12 @@ pub(crate) fn outcome(service: &Service, tenant: &Tenant) -> Option<Result<(), F
     if !is_wanted(tenant) || Client::connect(&tenant.home).is_some() {
         return Some(Ok(()));
     }
+    if service.database.is_shared() {
+        return Some(Err(Failure::new(
+            "a server with `--state` runs no agent, because an agent needs a local home",
+            "remove `agent` from the plans, and subscribe from a node with a disk",
+        )));
+    }
     process(service, tenant)
         .objects()
         .find_map(|object| process::failure(&object))
@@ -89,7 +98,7 @@ fn start(service: &Service, tenant: &Tenant) -> Result<()> {
     let arguments = arguments(tenant);
     fs::write(process.0.join("arguments"), arguments.join("\n")).map_err(at(&process.0))?;
     tracing::info!(tenant = tenant.name, "starting the agent");
-    process.start(service.command(tenant), &new_id(), &arguments)
+    process.start(service.command(tenant)?, &new_id(), &arguments)
 }
 
 fn process(service: &Service, tenant: &Tenant) -> Process {

@@ -1,7 +1,7 @@
 //! Keeps one `souverain run --continuous` going for each plan with `every`.
 //!
 //! Such a run is no job: it takes no place in the queue, and prints to the log of the server. It ends when its standard input
-//! is closed, so also with a killed server. The next server then starts its own program.
+//! is closed, so also with a killed server. The next server then starts its own program. Of several servers, the leader has all runs.
 
 use std::{
     collections::BTreeMap,
@@ -14,6 +14,7 @@ use std::{
 };
 
 use operations::plan::LastRun;
+use store::backing::Visit;
 
 use crate::{
     Service,
@@ -38,6 +39,7 @@ pub(crate) struct ContinuousRuns(BTreeMap<(String, String), Run>);
 struct Run {
     child: Option<Child>,
     started: Option<Instant>,
+    visit: Option<Visit>,
 }
 
 /// Returns the names of the plans of a tenant that must run continuously.
@@ -54,7 +56,9 @@ impl ContinuousRuns {
             for plan in plans(tenant) {
                 let key = (tenant.name.clone(), plan.clone());
                 let mut run = unwanted.remove(&key).unwrap_or_default();
-                if let Err(error) = run.keep_going(service, tenant, plan) {
+                if let Err(error) = run.keep_going(service, tenant, plan)
+                    && !error.is_outage()
+                {
                     let error = error.failure().error;
                     tracing::error!(plan, error, "a continuous run has failed");
                     // `status` and the alerts find the failure there.
@@ -81,6 +85,9 @@ impl ContinuousRuns {
 
 impl Run {
     fn keep_going(&mut self, service: &Service, tenant: &Tenant, plan: &str) -> Result<()> {
+        if self.visit.is_none() {
+            self.visit = Some(tenant.visit()?);
+        }
         if let Some(child) = &mut self.child {
             let Some(status) = child.try_wait()? else {
                 return Ok(());
@@ -120,7 +127,7 @@ fn start(service: &Service, tenant: &Tenant, plan: &str) -> Result<Child> {
             "give it a `schedule`",
         ));
     }
-    let mut command = service.command(tenant);
+    let mut command = service.command(tenant)?;
     for name in request.resources(tenant)?.variables() {
         command.envs(std::env::var_os(name).map(|value| (name, value)));
     }

@@ -1,27 +1,31 @@
 //! Starts waiting jobs, follows them, and records how they end.
 
 use std::{
-    collections::VecDeque,
+    collections::HashMap,
     fs,
-    sync::Arc,
+    sync::{Arc, Weak},
     thread,
     time::{Duration, Instant},
 };
 
 use operations::ErrorCode;
-use protocol::log::entry::Outcome;
-use snapshot::home::Home;
+use store::backing;
 
 use crate::{
     Service, Time,
     alerts::{Cause, causes},
     copies,
+    database::Tables,
+    drain::Step,
     error::{Refusal, Result},
-    jobs::{self, Job, JobRequest, JobState, Reason, confine, usage::Usage},
+    jobs::{
+        self, Job, JobState, Reason, claims, confine,
+        outcome::{End, read_results, resume},
+        usage::Usage,
+    },
     monitor,
-    process::{self, Process},
-    snapshots, subjects,
-    tasks::{self, Task},
+    process::Process,
+    snapshots, subjects, tasks,
     tenants::{OWN_TENANT, Tenant},
     tokens::Token,
 };
@@ -35,20 +39,28 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(600);
 /// Maximum number of running jobs of a hosted tenant.
 const PER_TENANT_MAX: usize = 2;
-const ATTEMPTS_MAX: u32 = 5;
-/// Maximum size of the results of a job, in bytes.
-const RESULTS_SIZE_MAX: usize = 128 << 10;
-/// Condition for the next job, with a limit in total and one for each tenant. Tenants with fewer running jobs come first.
+/// Condition for the next job, with a limit for each tenant. Tenants with fewer running jobs come first.
 /// Jobs for persons run one at a time: they lock the same databases.
-const NEXT: &str = "state = 'waiting' AND (SELECT count(*) FROM jobs WHERE state = 'running') < ?1
-    AND (SELECT count(*) < ?2 AND NOT total(other.task = jobs.task) FROM jobs other WHERE state = 'running' AND tenant = jobs.tenant)
-    AND NOT (json ->> '$.request.command' GLOB 'subject_*'
-        AND EXISTS (SELECT 1 FROM jobs other WHERE state = 'running' AND other.json ->> '$.request.command' GLOB 'subject_*'))
+const NEXT: &str = "state = 'waiting'
+    AND (SELECT count(*) < ?1 AND count(*) FILTER (WHERE other.task = jobs.task) = 0
+        FROM jobs other WHERE state = 'running' AND tenant = jobs.tenant)
+    AND NOT (json -> 'request' ->> 'command' LIKE 'subject%'
+        AND EXISTS (SELECT 1 FROM jobs other WHERE state = 'running' AND other.json -> 'request' ->> 'command' LIKE 'subject%'))
     ORDER BY (SELECT count(*) FROM jobs other WHERE state = 'running' AND tenant = jobs.tenant), id";
+
+struct Runner {
+    service: Arc<Service>,
+    /// Jobs of this server by their ids. The thread of each keeps its value alive.
+    followed: HashMap<String, Weak<()>>,
+}
 
 /// Takes over the jobs of the last server, and starts new ones until the process ends.
 pub(crate) fn spawn(service: Arc<Service>) -> Result<()> {
-    let running: Vec<Job> = service.database.read().all("state = 'running'", &[])?;
+    let running: Vec<Job> = if service.database.is_shared() {
+        Vec::new()
+    } else {
+        service.database.read().all("state = 'running'", &[])?
+    };
     for entry in fs::read_dir(service.path("jobs"))
         .into_iter()
         .flatten()
@@ -58,17 +70,20 @@ pub(crate) fn spawn(service: Arc<Service>) -> Result<()> {
             Process(entry.path()).remove()?;
         }
     }
+    let mut runner = Runner {
+        service: service.clone(),
+        followed: HashMap::new(),
+    };
     for job in running {
-        let service = service.clone();
-        thread::spawn(move || follow(&service, job));
+        runner.attend(job, follow);
     }
     // Before the monitor begins, so that a downtime is known as the cause of the promises that it has broken.
     service.report("queue the missed runs", queue_due(&service));
     thread::spawn(move || {
-        loop {
+        while !service.drain.has_begun() {
             service.report(
                 "start jobs",
-                queue_due(&service).and_then(|()| start_waiting(&service)),
+                queue_due(&service).and_then(|()| runner.take_jobs()),
             );
             let _ = service.wake.1.recv_timeout(TICK);
         }
@@ -77,13 +92,12 @@ pub(crate) fn spawn(service: Arc<Service>) -> Result<()> {
 }
 
 fn queue_due(service: &Service) -> Result<()> {
-    let now = Time::now();
-    if service.database.read().count::<Task>("due <= ?", &[&now])? == 0 {
+    if !tasks::is_any_due(service.database.read())? {
         return Ok(());
     }
     service.database.write(|tables| {
         // The incident must begin before the run that catches up can end it.
-        let tenants = tasks::queue_due(tables, now)?;
+        let tenants = tasks::queue_due(tables, tables.now()?)?;
         if tenants.is_empty() {
             return Ok(());
         }
@@ -94,43 +108,105 @@ fn queue_due(service: &Service) -> Result<()> {
     })
 }
 
-fn start_waiting(service: &Arc<Service>) -> Result<()> {
-    let total = service.config.jobs.get();
-    let per_tenant = service
-        .tenants_directory()
-        .map_or(total, |_| total.div_ceil(2).min(PER_TENANT_MAX));
-    while let Some(next) = service
-        .database
-        .read()
-        .first::<Job>(NEXT, &[&total, &per_tenant])?
-    {
-        next.process(service).remove()?;
-        // The job counts as running first. If the server is killed now, the next one finds no process, and starts it again.
-        let claimed = service.database.write(|tables| {
-            let job = tables.first::<Job>("id = ? AND state = 'waiting'", &[&next.id])?;
-            let job = job.map(|job| Job {
-                state: JobState::Running,
-                attempts: job.attempts + 1,
-                started: Some(Time::now()),
-                ..job
-            });
-            job.iter().try_for_each(|job| tables.put(job)).map(|()| job)
-        })?;
-        let (Some(mut job), service) = (claimed, service.clone()) else {
-            continue;
-        };
-        thread::spawn(move || match start(&service, &job) {
-            Ok(()) => follow(&service, job),
-            Err(error) => {
-                match is_cancelled(&service, &job) {
-                    true => job.state = JobState::Cancelled,
-                    false => job.fail(Reason::Refused, error.failure()),
-                }
-                finish(&service, job);
+impl Runner {
+    fn take_jobs(&mut self) -> Result<()> {
+        self.followed.retain(|_, thread| thread.strong_count() > 0);
+        for job in claims::adopt(&self.service, |id| self.followed.contains_key(id))? {
+            tracing::info!(tenant = job.tenant, job = job.id, "taking over a job");
+            self.attend(job, follow);
+        }
+        while self.next(self.service.database.read())?.is_some()
+            && let Some(job) = self.claim_next()?
+        {
+            self.attend(job, start_and_follow);
+        }
+        Ok(())
+    }
+
+    fn next(&self, tables: Tables<'_>) -> Result<Option<Job>> {
+        let total = self.service.config.jobs.get();
+        if self.followed.len() >= total {
+            return Ok(None);
+        }
+        let per_tenant = self
+            .service
+            .tenants_directory()
+            .map_or(total, |_| total.div_ceil(2).min(PER_TENANT_MAX));
+        let next: Option<Job> = tables.first(NEXT, &[&per_tenant])?;
+        // The thread of the last attempt must end first.
+        Ok(next.filter(|job| !self.followed.contains_key(&job.id)))
+    }
+
+    /// Lets a job count as running. If the server is killed now, the next one finds no process, and starts it again.
+    fn claim_next(&self) -> Result<Option<Job>> {
+        let service = &self.service;
+        service.database.write(|tables| {
+            let Some(mut job) = self.next(tables)? else {
+                return Ok(None);
+            };
+            job.process(service).remove()?;
+            job.state = JobState::Running;
+            job.attempts += 1;
+            job.started = Some(Time::now());
+            tables.put(&job)?;
+            claims::take(service, tables, &job.id)?;
+            Ok(Some(job))
+        })
+    }
+
+    /// Starts a thread that calls `work`, and stores what has become of the job.
+    fn attend(&mut self, mut job: Job, work: fn(&Service, &mut Job)) {
+        let service = self.service.clone();
+        let alive = Arc::new(());
+        self.followed.insert(job.id.clone(), Arc::downgrade(&alive));
+        let held = service.drain.hold();
+        thread::spawn(move || {
+            // An outdated home could hide the effect of an earlier attempt.
+            while service
+                .report(
+                    "read the shared state",
+                    backing::refresh().map_err(Into::into),
+                )
+                .is_none()
+            {
+                thread::sleep(TICK);
             }
+            // The home must stay in the cache: Landlock allows a directory, not its name.
+            let visited = retry_in_outage(|| home_of(&service, &job));
+            work(&service, &mut job);
+            if let Ok(tenant) = &visited {
+                service.report(
+                    "commit the files of a job",
+                    retry_in_outage(|| Ok(backing::commit(&tenant.home)?)),
+                );
+            }
+            finish(&service, job);
+            drop((visited, alive, held));
+            service.wake_runner();
         });
     }
-    Ok(())
+}
+
+/// Repeats an operation while the shared state is unavailable, which is no fault of a job.
+fn retry_in_outage<T>(mut operation: impl FnMut() -> Result<T>) -> Result<T> {
+    loop {
+        match operation() {
+            Err(error) if error.is_outage() => thread::sleep(TICK),
+            result => return result,
+        }
+    }
+}
+
+fn home_of(service: &Service, job: &Job) -> Result<Arc<Tenant>> {
+    subjects::home_of(service, job).unwrap_or_else(|| service.tenants.find(&job.tenant))
+}
+
+fn start_and_follow(service: &Service, job: &mut Job) {
+    match retry_in_outage(|| start(service, job)) {
+        Ok(()) => follow(service, job),
+        Err(_) if is_cancelled(service, job) => job.state = JobState::Cancelled,
+        Err(error) => job.fail(Reason::Refused, error.failure()),
+    }
 }
 
 /// Checks the rights again, because they can have changed while the job waited, and starts the command.
@@ -153,7 +229,8 @@ fn start(service: &Service, job: &Job) -> Result<()> {
     // The server itself chooses the options of an order.
     let is_operator = token.map_or(job.is_order(), |token| token.is_operator());
     let is_confined = jobs::authorize(service, &tenant, &job.request, is_operator)?;
-    let (process, mut command) = (job.process(service), service.command(&tenant));
+    let process = job.process(service);
+    let mut command = service.job_command(&tenant, is_confined)?;
     let (arguments, message) = (
         ["job".to_owned()],
         job.message(service, &tenant, is_operator, sees_all)?,
@@ -189,16 +266,14 @@ fn is_cancelled(service: &Service, job: &Job) -> bool {
     Job::find(service.database.read(), &job.id).is_ok_and(|job| job.cancelling)
         || service
             .tenants
-            .find(&job.tenant)
-            .is_ok_and(|tenant| tenant.settings.suspended)
+            .peek(&job.tenant)
+            .is_ok_and(|found| found.is_some_and(|tenant| tenant.settings.suspended))
 }
 
-/// Waits until the command of a job has ended.
-fn follow(service: &Service, mut job: Job) {
-    let (process, mut stopped) = (job.process(service), None::<Instant>);
-    let limit = service
-        .tenants
-        .find(&job.tenant)
+/// Waits until the command of a job has ended, and sets the new state. The job of a dead server has no command here.
+fn follow(service: &Service, job: &mut Job) {
+    let process = job.process(service);
+    let limit = retry_in_outage(|| service.tenants.find(&job.tenant))
         .ok()
         .and_then(|tenant| tenant.job_seconds_max());
     let is_late = {
@@ -208,33 +283,31 @@ fn follow(service: &Service, mut job: Job) {
             .map(|(started, limit)| started + i64::from(limit));
         move || end.is_some_and(|end| Time::now() > end)
     };
-    while process.is_running() {
-        match stopped {
-            None if (is_cancelled(service, &job) || is_late()) && process.stop() => {
-                stopped = Some(Instant::now())
-            }
-            Some(time) if time.elapsed() > STOP_TIMEOUT => process.kill(),
-            _ => {}
-        }
-        thread::sleep(POLL_INTERVAL);
-    }
-    read_results(&process, &mut job);
+    let is_stopped = wait(service, job, is_late);
+    let has_cleaned_up = read_results(&process, job);
+    let end = if !is_draining(service, Step::InterruptJobs) {
+        End::Killed
+    } else if has_cleaned_up {
+        End::HandedOver
+    } else {
+        End::CutShort
+    };
     let deadline = Instant::now() + ORPHAN_TIMEOUT;
     while job.state == JobState::Running
         && process.has_descendants()
         && Instant::now() < deadline
-        && !is_cancelled(service, &job)
+        && !is_draining(service, Step::KillJobs)
+        && !is_cancelled(service, job)
     {
         thread::sleep(POLL_INTERVAL);
     }
-    let tenant = service.tenants.find(&job.tenant);
-    if let Ok(tenant) = &tenant {
+    if let Ok(tenant) = &service.tenants.find(&job.tenant) {
         service.report("read the snapshots", snapshots::refresh(service, tenant));
     }
     if job.tenant == OWN_TENANT && service.tenants_directory().is_some() {
         service.report("count the deliveries", Usage::add_deliveries(service));
     }
-    if job.state != JobState::Done && stopped.is_some() && is_late() {
+    if job.state != JobState::Done && is_stopped && is_late() {
         let hint = format!(
             "an export continues in its next run; `souverain tenant set {} --max-time TIME` allows more",
             job.tenant
@@ -244,97 +317,53 @@ fn follow(service: &Service, mut job: Job) {
             crate::Failure::new("the job reached its time limit", hint)
                 .with_code(ErrorCode::TimeLimit),
         );
-    } else if job.state != JobState::Done && (stopped.is_some() || is_cancelled(service, &job)) {
+    } else if job.state != JobState::Done && (is_stopped || is_cancelled(service, job)) {
         (job.state, job.failure, job.reason) = (JobState::Cancelled, None, None);
     } else if job.state == JobState::Running
-        && let Err(error) = (subjects::home_of(service, &job).unwrap_or(tenant))
-            .and_then(|tenant| resume(&tenant, &mut job))
+        && let Err(error) = retry_in_outage(|| resume(&*home_of(service, job)?, job, end))
     {
         job.fail(Reason::Killed, error.failure().with_code(ErrorCode::Killed));
     }
-    finish(service, job);
 }
 
-/// Reads the output of an ended command. The job stays in the state `Running` if a signal ended the command.
-fn read_results(process: &Process, job: &mut Job) {
-    let (mut results, mut size) = (VecDeque::new(), 0);
-    let (mut is_interrupted, mut is_over_quota) = (false, false);
-    (job.warnings, job.results_omitted) = (0, 0);
-    for object in process.objects() {
-        let kind = object["type"].as_str().unwrap_or_default();
-        match kind {
-            "job_done" => job.state = JobState::Done,
-            "job_interrupted" => is_interrupted = true,
-            "job_over_quota" => is_over_quota = true,
-            "warning" => job.warnings += 1,
-            "exported" | "anonymized" => job.snapshot = object["cid"].as_str().map(str::to_owned),
+/// Waits for the command, and stops it if necessary. Returns true if it was stopped for good, not for another server.
+fn wait(service: &Service, job: &Job, is_late: impl Fn() -> bool) -> bool {
+    let process = job.process(service);
+    let is_shared = service.database.is_shared();
+    let mut stopped = None::<Instant>;
+    let mut is_unwanted = false;
+    let mut shown = None;
+    let mut next_look = Instant::now();
+    while process.is_running() {
+        if next_look <= Instant::now() {
+            is_unwanted = is_unwanted || is_cancelled(service, job) || is_late();
+            if is_shared {
+                service.report(
+                    "share the progress of a job",
+                    job.share_progress(service, &mut shown),
+                );
+                next_look = Instant::now() + TICK;
+            }
+        }
+        match stopped {
+            None if (is_unwanted || is_draining(service, Step::InterruptJobs))
+                && process.stop() =>
+            {
+                stopped = Some(Instant::now());
+            }
+            Some(time) if time.elapsed() > STOP_TIMEOUT || is_draining(service, Step::KillJobs) => {
+                process.kill()
+            }
             _ => {}
         }
-        if let Some(failure) = process::failure(&object).filter(|_| !is_interrupted) {
-            let reason = match object["exit"].as_u64() {
-                Some(1) if is_over_quota => Reason::Quota,
-                Some(1) => Reason::Error,
-                Some(2) => Reason::Usage,
-                Some(3) => Reason::Damage,
-                _ => Reason::Bug,
-            };
-            job.fail(reason, failure);
-        }
-        if !kind.starts_with("job_") {
-            size += object.to_string().len();
-            results.push_back(object);
-        }
-        while size > RESULTS_SIZE_MAX
-            && let Some(oldest) = results.pop_front()
-        {
-            size -= oldest.to_string().len();
-            job.results_omitted += 1;
-        }
+        thread::sleep(POLL_INTERVAL);
     }
-    // An alert must show why a plan did not accept its run.
-    if let Some(failure) = &mut job.failure
-        && let Some(warning) = results.iter().find_map(|object| object["warning"].as_str())
-    {
-        failure.error += &format!(" (warning: {warning:.300})");
-    }
-    job.results = Some(results.into());
+    is_unwanted && stopped.is_some()
 }
 
-/// Lets a killed job wait for another attempt. Fails if that could repeat its effect.
-fn resume(tenant: &Tenant, job: &mut Job) -> Result<()> {
-    let refuse = |when: &str| {
-        Err(Refusal::Conflict.with(
-            format!("the job was killed {when}"),
-            "earlier snapshots are intact; start the job again if you need to",
-        ))
-    };
-    if let Some(snapshot) = snapshots::made_by(tenant, &job.id)? {
-        job.snapshot = Some(snapshot.cid);
-        return refuse("after it had stored its snapshot");
-    }
-    let session = job
-        .id
-        .parse::<uuid::Uuid>()
-        .unwrap_or_default()
-        .into_bytes();
-    if tlog::has_entry_of_run(&Home::open(&tenant.home)?, session, |entry| {
-        entry.outcome == Outcome::Ok
-    })? {
-        return refuse("after it had made its change");
-    }
-    if let JobRequest::Run { plan, .. } = &job.request
-        && tenant
-            .plans
-            .get(plan)
-            .is_some_and(|plan| plan.settings.before.is_some() || plan.settings.after.is_some())
-    {
-        return refuse("and may have run the commands of its plan");
-    }
-    if job.attempts >= ATTEMPTS_MAX {
-        return refuse(&format!("{ATTEMPTS_MAX} times"));
-    }
-    (job.state, job.results) = (JobState::Waiting, None);
-    Ok(())
+/// Returns false with a disk, where jobs outlive their server.
+fn is_draining(service: &Service, step: Step) -> bool {
+    service.database.is_shared() && service.drain.has_reached(step)
 }
 
 /// Stores the new state of a job, with its alerts in the same transaction. Tries until the disk has room.
@@ -345,6 +374,7 @@ fn finish(service: &Service, mut job: Job) {
         process.tail("stderr"),
     );
     tracing::info!(tenant = job.tenant, job = job.id, state = ?job.state, error, stderr = Some(stderr.trim()).filter(|text| !text.is_empty()), "a job has ended");
+    job.progress = None;
     job.finished = (job.state != JobState::Waiting).then(Time::now);
     // This needs the name of the person, and must be stored before anybody sees the result.
     let account = service.report(
@@ -370,6 +400,9 @@ fn finish(service: &Service, mut job: Job) {
     );
     let mut store = || {
         service.database.write(|tables| {
+            if !claims::release(service, tables, &job.id)? {
+                return Ok(());
+            }
             let Some(stored) = tables.first::<Job>("id = ?", &[&job.id])? else {
                 return Ok(());
             };
@@ -387,9 +420,5 @@ fn finish(service: &Service, mut job: Job) {
     while service.report("record the end of a job", store()).is_none() {
         thread::sleep(TICK * 10);
     }
-    // The next attempt may be using the directory already.
-    if job.finished.is_some() {
-        service.report("remove the output of a job", process.remove());
-    }
-    service.wake_runner();
+    service.report("remove the output of a job", process.remove());
 }

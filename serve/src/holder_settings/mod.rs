@@ -14,7 +14,7 @@ use std::{
 use holders::copies::{CopyError, Settings};
 use operations::ErrorCode;
 use snapshot::{disk::durable_file, name::Name};
-use store::Disk;
+use store::{Disk, backing};
 
 pub(crate) use self::{request::NewHolder, status::HolderStatus};
 use crate::{
@@ -73,6 +73,7 @@ pub(crate) fn set(
     };
     let added = add();
     remove_unused_credentials(tenant, &name);
+    backing::commit(&tenant.home)?;
     let warnings = added.map_err(|error| explain(error, token, &file))?;
     if old.is_none() && !token.is_operator() {
         let mark = directory.join(Settings::TENANT_MARK);
@@ -87,7 +88,8 @@ pub(crate) fn remove(service: &Service, token: &Token, tenant: &Tenant, name: &s
     let name = find(tenant, name)?;
     require_changeable(token, tenant, &name, true)?;
     let arguments = ["copy", "remove", "--", name.as_str()].map(str::to_owned);
-    run(service, token, tenant, &arguments).map(drop)
+    run(service, token, tenant, &arguments)?;
+    Ok(backing::commit(&tenant.home)?)
 }
 
 /// Returns the sorted names of the holders of a tenant.
@@ -178,7 +180,7 @@ fn explain(error: ServeError, token: &Token, credentials: &Path) -> ServeError {
     };
     let code = failure.known_code().unwrap_or(refusal.code());
     let Failure { error, hint, .. } = failure;
-    let stored = credentials.display().to_string();
+    let stored = backing::portable_path(credentials).display().to_string();
     let hint = hint.filter(|hint| token.is_operator() && !hint.contains(&stored));
     refusal.with_code(
         code,
@@ -196,7 +198,8 @@ fn run(
     tenant: &Tenant,
     arguments: &[String],
 ) -> Result<Vec<String>> {
-    let (id, mut command) = (new_id(), service.command(tenant));
+    let id = new_id();
+    let mut command = service.command(tenant)?;
     let process = Process(service.path("jobs").join(&id));
     command.arg(format!("--actor={}", token.id));
     process.prepare()?;

@@ -1,7 +1,9 @@
 //! Jobs, and the queue in which they wait.
 
+pub(crate) mod claims;
 pub(crate) mod confine;
 mod message;
+pub(crate) mod outcome;
 pub(crate) mod person;
 pub(crate) mod preview;
 mod request;
@@ -96,7 +98,7 @@ pub(crate) enum Reason {
 }
 
 /// Progress of the present step of a job.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub(crate) struct JobProgress {
     /// Word such as `exporting` or `verifying`.
     step: String,
@@ -167,17 +169,37 @@ impl Job {
         self
     }
 
-    /// Adds the progress that a running job printed last.
+    /// Adds the progress that a running job printed last. In a shared state, the record has it already.
     pub(crate) fn with_progress(mut self, service: &Service) -> Self {
-        if self.state == JobState::Running {
-            self.progress = self
-                .process(service)
-                .tail("stdout")
-                .lines()
-                .rev()
-                .find_map(|line| serde_json::from_str(line).ok());
+        if self.state == JobState::Running && !service.database.is_shared() {
+            self.progress = self.printed_progress(service);
         }
         self
+    }
+
+    /// Stores the progress for other servers, unless it is the one that they have.
+    pub(crate) fn share_progress(
+        &self,
+        service: &Service,
+        shown: &mut Option<JobProgress>,
+    ) -> Result<()> {
+        let progress = self.printed_progress(service);
+        if progress.is_some() && progress != *shown {
+            let set = |job: &mut Value| job["progress"] = serde_json::json!(progress);
+            service
+                .database
+                .write(|tables| tables.edit::<Self>("id = ?", &[&self.id], set))?;
+            *shown = progress;
+        }
+        Ok(())
+    }
+
+    fn printed_progress(&self, service: &Service) -> Option<JobProgress> {
+        let output = self.process(service).tail("stdout");
+        output
+            .lines()
+            .rev()
+            .find_map(|line| serde_json::from_str(line).ok())
     }
 
     pub(crate) fn fail(&mut self, reason: Reason, failure: Failure) {

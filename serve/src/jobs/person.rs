@@ -7,7 +7,7 @@ use super::JobRequest;
 
 /// Condition in SQL for these jobs.
 pub(crate) const OF_PERSON: &str =
-    "json ->> '$.request.command' IN ('subject_export', 'subject_erase')";
+    "json -> 'request' ->> 'command' IN ('subject_export', 'subject_erase')";
 
 /// Tenants whose rows a request covers. With none of these, it fails if the person has rows in several.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]

@@ -86,9 +86,15 @@ impl Usage {
     pub(crate) fn add_deliveries(service: &Service) -> Result<()> {
         let roster = service.roster()?;
         service.database.write(|tables| {
+            let all: Vec<Self> = tables.all("true", &[])?;
+            let mut known: BTreeMap<_, _> = all
+                .into_iter()
+                .map(|one| (one.tenant.clone(), one))
+                .collect();
             // Read within the transaction, so that older totals cannot overwrite newer ones.
             for tenant in roster.tenants()? {
-                let mut usage = Self::of(tables, &tenant.name)?;
+                let mut usage = known.remove(&tenant.name).unwrap_or_default();
+                usage.tenant.clone_from(&tenant.name);
                 let totals = tenant
                     .plans
                     .iter()
