@@ -19,6 +19,7 @@ use delivery::history::Delivery;
 use operations::car_part;
 use protocol::log::{bundle::BUNDLE_ENTRIES_MAX, entry::Action};
 use snapshot::home::Home;
+use store::backing::Visit;
 use tlog::{Event, Inclusions, LogError, OwnPolicy};
 use tokio::sync::mpsc;
 
@@ -99,7 +100,10 @@ pub(crate) fn car_size(service: &Service, tenant: &Tenant, root: Cid) -> Result<
 }
 
 /// Process that writes a part of a CAR file. Its output ends early at a damaged block.
-pub(crate) struct CarPart(Child);
+pub(crate) struct CarPart {
+    child: Child,
+    _visit: Visit,
+}
 
 impl CarPart {
     /// Adds an entry of `actor` to the log, and starts the process.
@@ -116,8 +120,9 @@ impl CarPart {
             ..Event::success(Action::SERVE)
         };
         service.record(&tenant.home, &[entry])?;
+        let visit = tenant.visit()?;
         let child = service
-            .command(tenant)
+            .command(tenant)?
             .args([
                 "car",
                 "export",
@@ -130,20 +135,27 @@ impl CarPart {
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()?;
-        Ok(Self(child))
+        Ok(Self {
+            child,
+            _visit: visit,
+        })
     }
 }
 
 impl Read for CarPart {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.stdout.as_mut().expect("it is piped").read(buffer)
+        self.child
+            .stdout
+            .as_mut()
+            .expect("it is piped")
+            .read(buffer)
     }
 }
 
 impl Drop for CarPart {
     fn drop(&mut self) {
         // The command may still be reading directories, and has nothing to finish.
-        let _ = self.0.kill().and_then(|()| self.0.wait());
+        let _ = self.child.kill().and_then(|()| self.child.wait());
     }
 }
 

@@ -70,10 +70,10 @@ async fn download(
     blocking(move || {
         let mut language = None;
         let link = uri.path().strip_prefix(PATH).unwrap_or_default();
-        let answer = service.report(
-            "send the export of a person",
-            answer(&service, link, &headers, &mut language),
-        );
+        let answer = match answer(&service, link, &headers, &mut language) {
+            Err(error) if error.is_outage() => return Err(error),
+            answer => service.report("send the export of a person", answer),
+        };
         let answer = answer.unwrap_or(Err(Obstacle::Failed));
         Ok(answer.unwrap_or_else(|obstacle| obstacle.explain(&headers, language)))
     })
@@ -93,8 +93,14 @@ fn answer(
     else {
         return Ok(Err(Obstacle::Gone));
     };
-    let found = Case::read(service, id)?.and_then(|case| Some((case.link?, case.home)));
-    let Some((link, home)) = found.filter(|(link, _)| link.recipient == key.recipient()) else {
+    let job: Option<Job> = service
+        .database
+        .read()
+        .first("id = ?", &[&id.to_string()])?;
+    // The job can just have ended on another server.
+    store::backing::refresh()?;
+    let found = Case::read(service, id)?.and_then(|mut case| Some((case.link.take()?, case)));
+    let Some((link, case)) = found.filter(|(link, _)| link.recipient == key.recipient()) else {
         return Ok(Err(Obstacle::Gone));
     };
     *language = link.language;
@@ -105,15 +111,11 @@ fn answer(
         );
         return Ok(Err(Obstacle::Gone));
     }
-    let job: Option<Job> = service
-        .database
-        .read()
-        .first("id = ?", &[&id.to_string()])?;
     if let Some(obstacle) = job.as_ref().and_then(Obstacle::of) {
         return Ok(Err(obstacle));
     }
-    let home = service.tenants.find_or_own(&home).ok();
-    let Some(mut file) = home
+    let Some(mut file) = case
+        .tenant(service)?
         .map(|tenant| download::open(&tenant.home, id, &key))
         .transpose()?
         .flatten()

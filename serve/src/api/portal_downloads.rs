@@ -21,7 +21,7 @@ use crate::{
     downloads,
     error::{Missing, Refusal, Result, not_found},
     http::{
-        caller::{Caller, blocking},
+        caller::{Caller, Turn, blocking},
         guard::bearer,
         input::{Input, Path},
         portal_paths::{CALLS_PATH, DOWNLOAD_LINK_PATH},
@@ -133,15 +133,18 @@ fn begin(
     let _slots = downloads::reserve(&caller.slots, tenant)?;
     let archive = Archive::prepare(&caller.service, tenant, delivery)?;
     let id = new_id();
-    let answer = json!({ "id": id, "name": archive.name, "size": archive.size() });
-    transfers.add(Transfer {
-        id,
-        token: caller.token.id.clone(),
-        tenant: tenant.name.clone(),
-        receiver,
-        began: Time::now(),
-        archive: Arc::new(archive),
-    });
+    let answer = json!({ "id": id, "name": archive.layout.name, "size": archive.size() });
+    transfers.add(
+        &caller.service,
+        Transfer {
+            id,
+            token: caller.token.id.clone(),
+            tenant: tenant.name.clone(),
+            receiver,
+            began: Time::now(),
+            archive: Arc::new(archive),
+        },
+    )?;
     Ok(answer)
 }
 
@@ -155,10 +158,10 @@ async fn send(
 ) -> Result<Response> {
     blocking(move || {
         let tenant = own_tenant(&caller)?;
-        let transfer = transfers.find(&caller.token.id, &id)?;
+        let transfer = transfers.find(&caller.service, &caller.token.id, &id)?;
         let archive = transfer.archive.clone();
         let part = Part::wanted(&headers, archive.size(), &id);
-        let respond = |body| part.respond("application/zip", &archive.name, body);
+        let respond = |body| part.respond("application/zip", &archive.layout.name, body);
         let Some(bytes) = part.bytes().filter(|_| method != Method::HEAD) else {
             return Ok(respond(Body::empty()));
         };
@@ -180,14 +183,12 @@ async fn send(
 }
 
 /// Keeps other requests with the same link out, until the result is dropped.
-fn reserve_link(caller: &Caller) -> Result<Arc<()>> {
-    let slot = caller
-        .slots
-        .take(format!("download of {}", caller.token.id), 1);
-    let slot = slot.ok_or_else(|| {
+fn reserve_link(caller: &Caller) -> Result<Turn> {
+    let turn = caller.take_turn(format!("download of {}", caller.token.id))?;
+    let turn = turn.ok_or_else(|| {
         Refusal::TooMany.with("the link is in use", "wait until that download ends")
     })?;
-    // The previous holder of the slot can have used up the link.
+    // The previous holder of the turn can have used up the link.
     tokens::current(caller.service.database.read(), &caller.token.id)?;
-    Ok(slot)
+    Ok(turn)
 }

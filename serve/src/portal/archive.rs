@@ -12,6 +12,7 @@ use delivery::{
     bucket::{DEPARTURE_FILE, ERASURES_FILE, LOG_FILE},
     history::Delivery,
 };
+use serde::{Deserialize, Serialize};
 
 use super::zip::Zip;
 use crate::{
@@ -25,31 +26,65 @@ use crate::{
 
 /// File whose bytes stay the same while the log grows, so that its transfer can resume.
 pub(crate) struct Archive {
+    pub(crate) layout: Layout,
+    /// Temporary file with the bytes before the delivery.
+    pub(super) head: File,
+    pub(super) mark: Mutex<Mark>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Layout {
     pub(crate) name: String,
     pub(super) delivery: Delivery,
     pub(super) log_key: String,
-    erasures: Option<blake3::Hash>,
+    /// Hash of the list.
+    erasures: Option<[u8; 32]>,
     zip: Zip,
-    /// Temporary file with the bytes before the delivery.
-    head: File,
-    progress: Mutex<Progress>,
 }
 
-/// Number of bytes that were read without a gap, and the checksum of those that belong to the delivery.
-#[derive(Default)]
-struct Progress {
+/// Progress of a download.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(super) struct Mark {
+    /// Number of bytes that were read without a gap.
     len: u64,
-    crc: crc32fast::Hasher,
+    /// Checksum of those that belong to the delivery.
+    crc: u32,
+    /// Position up to which a server may have sent bytes without storing another mark.
+    pub(super) reach: u64,
 }
 
 /// Reader for a range of an archive.
 pub(super) struct ArchivePart {
     archive: Arc<Archive>,
-    position: u64,
+    pub(super) position: u64,
     car: Option<CarPart>,
 }
 
+impl Layout {
+    pub(super) fn head_size(&self) -> u64 {
+        self.zip.last_data().start
+    }
+}
+
+impl Mark {
+    pub(super) fn merge(&mut self, other: Self) {
+        self.reach = self.reach.max(other.reach);
+        if other.len > self.len {
+            self.len = other.len;
+            self.crc = other.crc;
+        }
+    }
+}
+
 impl Archive {
+    pub(super) fn new(layout: Layout, head: File) -> Self {
+        Self {
+            layout,
+            head,
+            mark: Mutex::default(),
+        }
+    }
+
     pub(crate) fn prepare(service: &Service, tenant: &Tenant, delivery: Delivery) -> Result<Self> {
         let cid = delivery.root.to_string();
         let size = downloads::car_size(
@@ -88,23 +123,22 @@ impl Archive {
                 .map(|left| (DEPARTURE_FILE, left.statement.as_bytes())),
         );
         let mut head = tempfile::tempfile()?;
-        Ok(Self {
+        let layout = Layout {
             name: format!(
                 "{}-{date}-{:.8}.zip",
                 tenant.name,
                 cid.trim_start_matches("bafybei")
             ),
             zip: Zip::begin(&mut head, &files, "delivery.car", size, time)?,
-            erasures: erasures.map(|list| blake3::hash(list.as_bytes())),
+            erasures: erasures.map(|list| *blake3::hash(list.as_bytes()).as_bytes()),
             delivery,
             log_key,
-            head,
-            progress: Mutex::default(),
-        })
+        };
+        Ok(Self::new(layout, head))
     }
 
     pub(crate) fn size(&self) -> u64 {
-        self.zip.size()
+        self.layout.zip.size()
     }
 
     /// Opens a range. It must leave no gap, so that the last byte is sent only after all others.
@@ -115,24 +149,34 @@ impl Archive {
         tenant: &Tenant,
         bytes: &Range<u64>,
     ) -> Result<ArchivePart> {
-        if bytes.start > lock(&self.progress).len {
+        let mark = *lock(&self.mark);
+        if bytes.start > mark.len.max(mark.reach) {
             return Err(Refusal::OutOfRange
                 .with("the range leaves a gap", "download the file from its start"));
         }
-        if erasures(tenant)?.map(|list| blake3::hash(list.as_bytes())) != self.erasures {
+        if erasures(tenant)?.map(|list| *blake3::hash(list.as_bytes()).as_bytes())
+            != self.layout.erasures
+        {
             return Err(Refusal::Gone.with("the download lacks a new erasure", "start it again"));
         }
-        let data = self.zip.last_data();
+        // The checksum also needs the bytes that another server has sent after its last mark.
+        let start = bytes.start.min(mark.len);
+        let data = self.layout.zip.last_data();
         let inside = |position: u64| position.clamp(data.start, data.end) - data.start;
-        let wanted = inside(bytes.start)..inside(bytes.end);
+        let wanted = inside(start)..inside(bytes.end);
         let car = (!wanted.is_empty())
-            .then(|| CarPart::start(service, actor, tenant, self.delivery.root, &wanted))
+            .then(|| CarPart::start(service, actor, tenant, self.layout.delivery.root, &wanted))
             .transpose()?;
-        Ok(ArchivePart {
+        let mut part = ArchivePart {
             archive: self,
-            position: bytes.start,
+            position: start,
             car,
-        })
+        };
+        io::copy(
+            &mut part.by_ref().take(bytes.start - start),
+            &mut io::sink(),
+        )?;
+        Ok(part)
     }
 }
 
@@ -145,21 +189,23 @@ impl ArchivePart {
 impl Read for ArchivePart {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let archive = &self.archive;
-        let data = archive.zip.last_data();
+        let data = archive.layout.zip.last_data();
         let len = if self.position < data.start {
             archive.head.read_at(buffer, self.position)?
         } else if self.position < data.end {
             self.car.as_mut().map_or(Ok(0), |car| car.read(buffer))?
         } else {
-            let crc = lock(&archive.progress).crc.clone().finalize();
-            after(&archive.zip.end(crc), self.position - data.end).read(buffer)?
+            let crc = lock(&archive.mark).crc;
+            after(&archive.layout.zip.end(crc), self.position - data.end).read(buffer)?
         };
-        let mut progress = lock(&archive.progress);
-        let new = after(&buffer[..len], progress.len - self.position);
+        let mut mark = lock(&archive.mark);
+        let new = after(&buffer[..len], mark.len - self.position);
         if data.contains(&self.position) {
-            progress.crc.update(new);
+            let mut crc = crc32fast::Hasher::new_with_initial(mark.crc);
+            crc.update(new);
+            mark.crc = crc.finalize();
         }
-        progress.len += new.len() as u64;
+        mark.len += new.len() as u64;
         self.position += len as u64;
         Ok(len)
     }

@@ -235,7 +235,7 @@ fn checked_tenant(
 }
 
 /// Returns the URL at which browsers reach the server, without a slash at its end.
-fn public_url(config: &Config, listener: String) -> String {
+pub(crate) fn public_url(config: &Config, listener: String) -> String {
     let announced = config.announce.iter().find(|text| !text.starts_with('/'));
     // With a name but without a certificate, the server is behind a proxy.
     let proxy = config.hosts.first().filter(|_| config.tls_cert.is_none());
@@ -289,8 +289,14 @@ fn find_or_add(
 }
 
 fn find(service: &Service, id: &str) -> Result<Option<Arc<Tenant>>> {
-    let mut all = service.tenants.matching(None, |_| true)?;
-    Ok(all.find(|tenant| has_id(tenant, id) && !tenant.has_spare_id()))
+    let all = service.tenants.matching(None, |_| true)?;
+    for listed in all.filter(|tenant| has_id(tenant, id)) {
+        let tenant = service.tenants.find(&listed.name)?;
+        if has_id(&tenant, id) && !tenant.has_spare_id() {
+            return Ok(Some(tenant));
+        }
+    }
+    Ok(None)
 }
 
 fn has_id(tenant: &Tenant, id: &str) -> bool {

@@ -6,5 +6,6 @@ pub(crate) mod orders;
 pub(crate) mod overview;
 pub(crate) mod own_copy;
 pub(crate) mod round;
+pub(crate) mod shared_transfers;
 pub(crate) mod transfers;
 mod zip;

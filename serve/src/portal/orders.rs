@@ -19,7 +19,7 @@ const INTERVAL: i64 = 60 * 60;
 /// Number of unfinished jobs for all tenants from which orders are refused. Scheduled runs wait behind them.
 const UNFINISHED_MAX: usize = 8;
 /// Condition for the jobs of orders. Other jobs for some tenants have a token.
-const ORDERED: &str = "tenant = ?1 AND task IS NULL AND json ->> 'token' IS NULL AND json ->> '$.request.command' = 'run'";
+const ORDERED: &str = "tenant = ?1 AND task IS NULL AND json ->> 'token' IS NULL AND json -> 'request' ->> 'command' = 'run'";
 
 /// State of the orders of a tenant.
 #[derive(Serialize)]
@@ -34,7 +34,7 @@ pub(crate) struct Orders {
 /// Returns the jobs of the orders of a tenant that are unfinished, or younger than the interval.
 pub(super) fn recent(tables: Tables<'_>, tenant: &Tenant) -> Result<Vec<Job>> {
     let condition = format!(
-        "{ORDERED} AND json ->> '$.request.only[0]' = ?2 AND ({UNFINISHED} OR json ->> 'created' > ?3) ORDER BY id"
+        "{ORDERED} AND json -> 'request' -> 'only' ->> 0 = ?2 AND ({UNFINISHED} OR json ->> 'created' > ?3) ORDER BY id"
     );
     let since = Time::now() + -INTERVAL;
     tables.all(&condition, &[&OWN_TENANT, &tenant.name, &since])

@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use jiff::tz::TimeZone;
+use serde::{Deserialize, Serialize};
 
 use crate::Time;
 
@@ -15,14 +16,15 @@ const VERSION_64: u16 = 45;
 const HAS_DESCRIPTOR: u16 = 1 << 3;
 
 /// Members of a file whose start is written.
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Zip {
     small: Vec<Member>,
     last: Member,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Member {
-    name: &'static str,
+    name: String,
     size: u64,
     /// Position of its header.
     offset: u32,
@@ -42,7 +44,7 @@ impl Zip {
     ) -> io::Result<Self> {
         let mut small = Vec::new();
         let mut last = Member {
-            name,
+            name: name.to_owned(),
             size,
             offset: 0,
             flags: HAS_DESCRIPTOR,
@@ -51,7 +53,7 @@ impl Zip {
         };
         for &(name, bytes) in files {
             let member = Member {
-                name,
+                name: name.to_owned(),
                 size: bytes.len() as u64,
                 flags: 0,
                 crc: crc32fast::hash(bytes),
@@ -77,7 +79,10 @@ impl Zip {
 
     /// Returns the bytes after the last member, whose checksum is `crc`. The last byte is always 0.
     pub(super) fn end(&self, crc: u32) -> Vec<u8> {
-        let last = Member { crc, ..self.last };
+        let last = Member {
+            crc,
+            ..self.last.clone()
+        };
         let mut bytes = last.descriptor();
         let start = last.data().end + bytes.len() as u64;
         let directory: Vec<u8> = self

@@ -56,6 +56,17 @@ impl Record for Stored {
     const TABLE: &str = "erased_accounts";
 }
 
+/// Link to the portal, with the hash of the account that has asked for it.
+#[derive(Serialize, Deserialize)]
+struct AccountLink {
+    token: String,
+    hash: Option<String>,
+}
+
+impl Record for AccountLink {
+    const TABLE: &str = "account_links";
+}
+
 pub(crate) fn list(service: &Service, token: &Token, after: u64) -> Result<ErasedAccounts> {
     let tenant = token.tenant.as_deref().unwrap_or(OWN_TENANT);
     let after = i64::try_from(after).unwrap_or(i64::MAX);
@@ -123,14 +134,11 @@ pub(crate) fn tie(service: &Service, creator: &Token, link: &str, who: &Who) -> 
         who,
     )?;
     service.database.write(|tables| {
-        tables.execute(
-            "DELETE FROM account_links WHERE token NOT IN (SELECT id FROM tokens)",
-            &[],
-        )?;
-        tables.execute(
-            "REPLACE INTO account_links VALUES (json_object('token', ?, 'hash', ?))",
-            &[&link, &hash],
-        )
+        tables.delete::<AccountLink>("token NOT IN (SELECT id FROM tokens)", &[])?;
+        tables.put(&AccountLink {
+            token: link.to_owned(),
+            hash,
+        })
     })
 }
 

@@ -3,12 +3,12 @@
 //! `JOB.person` has the name of the person until the job ends, encrypted with a key of the node. `JOB.json` has the rest, and stays
 //! until the link of an export expires.
 
-use std::{fs, io, path::PathBuf};
+use std::{fs, io, path::PathBuf, sync::Arc};
 
 use operations::subject::{Who, download};
 use serde::{Deserialize, Serialize};
 use snapshot::{disk::durable_file, home::Home};
-use store::Disk;
+use store::{Disk, backing};
 use uuid::Uuid;
 use zeroize::Zeroizing;
 
@@ -16,6 +16,7 @@ use crate::{
     Service, Time,
     error::{Refusal, Result, at},
     jobs::{Job, JobState, person::PersonLanguage},
+    tenants::Tenant,
 };
 
 const DIRECTORY: &str = "requests";
@@ -53,6 +54,14 @@ impl Case {
             read => read
                 .and_then(|json| Ok(serde_json::from_slice(&json)?))
                 .map_err(at(&path)),
+        }
+    }
+
+    /// Returns the tenant in whose home the job runs, unless it was removed.
+    pub(crate) fn tenant(&self, service: &Service) -> Result<Option<Arc<Tenant>>> {
+        match service.tenants.find_or_own(&self.home) {
+            Err(crate::ServeError::Refused(Refusal::NotFound, _)) => Ok(None),
+            found => found.map(Some),
         }
     }
 
@@ -151,11 +160,15 @@ fn delete_unneeded(service: &Service, job: Uuid, is_complete: bool) -> Result<()
     let Some(case) = Case::read(service, job)? else {
         return Ok(());
     };
-    let is_valid = case.link.is_some_and(|link| Time::now() < link.expires);
+    let is_valid = case
+        .link
+        .as_ref()
+        .is_some_and(|link| Time::now() < link.expires);
     if !(is_valid && is_complete)
-        && let Ok(tenant) = service.tenants.find_or_own(&case.home)
+        && let Some(tenant) = case.tenant(service)?
     {
         download::delete(&tenant.home, job).map_err(at(&tenant.home))?;
+        backing::commit(&tenant.home)?;
     }
     match is_valid {
         true => Ok(()),
@@ -175,8 +188,10 @@ pub(super) fn node_secret(service: &Service) -> Result<Zeroizing<[u8; 32]>> {
 
 fn remove(path: PathBuf) -> Result<()> {
     match fs::remove_file(&path) {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(at(&path)(cause)),
-        _ => Ok(()),
+        Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed
+            .and_then(|()| backing::commit(&path))
+            .map_err(at(&path)),
     }
 }
 

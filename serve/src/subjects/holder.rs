@@ -66,14 +66,14 @@ pub(super) fn with_id(service: &Service, id: &str) -> Result<Option<Arc<Tenant>>
             continue;
         }
         // The home can have maps and plans, without which an answer would only seem complete.
-        let tenant = service.tenants.find(known.local_name()).ok();
+        let tenant = service.tenants.peek(known.local_name())?;
         let Some(tenant) = tenant.filter(|tenant| tenant.account.id == known.id) else {
             return Err(undecided(&format!(
                 "the id belongs to the tenant {}, whose home or account is lost, damaged or outdated",
                 known.name
             )));
         };
-        if found.replace(tenant).is_some() {
+        if found.replace(service.tenants.find(&tenant.name)?).is_some() {
             return Err(undecided("several tenants have this id"));
         }
     }

@@ -138,7 +138,10 @@ pub(crate) fn start(service: &Service, job: &Job, token: &Token) -> Result<()> {
             .as_bytes(),
     )?;
     input.rewind()?;
-    let (process, mut command) = (job.process(service), service.command(&target.home));
+    let roots = service.tenants.roots(&target.home);
+    let is_confined = is_replaceable(&target, &roots);
+    let process = job.process(service);
+    let mut command = service.job_command(&target.home, is_confined)?;
     command.arg(format!("--actor={}", token.id)).stdin(input);
     process.prepare()?;
     tracing::info!(
@@ -147,8 +150,8 @@ pub(crate) fn start(service: &Service, job: &Job, token: &Token) -> Result<()> {
         command = "subject",
         "starting a job"
     );
-    let (arguments, roots) = (["job".to_owned()], service.tenants.roots(&target.home));
-    if !is_replaceable(&target, &roots) {
+    let arguments = ["job".to_owned()];
+    if !is_confined {
         return process.start(command, &job.id, &arguments);
     }
     let mut paths = [roots, vec![process.0.clone()]].concat();

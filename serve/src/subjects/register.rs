@@ -19,11 +19,9 @@ use crate::{
     ServeError, Service, Time,
     error::{Missing, Refusal, Result, not_found},
     jobs::person::Coverage,
-    tenants::{OWN_TENANT, Tenant},
+    tenants::{OWN_TENANT, REGISTER, Tenant},
     tokens::Token,
 };
-
-const FILE: &str = "subjects/requests.json";
 
 /// Right that a person uses.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
@@ -217,7 +215,15 @@ fn names(service: &Service, coverage: &Coverage) -> Result<Names> {
 }
 
 fn read(home: &Tenant) -> Result<Vec<Report>> {
-    match home.home.join(FILE).exists() {
+    if home
+        .extract
+        .as_ref()
+        .is_some_and(|extract| !extract.has_register)
+    {
+        return Ok(Vec::new());
+    }
+    let _visit = home.visit()?;
+    match home.home.join(REGISTER).exists() {
         true => requests::list_without_names(&Home::open(&home.home)?).map_err(unavailable),
         false => Ok(Vec::new()),
     }

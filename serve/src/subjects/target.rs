@@ -105,7 +105,11 @@ pub(crate) fn limit(service: &Service, token: &Token, mut wanted: Coverage) -> R
 
 /// Logs an error that can name databases and paths, and gives a tenant another one.
 pub(crate) fn conceal(token: &Token, error: ServeError) -> ServeError {
-    if !is_of_tenant(token) || matches!(error, ServeError::Refused(Refusal::NotFound, _)) {
+    // The answer in an outage never has its cause.
+    if !is_of_tenant(token)
+        || error.is_outage()
+        || matches!(error, ServeError::Refused(Refusal::NotFound, _))
+    {
         return error;
     }
     let cause = error.failure().error;
