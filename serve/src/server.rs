@@ -11,11 +11,13 @@ use std::{
 };
 
 use agent::http::HttpAddress;
+use crossbeam_channel::Receiver;
 use delivery::roster::{Cause, Roster};
 use store::file_lock::try_lock;
 use tokio::{
     net::{TcpListener, TcpSocket},
     runtime::{Builder, Runtime},
+    task::JoinHandle,
 };
 
 use crate::{
@@ -28,11 +30,14 @@ use crate::{
         state::StateSender,
         terms,
     },
+    drain::Step,
     error::{Refusal, Result, at},
     http::{guard::Guard, listener},
     jobs::{self, JobRequest, confine},
-    monitor, plans, runner,
-    tenants::Tenant,
+    monitor, plans,
+    portal::links::public_url,
+    runner,
+    tenants::{OWN_TENANT, Tenant},
 };
 
 /// Maximum number of threads for operations. It is well above the number of requests of one tenant.
@@ -42,12 +47,15 @@ const BACKLOG: u32 = 4096;
 const LOCK_RETRY_DELAY: Duration = Duration::from_secs(2);
 /// Time for running operations at the end.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Interval for looking at a drain. It also lets a new connection send its request, and the last answer leave.
+const DRAIN_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Server that answers requests and runs jobs. Its threads end with the process.
 pub struct Server {
     pub service: Arc<Service>,
     pub url: String,
     node: Node,
+    listener: JoinHandle<()>,
     runtime: Runtime,
 }
 
@@ -88,13 +96,23 @@ impl Server {
                 .on_change
                 .get_or_init(|| Box::new(move || state.flush()));
         }
-        service.remember_start(Some(url.clone()), node.announced(&service.config, &url))?;
+        let is_shared = service.database.is_shared();
+        // Links must outlive this one of several servers.
+        let lasting = if is_shared {
+            public_url(&service.config, url.clone())
+        } else {
+            url.clone()
+        };
+        service.remember_start(Some(lasting), node.announced(&service.config, &url))?;
         service.report(
             "mark the directory of the tenants",
             service.tenants.mark_directory(),
         );
-        // Plans may have changed while no server ran.
+        // Plans may have changed while no server ran. Of several servers, the leader looks after hosted tenants.
         service.database.write(|tables| {
+            if is_shared {
+                return monitor::synchronize(&service, tables, OWN_TENANT);
+            }
             service
                 .tenants
                 .all()?
@@ -104,20 +122,26 @@ impl Server {
         // No other server may start while a thread of this one still runs.
         std::mem::forget(locks);
         runner::spawn(service.clone())?;
+        crate::round_workers::spawn(&service)?;
         // Earlier versions have bound no tenant. A silent database must not delay the start.
         let shared = service.clone();
-        thread::spawn(move || crate::deliveries::rows::bind(&shared, None));
+        thread::spawn(move || {
+            if shared.is_leading() {
+                crate::deliveries::rows::bind(&shared, None);
+            }
+        });
         outbox::spawn(&service, || true);
         // The start can have made the key of the node.
         let first = state.clone();
         thread::spawn(move || first.flush());
         let guard = Guard::new(service.clone(), api::router(), node.server.clone(), state);
-        runtime.spawn(listener::serve(socket, tls, Arc::new(guard)));
+        let listener = runtime.spawn(listener::serve(socket, tls, Arc::new(guard)));
         warn_of_risks(&service.config, address);
         Ok(Self {
             service,
             url,
             node,
+            listener,
             runtime,
         })
     }
@@ -128,15 +152,46 @@ impl Server {
         &self.node.addresses
     }
 
-    /// Runs until `stop` becomes readable. Running jobs continue, and the next server takes them over.
+    /// Runs until `stop` becomes readable. With a disk, running jobs continue, and the next server takes them over.
+    /// With a shared state, other servers continue them.
     pub fn run(self, mut stop: UnixStream) {
         let (running, stopped) = crossbeam_channel::bounded(0);
+        let service = self.service.clone();
         thread::spawn(move || {
             let _ = stop.read_exact(&mut [0]);
+            service.drain.begin();
             drop(running);
         });
+        if self.service.database.is_shared() {
+            return self.run_and_drain(stopped);
+        }
         monitor::run(&self.service, &stopped);
         self.runtime.shutdown_timeout(STOP_TIMEOUT);
+    }
+
+    /// Keeps this thread away from the shared state, so that it also returns in time during an outage.
+    fn run_and_drain(self, stopped: Receiver<()>) {
+        let service = self.service.clone();
+        let monitor = thread::spawn(move || monitor::run(&service, &stopped));
+        let drain = &self.service.drain;
+        while !drain.has_reached(Step::StopListening) {
+            assert!(
+                !monitor.is_finished() || drain.has_begun(),
+                "the monitor has panicked"
+            );
+            thread::sleep(DRAIN_INTERVAL);
+        }
+        self.listener.abort();
+        if let Some(server) = &self.node.server {
+            server.stop_waiting();
+        }
+        thread::sleep(DRAIN_INTERVAL);
+        let is_drained = || drain.is_idle() && monitor.is_finished();
+        while !is_drained() && !drain.has_reached(Step::GiveUp) {
+            thread::sleep(DRAIN_INTERVAL);
+        }
+        thread::sleep(DRAIN_INTERVAL);
+        self.runtime.shutdown_timeout(DRAIN_INTERVAL);
     }
 }
 
@@ -158,6 +213,7 @@ pub(crate) fn check(service: &Service) -> Result<Vec<(String, Failure)>> {
     }
     let check = |tenant: &Tenant| {
         let explain = |error: crate::ServeError| error.failure();
+        let _visit = tenant.visit().map_err(explain)?;
         operations::plan::parse(&read_text(&tenant.home.join(plans::FILE)).map_err(explain)?)?;
         tenant.problem.clone().map_or(Ok(()), Err)?;
         let mut plans = tenant.plans.keys().filter(|_| !tenant.settings.suspended);
@@ -209,6 +265,14 @@ fn warn_of_risks(config: &Config, address: SocketAddr) {
     if config.tls_cert.is_none() && !address.ip().is_loopback() {
         tracing::warn!("tokens travel in clear text to {address}: use TLS, or a proxy with TLS");
     }
+    if store::backing::installed().is_some()
+        && config.announce.is_empty()
+        && config.hosts.is_empty()
+    {
+        tracing::warn!(
+            "tickets and links name only the server that started last: pass the address of the balancer with `--announce`"
+        );
+    }
     if !confine::is_supported() {
         tracing::warn!(
             "the kernel has no Landlock: a tenant that can create symbolic links in its roots could export other SQLite databases"
@@ -216,7 +280,7 @@ fn warn_of_risks(config: &Config, address: SocketAddr) {
     }
 }
 
-/// Keeps other servers away from the home and the tenants, because each would run the schedules.
+/// Keeps other servers away from the home and the tenants, because each would run the schedules. In a shared state, each server has its own cache.
 fn lock(service: &Service) -> Result<Vec<File>> {
     let paths = [service.path("lock")].into_iter().chain(
         service

@@ -1,7 +1,5 @@
 //! Operations on holders.
 
-use std::sync::Arc;
-
 use axum::{Json, http::StatusCode};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -10,7 +8,7 @@ use crate::{
     error::{Refusal, Result},
     holder_settings::{self, HolderStatus, NewHolder},
     http::{
-        caller::Caller,
+        caller::{Caller, Turn},
         input::{Input, Path, Query},
     },
     monitor,
@@ -120,8 +118,8 @@ fn status(caller: &Caller, tenant: &Tenant, name: &str) -> Result<HolderStatus> 
 }
 
 /// Refuses a second change instead of waiting, because a test can take minutes.
-fn take_turn(caller: &Caller, tenant: &Tenant) -> Result<Arc<()>> {
-    let turn = caller.slots.take(format!("holders of {}", tenant.name), 1);
+fn take_turn(caller: &Caller, tenant: &Tenant) -> Result<Turn> {
+    let turn = caller.take_turn(format!("holders of {}", tenant.name))?;
     turn.ok_or_else(|| {
         Refusal::Conflict.with(
             "another request is changing a holder of the tenant",

@@ -147,6 +147,7 @@ pub(crate) fn finish(
     tenant: &Tenant,
     without_receipt: bool,
 ) -> Result<Departure> {
+    let _visit = tenant.visit()?;
     let is_gone = is_gone(tenant)?;
     let departure = with_account(service, token, tenant, |account| {
         if is_gone {
@@ -192,6 +193,7 @@ pub(crate) fn queue(
 
 /// Fails while a tenant that has left can still fetch its last delivery.
 pub(crate) fn require_no_retrieval_period(tenant: &Tenant) -> Result<()> {
+    let _visit = tenant.visit()?;
     // The account in the home can be lost, or older than the departure. A home that is gone has nothing to keep.
     let spare = if tenant.home.join("node.key").exists() {
         Roster::spare_account(&tenant.home)?.unwrap_or_default()

@@ -99,7 +99,8 @@ pub(crate) fn require_free_id(service: &Service, name: &str, id: &str) -> Result
             let _ = rows::check(service, holder);
         }
         let is_here = known.defect != Some(Cause::HomeGone);
-        let other = service.tenants.find(known.local_name()).ok();
+        let other = service.tenants.peek(known.local_name())?;
+        let _visit = other.as_deref().map(Tenant::visit).transpose()?;
         let Some(other) = other.filter(|other| is_here && other.has_spare_id()) else {
             let hint = match known.defect {
                 Some(_) => {

@@ -1,6 +1,6 @@
 //! The one node that serves the deliveries of all tenants, and the addresses at which they reach it.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc, thread, time::Duration};
 
 use delivery::{
     Address,
@@ -17,6 +17,8 @@ use crate::{
 
 /// File with the key of the node, in the directory of the server. The agent of the home has another peer id.
 const KEY_FILE: &str = "p2p.key";
+/// Interval for finding out whether this server has become the leader.
+const LEADER_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Running node. It stops when this is dropped.
 #[derive(Default)]
@@ -29,17 +31,22 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(crate) async fn start(service: &Service) -> Result<Self> {
+    pub(crate) async fn start(service: &Arc<Service>) -> Result<Self> {
         let (wanted, directory) = (check(service)?, service.tenants_directory());
         let server = directory.map(|path| server::Server::new(path.to_owned(), service.session()));
         let home = &service.tenants.own_home;
-        let gossip = server.as_ref().map(|server| {
+        let mut gossip = None;
+        if let Some(server) = &server {
             server
                 .gossip
                 .get_or_init(|| Responder::new(home, Role::Server));
-            Gossip::start(home, Role::Server).map_err(delivery::DeliveryError::from)
-        });
-        let gossip = gossip.transpose()?;
+            if service.database.is_shared() {
+                let service = service.clone();
+                thread::spawn(move || gossip_while_leading(&service));
+            } else {
+                gossip = Some(start_gossip(service)?);
+            }
+        }
         let Some(shared) = server.clone().filter(|_| !wanted.is_empty()) else {
             return Ok(Self {
                 server,
@@ -68,6 +75,10 @@ impl Node {
         if !config.announce.is_empty() {
             return config.announce.clone();
         }
+        // Each of several servers has other addresses, and keeps them only until it is replaced.
+        if store::backing::installed().is_some() && !config.hosts.is_empty() {
+            return vec![crate::portal::links::public_url(config, url.to_owned())];
+        }
         // With a name but without a certificate, the server is behind a proxy.
         let proxy = config.hosts.first().filter(|_| config.tls_cert.is_none());
         let web = proxy.map(|host| format!("https://{host}")).into_iter();
@@ -79,6 +90,24 @@ impl Node {
         all.splice(..0, peers.into_iter().take(room));
         all.sort_by_key(|address| is_loopback(address));
         all
+    }
+}
+
+fn start_gossip(service: &Service) -> Result<Gossip> {
+    Ok(Gossip::start(&service.tenants.own_home, Role::Server)
+        .map_err(delivery::DeliveryError::from)?)
+}
+
+/// Lets only the leader call peers. All servers answer them.
+fn gossip_while_leading(service: &Service) {
+    let mut gossip = None;
+    while !service.drain.has_begun() {
+        if !service.is_leading() {
+            gossip = None;
+        } else if gossip.is_none() {
+            gossip = service.report("start the gossip", start_gossip(service));
+        }
+        thread::sleep(LEADER_INTERVAL);
     }
 }
 

@@ -48,15 +48,26 @@ pub fn list(service: &Service) -> Result<Vec<RestoreStatus>> {
 /// Returns the tenants that need a confirmation.
 pub fn stopped(service: &Service) -> Result<Vec<Arc<Tenant>>> {
     service.roster()?.refresh()?;
-    let mut tenants = service.tenants.all()?;
-    // A log that cannot be read is another problem, which must not hold up the other tenants.
-    tenants.retain(|tenant| rollback::is_stopped(&tenant.home).unwrap_or(false));
+    let mut tenants = Vec::new();
+    for tenant in service.tenants.all()? {
+        // A log that cannot be read is another problem, which must not hold up the other tenants.
+        match is_stopped(&tenant) {
+            Err(error) if error.is_outage() => return Err(error),
+            found => tenants.extend(found.unwrap_or(false).then_some(tenant)),
+        }
+    }
     let homes = Vec::from_iter(tenants.iter().map(|tenant| tenant.home.as_path()));
     rollback::find_removals(&service.roster()?, &homes, service.session());
     Ok(tenants)
 }
 
+fn is_stopped(tenant: &Tenant) -> Result<bool> {
+    let _visit = tenant.visit()?;
+    Ok(rollback::is_stopped(&tenant.home)?)
+}
+
 pub fn describe(tenant: &Tenant) -> Result<RestoreStatus> {
+    let _visit = tenant.visit()?;
     Ok(RestoreStatus::new(tenant, Review::read(&tenant.home)?))
 }
 
@@ -106,6 +117,7 @@ pub fn take_bundle(service: &Service, path: &Path, dry_run: bool) -> Result<(Str
         return Err(Refusal::Conflict.with(what, hint));
     }
     if !dry_run {
+        let _visit = tenant.visit()?;
         rollback::take_bundle(&tenant.home, service.session(), &bundle)?;
     }
     Ok((tenant.name.clone(), missing))
@@ -118,6 +130,7 @@ pub fn confirm(
     tenant: &Tenant,
     decision: &Decision,
 ) -> Result<RestoreStatus> {
+    let _visit = tenant.visit()?;
     // A client of the API need not have asked for the list.
     if token.is_some() {
         rollback::find_removals(

@@ -30,6 +30,10 @@ fn lasts(config: &Config, url: &str, address: &str) -> bool {
     if !config.announce.is_empty() {
         return true;
     }
+    // Several servers would replace each other's addresses.
+    if store::backing::installed().is_some() && config.hosts.is_empty() {
+        return false;
+    }
     if address.starts_with('/') {
         return (config.p2p.iter()).any(|own| address.starts_with(&format!("{own}/")));
     }

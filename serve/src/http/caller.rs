@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::FromRequestParts, http::request::Parts};
+use store::backing::{self, Access, Lease, Wait};
 
 use super::limits::Slots;
 use crate::{
@@ -23,7 +24,28 @@ pub(crate) struct Caller {
     pub(crate) is_repeated: bool,
 }
 
+/// Keeps other requests for the same thing out, on all servers. Dropping it can block.
+pub(crate) struct Turn {
+    _lease: Lease,
+    _slot: Arc<()>,
+}
+
 impl Caller {
+    /// Returns `None` while another request has the turn of this name.
+    pub(crate) fn take_turn(&self, name: String) -> Result<Option<Turn>> {
+        let path = self
+            .service
+            .path(&format!("turn-{}.lock", blake3::hash(name.as_bytes())));
+        let Some(slot) = self.slots.take(name, 1) else {
+            return Ok(None);
+        };
+        let lease = backing::lease(&path, Access::Exclusive, Wait::Never)?;
+        Ok(lease.map(|lease| Turn {
+            _lease: lease,
+            _slot: slot,
+        }))
+    }
+
     /// Runs an operation on a thread that may block.
     pub(crate) async fn run<T: Send + 'static>(
         self,

@@ -1,6 +1,6 @@
 //! Checks every request before an operation sees it: its headers, its token, the limits of its client, and its body.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use agent::http::{
     connections::{Client, Network},
@@ -16,6 +16,7 @@ use axum::{
 use delivery::{format::wire::HTTP_PATH, server::Server};
 use http_body_util::BodyExt;
 use secrecy::{ExposeSecret, SecretString};
+use store::backing;
 use tower_service::Service as _;
 
 use super::{
@@ -23,7 +24,7 @@ use super::{
     idempotency::Keyed,
     input::malformed,
     limits::{RateLimit, Slots},
-    problem,
+    probes, problem,
 };
 use crate::{
     ServeError, Service,
@@ -46,6 +47,8 @@ const REQUESTS_MAX: usize = 32;
 const OPERATOR_REQUESTS_MAX: usize = 256;
 /// Maximum number of connections that subscribers can keep open. Further ones make room, so that the API stays reachable.
 const BUSY_SUBSCRIBERS_MAX: usize = 128;
+/// Maximum time that a request waits for the shared state before it begins.
+const REFRESH_TIMEOUT: Duration = Duration::from_secs(10);
 /// Headers of each response that does not set them itself.
 const RESPONSE_HEADERS: [(&str, &str); 5] = [
     (
@@ -93,12 +96,24 @@ impl Guard {
         client: Client,
         network: Network,
     ) -> Response {
+        let held = self.service.drain.hold();
         let mut response =
             problem::explain(self.admit(request, client, network).await.into_response());
         for (name, value) in RESPONSE_HEADERS {
             (response.headers_mut().entry(name)).or_insert(HeaderValue::from_static(value));
         }
-        response
+        let headers = response.headers_mut();
+        if self.service.drain.has_begun() {
+            headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        // Events last as long as their job, which another server may run.
+        if headers
+            .get(header::CONTENT_TYPE)
+            .is_some_and(|kind| kind == "text/event-stream")
+        {
+            return response;
+        }
+        keep_with_body(response, held)
     }
 
     async fn admit(
@@ -109,6 +124,10 @@ impl Guard {
     ) -> Result<Response> {
         check_framing(request.headers())?;
         let path = request.uri().path().to_owned();
+        let method = request.method().clone();
+        if let Some(response) = probes::answer(&self.service, &method, &path).await {
+            return Ok(response);
+        }
         if let Some(server) = &self.deliveries
             && (request.method(), path.as_str()) == (&Method::POST, HTTP_PATH)
         {
@@ -168,12 +187,7 @@ impl Guard {
             .await?;
         }
         // A download counts as a request until its end.
-        Ok(response.map(|body| {
-            Body::new(body.map_err(move |error| {
-                let _ = &held;
-                error
-            }))
-        }))
+        Ok(keep_with_body(response, held))
     }
 
     /// Answers a subscriber. It signs its request, so that neither a token nor the name of the server matters.
@@ -202,6 +216,7 @@ impl Guard {
         if !secret.expose_secret().starts_with(tokens::PREFIX) {
             return Err(tokens::unauthenticated());
         }
+        refresh().await?;
         let service = self.service.clone();
         let found = blocking(move || match stage {
             Some(stage) => tokens::portal::authenticate(&service, &secret, stage),
@@ -231,6 +246,26 @@ impl Guard {
             Refusal::TooMany.with("too many requests", format!("a tenant can have {limits}"))
         })
     }
+}
+
+/// Makes visible all that other servers have committed.
+async fn refresh() -> Result<()> {
+    if backing::installed().is_none() {
+        return Ok(());
+    }
+    tokio::time::timeout(REFRESH_TIMEOUT, blocking(|| Ok(backing::refresh()?)))
+        .await
+        .map_err(|_| backing::unavailable("the database of the state does not answer"))?
+}
+
+/// Drops `held` when the body is sent or abandoned.
+fn keep_with_body(response: Response, held: impl Send + 'static) -> Response {
+    response.map(|body| {
+        Body::new(body.map_err(move |error| {
+            let _ = &held;
+            error
+        }))
+    })
 }
 
 /// Refuses requests that a proxy could read differently.

@@ -14,7 +14,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::caller::Caller;
+use super::caller::{Caller, blocking};
 use crate::{
     Time,
     database::Record,
@@ -68,13 +68,29 @@ impl Keyed {
             created: Time::now(),
             response: None,
         };
-        let _slot = caller.slots.take(new.key.clone(), 1).ok_or_else(|| {
+        let name = new.key.clone();
+        let turn = caller.clone().run(|caller, _| caller.take_turn(name));
+        let turn = turn.await?.0.ok_or_else(|| {
             Refusal::Conflict.with_code(
                 ErrorCode::Busy,
                 "a request with this key is in progress",
                 "repeat the request in a moment",
             )
         })?;
+        let response = self.in_turn(caller, new, execute).await;
+        blocking(move || {
+            drop(turn);
+            response
+        })
+        .await
+    }
+
+    async fn in_turn<F: Future<Output = Response>>(
+        &self,
+        caller: Caller,
+        new: StoredRequest,
+        execute: impl FnOnce(Caller) -> F,
+    ) -> Result<Response> {
         let mut stored = reserve(caller.clone(), new).await?;
         if let Some((status, body)) = &stored.response {
             let body = self.crypt(

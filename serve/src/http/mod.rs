@@ -9,5 +9,6 @@ pub(crate) mod limits;
 pub(crate) mod listener;
 pub(crate) mod pages;
 pub(crate) mod portal_paths;
+mod probes;
 pub(crate) mod problem;
 pub(crate) mod range;

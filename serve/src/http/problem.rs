@@ -59,12 +59,31 @@ pub(super) fn explain(response: Response) -> Response {
     let Some(error) = response.extensions().get::<Arc<ServeError>>() else {
         return response;
     };
+    if error.is_outage() {
+        return outage(error);
+    }
     let mut problem = render(response.status(), error.failure());
     for name in [header::ALLOW, header::CONTENT_RANGE, header::RETRY_AFTER] {
         let value = response.headers().get(&name).cloned();
         (problem.headers_mut()).extend(value.map(|value| (name, value)));
     }
     problem
+}
+
+/// Keeps the cause from the client, because it can name the database or the bucket.
+fn outage(error: &ServeError) -> Response {
+    tracing::warn!(
+        error = error.failure().error,
+        "the shared state is unavailable"
+    );
+    let failure = Failure::new(
+        "the server cannot reach its shared state",
+        "repeat the request in a moment; the output of the server has the cause",
+    );
+    render(
+        StatusCode::SERVICE_UNAVAILABLE,
+        failure.with_code(ErrorCode::Unavailable),
+    )
 }
 
 pub(super) fn bug() -> Response {
@@ -98,6 +117,9 @@ fn render(status: StatusCode, failure: Failure) -> Response {
     let (name, value) = match status {
         StatusCode::UNAUTHORIZED => (header::WWW_AUTHENTICATE, "Bearer"),
         StatusCode::TOO_MANY_REQUESTS => (header::RETRY_AFTER, "60"),
+        StatusCode::SERVICE_UNAVAILABLE if store::backing::installed().is_some() => {
+            (header::RETRY_AFTER, "2")
+        }
         StatusCode::LENGTH_REQUIRED
         | StatusCode::PAYLOAD_TOO_LARGE
         | StatusCode::REQUEST_TIMEOUT => (header::CONNECTION, "close"),
