@@ -31,6 +31,7 @@ targets! {
     csv
     database
     delivery
+    division
     document
     drill
     elements
@@ -80,9 +81,11 @@ targets! {
     sealed
     secrets_in_text
     server_state
+    shared_state
     size
     snapshot_walk
     spelling
+    store_head
     text
     unixfs_node
     uploads

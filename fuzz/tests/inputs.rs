@@ -42,6 +42,7 @@ tests! {
     csv
     database
     delivery
+    division
     document
     drill
     elements
@@ -91,9 +92,11 @@ tests! {
     sealed
     secrets_in_text
     server_state
+    shared_state
     size
     snapshot_walk
     spelling
+    store_head
     text
     unixfs_node
     uploads
