@@ -1,4 +1,4 @@
-//! Access to the store's index, either directly or through the process that has it open.
+//! Access to the store's index: directly, through the process that has it open, or in a bucket.
 //!
 //! Opening the store takes the lock, opens the index and recovers the packs. These steps are the same after a crash
 //! and after a clean exit.
@@ -11,6 +11,7 @@ use std::{
 };
 
 use crate::{
+    bucket::{BucketStore, POLL_INTERVAL},
     disk::Disk,
     error::{StoreError, io_error},
     index::{BlockTotals, Changes, Compaction, Location, Page, Table, require_clock},
@@ -37,6 +38,8 @@ pub(crate) struct Catalog {
     access: Arc<RwLock<Access>>,
     /// Writers of other processes that wait for this one.
     pub(crate) queue: Arc<WriterQueue>,
+    /// Takes the place of `access` in a shared state.
+    pub(crate) bucket: Option<BucketStore>,
 }
 
 #[derive(Debug)]
@@ -89,9 +92,14 @@ impl Catalog {
         limit: &WaitLimit,
     ) -> Result<(Self, Loaded), StoreError> {
         require_clock()?;
+        let catalog = Self::new(home, purpose, disk.clone())?;
         if !home.is_dir() {
             disk.create_dir(home)
                 .map_err(|e| io_error("create", home, e))?;
+        }
+        if let Some(bucket) = &catalog.bucket {
+            let loaded = bucket.begin_turn(limit)?;
+            return Ok((catalog, loaded));
         }
         let lock = take_lock(home, purpose, &disk, limit, |in_use| {
             match (in_use, &limit.notice) {
@@ -101,14 +109,35 @@ impl Catalog {
                 _ => tracing::warn!("waiting for another process: {in_use}"),
             }
         })?;
-        let catalog = Self::new(home, purpose, disk);
         let loaded = catalog.open_for_writing(lock, uncommitted)?;
         Ok((catalog, loaded))
     }
 
+    /// Returns true if another writer waits for this one.
+    pub(crate) fn has_writers(&self) -> bool {
+        self.bucket
+            .as_ref()
+            .map_or_else(|| self.queue.has_writers(), BucketStore::has_writers)
+    }
+
+    /// Blocks until another writer waits. Returns false if the queue is closed.
+    pub(crate) fn wait_for_writer(&self) -> bool {
+        let Some(bucket) = &self.bucket else {
+            return self.queue.wait_for_writer();
+        };
+        while !self.queue.closes_within(POLL_INTERVAL) {
+            if bucket.has_writers() {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Closes the index, and passes the lock to a waiting writer. The store must be open for writing.
     pub(crate) fn pass_lock(&self) {
-        if let Some(lock) = release(&self.access) {
+        if let Some(bucket) = &self.bucket {
+            bucket.end_turn();
+        } else if let Some(lock) = release(&self.access) {
             self.queue.pass(lock);
         }
     }
@@ -122,6 +151,9 @@ impl Catalog {
             stop,
             ..WaitLimit::default()
         };
+        if let Some(bucket) = &self.bucket {
+            return bucket.begin_turn(&limit);
+        }
         // This process may have opened the index for reading. Its server thread then passes on the lock.
         let lock = take_lock(&self.home, &self.purpose, &self.disk, &limit, |in_use| {
             tracing::debug!("waiting for another process: {in_use}");
@@ -148,28 +180,39 @@ impl Catalog {
         disk: Arc<Disk>,
     ) -> Result<Self, StoreError> {
         require_clock()?;
+        let catalog = Self::new(home, purpose, disk)?;
+        if let Some(bucket) = &catalog.bucket
+            && home.is_dir()
+        {
+            // Refuse a damaged or later head now.
+            bucket.blocks()?;
+            return Ok(catalog);
+        }
         if !index_dir(home).is_dir() {
             require_index(home)?;
             return Err(StoreError::Missing {
                 home: home.to_owned(),
             });
         }
-        let catalog = Self::new(home, purpose, disk);
         catalog.attach()?;
         Ok(catalog)
     }
 
-    fn new(home: &Path, purpose: &str, disk: Arc<Disk>) -> Self {
-        Self {
+    fn new(home: &Path, purpose: &str, disk: Arc<Disk>) -> Result<Self, StoreError> {
+        Ok(Self {
             home: home.to_owned(),
             purpose: purpose.to_owned(),
             disk,
             access: Arc::new(RwLock::new(Access::Detached)),
             queue: Arc::default(),
-        }
+            bucket: BucketStore::open(home)?,
+        })
     }
 
     pub(crate) fn locate(&self, multihash: &[u8]) -> Result<Option<Location>, StoreError> {
+        if let Some(bucket) = &self.bucket {
+            return bucket.locate(multihash);
+        }
         self.query(
             |local| local.locate(multihash),
             |remote| remote.locate(multihash),
@@ -177,6 +220,9 @@ impl Catalog {
     }
 
     pub(crate) fn value(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        if let Some(bucket) = &self.bucket {
+            return bucket.value(table, key);
+        }
         self.query(
             |local| local.value(table, key),
             |remote| remote.value(table, key),
@@ -184,6 +230,9 @@ impl Catalog {
     }
 
     pub(crate) fn page(&self, table: Table, after: Option<&[u8]>) -> Result<Page, StoreError> {
+        if let Some(bucket) = &self.bucket {
+            return bucket.page(table, after);
+        }
         self.query(
             |local| local.page(table, after),
             |remote| remote.page(table, after),
@@ -192,6 +241,9 @@ impl Catalog {
 
     /// Returns blocks and their locations, like [`OpenIndex::block_page`].
     pub(crate) fn block_page(&self, after: Option<&[u8]>) -> Result<Page, StoreError> {
+        if let Some(bucket) = &self.bucket {
+            return bucket.block_page(after);
+        }
         self.query(
             |local| local.block_page(after),
             |remote| remote.block_page(after),
@@ -200,15 +252,24 @@ impl Catalog {
 
     /// Returns packs, like [`OpenIndex::packs`].
     pub(crate) fn packs(&self) -> Result<Page, StoreError> {
+        if let Some(bucket) = &self.bucket {
+            return bucket.packs();
+        }
         self.query(OpenIndex::packs, Client::packs)
     }
 
     pub(crate) fn blocks(&self) -> Result<BlockTotals, StoreError> {
+        if let Some(bucket) = &self.bucket {
+            return bucket.blocks();
+        }
         self.query(OpenIndex::blocks, Client::blocks)
     }
 
     /// Makes changes durable, like [`OpenIndex::commit`].
     pub(crate) fn commit(&self, changes: &Changes<'_>) -> io::Result<()> {
+        if let Some(bucket) = &self.bucket {
+            return bucket.commit(changes);
+        }
         match &*self.access.read().expect("no panic while it is held") {
             Access::Owner(owner) => owner.index.commit(changes),
             Access::Remote(_) | Access::Copy(_) | Access::Detached => {
@@ -219,6 +280,9 @@ impl Catalog {
 
     /// Compacts the index, like [`OpenIndex::compact`].
     pub(crate) fn compact(&self, when: Compaction) -> io::Result<bool> {
+        if let Some(bucket) = &self.bucket {
+            return bucket.compact(when);
+        }
         match &*self.access.read().expect("no panic while it is held") {
             Access::Owner(owner) => owner.index.compact(when),
             Access::Remote(_) | Access::Copy(_) | Access::Detached => {

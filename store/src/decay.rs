@@ -13,7 +13,7 @@ use cid::Cid;
 use protocol::block::raw_cid;
 use rustix::io::Errno;
 
-use crate::{Store, StoreError, Table, private_file};
+use crate::{Store, StoreError, Table, backing, private_file};
 
 const FILE: &str = "damage-seen";
 
@@ -59,7 +59,10 @@ impl Store {
     /// Leaves the file, unless the damage is known, or the home is not writable.
     pub(crate) fn note_damage(&self, cid: &Cid) {
         if let Ok(None) = self.value(Table::Damaged, &cid.hash().to_bytes())
-            && let Err(error) = private_file().create(true).open(self.home().join(FILE))
+            && let Err(error) = private_file()
+                .create(true)
+                .open(self.home().join(FILE))
+                .and_then(|_| backing::commit(self.home()))
         {
             tracing::debug!(%error, "cannot note a damaged block");
         }

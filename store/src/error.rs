@@ -19,6 +19,18 @@ pub enum StoreError {
         /// Name of the operation that it runs.
         purpose: String,
     },
+    /// Another process writes to a store in a shared state. Retry later.
+    #[error("the store is in use by another server or command")]
+    Leased,
+    /// The bucket or the database of a shared state has failed. This says nothing about the data.
+    #[error("cannot reach the store")]
+    Unavailable(#[source] io::Error),
+    #[error("{0} needs a home on a disk, and does not work in a shared state")]
+    NeedsDisk(&'static str),
+    #[error(
+        "a shared state cannot have erasable snapshots, because backups of its database would keep their keys"
+    )]
+    Erasable,
     #[error("cannot open the store: the system clock shows a year before 1970")]
     Clock,
     /// The home has no store.

@@ -18,6 +18,7 @@ use rustix::{
     io::Errno,
 };
 
+pub(crate) use crate::pack_list::Packs;
 use crate::{
     completion::Completion,
     disk::{Disk, free_space},
@@ -195,23 +196,6 @@ impl BlockTotals {
     }
 }
 
-/// Packs in the index.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Packs {
-    /// Durable length of each pack.
-    pub(crate) lengths: BTreeMap<u32, u64>,
-    /// Packs without blocks, whose files may still exist.
-    pub(crate) retired: BTreeSet<u32>,
-}
-
-impl Packs {
-    /// Returns the number for the next pack. The last pack is never retired, so that no number is used again: readers
-    /// can still have locations in a deleted pack.
-    pub(crate) fn next(&self) -> u32 {
-        self.lengths.keys().next_back().map_or(0, |last| last + 1)
-    }
-}
-
 /// Changes of one commit.
 #[derive(Debug, Default)]
 pub(crate) struct Changes<'a> {
@@ -378,7 +362,11 @@ impl Index {
             lengths.insert(number, len);
         }
         let retired = self.retired()?;
-        Ok(Packs { lengths, retired })
+        Ok(Packs {
+            lengths,
+            retired,
+            uploaded: 0,
+        })
     }
 
     /// Returns the number and the durable length of each pack, both in big-endian bytes.

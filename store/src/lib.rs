@@ -2,7 +2,7 @@
 //!
 //! [`Store`] is the public interface. Blocks are in append-only packs, each of which is a CAR file. The index is a
 //! sled database with the locations of the blocks and the tables. `docs/store.md` describes the files, and why a
-//! crash does no harm.
+//! crash does no harm. In a [shared state](backing), packs and index are objects in a bucket instead.
 //!
 //! Invariants, and the tests that check them:
 //!
@@ -26,9 +26,12 @@
 //! | a destroyed secret is overwritten | `src/secrets.rs` |
 //! | a full disk loses no data, and the store continues once there is space | `tests/durability/faults.rs`, `tests/durability/full.rs` |
 
+pub mod backing;
+mod bucket;
 mod catalog;
 mod commit_counter;
 mod completion;
+mod copy;
 mod decay;
 mod digests;
 mod disk;
@@ -36,6 +39,7 @@ mod error;
 #[cfg(feature = "fault")]
 mod fault;
 pub mod file_lock;
+mod home_files;
 mod index;
 mod index_batch;
 mod index_copy;
@@ -48,6 +52,7 @@ mod lock;
 pub mod log;
 mod open_index;
 mod pack;
+mod pack_list;
 mod prune;
 pub mod quota;
 mod scan;
@@ -61,11 +66,14 @@ mod uses;
 mod waiting;
 mod writer;
 
+pub use bucket::recode_head;
+pub use copy::{copy_store, require_shareable};
 pub use digests::{Cursor, DigestSet, ShortDigest};
 pub use disk::{Disk, free_space, private_file};
 pub use error::{StoreError, is_unwritable};
 #[cfg(feature = "fault")]
 pub use fault::{FaultKind, Faults};
+pub use home_files::is_store_file;
 pub use index::{BlockTotals, Table, require_clock};
 pub use limits::{
     KEY_SIZE_MAX, PACK_SIZE_MAX, PENDING_BLOCKS_MAX, PENDING_VALUES_SIZE_MAX, VALUE_SIZE_MAX,

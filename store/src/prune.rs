@@ -1,7 +1,7 @@
 //! Removes blocks from the index, and then deletes or shortens the packs that contain them.
 //!
 //! Each step survives a crash at any point: a removed block leaves only unused bytes in its pack, and a pack is deleted or
-//! shortened after a commit says that no block is in that part of the file.
+//! shortened after a commit says that no block is in that part of the file. A pack in a bucket can only be deleted.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -154,9 +154,8 @@ impl Store {
     }
 
     /// Returns true if a block can be read from its pack, and is undamaged.
-    #[must_use]
-    pub fn is_undamaged(&self, block: &PackedBlock) -> bool {
-        self.read_packed(block).is_some()
+    pub fn is_undamaged(&self, block: &PackedBlock) -> Result<bool, StoreError> {
+        Ok(self.read_packed(block)?.is_some())
     }
 
     /// Moves the last blocks of a pack to other packs, and then shortens the pack, or deletes it if it is empty. Durable on
@@ -172,17 +171,15 @@ impl Store {
     ) -> Result<Moved, StoreError> {
         let writer = self.writer()?;
         writer.refuse_current(pack)?;
-        let path = pack_path(&writer.packs_dir, pack);
-        let len = match path.metadata() {
+        let Some(len) = writer.pack_len(pack)? else {
             // Another prune has deleted it.
-            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Moved::default()),
-            metadata => metadata.map_err(|e| io_error("read", &path, e))?.len(),
+            return Ok(Moved::default());
         };
         let mut moved = Moved::default();
         let mut last = before;
         // Another prune has moved the blocks behind the end.
         for block in blocks.iter().filter(|block| block.end() <= len) {
-            let Some(bytes) = self.read_packed(block) else {
+            let Some(bytes) = self.read_packed(block)? else {
                 moved.is_damaged = true;
                 last = Some(block);
                 break;
@@ -201,7 +198,7 @@ impl Store {
     }
 
     /// Reads a block. Returns `None` if it is damaged or unreadable.
-    fn read_packed(&self, block: &PackedBlock) -> Option<HashedBlock> {
+    fn read_packed(&self, block: &PackedBlock) -> Result<Option<HashedBlock>, StoreError> {
         let location = Location {
             pack: block.pack,
             offset: u64::from(block.offset),
@@ -210,12 +207,15 @@ impl Store {
             checksum: None,
             hour: 0,
         };
-        let bytes = self.files.read(&location, |size| vec![0; size]);
-        let bytes = bytes
-            .inspect_err(|error| tracing::debug!(%error, "cannot read a block"))
-            .ok()?;
-        let hashed = HashedBlock::new(bytes.into()).ok()?;
-        hashed.digest().starts_with(&block.digest).then_some(hashed)
+        let hashed = match self.read_at(&location, |size| vec![0; size]) {
+            Ok(bytes) => HashedBlock::new(bytes.into()).ok(),
+            Err(outage @ StoreError::Unavailable(_)) => return Err(outage),
+            Err(error) => {
+                tracing::debug!(%error, "cannot read a block");
+                None
+            }
+        };
+        Ok(hashed.filter(|hashed| hashed.digest().starts_with(&block.digest)))
     }
 
     /// Copies a block to the current pack, and returns the number of written bytes.
@@ -298,11 +298,25 @@ impl Writer {
         }
     }
 
+    /// Returns the length of a pack in bytes, or `None` if it was deleted.
+    fn pack_len(&self, pack: u32) -> Result<Option<u64>, StoreError> {
+        if let Some(bucket) = &self.catalog.bucket {
+            return bucket.pack_len(pack);
+        }
+        let path = pack_path(&self.packs_dir, pack);
+        match path.metadata() {
+            Ok(metadata) => Ok(Some(metadata.len())),
+            Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(e) => Err(io_error("read", &path, e)),
+        }
+    }
+
     /// Fails if blocks can still be added to a pack.
     fn refuse_current(&self, pack: u32) -> Result<(), StoreError> {
         let state = self.state_in_turn()?;
         match &state.current {
             Some(current) if current.number > pack => Ok(()),
+            None if self.catalog.bucket.is_some() => Ok(()),
             _ => {
                 let cause = io::Error::other("it is the current pack");
                 let path = pack_path(&self.packs_dir, pack);
@@ -316,6 +330,13 @@ impl Writer {
         let committing = self.lock_commits();
         self.commit_staged(&committing, Portion::All)?;
         let mut state = self.state();
+        if self.catalog.bucket.is_some() {
+            // Each commit ends its packs.
+            return Ok(state
+                .current
+                .as_ref()
+                .map_or(state.pack_next, |pack| pack.number));
+        }
         let current = state.current.clone().filter(|pack| pack.number > last);
         if let Some(pack) = &current
             && !state.unsynced.has_new_pack
@@ -348,7 +369,7 @@ impl Writer {
 
     /// Removes the end of a pack, in which no block is left.
     fn shorten_pack(&self, pack: u32, from: u64, to: u64) -> Result<(), StoreError> {
-        if to >= from {
+        if to >= from || self.catalog.bucket.is_some() {
             return Ok(());
         }
         // The index first: the next opening removes bytes that it does not know, but refuses a pack that is too short.
@@ -371,7 +392,7 @@ impl Writer {
         self.refuse_current(*last)?;
         let _kept = self.keep_turn()?;
         // Another prune may have deleted some.
-        let is_there = |pack: &&u32| pack_path(&self.packs_dir, **pack).exists();
+        let is_there = |pack: &&u32| !matches!(self.pack_len(**pack), Ok(None));
         let packs: BTreeSet<u32> = packs.iter().filter(is_there).copied().collect();
         if packs.is_empty() {
             return Ok(());
@@ -381,6 +402,9 @@ impl Writer {
             ..Changes::default()
         };
         self.change(changes, |total| total)?;
+        if self.catalog.bucket.is_some() {
+            return Ok(());
+        }
         for pack in &packs {
             let path = pack_path(&self.packs_dir, *pack);
             // Truncate first: another process may keep the file open for a long time.

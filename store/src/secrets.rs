@@ -1,6 +1,9 @@
 //! Secrets that can be destroyed: each is a file of its own, because sled keeps old values in its log.
 
-use std::{fs, io, path::PathBuf};
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
 
 use crate::{
     disk::private_file,
@@ -72,22 +75,7 @@ impl Store {
 
     /// Returns the names of all secrets.
     pub fn secrets(&self) -> Result<Vec<String>, StoreError> {
-        let dir = self.home().join(SECRETS);
-        let entries = match fs::read_dir(&dir) {
-            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            entries => entries.map_err(|e| io_error("read", &dir, e))?,
-        };
-        let mut names = Vec::new();
-        for entry in entries.take(SECRETS_MAX) {
-            let path = entry.map_err(|e| io_error("read", &dir, e))?.path();
-            if path.extension().is_some_and(|found| found == EXTENSION)
-                && let Some(name) = path.file_stem().and_then(|name| name.to_str())
-            {
-                names.push(name.to_owned());
-            }
-        }
-        names.sort();
-        Ok(names)
+        secret_names(self.home())
     }
 
     fn secret_path(&self, name: &str) -> PathBuf {
@@ -95,6 +83,25 @@ impl Store {
             .join(SECRETS)
             .join(format!("{name}.{EXTENSION}"))
     }
+}
+
+pub(crate) fn secret_names(home: &Path) -> Result<Vec<String>, StoreError> {
+    let dir = home.join(SECRETS);
+    let entries = match fs::read_dir(&dir) {
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.map_err(|e| io_error("read", &dir, e))?,
+    };
+    let mut names = Vec::new();
+    for entry in entries.take(SECRETS_MAX) {
+        let path = entry.map_err(|e| io_error("read", &dir, e))?.path();
+        if path.extension().is_some_and(|found| found == EXTENSION)
+            && let Some(name) = path.file_stem().and_then(|name| name.to_str())
+        {
+            names.push(name.to_owned());
+        }
+    }
+    names.sort();
+    Ok(names)
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use cid::Cid;
 use protocol::block::{Block, UnverifiedBlock, check};
 
 use crate::{
+    backing, bucket,
     catalog::Catalog,
     disk::Disk,
     error::StoreError,
@@ -34,7 +35,7 @@ use crate::{
 pub struct Store {
     home: PathBuf,
     pub(crate) catalog: Arc<Catalog>,
-    pub(crate) files: PackFiles,
+    files: PackFiles,
     writer: Option<SharedWriter>,
 }
 
@@ -93,10 +94,13 @@ impl Store {
     fn open_on(
         home: &Path,
         purpose: &str,
-        disk: Disk,
+        mut disk: Disk,
         limit: &WaitLimit,
         salvages: bool,
     ) -> Result<(Self, u64), StoreError> {
+        if backing::of(home).is_some() {
+            disk.pack_size_max = bucket::PACK_SIZE_MAX;
+        }
         let disk = Arc::new(disk);
         let mut salvaged = Vec::new();
         let uncommitted = match salvages {
@@ -376,7 +380,9 @@ impl Store {
             let values_fit = value.is_none_or(|value| pending.values_size_with(value) <= limit);
             let records = usize::from(value.is_some_and(|value| value.table.describes_blocks()));
             let entries = pending.blocks.len() + pending.records + blocks + records;
-            if values_fit && entries <= PENDING_BLOCKS_MAX {
+            let packs_fit =
+                !self.is_shared() || pending.packs.values().sum::<u64>() < bucket::STAGED_SIZE_MAX;
+            if values_fit && packs_fit && entries <= PENDING_BLOCKS_MAX {
                 return Ok(state);
             }
             if !pending.has_blocks_portion() {
@@ -415,7 +421,7 @@ impl Store {
         let Some(mut location) = self.locate(cid)? else {
             return Ok(None);
         };
-        let mut read = self.files.read(&location, buffer);
+        let mut read = self.read_at(&location, buffer);
         // A prune in another process may have moved the block since it was located.
         while let Err(StoreError::Damaged { .. } | StoreError::Io { .. }) = read {
             match self.locate(cid)? {
@@ -423,12 +429,23 @@ impl Store {
                 Some(found) if found == location => break,
                 Some(found) => location = found,
             }
-            read = self.files.read(&location, |size| vec![0; size]);
+            read = self.read_at(&location, |size| vec![0; size]);
         }
         if read.as_ref().is_err_and(StoreError::is_decay) {
             self.note_damage(cid);
         }
         Ok(Some((location, read?)))
+    }
+
+    pub(crate) fn read_at(
+        &self,
+        location: &Location,
+        buffer: impl FnOnce(usize) -> Vec<u8>,
+    ) -> Result<Vec<u8>, StoreError> {
+        match &self.catalog.bucket {
+            Some(bucket) => bucket.read(location),
+            None => self.files.read(location, buffer),
+        }
     }
 
     fn locate(&self, cid: &Cid) -> Result<Option<Location>, StoreError> {

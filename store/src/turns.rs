@@ -129,7 +129,7 @@ impl Writer {
 
     /// Passes the lock to a waiting writer, unless a transaction is staged. `committing` shows that no commit runs.
     fn pass_lock(&self, committing: &MutexGuard<'_, ()>) {
-        if !self.catalog.queue.has_writers() {
+        if !self.catalog.has_writers() {
             return;
         }
         {
@@ -164,7 +164,7 @@ impl Writer {
     /// Passes the lock on whenever a writer waits and this one does not commit. Returns when the store is closed.
     fn pass_lock_in_time(&self) {
         let queue = &self.catalog.queue;
-        while queue.wait_for_writer() {
+        while self.catalog.wait_for_writer() {
             let is_closed = queue.closes_within(IDLE_TIMEOUT)
                 || (!self.state().is_idle() && queue.closes_within(COMMIT_TIMEOUT));
             if is_closed {

@@ -6,6 +6,8 @@
 //!
 //! A process that writes keeps the digests in memory while it holds the lock of the store, because no prune can run in
 //! this time. It writes them before it passes the lock on.
+//!
+//! In a shared state, the files are in `uses/`, which all servers see, and each has a lease.
 
 use std::{
     collections::BTreeMap,
@@ -17,15 +19,20 @@ use std::{
 };
 
 use cid::Cid;
+use ring::rand::{SystemRandom, generate};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::{
+    backing::{self, Access, Wait},
     digests::{ShortDigest, short},
-    disk::Disk,
+    disk::{Disk, private_file},
     error::{StoreError, io_error},
+    file_lock::FileLock,
     links::IN_USE,
 };
 
+pub(crate) const SHARED_USES: &str = "uses";
+const LOCK: &str = "lock";
 const BLOCKS: &str = "blocks";
 /// Number of digests that are kept in memory before they are written.
 const IN_MEMORY_MAX: usize = 64 << 10;
@@ -48,20 +55,28 @@ struct Inner {
 pub struct InUse {
     path: PathBuf,
     file: File,
+    /// Shows other servers that the process lives. Its end commits the removal.
+    lease: Option<FileLock>,
 }
 
 impl Drop for InUse {
     fn drop(&mut self) {
         let _ = fs::remove_file(&self.path);
+        if self.lease.is_some() {
+            let _ = fs::remove_file(self.path.with_extension(LOCK));
+        }
     }
 }
 
 impl InUse {
     /// Creates a locked file with this extension.
     fn create(home: &Path, extension: &str) -> io::Result<Self> {
-        let dir = home.join(IN_USE);
+        let dir = directory(home);
         if !dir.is_dir() {
             Disk::default().create_dir(&dir)?;
+        }
+        if backing::of(home).is_some() {
+            return Self::create_shared(&dir, extension);
         }
         loop {
             let file = tempfile::Builder::new()
@@ -72,9 +87,29 @@ impl InUse {
             flock(&file, FlockOperation::LockExclusive)?;
             // A prune may have removed the file before it was locked.
             if file.metadata()?.nlink() > 0 {
-                return Ok(Self { path, file });
+                return Ok(Self {
+                    path,
+                    file,
+                    lease: None,
+                });
             }
         }
+    }
+
+    fn create_shared(dir: &Path, extension: &str) -> io::Result<Self> {
+        let id = generate(&SystemRandom::new())
+            .map_err(|_| io::Error::other("the system gives no random bytes"))?;
+        let path = dir.join(format!(
+            "{:032x}.{extension}",
+            u128::from_be_bytes(id.expose())
+        ));
+        let lease = Some(FileLock::wait(&path.with_extension(LOCK))?);
+        let file = private_file().create_new(true).open(&path)?;
+        let in_use = Self { path, file, lease };
+        // Either a prune sees the file, or this process sees what was forgotten before that prune.
+        backing::commit(dir)?;
+        backing::refresh()?;
+        Ok(in_use)
     }
 
     /// Marks a snapshot as in use until the returned value is dropped.
@@ -118,7 +153,11 @@ impl Uses {
         if inner.file.is_none() {
             inner.file = Some(InUse::create(&self.home, BLOCKS)?);
         }
-        let file = &mut inner.file.as_mut().expect("it was just created").file;
+        let InUse { path, file, lease } = inner.file.as_mut().expect("it was just created");
+        if lease.is_some() {
+            // A refresh may have replaced the file.
+            *file = private_file().append(true).open(path)?;
+        }
         let len = file.metadata()?.len();
         let written = file.write_all(inner.digests.as_flattened());
         if written.is_err() {
@@ -150,7 +189,10 @@ pub struct InUseElsewhere {
 impl UsesReader {
     /// Returns what other processes use since the last call. Removes the files of killed ones.
     pub(crate) fn read(&mut self, home: &Path) -> Result<InUseElsewhere, StoreError> {
-        let dir = home.join(IN_USE);
+        let dir = directory(home);
+        if let Some(backing) = backing::of(home) {
+            backing.refresh().map_err(StoreError::Unavailable)?;
+        }
         let entries = match fs::read_dir(&dir) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(InUseElsewhere::default()),
             entries => entries.map_err(|e| io_error("read", &dir, e))?,
@@ -165,21 +207,29 @@ impl UsesReader {
     }
 
     fn read_file(&mut self, path: &Path, found: &mut InUseElsewhere) -> io::Result<()> {
+        let extension = path.extension().and_then(|extension| extension.to_str());
+        // Locks and temporary files of a cache name nothing.
+        if backing::of(path).is_some()
+            && !extension.is_some_and(|name| name == BLOCKS || name.parse::<Cid>().is_ok())
+        {
+            return Ok(());
+        }
         let file = match File::open(path) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
             opened => opened?,
         };
-        if flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok() {
+        if is_abandoned(&file, path)? {
             // Its process was killed. The file does no harm if it cannot be removed.
             let _ = fs::remove_file(path);
             return Ok(());
         }
-        let extension = path.extension().and_then(|extension| extension.to_str());
         let offset = self.offsets.entry(path.to_owned()).or_default();
         match extension {
             Some(BLOCKS) => {
-                let mut bytes =
-                    vec![0; usize::try_from(file.metadata()?.len() - *offset).expect("fits")];
+                let len =
+                    usize::try_from(file.metadata()?.len().saturating_sub(*offset)).expect("fits");
+                // The last digest can be incomplete while its process writes.
+                let mut bytes = vec![0; len - len % size_of::<ShortDigest>()];
                 std::os::unix::fs::FileExt::read_exact_at(&file, &mut bytes, *offset)?;
                 *offset += bytes.len() as u64;
                 found.blocks.extend_from_slice(bytes.as_chunks().0);
@@ -192,4 +242,21 @@ impl UsesReader {
         }
         Ok(())
     }
+}
+
+fn directory(home: &Path) -> PathBuf {
+    home.join(backing::of(home).map_or(IN_USE, |_| SHARED_USES))
+}
+
+/// Returns true if the process of a file has ended.
+fn is_abandoned(file: &File, path: &Path) -> io::Result<bool> {
+    if backing::of(path).is_none() {
+        return Ok(flock(file, FlockOperation::NonBlockingLockExclusive).is_ok());
+    }
+    let lock = path.with_extension(LOCK);
+    let is_free = FileLock::take(&lock, Access::Exclusive, Wait::Never)?.is_some();
+    if is_free {
+        let _ = fs::remove_file(lock);
+    }
+    Ok(is_free)
 }

@@ -61,12 +61,12 @@ impl WaitLimit {
     }
 
     /// Returns false if the time is too short for a turn of another writer.
-    fn allows_turns(&self) -> bool {
+    pub(crate) fn allows_turns(&self) -> bool {
         self.time.is_none_or(|time| time > IN_USE_TIMEOUT)
     }
 
     /// Returns true if a writer that began to wait at `began` must give up. The lock changed hands at `moved`.
-    fn is_over(&self, began: Instant, moved: Instant) -> bool {
+    pub(crate) fn is_over(&self, began: Instant, moved: Instant) -> bool {
         let is_late = match self.time {
             Some(time) => began.elapsed() >= time.max(IN_USE_TIMEOUT),
             None => moved.elapsed() >= STALLED_TIMEOUT,

@@ -145,6 +145,10 @@ impl Writer {
                 return Ok(());
             }
             state.committing = Some(staged.clone());
+            if self.catalog.bucket.is_some() {
+                // An uploaded pack cannot grow.
+                state.current = None;
+            }
             let unsynced = std::mem::take(&mut state.unsynced);
             (staged, unsynced, state.durable)
         };
@@ -180,25 +184,8 @@ impl Writer {
         unsynced: &Unsynced,
         total: BlockTotals,
     ) -> Result<(), CommitError> {
-        if free_space(&self.home) < commit_space(staged) {
-            let cause = rustix::io::Errno::NOSPC.into();
-            return Err(CommitError::new("write", &self.home, cause));
-        }
-        for pack in unsynced.packs.values() {
-            if unsynced.must_rewrite {
-                self.rewrite(pack, staged.blocks.values())?;
-            }
-            self.disk
-                .sync(&pack.file, &pack.path)
-                .map_err(|e| CommitError {
-                    must_rewrite: true,
-                    ..CommitError::new("sync", &pack.path, e)
-                })?;
-        }
-        if unsynced.has_new_pack {
-            self.disk
-                .sync_dir(&self.packs_dir)
-                .map_err(|e| CommitError::new("sync", &self.packs_dir, e))?;
+        if self.catalog.bucket.is_none() {
+            self.sync_packs(staged, unsynced)?;
         }
         let changes = Changes {
             blocks: staged
@@ -222,6 +209,30 @@ impl Writer {
         self.catalog
             .commit(&changes)
             .map_err(|e| CommitError::new("write", &self.home, e))
+    }
+
+    fn sync_packs(&self, staged: &StagedChanges, unsynced: &Unsynced) -> Result<(), CommitError> {
+        if free_space(&self.home) < commit_space(staged) {
+            let cause = rustix::io::Errno::NOSPC.into();
+            return Err(CommitError::new("write", &self.home, cause));
+        }
+        for pack in unsynced.packs.values() {
+            if unsynced.must_rewrite {
+                self.rewrite(pack, staged.blocks.values())?;
+            }
+            self.disk
+                .sync(&pack.file, &pack.path)
+                .map_err(|e| CommitError {
+                    must_rewrite: true,
+                    ..CommitError::new("sync", &pack.path, e)
+                })?;
+        }
+        if unsynced.has_new_pack {
+            self.disk
+                .sync_dir(&self.packs_dir)
+                .map_err(|e| CommitError::new("sync", &self.packs_dir, e))?;
+        }
+        Ok(())
     }
 
     /// Writes the blocks of a pack again. After a failed sync, the operating system treats unwritten pages as

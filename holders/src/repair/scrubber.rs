@@ -265,7 +265,7 @@ impl Item {
     /// Returns `None` if the home has no copies of that peer.
     fn open_store(&self, home: &Path) -> Result<Option<Store>, CopyError> {
         let directory = home.join(&self.store);
-        match directory.join("packs").exists() {
+        match Store::exists(&directory) {
             true => Ok(Some(Store::open_read(&directory, "scrub")?)),
             false => Ok(None),
         }

@@ -11,7 +11,7 @@ use protocol::{
     keys::ClassIdentity,
     seal::{Opener, Sealed, Sealer},
 };
-use store::Store;
+use store::{Store, StoreError};
 
 use super::{ExportError, known::KnownData};
 use crate::catalog::reuse::{self, ChunkKey, SegmentRecord};
@@ -56,13 +56,20 @@ impl FingerprintFile {
         store: &Store,
         opener: &mut Opener<'_>,
         record: &SegmentRecord,
-    ) -> Option<Vec<SmallChunk>> {
+    ) -> Result<Option<Vec<SmallChunk>>, StoreError> {
         if record.fingerprints == [0; 32] {
-            return None;
+            return Ok(None);
         }
         let cid = protocol::block::raw_cid(&record.fingerprints);
-        let block = store.get(&cid).ok()??.verify().ok()?;
-        let bytes = opener.open_bounded(block.bytes()).ok()?;
+        let block = match store.get(&cid) {
+            Err(outage @ StoreError::Unavailable(_)) => return Err(outage),
+            read => read.ok().flatten().and_then(|block| block.verify().ok()),
+        };
+        let bytes = block.and_then(|block| opener.open_bounded(block.bytes()).ok());
+        Ok(bytes.and_then(|bytes| Self::decode(&bytes, record)))
+    }
+
+    fn decode(bytes: &[u8], record: &SegmentRecord) -> Option<Vec<SmallChunk>> {
         let (entries, []) = bytes.as_chunks::<ENTRY_LEN>() else {
             return None;
         };
@@ -254,7 +261,7 @@ impl Previous {
                 else {
                     continue;
                 };
-                if let Some(chunks) = FingerprintFile::open(store, &mut opener, &record) {
+                if let Some(chunks) = FingerprintFile::open(store, &mut opener, &record)? {
                     self.add(record, chunks, position);
                 }
             }

@@ -137,7 +137,7 @@ pub(super) fn replace(
     let mut blocks = LastBlocksFirst::new(blocks)?;
     for pack in chosen.difference(&empty) {
         let freed = Freed::by_moving(store, *pack, usage[pack].end, &mut blocks, progress)?;
-        pruned.add(&usage[pack], &freed);
+        pruned.add(store, &usage[pack], &freed);
     }
     Ok(())
 }
@@ -169,14 +169,14 @@ pub(super) fn dry_run(
                 freed.rest = block.end();
                 break;
             }
-            if !store.is_undamaged(&block) {
+            if !store.is_undamaged(&block)? {
                 freed.damaged = Some(block);
                 freed.rest = block.end();
                 break;
             }
             freed.copied += block.size_in_pack();
         }
-        pruned.add(&usage[pack], &freed);
+        pruned.add(store, &usage[pack], &freed);
     }
     Ok(())
 }
@@ -238,8 +238,14 @@ impl Freed {
 }
 
 impl Pruned {
-    fn add(&mut self, usage: &Usage, freed: &Freed) {
-        let bytes = usage.file.saturating_sub(freed.rest + freed.copied);
+    fn add(&mut self, store: &Store, usage: &Usage, freed: &Freed) {
+        // A pack in a bucket cannot be shortened.
+        let rest = if store.is_shared() && freed.rest > 0 {
+            usage.file
+        } else {
+            freed.rest
+        };
+        let bytes = usage.file.saturating_sub(rest + freed.copied);
         self.freed += bytes;
         let left = match freed.rest {
             0 => 0,

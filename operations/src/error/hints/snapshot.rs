@@ -41,6 +41,11 @@ impl Explain for StoreError {
                 "wait until that command ends, or use another `--home DIR`; restart an agent of an earlier version",
             ),
             Self::Missing { .. } => failed("run `souverain init` first"),
+            Self::Leased => failed("wait until that command ends"),
+            Self::Unavailable(_) => {
+                failed("check the bucket and the state database, and try again")
+            }
+            Self::Erasable => failed("use `--mode portable`, or a server with a disk"),
             Self::Clock => failed("correct the system clock"),
             Self::NoCopy { .. } => failed("set TMPDIR to a directory with more free space"),
             Self::Full { .. } => failed(
@@ -63,7 +68,7 @@ impl Explain for StoreError {
     fn code(&self) -> Option<ErrorCode> {
         match self {
             Self::Io { cause, .. } => cause.code(),
-            Self::InUse { .. } => Some(ErrorCode::HomeLocked),
+            Self::InUse { .. } | Self::Leased => Some(ErrorCode::HomeLocked),
             Self::Missing { .. } => Some(ErrorCode::NoHome),
             Self::Clock => Some(ErrorCode::WrongClock),
             Self::Full { .. } | Self::LogFull { .. } => Some(ErrorCode::DiskFull),

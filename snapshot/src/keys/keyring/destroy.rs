@@ -52,6 +52,9 @@ impl Keyring<'_> {
         if epoch.class.mode() == Mode::Portable {
             return Ok(self.store.set(Table::Epochs, &place, capsule)?);
         }
+        if self.store.is_shared() {
+            return Err(StoreError::Erasable.into());
+        }
         let key = match self.secret(epoch.number)? {
             Some(key) => key,
             None => {

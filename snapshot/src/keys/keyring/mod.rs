@@ -169,6 +169,9 @@ impl<'a> Keyring<'a> {
         renew: bool,
     ) -> Result<ExportKeys, KeyringError> {
         recipients.check_kind(kind)?;
+        if mode == Mode::Erasable && self.store.is_shared() {
+            return Err(StoreError::Erasable.into());
+        }
         let class = mode.into();
         let _turn = match self.dry_run {
             true => None,
