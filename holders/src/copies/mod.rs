@@ -20,7 +20,8 @@ pub use self::{
     folder::Folder,
     ipfs::{KuboHolder, PinHolder, ServiceHolder},
     storage::{
-        Assignments, Objects, Profiles, RequestFault, endpoint_in, is_damage, profile_in, region_in,
+        Assignments, BucketConnection, Objects, Profiles, RequestFault, endpoint_in, is_damage,
+        profile_in, region_in,
     },
 };
 pub use crate::holder::{
