@@ -12,6 +12,7 @@ use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     net::{TcpListener, TcpStream},
     runtime::{Builder, Runtime},
+    sync::watch,
 };
 use tokio_rustls::{
     TlsAcceptor,
@@ -42,6 +43,7 @@ pub struct Relay {
     pub certificate: Option<String>,
     counted: Arc<[AtomicU64; 2]>,
     broken: Arc<AtomicBool>,
+    is_stalled: watch::Sender<bool>,
     _runtime: Runtime,
 }
 
@@ -52,6 +54,7 @@ struct Shared {
     tls: Option<TlsAcceptor>,
     counted: Arc<[AtomicU64; 2]>,
     breaks: Mutex<Option<Break>>,
+    is_stalled: watch::Receiver<bool>,
 }
 
 impl Relay {
@@ -127,6 +130,7 @@ impl Relay {
         let (tls, certificate) = tls.unzip();
         let counted = Arc::new([AtomicU64::new(0), AtomicU64::new(0)]);
         let broken = Arc::new(AtomicBool::new(false));
+        let is_stalled = watch::Sender::new(false);
         let shared = Arc::new(Shared {
             hold,
             broken: broken.clone(),
@@ -134,6 +138,7 @@ impl Relay {
             tls,
             counted: counted.clone(),
             breaks: Mutex::new(breaks),
+            is_stalled: is_stalled.subscribe(),
         });
         runtime.spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
@@ -145,8 +150,19 @@ impl Relay {
             certificate,
             counted,
             broken,
+            is_stalled,
             _runtime: runtime,
         }
+    }
+
+    /// Holds back all bytes and the ends of connections, as a broken network does.
+    pub fn stall(&self) {
+        self.is_stalled.send_replace(true);
+    }
+
+    /// Forwards again, also what was held back.
+    pub fn resume(&self) {
+        self.is_stalled.send_replace(false);
     }
 
     /// Returns the number of bytes forwarded in one direction.
@@ -161,6 +177,9 @@ impl Shared {
         let Ok(server) = TcpStream::connect(self.target).await else {
             return;
         };
+        for stream in [&client, &server] {
+            let _ = stream.set_nodelay(true);
+        }
         match &self.tls {
             None => self.both(client, server).await,
             Some(tls) => {
@@ -188,8 +207,10 @@ impl Shared {
     ) -> std::io::Result<()> {
         let (mut from, mut to) = (std::pin::pin!(from), std::pin::pin!(to));
         let mut buffer = vec![0; 16 << 10];
+        let mut is_stalled = self.is_stalled.clone();
         loop {
             let len = from.read(&mut buffer).await?;
+            let _ = is_stalled.wait_for(|is_stalled| !*is_stalled).await;
             if len == 0 {
                 return to.shutdown().await;
             }

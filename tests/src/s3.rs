@@ -17,16 +17,18 @@ use crate::{child, ports, tools};
 
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Shell script of the guard. SeaweedFS creates sockets in `/tmp`, which are named after its ports.
+/// Shell script of the guard. Lines start and kill the server in turn. SeaweedFS creates sockets in `/tmp`, which are named after its ports.
 const GUARD: &str = r#"
 dir=$1 ports=$2
 shift 2
-(cd "$dir" && exec "$@") </dev/null >"$dir/log" 2>&1 &
-read -r _
-kill -9 $! 2>/dev/null
-wait
+while read -r _; do
+    (cd "$dir" && exec "$@") </dev/null >"$dir/log" 2>&1 &
+    read -r _
+    kill -9 $! 2>/dev/null
+    wait
+    for port in $ports; do rm -f /tmp/seaweedfs-*-"$port".sock; done
+done
 rm -rf "$dir"
-for port in $ports; do rm -f /tmp/seaweedfs-*-"$port".sock; done
 "#;
 
 /// With an idle timeout, the server sometimes closes a connection only when that time is over, and the proxy waits for it.
@@ -99,13 +101,29 @@ impl S3 {
             address: (Ipv4Addr::LOCALHOST, ports[0]).into(),
             guard,
         };
+        server.restart();
+        server
+    }
+
+    /// Kills the server, which keeps its files.
+    pub fn crash(&self) {
+        self.switch(false);
+    }
+
+    /// Starts the server again after [`S3::crash`], and waits until it listens.
+    pub fn restart(&self) {
+        self.switch(true);
+    }
+
+    fn switch(&self, listens: bool) {
+        let mut guard = self.guard.stdin.as_ref().expect("is piped");
+        writeln!(guard).expect("the guard reads");
         let started = Instant::now();
-        while TcpStream::connect(server.address).is_err() {
-            let log = || fs::read_to_string(server.directory.join("log"));
+        while TcpStream::connect(self.address).is_ok() != listens {
+            let log = || fs::read_to_string(self.directory.join("log"));
             assert!(started.elapsed() < START_TIMEOUT, "{:?}", log());
             std::thread::sleep(Duration::from_millis(20));
         }
-        server
     }
 
     #[must_use]
