@@ -24,6 +24,7 @@ ENGINE = re.compile(r'Engine::(POSTGRES|SQLITE|CSV|JSONL?)\b|"(postgres(ql)?|sql
 ENGINE_FOLDERS = {"mysql", "postgres", "sqlite"}
 ENGINE_TRAITS = ("Syntax", "Codec", "Writer", "SchemaReader", "SchemaWriter")
 MAY_NAME_ENGINES = (
+    "fleet/src/pool.rs",  # the shared state is always in PostgreSQL
     *(f"connectors/src/{name}" for name in ("mysql/", "postgres/", "sqlite/", "csv/", "json/", "registry.rs")),
     # Stored manifests have their names.
     "protocol/src/manifest/",
