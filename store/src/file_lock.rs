@@ -1,29 +1,96 @@
 //! Locks on files, which the system releases when the process ends.
 
-use std::{fs::File, io, path::Path};
+use std::{
+    fs::File,
+    io,
+    path::Path,
+    time::{Duration, Instant},
+};
 
 use rustix::{
     fs::{FlockOperation, flock},
     io::Errno,
 };
 
-use crate::disk::private_file;
+use crate::{
+    backing::{self, Access, Lease, Wait},
+    disk::private_file,
+};
 
-/// Opens or creates the file at `path`, and tries to lock it until it is closed.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+/// A lock that excludes other processes, and in a [shared state](crate::backing) also other servers.
+#[derive(Debug)]
+#[must_use]
+pub struct FileLock {
+    // The lease commits when it ends, so it has to end before the next process can write.
+    _lease: Lease,
+    file: File,
+}
+
+impl FileLock {
+    /// Opens or creates a file, and locks it. Returns `None` if somebody else has the lock for longer than `wait`.
+    pub fn take(path: &Path, access: Access, wait: Wait) -> io::Result<Option<Self>> {
+        let _visit = backing::visit(path)?;
+        let file = open(path)?;
+        if !lock_here(&file, access, wait)? {
+            return Ok(None);
+        }
+        let lease = backing::lease(path, access, wait)?;
+        Ok(lease.map(|lease| Self {
+            _lease: lease,
+            file,
+        }))
+    }
+
+    /// Waits for the exclusive lock of a file.
+    pub fn wait(path: &Path) -> io::Result<Self> {
+        Self::take(path, Access::Exclusive, Wait::Forever)?.ok_or_else(|| Errno::WOULDBLOCK.into())
+    }
+
+    /// Returns the open file. Other servers do not see its content.
+    #[must_use]
+    pub fn file(&self) -> &File {
+        &self.file
+    }
+}
+
+/// Opens or creates the file at `path`, and tries to lock it on this machine until it is closed.
 ///
 /// Returns the file, and `true` if it is locked now. Returns `false` if another process holds the lock.
 ///
 /// # Errors
 /// The file cannot be opened or locked.
 pub fn try_lock(path: &Path) -> io::Result<(File, bool)> {
-    let file = private_file()
+    let file = open(path)?;
+    let is_locked = lock_here(&file, Access::Exclusive, Wait::Never)?;
+    Ok((file, is_locked))
+}
+
+fn open(path: &Path) -> io::Result<File> {
+    private_file()
         .read(true)
         .create(true)
         .truncate(false)
-        .open(path)?;
-    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => Ok((file, true)),
-        Err(Errno::WOULDBLOCK) => Ok((file, false)),
-        Err(errno) => Err(errno.into()),
+        .open(path)
+}
+
+fn lock_here(file: &File, access: Access, wait: Wait) -> io::Result<bool> {
+    let operation = match (access, wait) {
+        (Access::Shared, Wait::Forever) => FlockOperation::LockShared,
+        (Access::Exclusive, Wait::Forever) => FlockOperation::LockExclusive,
+        (Access::Shared, _) => FlockOperation::NonBlockingLockShared,
+        (Access::Exclusive, _) => FlockOperation::NonBlockingLockExclusive,
+    };
+    let began = Instant::now();
+    loop {
+        match (rustix::io::retry_on_intr(|| flock(file, operation)), wait) {
+            (Ok(()), _) => return Ok(true),
+            (Err(Errno::WOULDBLOCK), Wait::AtMost(limit)) if began.elapsed() < limit => {
+                std::thread::sleep(POLL_INTERVAL)
+            }
+            (Err(Errno::WOULDBLOCK), _) => return Ok(false),
+            (Err(errno), _) => return Err(errno.into()),
+        }
     }
 }
