@@ -1,0 +1,143 @@
+//! The private directory of a cache. Each process makes a new one, and deletes those of dead processes.
+
+use std::{
+    fs::{self, DirBuilder, File, FileTimes, Permissions},
+    io,
+    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt},
+    path::{Path, PathBuf},
+    time::SystemTime,
+};
+
+use rustix::fs::{FlockOperation, flock};
+use store::backing::{SERVER, TENANTS};
+
+const PREFIX: &str = "souverain-cache-";
+/// Tells backup programs to skip the directory, which has keys in clear text.
+const TAG: &str = "CACHEDIR.TAG";
+const TAG_CONTENT: &str = "Signature: 8a477f597d28d172789f06886806bc55\n";
+const CANARIES_MAX: usize = 4096;
+
+pub(crate) struct CacheDirectory {
+    pub(crate) root: PathBuf,
+    /// Files that a program deletes first if it wipes the cache: by name, by age, or in the order of the listing.
+    canaries: [PathBuf; 2],
+    /// `systemd-tmpfiles` also spares a locked directory.
+    _lock: File,
+}
+
+impl CacheDirectory {
+    pub(crate) fn create(parent: &Path) -> io::Result<Self> {
+        create_private(parent)?;
+        let parent = parent.canonicalize()?;
+        for entry in fs::read_dir(&parent)?.flatten() {
+            if entry
+                .file_name()
+                .as_encoded_bytes()
+                .starts_with(PREFIX.as_bytes())
+            {
+                let _ = remove_if_abandoned(&entry.path());
+            }
+        }
+        let root = tempfile::Builder::new()
+            .prefix(PREFIX)
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir_in(parent)?
+            .keep();
+        let lock = File::open(&root)?;
+        flock(&lock, FlockOperation::LockExclusive)?;
+        let oldest = add_canary(&root, 0)?;
+        fs::write(root.join(TAG), TAG_CONTENT)?;
+        create_private(&root.join(SERVER))?;
+        create_private(&root.join(TENANTS))?;
+        Ok(Self {
+            canaries: [oldest, first_file(&root)?],
+            root,
+            _lock: lock,
+        })
+    }
+
+    /// Returns true if somebody else has begun to delete the cache. Missing files are then no changes to commit.
+    pub(crate) fn is_wiped(&self) -> bool {
+        !self.canaries.iter().all(|canary| canary.exists())
+    }
+
+    pub(crate) fn remove(&self) {
+        // The next process deletes what remains.
+        let _ = remove(&self.root);
+    }
+}
+
+pub(crate) fn create_private(path: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+/// Deletes the tag after the homes, so that an interrupted deletion is continued.
+fn remove(root: &Path) -> io::Result<()> {
+    for name in [SERVER, TENANTS] {
+        let _ = fs::remove_dir_all(root.join(name));
+    }
+    fs::remove_dir_all(root)
+}
+
+fn remove_if_abandoned(root: &Path) -> io::Result<()> {
+    let metadata = root.symlink_metadata()?;
+    // The owner writes the tag only after it has the lock.
+    if metadata.is_dir()
+        && metadata.uid() == rustix::process::geteuid().as_raw()
+        && root.join(TAG).exists()
+    {
+        let lock = File::open(root)?;
+        flock(&lock, FlockOperation::NonBlockingLockExclusive)?;
+        remove(root)?;
+    }
+    Ok(())
+}
+
+/// Adds files until one precedes the directories in the listing, and returns it.
+fn first_file(root: &Path) -> io::Result<PathBuf> {
+    for number in 1..CANARIES_MAX {
+        let first = fs::read_dir(root)?
+            .next()
+            .transpose()?
+            .map(|entry| entry.path());
+        if let Some(file) = first.filter(|path| path.is_file()) {
+            return Ok(file);
+        }
+        add_canary(root, number)?;
+    }
+    Ok(root.join(TAG))
+}
+
+fn add_canary(root: &Path, number: usize) -> io::Result<PathBuf> {
+    let path = root.join(format!("canary-{number}"));
+    let times = FileTimes::new()
+        .set_accessed(SystemTime::UNIX_EPOCH)
+        .set_modified(SystemTime::UNIX_EPOCH);
+    File::create(&path)?.set_times(times)?;
+    Ok(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deletes_only_the_caches_of_dead_processes() {
+        let parent = tempfile::tempdir().unwrap();
+        let foreign = parent.path().join(format!("{PREFIX}notes"));
+        fs::create_dir(&foreign).unwrap();
+        let alive = CacheDirectory::create(parent.path()).unwrap();
+        let dead = CacheDirectory::create(parent.path()).unwrap().root;
+        CacheDirectory::create(parent.path()).unwrap();
+        assert!(foreign.exists() && !alive.is_wiped() && !dead.exists());
+    }
+
+    #[test]
+    fn notices_a_wipe_before_it_reaches_a_home() {
+        let parent = tempfile::tempdir().unwrap();
+        let cache = CacheDirectory::create(parent.path()).unwrap();
+        let first = fs::read_dir(&cache.root).unwrap().next().unwrap().unwrap();
+        fs::remove_file(first.path()).unwrap();
+        assert!(cache.is_wiped());
+    }
+}
