@@ -96,6 +96,7 @@ pub(super) fn run_in(
     let planned = Planned::new(search, keys, on_event)?;
     if dry_run {
         warn_of_gaps(search.session, &[], &planned.erasure.gaps)?;
+        Tenants::read(&search.home).preview(search.session, search.tenants.limit())?;
     }
     match dry_run || !planned.erasure.knows_person() {
         true => Ok(None),

@@ -56,6 +56,8 @@ impl Tenants {
             Vec::new()
         });
         for hosted in all {
+            // If this fails, so does each read below.
+            let _visit = store::backing::visit(&hosted.path);
             if hosted
                 .state
                 .as_ref()
@@ -249,6 +251,7 @@ impl Tenants {
     pub(super) fn publish(&mut self, session: &Session, forwarded: Forwarded) -> Published {
         let mut reached = BTreeSet::new();
         for (path, recorded) in forwarded {
+            let _visit = store::backing::visit(&path);
             let name = name_of(&path);
             match (recorded.map_err(Error::from)).and_then(|()| publish(session, &path)) {
                 Ok(false) => {
@@ -266,6 +269,33 @@ impl Tenants {
                 }
             }
         }
+        let unnoted = self.find_unnoted(session, &reached);
+        Published {
+            reached,
+            unnoted,
+            is_complete: self.failures.is_empty(),
+        }
+    }
+
+    /// Gives a dry run the warning about deliveries without notes.
+    pub(super) fn preview(
+        mut self,
+        session: &Session,
+        limit: Option<&TenantName>,
+    ) -> Result<(), Error> {
+        if let Some(limit) = limit {
+            self.cover_only(limit);
+        }
+        self.find_unnoted(session, &BTreeSet::new());
+        self.warn_of_unnoted(session)
+    }
+
+    /// Records the tenants that have deliveries without notes. Returns the tables of these deliveries for the `reached` homes.
+    fn find_unnoted(
+        &mut self,
+        session: &Session,
+        reached: &BTreeSet<PathBuf>,
+    ) -> BTreeMap<PathBuf, BTreeSet<BTreeSet<String>>> {
         let mut unnoted = BTreeMap::new();
         for path in reached.union(&self.covered) {
             let lists = unnoted_tables(session, path).unwrap_or_else(|_| {
@@ -280,14 +310,10 @@ impl Tenants {
                 }
             }
         }
-        Published {
-            reached,
-            unnoted,
-            is_complete: self.failures.is_empty(),
-        }
+        unnoted
     }
 
-    pub(super) fn report_failures(&self, session: &Session) -> Result<(), Error> {
+    fn warn_of_unnoted(&self, session: &Session) -> Result<(), Error> {
         if !self.unnoted.is_empty() {
             let text = format!(
                 "the server cannot know whether, and with which identifiers, the person is in the deliveries that an earlier release made for {}; \
@@ -297,6 +323,11 @@ impl Tenants {
             );
             session.warn("personal-data", Printable(&text))?;
         }
+        Ok(())
+    }
+
+    pub(super) fn report_failures(&self, session: &Session) -> Result<(), Error> {
+        self.warn_of_unnoted(session)?;
         if !self.paused.is_empty() {
             let text = format!(
                 "these tenants get the erasure as soon as `souverain tenant confirm-restore` has ended their pause: {}",

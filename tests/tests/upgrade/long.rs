@@ -165,6 +165,11 @@ fn erasure_names_the_tenants_with_a_delivery_from_a_downgrade() {
 
     let line = format!("--home home {deliver}");
     CommandOutput::run(&mut old_command(&build, &files, &line)).succeeded();
+    assert!(
+        today("subject erase gone@example.org --dry-run")
+            .stderr
+            .contains("6 tenants: t1,")
+    );
     for _ in 0..3 {
         let warnings = erase();
         assert!(
