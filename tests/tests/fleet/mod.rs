@@ -1,0 +1,11 @@
+//! Several servers on PostgreSQL and a bucket.
+
+mod blocks;
+mod commands;
+mod containers;
+mod homes;
+mod monitor;
+mod refusals;
+mod roster;
+mod rounds;
+mod servers;
