@@ -82,7 +82,15 @@ impl Homes {
                 .report("check a home", self.check_shared(service, tenant))
                 .unwrap_or(true);
         }
-        let files = stamps(&tenant.home, &["head", "log/own", "plans", SOCKET]);
+        let files = stamps(
+            &tenant.home,
+            &[
+                store::Store::head_name(&tenant.home),
+                "log/own",
+                "plans",
+                SOCKET,
+            ],
+        );
         let mut now = Checked {
             revision: tenant.revision,
             stamps: [&tenant.stamps[..], &files, &copies::stamps(tenant)].concat(),
