@@ -51,6 +51,7 @@ mod registry;
 pub mod roots;
 mod scalars;
 pub mod sqlite;
+pub mod state_database;
 mod table_file;
 mod wire;
 

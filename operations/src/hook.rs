@@ -39,7 +39,9 @@ impl Hook<'_> {
         interruptible: bool,
     ) -> Result<(), Error> {
         let name = &self.name;
+        store::backing::check_leases()?;
         let mut shell = Command::new("sh");
+        connectors::state_database::withhold(&mut shell);
         if let Some(directory) = self.directory {
             shell.current_dir(directory);
         }

@@ -99,6 +99,7 @@ impl Scratch {
 /// Returns true if these words can run the program that follows them.
 fn can_run(prefix: &[&str]) -> bool {
     let mut trial = Command::new(prefix[0]);
+    connectors::state_database::withhold(&mut trial);
     trial.args(&prefix[1..]).arg("true").stderr(Stdio::null());
     trial.status().is_ok_and(|end| end.success())
 }

@@ -83,6 +83,7 @@ impl<'a> Tool<'a> {
     /// Prepares the guard. Its further arguments are the program.
     fn guarded(scratch: &'a Scratch, name: &'static str, signal: &str) -> Self {
         let mut command = Command::new("/bin/sh");
+        connectors::state_database::withhold(&mut command);
         command.args(["-c", GUARD, "sh", signal]);
         for (variable, _) in std::env::vars_os() {
             let mut prefixes = connectors::servers().map(|server| server.variable_prefix());

@@ -125,6 +125,7 @@ impl Dumper {
 
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(self.directory.join(program));
+        crate::state_database::withhold(&mut command);
         for (name, _) in std::env::vars_os() {
             if name.as_encoded_bytes().starts_with(b"PG") {
                 command.env_remove(name);
@@ -154,6 +155,7 @@ fn candidates() -> Vec<PathBuf> {
 
 fn major_version(directory: &Path) -> Option<u32> {
     let mut command = Command::new(directory.join("pg_dump"));
+    crate::state_database::withhold(&mut command);
     let text = String::from_utf8(command.arg("--version").output().ok()?.stdout).ok()?;
     let version = text.split_once(") ")?.1;
     let digits = version.bytes().take_while(u8::is_ascii_digit).count();

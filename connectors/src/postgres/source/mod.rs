@@ -62,6 +62,9 @@ use crate::postgres::{
 const ATTEMPTS_MAX: u32 = 20;
 /// Minimum server version. Older ones lack parts of the catalog that the export reads.
 const SERVER_VERSION_MIN: u32 = 12;
+/// Query that recognises the state database of several servers.
+const IS_STATE: &str = "SELECT EXISTS (SELECT FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = pronamespace \
+                        WHERE nspname = 'souverain' AND proname = 'fence')";
 
 /// PostgreSQL database to export.
 #[derive(Debug)]
@@ -105,6 +108,14 @@ impl PostgresSource {
                     "cannot export from PostgreSQL {version}: it is older than version 12"
                 ),
             });
+        }
+        if store::backing::installed().is_some()
+            && client
+                .value::<bool>(IS_STATE)
+                .map_err(failed("cannot read the catalog"))?
+        {
+            let what = crate::state_database::REFUSAL.to_owned();
+            return Err(SourceError::Unsupported { what });
         }
         Ok(Self {
             dumper: Dumper::find(major).map_err(failed("cannot export the schema"))?,
