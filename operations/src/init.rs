@@ -6,7 +6,7 @@ use snapshot::home::{self, Home, InitOptions};
 use store::Store;
 use tlog::{OwnLog, now_ms};
 
-use crate::{Error, Session};
+use crate::{Error, Session, shared_state};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -59,6 +59,7 @@ pub fn run(session: &Session, options: &Options) -> Result<Report, Error> {
             )),
         );
     }
+    let _lease = shared_state::lease_for_creation(&path)?;
     let home = Home::init(&session.home()?, &options)?;
     drop(Store::open(home.path(), "init")?);
     let recipients = home.default_recipients()?;

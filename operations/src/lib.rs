@@ -104,6 +104,8 @@ pub mod session;
 #[doc(hidden)]
 pub mod settings;
 pub mod share;
+#[doc(hidden)]
+pub mod shared_state;
 pub mod show;
 pub mod stats;
 pub mod status;

@@ -207,7 +207,10 @@ fn inputs<'a>(
             .collect(),
         program: match is_default_home {
             true => "souverain".to_owned(),
-            false => format!("souverain --home {}", quote(home.path().display())),
+            false => format!(
+                "souverain --home {}",
+                quote(store::backing::portable_path(home.path()).display())
+            ),
         },
         progress: session.progress.clone(),
     })

@@ -5,9 +5,10 @@ use std::path::Path;
 use holders::copies::{Address, CopyError, Options as HolderOptions, Settings};
 use protocol::{bitswap::Schedule, log::entry::Action};
 use snapshot::{disk::deletion, home::Home, name::Name};
+use store::backing;
 
 use super::{Event, Holder, OnEvent, StorageOptions, storage::is_s3};
-use crate::{Error, ErrorCode, Session, input::Age};
+use crate::{Error, ErrorCode, Session, input::Age, shared_state};
 
 /// Holder to add. Options that are `None` keep their values if the holder exists.
 #[derive(Clone, Debug, clap::Args)]
@@ -57,6 +58,10 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
 fn add(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
     let home = session.open_home()?;
     let address = options.address(session)?;
+    if backing::of(home.path()).is_some() && matches!(address, Address::Directory(_)) {
+        return Err(shared_state::needs_local_home("a directory as a holder")
+            .with_hint("use a bucket, which all servers reach"));
+    }
     let _lock = session.lock(
         &home.path().join("holders.lock"),
         "another `souverain copy add`",
@@ -69,7 +74,7 @@ fn add(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<()
     };
     session.log_entry.begin(&home, Action::HOLDER_ADD)?;
     session.log_entry.add_holder(&settings.address.in_log());
-    let warnings = settings.add(session.caller(&home))?;
+    let warnings = test_and_save(session, &home, &mut settings)?;
     session.log_entry.record_success()?;
     on_event(Event::Holder(&Holder::of(&home, &settings)?))?;
     for warning in warnings {
@@ -85,6 +90,33 @@ fn add(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<()
     }
     super::shared::pass_on(session, &home, &settings.name)?;
     explain(session, &settings)
+}
+
+/// Returns the warnings about the holder. A shared state gets a copy of the credentials, so that every server has them.
+fn test_and_save(
+    session: &Session,
+    home: &Home,
+    settings: &mut Settings,
+) -> Result<Vec<String>, Error> {
+    let is_outside =
+        |file: &&Path| backing::of(home.path()).is_some() && backing::of(file).is_none();
+    let Some(file) = settings.options.credentials.as_deref().filter(is_outside) else {
+        return Ok(settings.add(session.caller(home))?);
+    };
+    let content = shared_state::read_file(file)?;
+    let kept = shared_state::credentials_file(home.path(), &settings.name);
+    // Wrong credentials must not replace those that work.
+    let trial = kept.with_extension(session.id.to_string());
+    shared_state::write_file(&trial, &content)?;
+    settings.options.credentials = Some(trial.clone());
+    let tested = settings.add(session.caller(home));
+    if tested.is_ok() {
+        shared_state::write_file(&kept, &content)?;
+        settings.options.credentials = Some(kept);
+        settings.save(home.path())?;
+    }
+    std::fs::remove_file(trial)?;
+    Ok(tested?)
 }
 
 impl Options {

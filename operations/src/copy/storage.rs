@@ -28,7 +28,7 @@ impl StorageOptions {
         let credentials = match &self.credentials {
             Some(path) => Some(std::path::absolute(secrets::require_file(
                 "--credentials",
-                path,
+                &store::backing::local_path(path),
             )?)?),
             None => earlier.credentials,
         };

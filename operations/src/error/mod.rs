@@ -11,6 +11,6 @@ mod value;
 
 pub use code::ErrorCode;
 #[doc(hidden)]
-pub use redaction::redact;
+pub use redaction::{redact, without_cache};
 pub(crate) use shortage::Shortage;
 pub use value::{EXIT_BUG, Error};

@@ -3,6 +3,7 @@
 use std::{path::Path, sync::LazyLock};
 
 use snapshot::location;
+use store::backing;
 
 /// Replaces the program's arguments that may hold a password, as [`location::redact`] does, wherever a text repeats them.
 pub fn redact(text: String) -> String {
@@ -12,7 +13,15 @@ pub fn redact(text: String) -> String {
             .flat_map(|argument| replacements(&argument.to_string_lossy()))
             .collect()
     });
-    replace_all(text, &REPLACEMENTS)
+    without_cache(replace_all(text, &REPLACEMENTS))
+}
+
+/// Replaces the directory that caches a shared state by the name that all commands understand.
+pub fn without_cache(text: String) -> String {
+    match backing::installed() {
+        Some(state) => text.replace(&*state.root().to_string_lossy(), backing::PORTABLE_ROOT),
+        None => text,
+    }
 }
 
 fn replace_all(text: String, replacements: &[(String, String)]) -> String {

@@ -16,10 +16,7 @@ mod rules;
 mod series;
 mod thinning;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs::File,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
 use network::sharing::{self, Share};
@@ -30,6 +27,7 @@ use snapshot::{
     home::Home,
 };
 use store::Store;
+use store::file_lock::FileLock;
 
 pub(crate) use self::thinning::Thinning;
 pub use self::{
@@ -72,7 +70,7 @@ pub struct Planned<'a> {
     pins: Pins,
     work: Work,
     /// Until the end, no other command can forget newer snapshots, so that one of these becomes the newest.
-    _lock: Option<File>,
+    _lock: Option<FileLock>,
 }
 
 enum Work {
@@ -374,7 +372,7 @@ fn record_erased(
 }
 
 /// Keeps other `forget` commands from running until the returned file is closed. Waits for a running one.
-fn lock(session: &Session, home: &Home) -> Result<File, Error> {
+fn lock(session: &Session, home: &Home) -> Result<FileLock, Error> {
     session.lock(
         &home.path().join("forget.lock"),
         "another `souverain forget`",

@@ -11,11 +11,10 @@ mod report;
 mod target;
 mod update;
 
-use std::fs::File;
-
 pub use delivery::live_copy::Health;
 use delivery::{live_copy::Lock, subscription::Subscription};
 use snapshot::home::Home;
+use store::file_lock::FileLock;
 
 pub(crate) use self::{check::verify, options::remove_all, update::update};
 pub use self::{
@@ -31,7 +30,7 @@ fn lock(
     home: &Home,
     subscription: &Subscription,
     lock: Lock,
-) -> Result<File, Error> {
+) -> Result<FileLock, Error> {
     session.lock(
         &lock.path(home.path(), subscription)?,
         "another command that updates live copies",

@@ -14,6 +14,7 @@ use snapshot::{
     keys::RecipientSet,
     name::Name,
 };
+use store::file_lock::FileLock;
 use tlog::{OwnLog, add_auditors, now_ms, remove_auditors};
 
 use crate::{Error, ErrorCode, Session, input::listen_address, text::Printable};
@@ -210,7 +211,7 @@ fn peer_name(text: &str) -> Result<Name, String> {
 }
 
 /// Keeps other commands from changing members and groups, until the returned file is closed.
-pub(crate) fn lock_names(session: &Session, home: &Home) -> Result<std::fs::File, Error> {
+pub(crate) fn lock_names(session: &Session, home: &Home) -> Result<FileLock, Error> {
     session.lock(
         &home.path().join("names.lock"),
         "another command that changes peers or groups",

@@ -1,7 +1,7 @@
 //! Adds and changes plans. The rest of the file stays as it is, with its comments.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, DirBuilder},
     io,
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
@@ -9,14 +9,15 @@ use std::{
 
 use privacy::map::Map;
 use snapshot::{disk::durable_file, name::Name};
+use store::{backing, file_lock::FileLock};
 use toml_edit::{Document, DocumentMut, Item, TableLike};
 
 use super::{
-    Plan, Setting, Stage, file, frequent, lines, select,
+    Intake, Plan, Setting, Stage, file, frequent, lines, select,
     setting::{quoted_key, spelling, split_key, table_of},
     split_source, state,
 };
-use crate::{Error, ErrorCode, Session, text::Printable};
+use crate::{Error, ErrorCode, Session, shared_state::needs_local_home, text::Printable};
 
 /// Change of `plans.toml` that is checked, but not written. Other changes wait until it is dropped.
 pub struct Planned {
@@ -28,7 +29,8 @@ pub struct Planned {
     after: String,
     /// Id of the session, if the change drops or lengthens a short promise.
     ends_promise: Option<[u8; 16]>,
-    _lock: File,
+    intake: Intake,
+    _lock: FileLock,
 }
 
 /// Prepares a new plan. Relative paths in the settings become absolute.
@@ -125,6 +127,13 @@ pub fn prepare_set(
 impl Plan {
     /// Refuses settings that only existing plans may keep. `before` is the text of `plans.toml` before the change.
     pub fn check_change(&self, before: &str) -> Result<(), Error> {
+        if backing::installed().is_some() {
+            self.check_shareable()?;
+            if self.export.tenant.tenants.is_some() {
+                return Err(needs_local_home("`--tenants`")
+                    .with_hint("leave it out: the state has the tenants"));
+            }
+        }
         let plans = file::parse(Path::new(""), before).unwrap_or_default();
         let earlier = plans.iter().find(|plan| plan.name == self.name);
         (self.export.tenant).refuse_unnamed_files(earlier.map(|plan| &plan.export.tenant))
@@ -134,10 +143,10 @@ impl Plan {
 impl Planned {
     fn checked(
         path: PathBuf,
-        lock: File,
+        lock: FileLock,
         name: &str,
-        text: String,
-        after: String,
+        mut text: String,
+        mut after: String,
         label: &str,
     ) -> Result<Self, Error> {
         // The file does not have these lines yet, so an error should not name it.
@@ -150,8 +159,15 @@ impl Planned {
             return Err(Error::failed(message));
         }
         let plan = select(plans, name)?;
-        plan.check_change(&file::text(&path)?)?;
+        let before = file::text(&path)?;
+        plan.check_change(&before)?;
+        // `plan` keeps the original files, so that a dry run can try it.
+        let intake = Intake::prepare(&path.with_file_name(""), &mut after, Some(name), &before)?;
+        if backing::of(&path).is_some() {
+            (text, _) = lines::cut(&after, document_with(&path, &after, name)?.as_table(), name);
+        }
         Ok(Self {
+            intake,
             plan,
             path,
             text,
@@ -169,8 +185,10 @@ impl Planned {
 
     /// Writes the file.
     pub fn apply(&self) -> Result<(), Error> {
+        self.intake.apply()?;
+        let saved = select(super::parse(&self.text)?, &self.plan.name)?;
         // No round has shown yet what the map withholds, so the first one must at least find its owners.
-        if let Some(map) = self.plan.export.tenant.rows.map_file()
+        if let Some(map) = saved.export.tenant.rows.map_file()
             && self.plan.delivers()
             && Map::read(map).is_ok_and(|map| map.has_owners())
         {
@@ -183,7 +201,7 @@ impl Planned {
                 &home,
                 &self.plan.name,
                 "owners",
-                map.as_os_str().as_encoded_bytes(),
+                backing::portable_path(map).as_os_str().as_encoded_bytes(),
             )?;
         }
         write(&self.path, &self.after)?;
@@ -272,7 +290,7 @@ fn text_of(name: &str, settings: &[Setting]) -> Result<String, Error> {
 }
 
 /// Locks the file of a home. Returns its path, the lock and its text.
-pub(super) fn open(session: &Session, home: &Path) -> Result<(PathBuf, File, String), Error> {
+pub(super) fn open(session: &Session, home: &Path) -> Result<(PathBuf, FileLock, String), Error> {
     let lock = session.lock(&home.join("plans.lock"), "another `souverain plan add`")?;
     let path = file::path(home);
     let text = file::text(&path)?;

@@ -10,7 +10,9 @@ use serde::{Deserialize, de::IntoDeserializer};
 use toml_edit::{Item, TableLike, Value};
 
 use super::{
-    Schedule, split_source,
+    Schedule,
+    intake::local_value,
+    split_source,
     stage::{Stage, is_path},
 };
 use crate::{
@@ -218,7 +220,10 @@ impl Entry<'_> {
         {
             self.require_absolute(path)?;
         }
-        Ok(values.into())
+        Ok(values
+            .into_iter()
+            .map(|value| local_value(option.name, value))
+            .collect())
     }
 }
 

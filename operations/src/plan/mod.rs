@@ -7,6 +7,7 @@ mod edit;
 mod entry;
 mod file;
 pub(crate) mod frequent;
+mod intake;
 mod lines;
 mod owners;
 pub(crate) mod promised;
@@ -26,6 +27,8 @@ use std::{
 use jiff::Span;
 use protocol::manifest::WarningKind;
 
+#[doc(hidden)]
+pub use self::intake::Intake;
 pub(crate) use self::owners::UNDECIDED;
 pub use self::{
     deliveries::DatabaseTenant,
@@ -96,6 +99,7 @@ pub struct Plan {
 
 /// Returns the plans of a home, in the order of the file.
 pub fn read(home: &Path) -> Result<Vec<Plan>, Error> {
+    let _visit = store::backing::visit(home)?;
     let path = file::path(home);
     file::parse(&path, &file::text(&path)?)
 }

@@ -9,6 +9,7 @@ use std::{
 
 use delivery::{Account, homes, roster::Roster, rounds};
 use snapshot::home::Home;
+use store::backing;
 
 use super::state;
 use crate::Error;
@@ -27,9 +28,14 @@ pub(super) fn end_promises(home: &Path, plan: &str, session: [u8; 16]) -> Result
         read => read.map_err(|cause| Error::cannot_read(&file, &cause))?,
     };
     let mut outcome = Ok(());
-    for hosted in homes::list(Path::new(&OsString::from_vec(directory)))? {
-        delivery::state::ask_for_hosted(&hosted.path, session);
-        let end = || Ok(Account::new(&Home::open(&hosted.path)?, session).end_promise(plan)?);
+    for hosted in homes::list(&backing::local_path(Path::new(&OsString::from_vec(
+        directory,
+    ))))? {
+        let end = || {
+            let _visit = backing::visit(&hosted.path)?;
+            delivery::state::ask_for_hosted(&hosted.path, session);
+            Ok(Account::new(&Home::open(&hosted.path)?, session).end_promise(plan)?)
+        };
         let within =
             |error: Error| error.within(format!("cannot end the promise to {}", hosted.name));
         outcome = outcome.and(end().map_err(within));
@@ -68,6 +74,6 @@ pub(super) fn require_homes(home: &Path, plan: &str) -> Result<(), Error> {
 
 /// Keeps the directory for [`end_promises`], because only the command line of a run may name it.
 pub(crate) fn remember(home: &Path, plan: &str, directory: &Path) -> Result<(), Error> {
-    let directory = path::absolute(directory)?;
+    let directory = backing::portable_path(&path::absolute(directory)?);
     state::keep(home, plan, PROMISED, directory.as_os_str().as_bytes())
 }

@@ -56,8 +56,7 @@ impl Removal {
     /// Waits until a run of the plan has ended, and deletes the lines and the files. Fails if the plan was changed meanwhile.
     pub fn apply(&mut self, session: &Session) -> Result<(), Error> {
         let (home, name) = (session.open_home()?, &self.name);
-        let has_run = !existing(home.path(), name, &["lock"]).is_empty();
-        let run = has_run
+        let run = state::has_run(home.path(), name)
             .then(|| state::wait(session, home.path(), name))
             .transpose()?;
         let (path, _lock, before) = open(session, home.path())?;
@@ -77,10 +76,11 @@ impl Removal {
         // A later plan of this name must not inherit the result of a run, or the mark of a killed one.
         self.results = existing(home.path(), name, &state::RESULTS);
         let deleted = self.results.iter().try_for_each(fs::remove_file);
-        (deleted.and_then(|()| run.map_or(Ok(()), |lock| lock.set_len(0)))).map_err(|cause| {
-            Error::failed("the plan is removed, but not the result of its last run")
-                .with_cause(&cause)
-        })?;
+        (deleted.and_then(|()| run.map_or(Ok(()), |_lock| state::forget_start(home.path(), name))))
+            .map_err(|cause| {
+                Error::failed("the plan is removed, but not the result of its last run")
+                    .with_cause(&cause)
+            })?;
         let ended = match is_tag(name) {
             true => super::promised::end_promises(home.path(), name, session.id.into_bytes()),
             false => Ok(()),

@@ -7,18 +7,24 @@
 //!
 //! A plan with `every` has the caches `NAME.stamps`, `NAME.sums` and `NAME.mirrored`. A continuous run locks `NAME.continuous.lock`. Each run
 //! then waits for `NAME.lock` with `NAME.queue.lock` locked, so that the next round cannot overtake it.
+//!
+//! Servers do not share the content of a lock, so a shared state has the start of a run in `NAME.began`.
 
 use std::{
-    fs::{self, DirBuilder, File},
-    io::{self, Read},
-    os::unix::fs::{DirBuilderExt, FileExt},
+    fs::{self, DirBuilder},
+    io::{self, Write},
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
 use protocol::manifest::is_tag;
 use serde::{Deserialize, Serialize};
 use snapshot::disk::durable_file;
-use store::file_lock::try_lock;
+use store::{
+    backing::{self, Access, Wait},
+    file_lock::{FileLock, try_lock},
+    private_file,
+};
 
 use crate::{Error, Session};
 
@@ -74,12 +80,14 @@ impl LastRun {
         if !is_tag(plan) {
             return Ok(());
         }
+        let _visit = backing::visit(home)?;
         create_directory(home)?;
-        let (file, true) = try_lock(&path(home, plan, "lock"))? else {
+        let Some(lock) = try_take(home, plan)? else {
             return Ok(());
         };
         let lock = PlanLock {
-            file,
+            _lock: lock,
+            start: start_file(home, plan),
             result: path(home, plan, "json"),
             killed: Vec::new(),
         };
@@ -88,7 +96,8 @@ impl LastRun {
 
     /// Returns the result of the last run that ended or was killed.
     pub fn read(home: &Path, plan: &str) -> Result<Option<Self>, Error> {
-        if let Some(time) = killed_run(&path(home, plan, "lock")) {
+        let _visit = backing::visit(home)?;
+        if let Some(time) = killed_run(home, plan) {
             let error = Some("the run was killed".to_owned());
             return Ok(Some(Self {
                 time,
@@ -117,26 +126,45 @@ fn last_delivery(result: &Path) -> Option<String> {
 /// Returns true while a plan runs, in any process.
 #[must_use]
 pub fn is_running(home: &Path, plan: &str) -> bool {
-    let lock = path(home, plan, "lock");
-    lock.metadata().is_ok_and(|found| found.len() > 0)
-        && try_lock(&lock).is_ok_and(|(_, is_locked)| !is_locked)
+    has_begun(home, plan) && is_locked(&path(home, plan, "lock"))
 }
 
 /// Returns the start of the last run if it ended without a result.
-fn killed_run(lock: &Path) -> Option<String> {
+fn killed_run(home: &Path, plan: &str) -> Option<String> {
     // Most files are empty. Locking them could delay a run that begins now.
-    if lock.metadata().ok()?.len() == 0 {
+    if !has_begun(home, plan) {
         return None;
     }
-    let (mut file, is_locked) = try_lock(lock).ok()?;
-    let mut began = String::new();
-    file.read_to_string(&mut began).ok()?;
-    (is_locked && !began.is_empty()).then_some(began)
+    let _lock = try_take(home, plan).ok()??;
+    fs::read_to_string(start_file(home, plan))
+        .ok()
+        .filter(|began| !began.is_empty())
+}
+
+fn has_begun(home: &Path, plan: &str) -> bool {
+    start_file(home, plan)
+        .metadata()
+        .is_ok_and(|found| found.len() > 0)
+}
+
+fn start_file(home: &Path, plan: &str) -> PathBuf {
+    path(home, plan, backing::of(home).map_or("lock", |_| "began"))
+}
+
+fn try_take(home: &Path, plan: &str) -> io::Result<Option<FileLock>> {
+    FileLock::take(&path(home, plan, "lock"), Access::Exclusive, Wait::Never)
+}
+
+/// Returns true if a process has a lock, on this server or on another one.
+fn is_locked(lock: &Path) -> bool {
+    try_lock(lock).is_ok_and(|(_, is_taken)| !is_taken)
+        || backing::of(lock).is_some_and(|state| state.is_leased_elsewhere(lock).unwrap_or(false))
 }
 
 /// Lock of a running plan. Other runs of the same plan wait until it is dropped.
 pub(crate) struct PlanLock {
-    file: File,
+    _lock: FileLock,
+    start: PathBuf,
     result: PathBuf,
     /// Start of the run before this one if it was killed, and otherwise empty.
     killed: Vec<u8>,
@@ -150,12 +178,16 @@ impl PlanLock {
             Error::failed(format!("cannot lock {}", path.display())).with_cause(&cause)
         };
         create_directory(home).map_err(cannot_lock)?;
-        let mut file = wait(session, home, plan)?;
-        let mut killed = Vec::new();
-        file.read_to_end(&mut killed).map_err(cannot_lock)?;
-        rewrite(&file, session.now().as_bytes()).map_err(cannot_lock)?;
+        let lock = wait(session, home, plan)?;
+        let start = start_file(home, plan);
+        let killed = match fs::read(&start) {
+            Err(cause) if cause.kind() == io::ErrorKind::NotFound => Vec::new(),
+            read => read.map_err(cannot_lock)?,
+        };
+        rewrite(&start, session.now().as_bytes()).map_err(cannot_lock)?;
         Ok(Self {
-            file,
+            _lock: lock,
+            start,
             killed,
             result: self::path(home, plan, "json"),
         })
@@ -163,7 +195,7 @@ impl PlanLock {
 
     /// Ends the run without a result of its own.
     pub(crate) fn keep_last_result(&self) -> Result<(), Error> {
-        rewrite(&self.file, &self.killed).map_err(|cause| {
+        rewrite(&self.start, &self.killed).map_err(|cause| {
             Error::failed("cannot record the end of the run in its lock").with_cause(&cause)
         })
     }
@@ -174,23 +206,39 @@ impl PlanLock {
         let text = serde_json::to_vec(&result).expect("plain structures serialize");
         let written = durable_file::replace(&self.result, &text);
         written
-            .and_then(|()| self.file.set_len(0))
+            .and_then(|()| rewrite(&self.start, b""))
             .map_err(|cause| {
                 Error::failed(format!("cannot write {}", self.result.display())).with_cause(&cause)
             })
     }
 }
 
-fn rewrite(file: &File, bytes: &[u8]) -> io::Result<()> {
-    file.set_len(0)?;
-    file.write_all_at(bytes, 0)
+/// Writes a file in place, because it can be a lock.
+fn rewrite(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    private_file()
+        .create(true)
+        .truncate(true)
+        .open(path)?
+        .write_all(bytes)?;
+    backing::commit(path)
+}
+
+/// Returns true if a run of the plan has ever begun.
+pub(super) fn has_run(home: &Path, plan: &str) -> bool {
+    is_tag(plan) && start_file(home, plan).exists()
+}
+
+/// Forgets a killed run. The caller has the lock of the plan.
+pub(super) fn forget_start(home: &Path, plan: &str) -> io::Result<()> {
+    rewrite(&start_file(home, plan), b"")
 }
 
 /// Locks a plan, as soon as no run has its lock.
-pub(super) fn wait(session: &Session, home: &Path, plan: &str) -> Result<File, Error> {
+pub(super) fn wait(session: &Session, home: &Path, plan: &str) -> Result<FileLock, Error> {
     let other = format!("another run of the plan {plan}");
-    let _place = path(home, plan, CONTINUOUS_LOCK)
-        .exists()
+    // The continuous run of another server leaves no file here.
+    let has_queue = backing::of(home).is_some() || path(home, plan, CONTINUOUS_LOCK).exists();
+    let _place = has_queue
         .then(|| session.lock(&path(home, plan, QUEUE_LOCK), &other))
         .transpose()?;
     session.lock(&path(home, plan, "lock"), &other)
@@ -198,11 +246,15 @@ pub(super) fn wait(session: &Session, home: &Path, plan: &str) -> Result<File, E
 
 /// Returns true if a command waits for the lock that a continuous run has.
 pub(crate) fn is_awaited(home: &Path, plan: &str) -> bool {
-    try_lock(&path(home, plan, QUEUE_LOCK)).is_ok_and(|(_, is_locked)| !is_locked)
+    is_locked(&path(home, plan, QUEUE_LOCK))
 }
 
-/// Waits until the plan has no other continuous run, and keeps them away until the file is closed.
-pub(crate) fn lock_continuous(session: &Session, home: &Path, plan: &str) -> Result<File, Error> {
+/// Waits until the plan has no other continuous run, and keeps them away until the lock is dropped.
+pub(crate) fn lock_continuous(
+    session: &Session,
+    home: &Path,
+    plan: &str,
+) -> Result<FileLock, Error> {
     create_directory(home)?;
     let other = format!("another continuous run of the plan {plan}");
     session.lock(&path(home, plan, CONTINUOUS_LOCK), &other)

@@ -58,7 +58,10 @@ pub(super) fn read(
         let entries = fs::read_dir(directory.join(homes::REMOVED))
             .into_iter()
             .flatten();
-        all.extend(entries.flatten().filter_map(|entry| removed(entry.path())));
+        for entry in entries.flatten() {
+            let _visit = store::backing::visit(&entry.path())?;
+            all.extend(removed(entry.path()));
+        }
     }
     Ok(all)
 }

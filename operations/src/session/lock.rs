@@ -12,7 +12,10 @@ use rustix::{
     fs::{FlockOperation, flock},
     io::Errno,
 };
-use store::file_lock::try_lock;
+use store::{
+    backing::{Access, Wait},
+    file_lock::FileLock,
+};
 
 use super::Session;
 use crate::{Error, ErrorCode};
@@ -21,10 +24,12 @@ use crate::{Error, ErrorCode};
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Session {
-    /// Locks a file, until the returned one is closed. Waits as long as the options allow. `other` names the command that
+    /// Locks a file, until the result is dropped. Waits as long as the options allow. `other` names the command that
     /// may hold the lock.
-    pub fn lock(&self, path: &Path, other: &str) -> Result<File, Error> {
-        self.wait_for(path, other, || try_lock(path))
+    pub fn lock(&self, path: &Path, other: &str) -> Result<FileLock, Error> {
+        self.wait_for(path, other, || {
+            FileLock::take(path, Access::Exclusive, Wait::Never)
+        })
     }
 
     /// Keeps `home move` from moving a home until this command ends. Waits for a running move.
@@ -46,21 +51,21 @@ impl Session {
         self.wait_for(home, "another command that uses this home", lock)
     }
 
-    fn wait_for(
+    fn wait_for<T>(
         &self,
         path: &Path,
         other: &str,
-        try_lock: impl Fn() -> io::Result<(File, bool)>,
-    ) -> Result<File, Error> {
+        try_lock: impl Fn() -> io::Result<Option<T>>,
+    ) -> Result<T, Error> {
         let began = Instant::now();
         let limit = self.wait_limit().time;
         let mut is_waiting = false;
         loop {
-            let (file, is_locked) = try_lock().map_err(|cause| {
+            let taken = try_lock().map_err(|cause| {
                 Error::failed(format!("cannot lock {}", path.display())).with_cause(&cause)
             })?;
-            if is_locked {
-                return Ok(file);
+            if let Some(lock) = taken {
+                return Ok(lock);
             }
             self.stop_if_interrupted()?;
             if limit.is_some_and(|limit| began.elapsed() >= limit) {
@@ -77,12 +82,12 @@ impl Session {
     }
 }
 
-fn try_lock_directory(path: &Path, operation: FlockOperation) -> io::Result<(File, bool)> {
+fn try_lock_directory(path: &Path, operation: FlockOperation) -> io::Result<Option<File>> {
     // The dot refuses a named pipe, which would block.
     let directory = File::open(path.join("."))?;
     match flock(&directory, operation) {
-        Ok(()) => Ok((directory, true)),
-        Err(Errno::WOULDBLOCK) => Ok((directory, false)),
+        Ok(()) => Ok(Some(directory)),
+        Err(Errno::WOULDBLOCK) => Ok(None),
         Err(errno) => Err(errno.into()),
     }
 }

@@ -38,7 +38,10 @@ use snapshot::{
     open::{OpenSnapshot, OpenSnapshotError},
     progress::Progress,
 };
-use store::{Store, WaitLimit, WaitNotice};
+use store::{
+    Store, WaitLimit, WaitNotice,
+    backing::{self, Visit},
+};
 use tlog::LogFolder;
 use uuid::Uuid;
 
@@ -53,6 +56,7 @@ pub(crate) use self::{
     frequent::Frequent,
     held::{HeldBlocks, resolve_and_hold},
     log_entry::PendingEntry,
+    round::Authorship,
     tenant::TenantSessions,
 };
 
@@ -81,6 +85,8 @@ pub struct Session {
     interrupted: Arc<AtomicBool>,
     is_overdue: AtomicBool,
     pub reporter: Reporter,
+    /// Keeps a hosted home in the cache, until the other fields are dropped.
+    visit: Result<Visit, Error>,
 }
 
 /// Settings of a session.
@@ -122,7 +128,10 @@ impl Session {
             connectors::roots::limit_to(options.within);
         }
         let reporter = Reporter::new(observer);
+        let visit =
+            |home: &PathBuf| backing::visit(home).map_err(|cause| Error::cannot_read(home, &cause));
         Self {
+            visit: options.home.as_ref().map_or(Ok(Visit::default()), visit),
             home: options.home,
             used_home: RefCell::new(None),
             labelled: OnceCell::new(),
@@ -146,6 +155,9 @@ impl Session {
 
     /// Returns the path of the home, which may not exist.
     pub fn home(&self) -> Result<PathBuf, Error> {
+        if let Err(error) = &self.visit {
+            return Err(error.clone());
+        }
         self.home.clone().ok_or_else(|| {
             Error::usage("cannot find the home of the node: HOME is not set")
                 .with_hint("pass `--home DIR` or set SOUVERAIN_HOME")

@@ -15,7 +15,11 @@ use privacy::subject::{Language, PersonalData, TenantName};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use snapshot::{clock, disk::durable_file, home::Home};
-use store::{Disk, private_file};
+use store::{
+    Disk,
+    backing::{self, Access, Lease, Wait},
+    private_file,
+};
 use uuid::Uuid;
 use zeroize::Zeroizing;
 use zip::{CompressionMethod, DateTime, ZipWriter, write::SimpleFileOptions};
@@ -42,7 +46,7 @@ struct Label {
 pub(super) struct Writer<'a> {
     home: &'a Home,
     id: Uuid,
-    _lock: File,
+    _lock: (Option<Lease>, File),
 }
 
 impl Key {
@@ -74,6 +78,7 @@ pub fn open(
     id: Uuid,
     key: &Key,
 ) -> io::Result<Option<impl Read + Seek + Send + use<>>> {
+    let _visit = backing::visit(home)?;
     let file = match File::open(path(home, id, "age")) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => return Ok(None),
         opened => opened?,
@@ -90,7 +95,10 @@ pub fn delete(home: &Path, id: Uuid) -> io::Result<()> {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,
     };
-    remove("age").and_then(|()| remove("json"))
+    let _visit = backing::visit(home)?;
+    remove("age")?;
+    remove("json")?;
+    backing::commit(home)
 }
 
 /// Deletes the downloads of an erased person, except those for other tenants.
@@ -105,7 +113,7 @@ pub(super) fn delete_marked(
         !label.marks.is_disjoint(marks) && tenants.is_none_or(|(own, other)| own == other)
     };
     let delete_all = || {
-        let _lock = lock(&directory, FlockOperation::LockExclusive)?;
+        let _lock = lock(&directory, Access::Exclusive)?;
         for entry in fs::read_dir(&directory)? {
             let name = entry?.file_name();
             let id = name
@@ -134,7 +142,7 @@ impl<'a> Writer<'a> {
     pub(super) fn new(home: &'a Home, id: Uuid) -> Result<Self, Error> {
         let directory = home.path().join(DIRECTORY);
         let created = Disk::default().create_dir(&directory);
-        let lock = created.and_then(|()| lock(&directory, FlockOperation::LockShared));
+        let lock = created.and_then(|()| lock(&directory, Access::Shared));
         Ok(Self {
             home,
             id,
@@ -172,8 +180,9 @@ impl<'a> Writer<'a> {
         let mut encrypted = create().map_err(cannot_write)?;
         write_zip(data, language, &mut encrypted)?;
         let finish = || {
-            encrypted.finish()?.into_inner()?.sync_all()?;
-            File::open(self.home.path().join(DIRECTORY))?.sync_all()
+            let directory = self.home.path().join(DIRECTORY);
+            backing::sync_before(&encrypted.finish()?.into_inner()?, &directory)?;
+            backing::sync(&File::open(&directory)?, &directory)
         };
         finish().map_err(cannot_write)
     }
@@ -256,10 +265,21 @@ fn value_of(tenant: &TenantName) -> String {
     value.clone()
 }
 
-fn lock(directory: &Path, operation: FlockOperation) -> io::Result<File> {
+fn lock(directory: &Path, access: Access) -> io::Result<(Option<Lease>, File)> {
+    // Another server may be writing the first download.
+    if backing::of(directory).is_some() {
+        Disk::default().create_dir(directory)?;
+    }
     let file = File::open(directory)?;
+    let operation = match access {
+        Access::Shared => FlockOperation::LockShared,
+        Access::Exclusive => FlockOperation::LockExclusive,
+    };
     flock(&file, operation)?;
-    Ok(file)
+    Ok((
+        backing::lease(&directory.join("lock"), access, Wait::Forever)?,
+        file,
+    ))
 }
 
 fn path(home: &Path, id: Uuid, extension: &str) -> PathBuf {

@@ -21,6 +21,7 @@ use protocol::{keys::ClassIdentity, log::entry::Action};
 use serde::Serialize;
 use serde_json::json;
 use snapshot::home::{Home, write_private};
+use store::file_lock::FileLock;
 use zeroize::Zeroizing;
 
 pub use self::from_mirror::{MirrorOptions, from_mirror};
@@ -242,7 +243,7 @@ pub fn cancel(session: &Session, name: Option<&str>) -> Result<Report, Error> {
 }
 
 /// Waits until no other command changes the subscriptions of a home.
-pub(crate) fn lock(session: &Session, home: &Home) -> Result<File, Error> {
+pub(crate) fn lock(session: &Session, home: &Home) -> Result<FileLock, Error> {
     let path = subscription::lock_path(home.path())?;
     session.lock(&path, "another command that gets deliveries")
 }

@@ -9,6 +9,7 @@ use privacy::tenant::put_back::{Holding, NewKey, Receipt};
 use protocol::migration::Content;
 use serde::{Deserialize, Serialize};
 use snapshot::{disk::durable_file, home::Home};
+use store::file_lock::FileLock;
 
 use super::uploads::Paths;
 use crate::{Error, ErrorCode, Session, output_file::cannot_write, text::Printable};
@@ -36,7 +37,7 @@ pub(super) struct Records {
     start: String,
     /// Record for the target.
     pub(super) path: PathBuf,
-    _lock: File,
+    _lock: FileLock,
 }
 
 impl Records {
