@@ -74,6 +74,9 @@ impl HomeError {
         Some(match self {
             Self::Initialised { .. } => "use it as it is, or choose another `--home DIR`".into(),
             Self::NotInitialised { .. } => "run `souverain init` first".into(),
+            Self::Moved { to, .. } if to.starts_with(store::backing::PORTABLE_ROOT) => {
+                "use `--state` instead of this home; if `souverain home move --to-state` was interrupted, run it again".into()
+            }
             Self::Moved { to, .. } => format!(
                 "if the move was interrupted, `souverain home move {0}` finishes it; otherwise pass `--home {0}`. If that directory is lost for good, rename `version.moved` in the old one to `version`",
                 to.display()
