@@ -136,7 +136,7 @@ impl Config {
             config.tls_key.as_mut(),
         ];
         for file in secrets.chain(others).flatten() {
-            *file = path.with_file_name(&file);
+            *file = store::backing::local_path(&path.with_file_name(&file));
         }
         Ok(config)
     }

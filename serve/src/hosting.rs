@@ -10,10 +10,11 @@ use operations::ErrorCode;
 use protocol::log::entry::Action;
 use rustix::fs::{FlockOperation, flock};
 use snapshot::home::{Home, InitOptions};
-use store::Disk;
+use store::{Disk, backing};
 
 use crate::{
     ServeError, Service, Time,
+    alerts::Incident,
     database::Tables,
     deliveries::{self, leaving},
     error::{Refusal, Result, at},
@@ -86,7 +87,10 @@ pub(crate) fn add_tenant(
         .tempdir_in(directory)
         .map_err(at(directory))?;
     let home = keys.create_home(&staging.path().join(name))?;
-    stores::create(name, home.path().to_owned())?;
+    // In a shared state, a store begins with its first write.
+    if backing::of(directory).is_none() {
+        stores::create(name, home.path().to_owned())?;
+    }
     service.record(
         home.path(),
         &[event(Action::CONFIG, token, "settings", &settings)],
@@ -106,7 +110,9 @@ pub(crate) fn add_tenant(
     service
         .database
         .write(|tables| forget_tenant(tables, name))?;
+    let _visit = backing::visit(&path).map_err(at(&path))?;
     fs::rename(home.path(), &path)
+        .and_then(|()| backing::commit(&path))
         .and_then(|()| Disk::default().sync_dir(directory))
         .map_err(at(&path))?;
     let roster = service.roster()?;
@@ -123,7 +129,7 @@ pub(crate) fn add_tenant(
 
 /// Fails if all homes are gone from a directory. A new one would vanish below the disk when that is mounted again.
 fn require_disk(service: &Service, directory: &Path) -> Result<()> {
-    if !homes::is_bare(directory) {
+    if backing::of(directory).is_some() || !homes::is_bare(directory) {
         return Ok(());
     }
     let roster = service.roster()?;
@@ -167,6 +173,7 @@ pub fn path_after_removal(tenant: &Tenant) -> Result<PathBuf> {
             "remove its plans instead",
         ));
     }
+    let _visit = backing::visit(&tenant.home)?;
     leaving::require_no_retrieval_period(tenant)?;
     if !tenant.home.exists() {
         return Ok(tenant.home.clone());
@@ -174,13 +181,14 @@ pub fn path_after_removal(tenant: &Tenant) -> Result<PathBuf> {
     let path = |second| format!("{REMOVED}/{}-{second}", tenant.name);
     Ok((Time::now().0..)
         .map(|second| tenant.home.with_file_name(path(second)))
-        .find(|path| !path.exists())
+        .find(|path| path.symlink_metadata().is_err())
         .expect("the range is endless"))
 }
 
 /// Revokes the tokens of a tenant, and moves its home out of the way. Deletes no snapshot and no key.
 pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) -> Result<PathBuf> {
     let _lock = lock_file(&service.path("tenants.lock"))?;
+    let _visit = backing::visit(&tenant.home)?;
     let target = path_after_removal(tenant)?;
     let roster = service.roster()?;
     // Every command has a shared lock on its home.
@@ -190,8 +198,13 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
         .database
         .read()
         .count::<Job>(&format!("tenant = ? AND {UNFINISHED}"), &[&tenant.name])?;
+    let is_written_elsewhere = backing::of(&tenant.home).map_or(Ok(false), |state| {
+        state.is_leased_elsewhere(&tenant.home.join("store.lock"))
+    })?;
     if let Some(home) = &home
-        && (jobs > 0 || flock(home, FlockOperation::NonBlockingLockExclusive).is_err())
+        && (jobs > 0
+            || is_written_elsewhere
+            || flock(home, FlockOperation::NonBlockingLockExclusive).is_err())
     {
         let hint = format!(
             "`souverain tenant suspend {}` stops its jobs and its agent",
@@ -208,7 +221,11 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
         &service.tenants.own_home,
         &[event(Action::TENANT_REMOVE, token, "tenant", &tenant.name)],
     )?;
-    if home.is_some() {
+    if let Some(state) = backing::of(&target).filter(|_| home.is_some()) {
+        state
+            .move_home(&tenant.home, Some(&target))
+            .map_err(at(&target))?;
+    } else if home.is_some() {
         let disk = Disk::default();
         disk.create_dir(&target.with_file_name(""))
             .and_then(|()| fs::rename(&tenant.home, &target))
@@ -223,6 +240,7 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
         .database
         .write(|tables| forget_tenant(tables, &tenant.name))?;
     drop(home);
+    let _moved = backing::visit(&target)?;
     delivery::rollback::record_removal(&roster, &target, service.session());
     let sealed = rounds::seal_if_any(&roster, service.session());
     service.report(
@@ -263,5 +281,8 @@ fn forget_tenant(tables: Tables<'_>, tenant: &str) -> Result<()> {
         tables.execute(&format!("DELETE FROM {table} WHERE tenant = ?"), &[&tenant])?;
     }
     // The monitor ends open incidents. No token can have this name as its tenant.
-    tables.execute("UPDATE incidents SET json = json_set(json, '$.tenant', tenant || ' (removed)') WHERE tenant = ?", &[&tenant])
+    let rename = |one: &mut serde_json::Value| one["tenant"] = format!("{tenant} (removed)").into();
+    tables
+        .edit::<Incident>("tenant = ?", &[&tenant], rename)
+        .map(drop)
 }

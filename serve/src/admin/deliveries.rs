@@ -31,7 +31,7 @@ pub fn invite(
     location.create_home_for_tenants(session)?;
     let service = location.open(session)?;
     let invitation = request.check(&service)?;
-    if service.tenants.find(name).is_err() {
+    if service.tenants.peek(name)?.is_none() {
         let id = request.id.as_deref().ok_or_else(|| {
             Error::usage(format!(
                 "there is no tenant {name:?}, and a new one needs an id"

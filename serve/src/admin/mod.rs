@@ -2,8 +2,10 @@
 
 pub mod deliveries;
 pub mod enrolment;
+pub mod files;
 pub mod hosted;
 pub mod install;
+pub mod moving;
 mod options;
 pub mod tenants;
 

@@ -6,8 +6,9 @@ use std::{
     path::{self, PathBuf},
 };
 
-use operations::{Error, Session};
+use operations::{Error, Session, shared_state};
 use snapshot::home::{Home, InitOptions};
+use store::backing;
 
 use crate::{Service, config::Config, database::Database, roster::Listing};
 
@@ -119,6 +120,7 @@ impl Location {
 
     /// Creates the home of a server for tenants, which needs one only for its tokens and its own log.
     pub(super) fn create_home_for_tenants(&self, session: &Session) -> Result<(), Error> {
+        let _lease = shared_state::lease_for_creation(&session.home()?)?;
         if self.config(session)?.tenants.is_some() && session.open_home_if_any()?.is_none() {
             let home = Home::init(&session.home()?, &InitOptions::default())?;
             drop(store::Store::open(home.path(), "init")?);
@@ -126,6 +128,9 @@ impl Location {
                 "created the home {} for the tokens and the log of the server",
                 home.path().display()
             ));
+            if shared_state::is_used() {
+                session.note("keep a copy of its identity offline: `souverain home file identity.txt` prints it");
+            }
         }
         Ok(())
     }
@@ -139,6 +144,22 @@ impl Location {
         };
         let mut config = Config::read(&path)?;
         config.tenants = self.tenants.clone().or(config.tenants);
+        if let Some(state) = backing::of(&session.home()?) {
+            // An image can set the variable for servers with a disk.
+            if self.tenants.is_some()
+                && self.tenants != std::env::var_os("SOUVERAIN_TENANTS").map(PathBuf::from)
+            {
+                return Err(shared_state::needs_local_home("`--tenants`")
+                    .with_hint("leave it out: the state has the tenants"));
+            }
+            if session.home()? != state.root().join(backing::SERVER) {
+                return Err(Error::usage(
+                    "this command is for the server, and not for one of its tenants",
+                )
+                .with_hint("leave `--home` out"));
+            }
+            config.tenants = Some(state.root().join(backing::TENANTS));
+        }
         Ok(config)
     }
 }
