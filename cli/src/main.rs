@@ -19,12 +19,12 @@ mod restart;
 use std::{path::Path, process::ExitCode};
 
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
-use operations::{Error, error::EXIT_BUG};
+use operations::{Error, error::EXIT_BUG, shared_state};
 use snapshot::disk::staging::{self, StagingLock};
 
 use crate::{
-    commands::Arguments,
-    context::Context,
+    commands::{Arguments, state_use},
+    context::{Context, State, StateUse},
     input::{exposed, usage_error},
     output::{Ui, panic, print_job_event, report_error, start_logging},
 };
@@ -50,11 +50,19 @@ fn main() -> ExitCode {
 fn run(ui: &Ui) -> Result<(), Error> {
     exposed::refuse_keys()?;
     exposed::refuse_passphrase(std::env::args_os())?;
-    let Some((arguments, _locks)) = parse(ui)? else {
+    let Some((mut arguments, usage, _locks)) = parse(ui)? else {
         return Ok(());
     };
     let ui = ui.clone().with_options(&arguments.global.output);
     start_logging(&ui, &arguments.global.output, arguments.command.is_server())?;
+    let global = &mut arguments.global;
+    let state = global.state.open(&usage, &mut global.home)?;
+    ui.repeat_in_hints(global.state.to_repeat());
+    let outcome = run_command(arguments, ui);
+    outcome.and(state.map_or(Ok(()), State::finish))
+}
+
+fn run_command(arguments: Arguments, ui: Ui) -> Result<(), Error> {
     let context = Context::new(arguments.global, ui)?;
     print_job_event(&context.ui, "job_started")?;
     // Error level, so that the log filter never drops the session id.
@@ -64,18 +72,24 @@ fn run(ui: &Ui) -> Result<(), Error> {
     let outcome = context
         .logged(|| arguments.command.run(&context))
         .map_err(|error| error.interrupted_if(context.interrupted(), is_resumable));
-    outcome.and_then(|()| print_job_event(&context.ui, "job_done"))
+    outcome?;
+    // The server takes a job for done as soon as it says so.
+    context
+        .home()
+        .map_or(Ok(()), |home| shared_state::commit(&home))?;
+    print_job_event(&context.ui, "job_done")
 }
 
 /// Parses the arguments, and locks the files that they name. Returns `None` if help or the version was printed instead.
-fn parse(ui: &Ui) -> Result<Option<(Arguments, Vec<StagingLock>)>, Error> {
+fn parse(ui: &Ui) -> Result<Option<(Arguments, StateUse, Vec<StagingLock>)>, Error> {
     let mut command = Arguments::command();
     let parsed = command.try_get_matches_from_mut(std::env::args_os());
     let parsed = parsed.and_then(|mut matches| {
         let locks = lock_files(&matches);
+        let usage = state_use(&matches);
         let arguments = Arguments::from_arg_matches_mut(&mut matches);
         let arguments = arguments.map_err(|error| error.format(&mut command))?;
-        Ok((arguments, locks))
+        Ok((arguments, usage, locks))
     });
     match parsed {
         Ok(parsed) => Ok(Some(parsed)),

@@ -40,6 +40,7 @@ const PAGES: &[&str] = &[
     "copy test",
     "home",
     "home move",
+    "home file",
     "list",
     "show",
     "ls",

@@ -1,6 +1,6 @@
 //! `souverain init`: creates a home.
 
-use operations::{Error, init};
+use operations::{Error, init, shared_state};
 use serde::Serialize;
 
 use crate::context::Context;
@@ -62,6 +62,9 @@ impl Args {
             "The recovery key of your log is {}: move it offline too.",
             report.log_recovery_key.display()
         ));
+        if shared_state::is_used() {
+            context.note("`souverain home file PATH` prints a file of the shared state, and `--remove` deletes it.");
+        }
         Ok(())
     }
 }

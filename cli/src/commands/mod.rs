@@ -17,6 +17,7 @@ mod forget;
 mod get;
 mod group;
 mod home;
+mod home_file;
 mod import;
 mod import_conversion;
 mod init;
@@ -43,6 +44,7 @@ mod run;
 mod serve;
 mod share;
 mod show;
+mod state_use;
 mod stats;
 mod status;
 mod subject;
@@ -53,6 +55,7 @@ mod verify;
 use clap::{CommandFactory, Parser, Subcommand};
 use operations::Error;
 
+pub(crate) use self::state_use::state_use;
 use crate::context::{Context, GlobalOptions};
 
 /// Deliver to each tenant of a service its own data: encrypted, verifiable and portable.
@@ -172,6 +175,7 @@ impl Command {
                 | Self::Peer(_)
                 | Self::Export(_)
                 | Self::Forget(_)
+                | Self::Home(home::Command::File(_))
                 | Self::Job
         );
         if can_change_server {

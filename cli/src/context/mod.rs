@@ -2,6 +2,7 @@
 
 mod options;
 pub(crate) mod signals;
+mod state;
 
 use std::{env, ops::Deref, path::PathBuf, time::Duration};
 
@@ -10,6 +11,7 @@ use operations::{Error, Session, session::SessionOptions};
 use crate::output::Ui;
 
 pub(crate) use options::GlobalOptions;
+pub(crate) use state::{State, StateUse};
 
 pub(crate) struct Context {
     session: Session,

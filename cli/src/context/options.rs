@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use operations::input::TimeLimit;
 
+use super::state::StateOptions;
 use crate::output::OutputOptions;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -28,6 +29,8 @@ pub(crate) struct GlobalOptions {
     /// Put the clock ahead, for `souverain quickstart`
     #[arg(long, value_name = "DAYS", hide = true)]
     pub(crate) days_ahead: Option<u8>,
+    #[command(flatten)]
+    pub(crate) state: StateOptions,
     #[command(flatten)]
     pub(crate) output: OutputOptions,
 }

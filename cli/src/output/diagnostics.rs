@@ -26,7 +26,9 @@ pub(crate) fn start_logging(
                 .with_cause(&cause)
                 .with_hint("try `SOUVERAIN_LOG=info` or `SOUVERAIN_LOG=souverain_agent=debug`")
         })?,
-        (_, 0) if is_server => EnvFilter::new(format!("{WARNINGS},souverain_serve=info")),
+        (_, 0) if is_server => EnvFilter::new(format!(
+            "{WARNINGS},souverain_serve=info,souverain_fleet=info"
+        )),
         (_, 0) => EnvFilter::new(WARNINGS),
         (_, 1) => EnvFilter::new(format!(
             "{WARNINGS},souverain=info,souverain_agent=info,souverain_store=info"

@@ -1,14 +1,17 @@
 //! Prints results to standard output, and everything else to standard error.
 
 use std::{
+    borrow::Cow,
     ffi::OsString,
     fmt,
     io::{self, IsTerminal, Write},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
 use indicatif::MultiProgress;
-use operations::{Error, Observer, Step, Warning, text::printable_lines};
+use operations::{
+    Error, Observer, Step, Warning, error::without_cache, shared_state, text::printable_lines,
+};
 use serde::Serialize;
 use snapshot::{keys::Prompt, progress::Progress};
 use zeroize::Zeroizing;
@@ -27,6 +30,7 @@ pub(crate) struct Ui {
     color: bool,
     progress: bool,
     bars: MultiProgress,
+    state_options: Arc<OnceLock<String>>,
 }
 
 #[derive(Serialize)]
@@ -59,6 +63,7 @@ impl Ui {
             color: color && stderr_is_terminal(),
             progress: false,
             bars: MultiProgress::new(),
+            state_options: Arc::default(),
         }
     }
 
@@ -90,6 +95,11 @@ impl Ui {
             progress: stderr_is_terminal() && !hides_progress,
             ..self
         }
+    }
+
+    /// Adds options to each printed command that names a home in the shared state.
+    pub(crate) fn repeat_in_hints(&self, options: String) {
+        self.state_options.get_or_init(|| options);
     }
 
     /// Returns true if `souverain serve` reads the output.
@@ -152,17 +162,24 @@ impl Ui {
         body: &T,
         text: impl fmt::Display,
     ) -> Result<(), Error> {
-        match self.json {
-            true => write_object(out, kind, body),
-            false => Ok(writeln!(out, "{text}")?),
+        let start = out.len();
+        if self.json {
+            write_object(out, kind, body)?;
+        } else {
+            writeln!(out, "{text}")?;
         }
+        if let Cow::Owned(shown) = self.hide_cache(&out[start..]) {
+            out.truncate(start);
+            out.extend(shown);
+        }
+        Ok(())
     }
 
     /// Prints one JSON object per line.
     pub(crate) fn print_object<T: Serialize>(&self, kind: &str, body: &T) -> Result<(), Error> {
         let mut line = Vec::new();
         write_object(&mut line, kind, body)?;
-        self.print_raw(&line)
+        self.print_raw(&self.hide_cache(&line))
     }
 
     /// Prints bytes to standard output as they are.
@@ -185,7 +202,8 @@ impl Ui {
 
     /// Writes to standard error without damaging the progress bars.
     pub(crate) fn write_stderr(&self, bytes: &[u8]) -> io::Result<()> {
-        self.bars.suspend(|| io::stderr().lock().write_all(bytes))
+        self.bars
+            .suspend(|| io::stderr().lock().write_all(&self.hide_cache(bytes)))
     }
 
     pub(crate) fn color_on_stderr(&self) -> bool {
@@ -202,6 +220,21 @@ impl Ui {
 
     pub(crate) fn cyan(&self, text: &str) -> String {
         self.colored("1;36", text)
+    }
+
+    /// Replaces the directory that caches a shared state, which ends with this process.
+    fn hide_cache<'a>(&self, text: &'a [u8]) -> Cow<'a, [u8]> {
+        if !shared_state::is_used() {
+            return text.into();
+        }
+        let command =
+            |options: &str| format!("souverain {options}--home {}", shared_state::PORTABLE_ROOT);
+        let options = self.state_options.get().map_or("", String::as_str);
+        let shown = without_cache(String::from_utf8_lossy(text).into_owned());
+        shown
+            .replace(&command(""), &command(options))
+            .into_bytes()
+            .into()
     }
 
     fn colored(&self, code: &str, text: &str) -> String {

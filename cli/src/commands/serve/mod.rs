@@ -28,7 +28,17 @@ use crate::{
 #[derive(Debug, clap::Args)]
 #[command(
     args_conflicts_with_subcommands = true,
-    after_help = "Examples:\n  souverain serve\n  souverain serve --tenants /srv/tenants --p2p /ip4/0.0.0.0/tcp/4001"
+    after_help = "Several servers (docs/servers.md); other commands take these options too:
+      --state <env:NAME|file:PATH>  Keep the state in PostgreSQL at this URL [env: SOUVERAIN_STATE]
+      --state-secret-file <FILE>    Encrypt it with this secret [default: SOUVERAIN_STATE_SECRET]
+      --blocks <s3://BUCKET/PATH>   Keep the blocks in this bucket [env: SOUVERAIN_BLOCKS]
+      --cache-dir <DIR>             Keep the cache below this directory [env: SOUVERAIN_CACHE_DIR]
+      --cache-size <SIZE>           Limit the cache [default: 1GiB] [env: SOUVERAIN_CACHE_SIZE]
+
+Examples:
+  souverain serve
+  souverain serve --tenants /srv/tenants --p2p /ip4/0.0.0.0/tcp/4001
+  souverain serve --state env:STATE_URL --blocks s3://bucket/prefix"
 )]
 pub(crate) struct Args {
     #[command(subcommand)]

@@ -68,7 +68,12 @@ impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
         let report = status::run(context, &self.options, &mut |event| print(context, event))?;
         let free_bytes = report.free_bytes;
-        let text = format!("free space: {}", Size(free_bytes));
+        let place = if operations::shared_state::is_used() {
+            " for the cache"
+        } else {
+            ""
+        };
+        let text = format!("free space{place}: {}", Size(free_bytes));
         context
             .ui
             .print_result("disk", &JsonDisk { free_bytes }, text)?;

@@ -60,6 +60,9 @@ pub(super) fn print_state(context: &Context, copy: &StateCopy) -> Result<(), Err
 }
 
 pub(in crate::commands) fn print_disk(context: &Context, disk: &TenantDisk) -> Result<(), Error> {
+    if operations::shared_state::is_used() {
+        return Ok(());
+    }
     let free = disk
         .free_bytes
         .map_or("unknown".to_owned(), |bytes| Size(bytes).to_string());
