@@ -7,8 +7,9 @@ use sql::{params, shared::Pool};
 use store::backing::{self, Backing, SERVER, TENANTS};
 
 use crate::{
-    BucketSettings, FleetError, directory::CacheDirectory, error::describe, keeper::Keeper,
-    marks::Mark, pool::PostgresPool, restart, session::Session, setup, socket, upkeep,
+    BucketSettings, FleetError, deadline, directory::CacheDirectory, error::describe,
+    keeper::Keeper, marks::Mark, pool::PostgresPool, restart, session::Session, setup, socket,
+    upkeep,
 };
 
 pub struct Settings {
@@ -36,6 +37,7 @@ impl Host {
     /// Installs the backing and the connections of this process. Call it only once.
     pub fn start(settings: Settings) -> Result<Self, FleetError> {
         let pool: Arc<dyn Pool> = Arc::new(PostgresPool::new(&settings.state)?);
+        let opening = settings.is_server.then(deadline::watch).transpose()?;
         let host = if settings.is_server && restart::has_started_anew() {
             Self::open_again(&settings, &pool)
         } else {
@@ -46,6 +48,9 @@ impl Host {
         backing::install(keeper.clone());
         socket::listen(keeper.clone(), settings.state)?;
         upkeep::start_others(keeper)?;
+        if let Some(opening) = opening {
+            opening.call_once(|| ());
+        }
         Ok(host)
     }
 

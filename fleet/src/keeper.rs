@@ -196,7 +196,7 @@ impl Backing for Keeper {
             // A later commit of these changes could overwrite those of the next holder.
             if let Some(home) = &home
                 && let Err(error) = self.outlast(|| self.cache.commit(home))
-                && self.cache.id(home).is_some()
+                && error.kind() != cache::REMOVED
             {
                 self.session.stop(&format!("cannot commit {home}: {error}"));
             }

@@ -93,6 +93,28 @@ impl Leases {
             .ask(|connection| first(connection.query(query, params![path, self.session.id])?))
     }
 
+    /// Stops the process if the database has lost one of its leases. Otherwise the session can go on after a failover.
+    pub(crate) fn confirm(&self) -> io::Result<()> {
+        let granted = || -> Vec<i64> {
+            let claims = lock(&self.claims);
+            claims
+                .by_name
+                .values()
+                .filter(|claim| claim.is_granted)
+                .map(|claim| claim.number)
+                .collect()
+        };
+        self.session.ask(|connection| {
+            let before = granted();
+            let stored: Vec<i64> = connection.values("SELECT claim FROM souverain.leases WHERE session = ?1", params![self.session.id])?;
+            if granted().iter().any(|number| before.contains(number) && !stored.contains(number)) && !self.session.has_ended() {
+                self.session.stop("the state database has lost a lease of this process");
+            }
+            let update = "UPDATE souverain.sessions SET instance = DEFAULT WHERE id = ?1 AND instance <> pg_postmaster_start_time()";
+            connection.execute(update, params![self.session.id]).map(drop)
+        })
+    }
+
     /// Deletes the rows of this session that nobody uses.
     pub(crate) fn tidy(&self) -> io::Result<()> {
         let claims = lock(&self.claims);

@@ -12,6 +12,7 @@
 mod admission;
 mod bucket;
 mod cache;
+mod deadline;
 mod directory;
 mod error;
 mod host;

@@ -17,21 +17,12 @@ pub(crate) struct Mark {
 }
 
 impl Mark {
-    pub(crate) fn newest(bucket: &Bucket) -> io::Result<Self> {
-        Ok(Self::list(bucket)?.pop().unwrap_or_default())
-    }
-
     pub(crate) fn write(self, bucket: &Bucket) -> io::Result<()> {
         bucket.put(&self.name(), b"\n".to_vec())
     }
 
-    /// Deletes all marks but the newest.
-    pub(crate) fn tidy(bucket: &Bucket) -> io::Result<()> {
-        let mut marks = Self::list(bucket)?;
-        marks.pop();
-        marks
-            .iter()
-            .try_for_each(|mark| bucket.delete(&mark.name()))
+    pub(crate) fn delete(self, bucket: &Bucket) -> io::Result<()> {
+        bucket.delete(&self.name())
     }
 
     /// Begins a new generation if the database lacks this commit, or is a copy.
@@ -43,7 +34,8 @@ impl Mark {
         Ok(())
     }
 
-    fn list(bucket: &Bucket) -> io::Result<Vec<Self>> {
+    /// Returns all marks, oldest first.
+    pub(crate) fn list(bucket: &Bucket) -> io::Result<Vec<Self>> {
         let mut marks: Vec<Self> = bucket
             .list(PREFIX)?
             .iter()

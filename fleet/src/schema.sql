@@ -6,7 +6,7 @@ CREATE TABLE souverain.state (
     version bigint NOT NULL,
     -- The key, the id and the bucket, encrypted under the operator's secret.
     settings bytea NOT NULL,
-    -- Counts the commits of all homes.
+    -- Grows with each commit of any home. It follows the clock in microseconds, so a restored database repeats none.
     revision bigint NOT NULL DEFAULT 0,
     -- These change with each restore.
     epoch bigint NOT NULL DEFAULT 0,
@@ -15,12 +15,21 @@ CREATE TABLE souverain.state (
     place text NOT NULL
 );
 
+-- The commits of the last hour, and the one before them.
+CREATE TABLE souverain.commits (
+    revision bigint PRIMARY KEY,
+    proof bytea UNIQUE
+);
+INSERT INTO souverain.commits VALUES (0, NULL);
+
 CREATE TABLE souverain.sessions (
     id bigint PRIMARY KEY,
     expires timestamptz NOT NULL,
     name text NOT NULL,
     release text NOT NULL,
-    is_server boolean NOT NULL
+    is_server boolean NOT NULL,
+    -- A failover can lose leases. A session is overdue until it has found all of its own on this instance.
+    instance timestamptz NOT NULL DEFAULT pg_postmaster_start_time()
 );
 
 -- A queue for each name. A row is granted if no earlier row of another session conflicts with it.
@@ -77,14 +86,20 @@ $$;
 
 CREATE FUNCTION souverain.fence(own bigint) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    until timestamptz;
+    holds boolean;
 BEGIN
-    SELECT expires INTO until FROM souverain.sessions WHERE id = own FOR KEY SHARE;
+    SELECT expires > clock_timestamp() AND instance = pg_postmaster_start_time() INTO holds FROM souverain.sessions WHERE id = own FOR KEY SHARE;
     IF NOT FOUND THEN
         RAISE 'the session has ended' USING ERRCODE = 'SV001';
-    ELSIF until <= clock_timestamp() THEN
+    ELSIF NOT holds THEN
         RAISE 'the session is overdue' USING ERRCODE = 'SV002';
     END IF;
+END $$;
+
+-- A comparison with the newest revision would miss a lost commit as soon as another server has made a later one.
+CREATE FUNCTION souverain.lacks(known bigint) RETURNS boolean LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN coalesce((SELECT revision < known FROM souverain.commits WHERE revision <= known ORDER BY revision DESC LIMIT 1), false);
 END $$;
 
 -- Fails if the database lacks a commit that the caller has seen.
@@ -92,8 +107,8 @@ CREATE FUNCTION souverain.require(own_generation text, seen bigint) RETURNS bool
 DECLARE
     present record;
 BEGIN
-    SELECT generation, revision, place INTO STRICT present FROM souverain.state;
-    IF present.generation <> own_generation OR present.revision < seen OR present.place <> souverain.place() THEN
+    SELECT generation, place INTO STRICT present FROM souverain.state;
+    IF present.generation <> own_generation OR souverain.lacks(seen) OR present.place <> souverain.place() THEN
         RAISE 'the state was restored' USING ERRCODE = 'SV010';
     END IF;
     RETURN true;
@@ -102,9 +117,14 @@ END $$;
 -- Begins a new generation, if the database lacks a known commit or is a copy. All logs then pause.
 CREATE FUNCTION souverain.detect_restore(known_epoch bigint, known_revision bigint) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
+    -- A dump ends with the foreign keys, without which the leases of its sessions would stay.
+    IF NOT EXISTS (SELECT FROM pg_constraint WHERE conrelid = 'souverain.leases'::regclass AND contype = 'f')
+        OR EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pg_restore') THEN
+        RAISE 'its restore has not ended, or has failed';
+    END IF;
     UPDATE souverain.state
     SET epoch = greatest(epoch, known_epoch) + 1, generation = DEFAULT, restored = clock_timestamp(), place = souverain.place()
-    WHERE (epoch, revision) < (known_epoch, known_revision) OR place <> souverain.place();
+    WHERE epoch < known_epoch OR (epoch = known_epoch AND souverain.lacks(known_revision)) OR place <> souverain.place();
     IF FOUND THEN
         DELETE FROM souverain.sessions;
     END IF;
@@ -186,7 +206,9 @@ BEGIN
     END IF;
     IF new_proof IS NOT NULL THEN
         -- The lock of this row lasts until the commit, so revisions become visible in their order.
-        UPDATE souverain.state SET revision = revision + 1 RETURNING revision INTO new_revision;
+        UPDATE souverain.state SET revision = greatest(revision + 1, (extract(epoch FROM clock_timestamp()) * 1e6)::bigint)
+            RETURNING revision INTO new_revision;
+        INSERT INTO souverain.commits VALUES (new_revision, new_proof);
         UPDATE souverain.homes SET path = new_path, version = base + 1, revision = new_revision, proof = new_proof WHERE id = own_home;
     END IF;
     RETURN new_revision;

@@ -149,7 +149,7 @@ impl Session {
     /// Gives up the cache with all that is not committed. A server starts anew, and a command fails.
     pub(crate) fn stop(&self, reason: &str) -> ! {
         self.begin_to_end();
-        if self.is_server {
+        if self.is_server && !crate::deadline::is_stopping() {
             restart::start_anew(reason);
         }
         self.directory.remove();

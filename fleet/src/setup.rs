@@ -66,9 +66,10 @@ pub(crate) fn open(
             .map_err(FleetError::Bucket)?,
         None => return Err(FleetError::EmptyBucket),
     }
-    Mark::newest(&bucket)
-        .map_err(FleetError::Bucket)?
-        .detect_restore(connection)?;
+    let marks = Mark::list(&bucket).map_err(FleetError::Bucket)?;
+    for mark in marks.into_iter().rev().chain([Mark::default()]) {
+        mark.detect_restore(connection)?;
+    }
     Ok(Opened {
         key: Key::new(stored.key),
         bucket: Arc::new(bucket),

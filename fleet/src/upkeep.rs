@@ -15,9 +15,18 @@ const COLLECT_INTERVAL: Duration = Duration::from_secs(60);
 /// A server that often starts anew must still do each job.
 const FIRST_DELAY_MAX: Duration = Duration::from_secs(5);
 
+const DELETE_OLD_ROWS: &str = "
+    DELETE FROM souverain.files WHERE (home, name) IN
+        (SELECT home, name FROM souverain.files WHERE header IS NULL FOR UPDATE SKIP LOCKED);
+    DELETE FROM souverain.commits WHERE revision <
+        (SELECT max(revision) FROM souverain.commits WHERE revision < (SELECT revision - 3600000000 FROM souverain.state))";
+
 pub(crate) fn start_renewing(keeper: &Arc<Keeper>) -> io::Result<()> {
     repeat(keeper, "renew the leases", RENEW_INTERVAL, |keeper| {
-        keeper.session.renew()?;
+        keeper.session.renew()
+    })?;
+    repeat(keeper, "check the leases", RENEW_INTERVAL, |keeper| {
+        keeper.leases.confirm()?;
         keeper.leases.tidy()
     })
 }
@@ -56,12 +65,20 @@ fn collect(keeper: &Keeper) -> io::Result<()> {
     if !keeper.leases.holds(&lease) && !keeper.leases.take(&lease, Wait::Never)? {
         return Ok(());
     }
-    let delete = "DELETE FROM souverain.files WHERE (home, name) IN
-        (SELECT home, name FROM souverain.files WHERE header IS NULL FOR UPDATE SKIP LOCKED)";
+    // A dead server can have marked a commit that is lost. A copy of this database that uses the bucket marks a later epoch.
+    let marks = Mark::list(&keeper.bucket)?;
+    for mark in marks.iter().rev() {
+        keeper
+            .session
+            .ask(|connection| mark.detect_restore(connection))?;
+    }
+    keeper.refresh()?;
+    for mark in marks.iter().rev().skip(1) {
+        mark.delete(&keeper.bucket)?;
+    }
     keeper
         .session
-        .ask(|connection| connection.execute(delete, &[]))?;
-    Mark::tidy(&keeper.bucket)?;
+        .ask(|connection| connection.batch(DELETE_OLD_ROWS))?;
     keeper.objects.collect()
 }
 

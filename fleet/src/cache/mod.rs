@@ -21,8 +21,8 @@ use std::{
 };
 
 pub use content::Header;
-pub(crate) use slot::replace;
 use slot::{Origin, Slot};
+pub(crate) use slot::{REMOVED, replace};
 use store::backing::{SERVER, is_unavailable};
 
 use crate::{keys::Key, lock, session::Session};
@@ -72,6 +72,7 @@ impl Cache {
         self.with(home, |entry| {
             if entry.visitors == 0 {
                 self.origin.listing.poll(&self.origin.session)?;
+                entry.slot.follow(home == SERVER)?;
             }
             entry.slot.follow(true)?;
             entry.visitors += 1;
@@ -87,7 +88,8 @@ impl Cache {
                 return;
             }
             // Whoever needed a write to last has committed it, so these may be lost, as in a crash.
-            if entry.slot.id().is_some() && entry.slot.commit(None).is_err() {
+            let has_failed = entry.slot.id().is_some() && entry.slot.commit(None).is_err();
+            if has_failed || entry.slot.follow(false).is_err() {
                 self.evict(entry);
             }
             if let Some(size) = entry.slot.disk_usage() {

@@ -26,6 +26,8 @@ use crate::{
     session::Session,
 };
 
+/// Kind of the error for a home that has left during a visit.
+pub(crate) const REMOVED: ErrorKind = ErrorKind::StaleNetworkFileHandle;
 /// Each conflict means that another server has made progress, so only a damaged database reaches this limit.
 const CONFLICTS_MAX: usize = 1000;
 
@@ -41,8 +43,15 @@ pub(super) struct Slot {
     path: String,
     directory: PathBuf,
     home: Option<CachedHome>,
-    /// True if the home was removed during a visit. Its visitor may still try to write.
-    is_removed: bool,
+    /// Set if the home has left during a visit. Its visitors must not reach the next home with that name.
+    removed: Option<Remover>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Remover {
+    /// Locks on files have excluded all other local users, so the visitor may create a new home.
+    Visitor,
+    OtherServer,
 }
 
 impl Slot {
@@ -52,7 +61,7 @@ impl Slot {
             origin,
             path: path.to_owned(),
             home: None,
-            is_removed: false,
+            removed: None,
         }
     }
 
@@ -76,10 +85,18 @@ impl Slot {
                 .id()
                 .is_some_and(|id| Some(id) != listed.map(|listed| listed.id))
             {
-                self.is_removed = true;
+                self.removed = Some(Remover::OtherServer);
+                self.evict()?;
+            }
+            // This deletes what the last visitor has written too late.
+            if !is_visited && self.removed.take().is_some() && self.id().is_none() {
                 self.evict()?;
             }
             match listed {
+                Some(_) if self.removed == Some(Remover::OtherServer) => {
+                    self.evict()?;
+                    return Err(self.was_removed());
+                }
                 Some(listed) if is_visited => {
                     if !self.load(listed)? {
                         self.origin.listing.poll(&self.origin.session)?;
@@ -142,7 +159,10 @@ impl Slot {
                 .and_then(|path| self.origin.listing.find(path))
                 .map(|listed| listed.id);
             let changes = match self.home.as_ref().filter(|home| home.id == id) {
-                None if path.is_none() || there == Some(id) => return Ok(()),
+                None if path.is_none() || there == Some(id) => {
+                    self.removed = Some(Remover::Visitor);
+                    return Ok(());
+                }
                 None => return Err(ErrorKind::NotFound.into()),
                 Some(_) if there.is_some() => return Err(ErrorKind::AlreadyExists.into()),
                 Some(home) => home.no_changes(),
@@ -207,17 +227,14 @@ impl Slot {
 
     /// Returns `None` if there is nothing to commit.
     fn changes(&mut self, published: Option<(&str, &[u8])>) -> io::Result<Option<Changes>> {
+        if self.removed == Some(Remover::OtherServer) {
+            return Err(self.was_removed());
+        }
         if self.id().is_none()
             && self.path != SERVER
             && !self.directory.join(names::NODE_KEY).exists()
         {
-            if self.is_removed {
-                return Err(io::Error::new(
-                    ErrorKind::NotFound,
-                    format!("{} was removed", self.path),
-                ));
-            }
-            return Ok(None);
+            return self.removed.map_or(Ok(None), |_| Err(self.was_removed()));
         }
         let home = self.home.get_or_insert_with(|| {
             CachedHome::empty(random_id(), &self.path, self.directory.clone())
@@ -301,6 +318,13 @@ impl Slot {
         self.require(fs::rename(draft, &self.directory));
         let _ = fs::remove_dir_all(old);
         Ok(())
+    }
+
+    fn was_removed(&self) -> io::Error {
+        io::Error::new(
+            REMOVED,
+            format!("{} was removed while it was in use", self.path),
+        )
     }
 
     fn keeps_changing(&self) -> io::Error {

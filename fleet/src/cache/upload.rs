@@ -44,7 +44,7 @@ struct Item<'a> {
 }
 
 impl Upload<'_> {
-    /// Returns the new revision, or `None` after a conflict. A commit whose answer was lost conflicts with itself.
+    /// Returns the new revision, or `None` after a conflict.
     pub(super) fn run(&self, changes: &mut Changes) -> io::Result<Option<i64>> {
         let size = |update: &Update| {
             update.header.tail.len() + update.new_chunks.len() * CHUNK_SIZE as usize
@@ -61,11 +61,23 @@ impl Upload<'_> {
             };
             match Failure::separate(sent) {
                 Err(error) if error.code().is_some_and(|code| CONFLICTS.contains(&code)) => {
-                    Ok(Ok(None))
+                    // A commit whose answer was lost conflicts with itself.
+                    let query = "SELECT revision FROM souverain.commits WHERE proof = ?1";
+                    connection
+                        .value(query, params![self.proof(changes)])
+                        .map(Ok)
                 }
                 sent => sent,
             }
         })?
+    }
+
+    fn proof(&self, changes: &Changes) -> Vec<u8> {
+        let path = self.path.unwrap_or_default();
+        self.home
+            .proof(self.key, path, self.home.version + 1, changes)
+            .as_bytes()
+            .to_vec()
     }
 
     fn send_all(
@@ -74,12 +86,7 @@ impl Upload<'_> {
         changes: &mut Changes,
         size_max: usize,
     ) -> Result<Option<i64>, Failure> {
-        let proof = self.home.proof(
-            self.key,
-            self.path.unwrap_or_default(),
-            self.home.version + 1,
-            changes,
-        );
+        let proof = self.proof(changes);
         let mut statement = Statement::default();
         let send_if_full = |statement: &mut Statement<'_>| {
             if statement.bytes.len() >= size_max {
@@ -111,7 +118,7 @@ impl Upload<'_> {
             statement.files.push(item);
             send_if_full(&mut statement)?;
         }
-        Ok(self.send(connection, statement, Some(proof.as_bytes().to_vec()))?)
+        Ok(self.send(connection, statement, Some(proof))?)
     }
 
     fn seal<'a>(

@@ -117,6 +117,7 @@ fn changed_rows_grant_nothing_and_hide_no_other_tenant() {
     fleet.sql(
         "DELETE FROM souverain.files WHERE name = 'node.key' AND home = (SELECT id FROM souverain.homes WHERE path = 'tenants/acme');
         UPDATE souverain.state SET revision = revision + 1;
+        INSERT INTO souverain.commits SELECT revision FROM souverain.state;
         UPDATE souverain.homes SET revision = (SELECT revision FROM souverain.state), version = version + 1 WHERE path = 'tenants/acme'",
     );
     wait_until("the problem", || {
