@@ -9,3 +9,4 @@ mod refusals;
 mod roster;
 mod rounds;
 mod servers;
+mod state;

@@ -1,0 +1,165 @@
+//! The operator's commands with `--state`, and the moves out of a state and into one.
+
+use std::fs;
+
+use serde_json::Value;
+use souverain_tests::{
+    federation::wait_until,
+    fleet::{Fleet, SECRET, STATE_PASSWORD, call},
+    program::pipe,
+};
+
+const APPLICATION: &str = "CREATE TABLE tenants (id INTEGER PRIMARY KEY, name TEXT);
+    INSERT INTO tenants VALUES (1, 'acme'), (2, 'birch'), (3, 'cedar')";
+const MOVE_IN: &str = "--home disk/server home move --to-state";
+
+/// Adds a plan and its tenants. Only the state then has the map.
+fn add_plan(fleet: &Fleet) {
+    fleet.sandbox.sqlite("app.sqlite", APPLICATION);
+    let map = fleet.ok("export sqlite:app.sqlite --each-tenant tenants.id --draft");
+    fleet.sandbox.write("map.toml", map);
+    fleet.ok("plan add nightly sqlite:app.sqlite --each-tenant tenants.id --map map.toml");
+    fs::remove_file(fleet.sandbox.path("map.toml")).expect("removes");
+    fleet.ok("tenant add --from-plan nightly");
+}
+
+fn subscribe(fleet: &Fleet, home: &str, ticket: &str) {
+    pipe(
+        &mut fleet.sandbox.command(&["--home", home, "subscribe", "-"]),
+        ticket.as_bytes(),
+    );
+}
+
+fn use_empty_state(fleet: &mut Fleet, name: &str) {
+    fleet.postgres.create_database_with(name, "OWNER souverain");
+    let (server, _) = fleet.variables["STATE_URL"]
+        .rsplit_once('/')
+        .expect("a database");
+    let url = format!("{server}/{name}");
+    fleet.set("STATE_URL", &url);
+    fleet.set("SOUVERAIN_BLOCKS", &format!("s3://fleet/{name}"));
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn settings_live_in_the_state_and_hooks_get_no_secret() {
+    let fleet = Fleet::stopped(1);
+    fleet.ok("init");
+    add_plan(&fleet);
+    let plans = fleet.ok("home file plans.toml");
+    assert!(
+        plans.contains("/:state/server/files/nightly/map.toml"),
+        "{plans}"
+    );
+    fleet
+        .sandbox
+        .write("edited", plans.replace("max-age", "max-aeg"));
+    fleet
+        .run("home file plans.toml --from edited")
+        .exited(2, "unknown key");
+    fleet.sandbox.write(
+        "edited",
+        plans.replace("max-age", "before = 'env'\nmax-age"),
+    );
+    fleet.ok("home file plans.toml --from edited");
+    let printed = fleet.run("run nightly").succeeded().stderr;
+    assert!(
+        printed.contains("PATH=") && !printed.contains(SECRET) && !printed.contains(STATE_PASSWORD),
+        "{printed}"
+    );
+    for (line, text) in [
+        ("plan add own env:STATE_URL", "the state database"),
+        ("copy add disk ./disk", "needs a local home"),
+        ("plan set nightly agent=true", "needs a local home"),
+        ("home file node.key", "cannot print"),
+        ("--home /:state/tenants/.. list", "a local directory"),
+    ] {
+        fleet.run(line).exited(2, text);
+    }
+    fleet
+        .run("export env:STATE_URL")
+        .exited(1, "the state database");
+    fleet.ok("home file identity.txt --remove --yes");
+    assert!(!fleet.ok("home file").contains("identity.txt"));
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS, and waits for the session of a killed move"]
+fn subscribers_go_on_after_moves_and_only_one_place_opens() {
+    let mut fleet = Fleet::running(1);
+    add_plan(&fleet);
+    subscribe(&fleet, "acme", &fleet.ok("tenant invite acme"));
+    let ticket = fleet.ok("tenant invite birch");
+    let token = fleet.ok("token create --scope admin");
+    fleet.ok("run nightly");
+    fleet.run_in("acme", "sync").succeeded();
+    fleet.ok("tenant remove cedar --yes");
+    fleet
+        .run("home move --from-state disk")
+        .exited(1, "while servers use");
+    fleet.servers[0].stop();
+    fleet.ok("home move --from-state disk");
+    fleet.run("status").exited(1, "has moved out");
+    fleet
+        .run("home move --from-state other")
+        .exited(1, "already moved");
+
+    use_empty_state(&mut fleet, "second");
+    let packs = fleet.sandbox.path("disk/tenants/acme/packs");
+    fs::rename(&packs, fleet.sandbox.path("packs")).expect("renames");
+    fleet
+        .run(MOVE_IN)
+        .assert_stderr_has("still works in its old place");
+    fleet.run("status").exited(1, "has not ended");
+    fs::rename(fleet.sandbox.path("packs"), &packs).expect("renames");
+    fleet.run_in("disk/server", "run nightly").succeeded();
+
+    let mut killed = fleet.command(MOVE_IN).spawn().expect("starts");
+    let closed = fleet.sandbox.path("disk/server/version.moved");
+    wait_until("the closed home", || closed.exists().then_some(()));
+    killed.kill().expect("kills");
+    killed.wait().expect("ends");
+    fleet.ok(MOVE_IN);
+    for home in ["disk/server", "disk/tenants/acme"] {
+        fleet.run_in(home, "list").exited(1, "has moved");
+    }
+    fleet.ok("run nightly");
+    use_empty_state(&mut fleet, "third");
+    fleet.run(MOVE_IN).exited(1, "already moved");
+
+    // The servers of the harness know only the first name.
+    for sql in [
+        "DROP DATABASE state",
+        "ALTER DATABASE second RENAME TO state",
+    ] {
+        fleet.postgres.psql(&fleet.postgres.url("postgres"), sql);
+    }
+    fleet.set("SOUVERAIN_BLOCKS", "s3://fleet/second");
+    fleet.start(0);
+    subscribe(&fleet, "birch", &ticket);
+    let fetched = fleet.run_in("acme", "sync").succeeded().stdout;
+    assert_eq!(fetched.lines().count(), 2, "{fetched}");
+    assert_eq!(
+        call("GET", &fleet.url("/api/v1/tenants"), &token, &Value::Null).0,
+        200
+    );
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn a_restored_server_stays_paused_after_a_move() {
+    let mut fleet = Fleet::running(1);
+    add_plan(&fleet);
+    subscribe(&fleet, "acme", &fleet.ok("tenant invite acme"));
+    fleet.servers[0].stop();
+    let backup = fleet.dump_state();
+    fleet.ok("run nightly");
+    fleet.restore_state(&backup);
+    fleet.ok("home move --from-state disk");
+    fleet
+        .run_in("disk/server", "status")
+        .exited(1, "confirm-restore");
+    use_empty_state(&mut fleet, "second");
+    fleet.ok(MOVE_IN);
+    fleet.run("run nightly").exited(1, "confirm-restore");
+}
