@@ -8,6 +8,7 @@ use snapshot::home::Home;
 use super::{Job, JobRequest, JobState, Reason};
 use crate::{
     error::{Refusal, Result},
+    plans::PlanSettings,
     process::{self, Process},
     snapshots,
     tenants::Tenant,
@@ -92,18 +93,22 @@ pub(crate) fn resume(tenant: &Tenant, job: &mut Job, end: End) -> Result<()> {
         .parse::<uuid::Uuid>()
         .unwrap_or_default()
         .into_bytes();
-    if tlog::has_entry_of_run(&Home::open(&tenant.home)?, session, |entry| {
-        entry.outcome == Outcome::Ok
-    })? {
+    let plan = match &job.request {
+        JobRequest::Run { plan, .. } => tenant.plans.get(plan).map(|plan| &plan.settings),
+        _ => None,
+    };
+    let has_hooks = plan.is_some_and(|plan| plan.before.is_some() || plan.after.is_some());
+    // A round logs its deliveries before its seal and its mirrors. Another server finishes it, and skips the tenants that it has served.
+    let can_finish =
+        sql::shared::is_installed() && !has_hooks && plan.is_some_and(PlanSettings::delivers);
+    if !can_finish
+        && tlog::has_entry_of_run(&Home::open(&tenant.home)?, session, |entry| {
+            entry.outcome == Outcome::Ok
+        })?
+    {
         return refuse("after it had made its change");
     }
-    if let JobRequest::Run { plan, .. } = &job.request
-        && end != End::HandedOver
-        && tenant
-            .plans
-            .get(plan)
-            .is_some_and(|plan| plan.settings.before.is_some() || plan.settings.after.is_some())
-    {
+    if has_hooks && end != End::HandedOver {
         return refuse("and may have run the commands of its plan");
     }
     if end != End::Killed {
