@@ -12,7 +12,10 @@ const DELAY: Duration = Duration::from_secs(1);
 pub(crate) fn start_anew(reason: &str) {
     tracing::warn!("the server starts anew with an empty cache: {reason}");
     let mut arguments = env::args_os();
-    if let (Ok(program), Some(name)) = (env::current_exe(), arguments.next()) {
+    if let Some(name) = arguments.next() {
+        // An upgrade can have replaced the file of this program.
+        let own = env::current_exe().ok().filter(|path| path.exists());
+        let program = own.unwrap_or_else(|| name.clone().into());
         let _ = Command::new(program)
             .arg0(name)
             .args(arguments)
