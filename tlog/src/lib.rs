@@ -7,6 +7,7 @@
 mod archive;
 mod bundle;
 mod bundled_times;
+mod cache;
 pub mod clear_details;
 pub mod comparison;
 mod copies;

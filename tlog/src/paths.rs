@@ -6,13 +6,7 @@ use std::{
 };
 
 use cid::Cid;
-use store::{
-    Disk, StoreError,
-    backing::{self, Visit},
-    log::LogReader,
-};
-
-use crate::LogError;
+use store::{Disk, StoreError, log::LogReader};
 
 /// Returns the directory of the node's own log.
 pub fn own_dir(home: &Path) -> PathBuf {
@@ -57,10 +51,6 @@ pub fn open_own(home: &Path) -> Result<Option<LogReader>, StoreError> {
 /// Opens a followed log for reading, by the CID of its first entry.
 pub fn open_followed(home: &Path, genesis: &Cid) -> Result<Option<LogReader>, StoreError> {
     LogReader::open(&followed_dir(home, genesis))
-}
-
-pub(crate) fn visit(home: &Path) -> Result<Visit, LogError> {
-    backing::visit(home).map_err(|cause| LogError::io("read", home, cause))
 }
 
 /// Creates a private directory if it does not exist. It is durable no later than its first file.

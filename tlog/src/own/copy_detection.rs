@@ -17,10 +17,7 @@ use std::{
 use snapshot::{disk::durable_file, federation::Federation};
 use store::backing;
 
-use crate::{
-    LogError, OwnPolicy, hosted,
-    paths::{own_dir, visit},
-};
+use crate::{LogError, OwnPolicy, cache::visit, hosted, paths::own_dir};
 
 /// Checks that the log is where it was begun, or that nobody else can know a later state of it.
 ///

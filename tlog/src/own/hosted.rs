@@ -12,12 +12,7 @@ use store::{
 };
 
 pub use crate::own::copy_detection::{is_copied, is_overwritten, log_identity};
-use crate::{
-    LogError,
-    file::remove_if_present,
-    own::copy_detection,
-    paths::{own_dir, visit},
-};
+use crate::{LogError, cache::visit, file::remove_if_present, own::copy_detection, paths::own_dir};
 
 /// File that makes a home a hosted one. Homes of earlier releases have no other mark.
 pub const ACCOUNT_FILE: &str = "delivery/account.json";

@@ -25,9 +25,10 @@ use store::StoreError;
 
 use crate::{
     Answers, CosignError, LogError, OwnPolicy, Witness,
+    cache::{refresh, visit},
     file::{read_start, remove_if_present},
     fork_proofs, hosted,
-    paths::{open_own, own_dir, visit},
+    paths::{open_own, own_dir},
 };
 
 /// Maximum size of a checkpoint in bytes.
@@ -38,10 +39,8 @@ const CLAIMS_SIZE_MAX: u64 = 1 << 20;
 /// Stores a newer checkpoint of the own log that others have.
 pub(crate) fn record_newer(home: &Path, seen: &SignedCheckpoint) -> Result<(), LogError> {
     // Another server can have signed it since this one read the log.
-    if let Some(backing) = store::backing::of(home) {
-        backing
-            .refresh()
-            .map_err(|cause| LogError::io("read", home, cause))?;
+    if store::backing::of(home).is_some() {
+        refresh(home)?;
         let seen = seen.checkpoint();
         if let Some(log) = open_own(home)?
             && seen.size() <= log.head().size

@@ -18,7 +18,7 @@ use store::log::LogReader;
 
 use self::members::{Replies, Wanted};
 use crate::{
-    Answers, LogError, OwnPolicy, Witness,
+    Answers, LogError, OwnPolicy, Witness, cache,
     follower::OwnLogState,
     key_history, open_own,
     own::{check_not_lost, copy_detection, rollback_guard},
@@ -111,7 +111,9 @@ pub fn submit_log(home: &Home) -> Result<bool, LogError> {
             tracing::warn!(witness, %error, "a witness refuses the log");
         }
     }
-    rollback_guard::check_may_sign(home.path(), reader.head().size)?;
+    // A witness can know entries that another process has appended meanwhile.
+    let size = open_own(home.path())?.map_or(0, |reader| reader.head().size);
+    rollback_guard::check_may_sign(home.path(), size)?;
     Ok(answers.is_wanted)
 }
 
@@ -138,7 +140,7 @@ impl Observers {
         };
         // They can know what another server has just signed.
         if !observers.is_empty() {
-            store::backing::refresh().map_err(|cause| LogError::io("read", home, cause))?;
+            cache::refresh(home)?;
         }
         Ok(observers)
     }
@@ -209,6 +211,7 @@ impl Observers {
             (exchanged, answers)
         });
         let witnesses = answers?;
+        cache::refresh(home.path())?;
         rollback_guard::record_witness_answers(home.path(), &self.witnesses, &witnesses)?;
         Ok(ObserverAnswers {
             is_wanted: exchanged || witnesses.iter().any(Result::is_ok),
