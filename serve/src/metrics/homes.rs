@@ -55,10 +55,12 @@ impl HomeFigures {
     }
 
     fn read(tenant: Arc<Tenant>) -> Arc<Self> {
+        // A home in a shared state has no disk and no agent, and need not be in the cache.
+        let on_disk = Some(&tenant.home).filter(|_| tenant.revision.is_none());
         Arc::new(Self {
-            device: tenant.home.metadata().ok().map(|found| found.dev()),
+            device: on_disk.and_then(|home| Some(home.metadata().ok()?.dev())),
             figures: Figures::of(&tenant),
-            has_socket: tenant.home.join(SOCKET).exists(),
+            has_socket: on_disk.is_some_and(|home| home.join(SOCKET).exists()),
             tenant,
         })
     }
