@@ -67,7 +67,7 @@ pub enum PrivacyError {
 }
 
 /// Something that the user must correct, with advice.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error, serde::Serialize, serde::Deserialize)]
 #[error("{what}")]
 pub struct Problem {
     pub what: String,
@@ -76,7 +76,7 @@ pub struct Problem {
 }
 
 /// Parts of a schema that a problem is about, as far as they are known. A draft corrects its rules by them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Origin {
     /// Position of a table.
     pub(crate) table: Option<usize>,
@@ -85,6 +85,7 @@ pub(crate) struct Origin {
     pub(crate) constraint: Option<String>,
     /// Name of an enumerated type.
     pub(crate) enumeration: Option<String>,
+    #[serde(skip)]
     reason: Option<Reason>,
 }
 

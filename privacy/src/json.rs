@@ -139,10 +139,10 @@ impl Step<'_> {
 }
 
 /// Pattern for places in JSON: `$.a.b`, `$["a.b"]`, `$.a[0]`, `$.a[*]`, `$.*`, and `$..a` for any depth.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct JsonPath(Vec<Selector>);
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 enum Selector {
     Member(String),
     Element(usize),

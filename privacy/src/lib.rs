@@ -27,6 +27,7 @@ mod output;
 pub mod report;
 pub mod rules;
 pub mod schema;
+pub mod serde_forms;
 mod sort;
 pub mod spelling;
 pub mod subject;

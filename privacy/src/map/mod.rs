@@ -105,7 +105,7 @@ pub struct Map {
 }
 
 /// Treatment of the rows of a table.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Role {
     Ordinary,
     Shared,
@@ -113,7 +113,7 @@ pub(crate) enum Role {
 }
 
 /// A map whose names were found in a schema.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ResolvedMap {
     /// Foreign keys and declared references, except for those of excluded tables.
     pub(crate) references: Vec<Reference>,

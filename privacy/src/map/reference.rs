@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Reference from the rows of one table to a key of another.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Reference {
     pub(crate) child: Key,
     /// Key in the parent table, or in each of its partitions.
@@ -36,7 +36,7 @@ pub(crate) struct Reference {
     pub(crate) place: Option<String>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) enum ReferenceKind {
     /// A foreign key, or a `[[reference]]`.
     #[default]
@@ -52,7 +52,7 @@ pub(crate) enum ReferenceKind {
 }
 
 /// Columns of a table.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Key {
     pub(crate) table: usize,
     pub(crate) columns: Vec<usize>,

@@ -18,7 +18,7 @@ use crate::{
 /// Position of a table, and that of a column in it.
 pub(crate) type ColumnId = (usize, usize);
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct TenantColumns {
     /// Column that names the tenant in each table.
     pub(crate) by_table: Vec<Option<usize>>,
@@ -27,10 +27,11 @@ pub(crate) struct TenantColumns {
     /// Tables in which only the name of the column says that it holds this key.
     pub(crate) unproven: BTreeSet<usize>,
     /// Columns with the name of a tenant column whose values the selection would ignore, and which nothing explains.
+    #[serde(with = "crate::serde_forms::pairs")]
     pub(crate) doubts: BTreeMap<ColumnId, Doubt>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Doubt {
     pub(super) problem: Problem,
     /// Description of the other tables that the column can refer to, if there are any.

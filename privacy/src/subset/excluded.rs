@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Excluded tables that can decide on the tenant of rows in other tables.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct ExcludedOwners {
     pub(crate) tables: BTreeSet<usize>,
     /// References from these tables towards the tenants.

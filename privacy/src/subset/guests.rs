@@ -27,7 +27,7 @@ const MEMBERSHIPS: &str = "member membership user role access permission grant c
 const ACTORS: &str = "by inviter referrer creator author sponsor";
 
 /// References that show such persons, by their positions.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Guests {
     /// References such as `invited_by`, which do not make a person one of the tenant's.
     pub(crate) weak: BTreeSet<usize>,

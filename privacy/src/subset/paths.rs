@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Reason why a table has rows in a copy, or has none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) enum Path {
     /// The table is in the schema of the tenant.
     Schema,

@@ -32,7 +32,7 @@ pub struct Request {
 }
 
 /// A tenant, as in `tenant_id=42` or `tenants.id=42`.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, serde::Deserialize)]
 pub struct Tenant {
     pub column: String,
     pub value: String,

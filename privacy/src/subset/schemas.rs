@@ -33,7 +33,7 @@ pub(crate) struct Schemas<'a> {
 }
 
 /// Column of the table of tenants that names their schemas.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Registry {
     pub(crate) column: ColumnId,
     /// Position of the row of each schema.

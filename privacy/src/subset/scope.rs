@@ -30,7 +30,7 @@ use crate::{
     model::{Model, TableKind, names::short_name},
 };
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Scope {
     /// The tenant of `--tenant`, or the one whose row names the schema of `--tenant-schema`.
     pub(crate) tenant: Option<Tenant>,
@@ -51,8 +51,10 @@ pub(crate) struct Scope {
     pub(crate) unlinked: Vec<usize>,
     pub(crate) excluded_owners: ExcludedOwners,
     /// Rule of each table, if the map has `[owners]`.
+    #[serde(with = "crate::serde_forms::optional_arc")]
     pub(crate) rules: Option<Arc<[TableRule]>>,
     /// `None` if the tenant gets all columns.
+    #[serde(with = "crate::serde_forms::optional_arc")]
     pub(crate) column_rules: Option<Arc<ColumnRules>>,
     pub(crate) undecided: Vec<Undecided>,
     /// Tables with rows that have no tenant, and that the map does not explain.

@@ -33,7 +33,7 @@ pub(crate) enum Extent {
     Share,
 }
 
-#[derive(Debug)]
+#[derive(Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Settled {
     pub(crate) map: ResolvedMap,
     pub(crate) scope: Scope,
@@ -45,7 +45,7 @@ pub(crate) struct Settled {
 }
 
 /// Rows of an excerpt in which each reference of a selected row leads to one parent, and none to another tenant.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Undisputed {
     /// Numbers of the rows of each table.
     pub(crate) rows: Vec<Range<u64>>,

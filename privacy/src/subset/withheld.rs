@@ -24,7 +24,7 @@ pub(crate) enum Detail {
     All,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct ColumnRules {
     /// Columns without which the copy would not load.
     fixed: BTreeSet<ColumnId>,

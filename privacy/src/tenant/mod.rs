@@ -39,8 +39,8 @@ use tables::{
 
 pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
 pub use division::{
-    Division, EachTenant, ExportableTable, RowKeys, StrayGroup, Strays, Survey, TableOwner,
-    describe, survey,
+    Division, EachTenant, ExportableTable, FrameReader, FrameWriter, RowKeys, StrayGroup, Strays,
+    Survey, TableOwner, describe, survey,
 };
 pub use draft::{MapDraft, draft};
 pub use files::{

@@ -30,7 +30,7 @@ const DRAFT_HINT: &str =
     "decide in the map; `souverain export SOURCE --draft --map FILE` prints it with a proposal";
 
 /// Table, or some types of its rows, that waits for a decision.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Undecided {
     pub(crate) table: usize,
     pub(crate) types: Vec<String>,

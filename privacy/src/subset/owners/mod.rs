@@ -15,7 +15,7 @@ pub(crate) use self::tally::{referrers, unexplained_rows};
 use crate::map::{Missing, Owner};
 
 /// Line of one table, with the positions of its columns.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct TableRule {
     /// `None` if the map does not decide.
     pub(crate) owner: Option<Owner>,

@@ -17,15 +17,15 @@ use crate::{PrivacyError, input::Input};
 
 pub(super) struct Cache<'a> {
     pub(super) description: Description,
-    files: Vec<PathBuf>,
+    pub(super) files: Vec<PathBuf>,
     /// `None` once its transaction has ended.
     database: Mutex<Option<Box<dyn Database + 'a>>>,
     pub(super) spool: Spool,
-    tables: Vec<OnceLock<Vec<Block>>>,
+    pub(super) tables: Vec<OnceLock<Vec<Block>>>,
     /// Version of each row by table, if the cache keeps them.
     versions: Option<Vec<OnceLock<Vec<u64>>>>,
     /// Statements of each large object.
-    large_objects: BTreeMap<u32, Vec<Block>>,
+    pub(super) large_objects: BTreeMap<u32, Vec<Block>>,
 }
 
 /// Rows of one tenant in the tables that were divided.
@@ -45,12 +45,20 @@ struct View<'c, 'a> {
 
 impl<'a> Cache<'a> {
     pub(super) fn new(database: Box<dyn Database + 'a>) -> Result<Self, PrivacyError> {
-        let description = database.description().clone();
+        let mut cache = Self::without_database(database.description().clone(), database.files())?;
+        cache.database = Mutex::new(Some(database));
+        Ok(cache)
+    }
+
+    pub(super) fn without_database(
+        description: Description,
+        files: Vec<PathBuf>,
+    ) -> Result<Self, PrivacyError> {
         Ok(Self {
             tables: vec![OnceLock::new(); description.tables.len()],
             description,
-            files: database.files(),
-            database: Mutex::new(Some(database)),
+            files,
+            database: Mutex::new(None),
             spool: Spool::new()?,
             versions: None,
             large_objects: BTreeMap::new(),
@@ -133,7 +141,10 @@ impl<'a> Cache<'a> {
             let mut database = self.database.lock().unwrap_or_else(PoisonError::into_inner);
             // Another thread can have read the table in the meantime.
             if stored.get().is_none() {
-                let database = database.as_mut().expect("all needed tables were read");
+                let database = database.as_mut().ok_or_else(|| {
+                    let name = &self.description.tables[scan.table].name;
+                    temporary(io::Error::other(format!("it lacks the table {name}")))
+                })?;
                 return match scan.limit {
                     Some(_) => database.read_rows(scan, visit),
                     None => self.store(&mut **database, scan.table, visit),

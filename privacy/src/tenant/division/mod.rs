@@ -9,6 +9,7 @@
 mod cache;
 pub(super) mod excerpts;
 mod exportable;
+mod frames;
 mod lineage;
 mod links;
 mod numbering;
@@ -19,11 +20,13 @@ mod shares;
 pub(super) mod spool;
 pub(super) mod strays;
 mod survey;
+mod transfer;
 
 use std::{
     collections::{BTreeMap, HashMap},
     fmt,
     str::FromStr,
+    sync::OnceLock,
 };
 
 use protocol::manifest::SourceWarning;
@@ -31,9 +34,15 @@ use snapshot::progress::Progress;
 use tables::{database::Database, schema::Schema};
 
 pub(super) use self::read::Pass;
-use self::{cache::Cache, shares::Shares, strays::TenantKey};
+use self::{
+    cache::{Cache, Excerpt},
+    shares::Shares,
+    strays::TenantKey,
+    transfer::Portion,
+};
 pub use self::{
     exportable::ExportableTable,
+    frames::{FrameReader, FrameWriter},
     row_keys::RowKeys,
     strays::{StrayGroup, Strays},
     survey::{Survey, TableOwner},
@@ -71,6 +80,10 @@ pub struct Division<'a> {
     analysis: Analysis,
     /// `None` if each tenant has a schema, or if no tenant is wanted.
     shares: Option<Shares>,
+    /// Tables in the schema of each tenant, by the name of that schema.
+    private_tables: BTreeMap<String, Vec<usize>>,
+    /// Share of each id, if another process has read the database.
+    received: Vec<OnceLock<Box<Portion>>>,
     strays: BTreeMap<String, Strays>,
     key_sums: HashMap<u64, u64>,
     exportable: Vec<ExportableTable>,
@@ -186,6 +199,9 @@ impl Division<'_> {
     /// Returns the keys of the tenant at a position, for each table in which this division has found such rows.
     #[must_use]
     pub fn row_keys(&self, position: usize) -> BTreeMap<String, RowKeys> {
+        if let Some(portion) = self.portion(position) {
+            return portion.row_keys.clone();
+        }
         self.shares
             .as_ref()
             .map(|shares| shares.row_keys(position))
@@ -296,7 +312,11 @@ impl Division<'_> {
         seed: Option<Seed>,
         progress: &Progress,
     ) -> Result<TenantSource<'_>, PrivacyError> {
-        assert!(self.is_wanted[position], "the rows of the tenant were read");
+        let portion = self.portion(position);
+        assert!(
+            self.is_wanted[position] || portion.is_some(),
+            "the rows of the tenant were read"
+        );
         let id = &self.ids[position];
         let shares = self.shares.as_ref();
         let is_ambiguous = match shares {
@@ -313,9 +333,19 @@ impl Division<'_> {
         let mut request = self.each.request_for(&self.request, id, shares.is_none());
         request.seed = seed;
         let schema = self.analysis.schema();
-        let excerpt = shares.map(|shares| shares.excerpt(position));
+        let excerpt = shares.map(|shares| match portion {
+            Some(portion) => Excerpt {
+                is_divided: &shares.is_divided,
+                blocks: &portion.blocks,
+            },
+            None => shares.excerpt(position),
+        });
+        let undisputed = match portion {
+            Some(portion) => portion.undisputed.clone(),
+            None => shares.and_then(|shares| shares.undisputed(position)),
+        };
         let mut input = self.cache.input(excerpt, progress);
-        let subset = match shares.map(|shares| (&shares.settled, shares.undisputed(position))) {
+        let subset = match shares.map(|shares| (&shares.settled, undisputed)) {
             Some((settled, Some(rows))) => settled.accept(&mut input, schema, &request, rows)?,
             Some((settled, None)) => settled.select(&mut input, schema, &request, Extent::Share)?,
             None => {

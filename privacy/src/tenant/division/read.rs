@@ -183,6 +183,8 @@ impl<'a> Division<'a> {
             key_sums: HashMap::new(),
             is_whole: extent == Extent::Whole,
             shares: None,
+            private_tables: private_tables(&settled, ids),
+            received: Vec::new(),
             exportable,
             warnings,
             cautions: Vec::new(),
@@ -318,6 +320,22 @@ impl Demand<'_> {
         }
         flags
     }
+}
+
+/// Returns the tables in the schema of each tenant, if tenants have schemas.
+fn private_tables(settled: &Settled, ids: &[String]) -> BTreeMap<String, Vec<usize>> {
+    let scope = &settled.scope;
+    let names = ids
+        .iter()
+        .chain(&scope.other_schemas)
+        .filter(|_| scope.own_schema.is_some());
+    let mut tables = BTreeMap::from_iter(names.map(|name| (name.clone(), Vec::new())));
+    for (table, home) in scope.schemas.iter().enumerate() {
+        if let Some(own) = tables.get_mut(home) {
+            own.push(table);
+        }
+    }
+    tables
 }
 
 /// Fails if an excluded table is missing in the first round. Nothing shows then if it has only got another name.

@@ -12,7 +12,7 @@ use super::shares::positions_in;
 use crate::{PrivacyError, input::Input, subset::RowSet};
 
 /// Hashes of the primary keys of one table, or of its rows if it has none. They are for the operator only.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct RowKeys {
     /// Hashes of one tenant's rows, sorted.
     pub own: Vec<u64>,

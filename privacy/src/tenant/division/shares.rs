@@ -44,22 +44,33 @@ const BLOCK_LEN_MIN: usize = 4 << 10;
 /// End of a list of tenants.
 const END: u32 = u32::MAX;
 
+/// Rows of all tenants. Its serial form has only the decisions that they have in common.
+#[derive(serde::Serialize, serde::Deserialize)]
 pub(super) struct Shares {
     pub(super) settled: Settled,
     /// Numbers of the rows of each table.
+    #[serde(skip)]
     rows: Vec<Range<u32>>,
-    is_divided: Vec<bool>,
+    pub(super) is_divided: Vec<bool>,
+    #[serde(skip)]
     shares: Vec<Share>,
+    #[serde(skip)]
     keys: Vec<TableKeys>,
+    #[serde(skip)]
     pub(super) key_sums: HashMap<u64, u64>,
     /// Blocks of each tenant, with their tables.
+    #[serde(skip)]
     blocks: Vec<Vec<(usize, Block)>>,
     /// Tenants whose id is equal to another one.
     pub(super) ambiguous: BTreeSet<usize>,
+    #[serde(skip)]
     pub(super) warnings: Vec<SourceWarning>,
     /// See [`super::Division::tenantless`].
+    #[serde(skip)]
     pub(super) tenantless: BTreeMap<String, u64>,
+    #[serde(skip)]
     pub(super) caution: Option<String>,
+    #[serde(skip)]
     pub(super) owner_counts: Vec<OwnerCount>,
 }
 

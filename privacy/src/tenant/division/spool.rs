@@ -38,7 +38,7 @@ pub(crate) struct Block {
     /// No two blocks of a spool have the same, so it is the nonce.
     number: u64,
     offset: u64,
-    len: usize,
+    pub(super) len: usize,
 }
 
 /// Collects lines, and writes them in blocks.
@@ -75,10 +75,7 @@ impl Spool {
     ) -> io::Result<()> {
         let mut buffer = Vec::new();
         for block in blocks {
-            buffer.resize(block.len, 0);
-            self.file.read_exact_at(&mut buffer, block.offset)?;
-            let opened = (self.key).open_in_place(nonce(block), Aad::empty(), &mut buffer);
-            let mut rest = &*opened.map_err(|_| io::Error::other("its content has changed"))?;
+            let mut rest = self.open(block, &mut buffer)?;
             while let Some((len, after)) = rest.split_first_chunk() {
                 let line;
                 (line, rest) = after.split_at(u32::from_le_bytes(*len) as usize);
@@ -88,6 +85,26 @@ impl Spool {
             }
         }
         Ok(())
+    }
+
+    /// Returns the content of a block.
+    pub(super) fn open<'b>(&self, block: Block, buffer: &'b mut Vec<u8>) -> io::Result<&'b [u8]> {
+        buffer.resize(block.len, 0);
+        self.file.read_exact_at(buffer, block.offset)?;
+        let opened = self.key.open_in_place(nonce(block), Aad::empty(), buffer);
+        Ok(&*opened.map_err(|_| io::Error::other("its content has changed"))?)
+    }
+
+    /// Stores the content of a block of another spool.
+    pub(super) fn adopt(&self, mut content: Vec<u8>) -> io::Result<Block> {
+        let mut rest = &content[..];
+        while !rest.is_empty() {
+            rest = rest
+                .split_first_chunk()
+                .and_then(|(len, after)| after.get(u32::from_le_bytes(*len) as usize..))
+                .ok_or(io::ErrorKind::UnexpectedEof)?;
+        }
+        self.write(&mut content)
     }
 
     /// Lets later blocks use the space of a block. Call this at most once for each.
@@ -106,6 +123,15 @@ impl Spool {
             gaps.sort_by_key(|gap| gap.end - gap.start);
             gaps.remove(0);
         }
+    }
+
+    fn write(&self, content: &mut Vec<u8>) -> io::Result<Block> {
+        let block = self.allocate(content.len() + AES_256_GCM.tag_len());
+        self.key
+            .seal_in_place_append_tag(nonce(block), Aad::empty(), content)
+            .expect("a block is shorter than the limit of AES-GCM");
+        self.file.write_all_at(content, block.offset)?;
+        Ok(block)
     }
 
     fn allocate(&self, len: usize) -> Block {
@@ -156,14 +182,7 @@ impl SpoolWriter<'_> {
         if self.buffer.is_empty() {
             return Ok(());
         }
-        let Spool { file, key, .. } = self.spool;
-        let block = self
-            .spool
-            .allocate(self.buffer.len() + AES_256_GCM.tag_len());
-        key.seal_in_place_append_tag(nonce(block), Aad::empty(), &mut self.buffer)
-            .expect("a block is shorter than the limit of AES-GCM");
-        file.write_all_at(&self.buffer, block.offset)?;
-        self.blocks.push(block);
+        self.blocks.push(self.spool.write(&mut self.buffer)?);
         self.buffer.clear();
         self.buffer.shrink_to(self.block_len);
         Ok(())

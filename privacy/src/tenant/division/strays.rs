@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Hashes of the keys in a table with strays, without the tenant column. They are for the operator only.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Strays {
     /// Strays by the hash of their id.
     pub groups: BTreeMap<u64, StrayGroup>,
@@ -34,7 +34,7 @@ pub struct Strays {
 }
 
 /// Rows of one missing id in one table.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct StrayGroup {
     /// Start of the id, which is not yet safe to print.
     pub id: String,

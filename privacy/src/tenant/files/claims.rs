@@ -33,7 +33,7 @@ use crate::{
 pub(super) const LABELS: [&str; 5] = ["slug", "subdomain", "handle", "uuid", "name"];
 
 /// Patterns for the files of tenants, with the facts about all tenants that show which files are disputed.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct FileClaims {
     pub(super) patterns: Vec<FilePattern>,
     /// Patterns that come from options, and not from the map.
@@ -57,6 +57,7 @@ pub struct FileClaims {
     mentions: HashMap<String, Mentions>,
     pub(super) sums: ClaimSums,
     /// Directories that were searched for the rows of any tenant, by their tree and their path.
+    #[serde(skip)]
     listings: Mutex<HashMap<(String, PathBuf), Arc<Listing>>>,
 }
 

@@ -3,10 +3,12 @@
 use std::{collections::HashMap, path::Path};
 
 /// Numbers of rows, by the hash of a path.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(super) struct Mentions {
-    files: HashMap<blake3::Hash, u64>,
-    folders: HashMap<blake3::Hash, u64>,
+    #[serde(with = "crate::serde_forms::pairs")]
+    files: HashMap<[u8; 32], u64>,
+    #[serde(with = "crate::serde_forms::pairs")]
+    folders: HashMap<[u8; 32], u64>,
 }
 
 impl Mentions {
@@ -33,6 +35,6 @@ impl Mentions {
     }
 }
 
-fn key(path: &Path) -> blake3::Hash {
-    blake3::hash(path.as_os_str().as_encoded_bytes())
+fn key(path: &Path) -> [u8; 32] {
+    blake3::hash(path.as_os_str().as_encoded_bytes()).into()
 }

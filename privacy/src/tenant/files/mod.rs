@@ -52,7 +52,7 @@ use crate::PrivacyError;
 const SPECIAL: [char; 5] = ['*', '?', '[', '{', '\\'];
 
 /// Pattern for paths, in which `{NAME}` stands for the tenant or for the values of a column.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
 pub struct FilePattern(String);
 
 impl FromStr for FilePattern {

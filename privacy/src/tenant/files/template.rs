@@ -18,7 +18,7 @@ pub(super) struct Template {
 }
 
 /// Values that name tenants in paths.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(super) struct Ids {
     pub(super) known: HashSet<String>,
     len_max: usize,

@@ -27,7 +27,7 @@ const RACY_MS: u64 = 20;
 const COARSE_RACY_MS: u64 = 2000;
 
 /// State of the files of all tenants at one time.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct FileIndex {
     /// Keys of paths and words with their sums. Sorted. The sums of equal keys add up.
     sums: Vec<(u64, u64)>,
@@ -42,7 +42,7 @@ pub struct FileIndex {
 pub struct FileWatch(Vec<u64>);
 
 /// Sums over the facts about all tenants that can make a file disputed.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct ClaimSums {
     /// Sum of the rows that name a path or anything below it, by its key. The inverted key has those that name it as a folder.
     rows: HashMap<u64, u64>,
