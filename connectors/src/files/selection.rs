@@ -122,6 +122,11 @@ impl Patterns {
         self.lock_unused().clone()
     }
 
+    /// Counts all other patterns as used, because they have had an effect in another process.
+    pub fn keep_unused(&self, unused: &BTreeSet<String>) {
+        self.lock_unused().retain(|one| unused.contains(one));
+    }
+
     fn lock_unused(&self) -> MutexGuard<'_, BTreeSet<String>> {
         self.unused.lock().unwrap_or_else(PoisonError::into_inner)
     }

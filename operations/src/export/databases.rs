@@ -27,7 +27,7 @@ pub(super) struct Databases {
     pattern: DatabasePattern,
     each: EachTenant,
     /// Request of each tenant, with the map that the operator has for its database.
-    requests: Vec<Request>,
+    pub(super) requests: Vec<Request>,
     pub(super) exportable: Vec<ExportableTable>,
 }
 
@@ -113,6 +113,11 @@ impl Options {
 }
 
 impl Databases {
+    /// Returns the name that bindings use for all of them.
+    pub(super) fn name(&self) -> String {
+        name_of(&self.pattern)
+    }
+
     /// Returns the version of each database. One that fails has no sum, so that its export reports the error.
     pub(super) fn versions(
         &self,

@@ -32,6 +32,8 @@ pub(crate) struct Divided<'a> {
     /// Options of the export of one tenant.
     pub(super) options: Options,
     pub(super) accepted_losses: AcceptedLosses,
+    /// Identity of the database, or of the one that stands for all.
+    pub(super) identity: Vec<u8>,
     pub(super) ids: &'a [String],
     pub(super) bindings: &'a Bindings,
     pub(super) shares: Shares<'a>,

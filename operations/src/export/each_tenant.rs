@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 
-use delivery::homes;
+use delivery::{homes, roster::Roster};
 use privacy::{
     map::Map,
     subset::Request,
@@ -122,6 +122,13 @@ impl Options {
         Ok(result.expect("all rows were read"))
     }
 
+    pub(super) fn for_one_tenant(&self) -> Self {
+        let mut options = self.clone();
+        // The tenant decides what it deletes, and its own node warns of it.
+        options.one_time.accept_smaller = true;
+        options
+    }
+
     /// Returns `None` if [`Reading::Few`] turns out to need all rows.
     fn try_divided<T>(
         &self,
@@ -146,6 +153,7 @@ impl Options {
         let sources = &example.sources;
         tenant.with_database_and_trees(session, sources, source_options, |mut database, trees| {
             let (request, _) = tenant.request(session, &*database, source_options)?;
+            let identity = database.description().identity.clone();
             let of_any = tenant.each().request(request.clone(), "");
             let mut claims = tenant.file_claims(session, &of_any)?;
             super::tenant_files::skip_dropped(session, &mut claims, &*database, &of_any)?;
@@ -197,14 +205,12 @@ impl Options {
                     leftovers::arrivals(home.path(), &tenant.plan, &division, self.dry_run)?;
                 Shares::Rows(Box::new(division))
             };
-            let mut options = self.clone();
-            // The tenant decides what it deletes, and its own node warns of it.
-            options.one_time.accept_smaller = true;
             let foreign = session.log_entry.subjects();
             let is_trusting = matches!(&shares, Shares::Rows(rows) if rows.trusts_foreign_keys());
             f(Some(&Divided {
                 orphan_check: reading.orphan_check().filter(|_| is_trusting),
-                options,
+                options: self.for_one_tenant(),
+                identity,
                 accepted_losses: self.one_time.accepted_losses(),
                 ids,
                 bindings,
@@ -229,6 +235,11 @@ impl TenantOptions {
         let Some(directory) = homes::directory(home.path(), self.tenants.as_deref())? else {
             return Ok(Vec::new());
         };
+        // A list of the homes would fetch each of them.
+        if store::backing::of(&directory).is_some() {
+            let tenants = Roster::open_read_only(home.path())?.for_round(&directory, &self.plan)?;
+            return Ok(tenants.into_iter().filter_map(|tenant| tenant.id).collect());
+        }
         let hosted = homes::list(&directory)?.into_iter();
         Ok(hosted.filter_map(|hosted| hosted.state.ok()?.id).collect())
     }

@@ -73,9 +73,11 @@ pub(super) fn refuse_emptied_map(
     let is_lost = match read(home, plan) {
         Some(tables) => tables.iter().any(is_disclosed),
         None => {
-            fs::read(home.join(format!("plans/{plan}.owners")))
-                .is_ok_and(|path| path == map.as_os_str().as_encoded_bytes())
-                && !Map::read(map)?.has_owners()
+            fs::read(home.join(format!("plans/{plan}.owners"))).is_ok_and(|path| {
+                path == store::backing::portable_path(map)
+                    .as_os_str()
+                    .as_encoded_bytes()
+            }) && !Map::read(map)?.has_owners()
         }
     };
     if !is_lost {

@@ -33,7 +33,7 @@ const COMPACTION_LEN: u64 = 4 << 20;
 static FILES: Mutex<()> = Mutex::new(());
 
 /// Strays of one table.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Arrivals {
     /// Latest arrival of each key.
     pub(super) keys: HashMap<u64, u64>,

@@ -15,9 +15,11 @@ mod entries;
 pub(crate) mod feed;
 mod folder;
 mod gaps;
+mod handover;
 mod json_file;
 mod last_round;
 mod leftovers;
+mod mounts;
 mod one_time;
 mod options;
 mod orphans;
@@ -54,6 +56,8 @@ use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, tex
 pub(crate) use self::{
     before_import::{UNDO_TAG, save_before_import},
     divided::{Divided, TenantExport},
+    handover::WorkerFindings,
+    one_time::PortableOneTime,
     tenant_files::uploads,
     versions::{Choice, Content, Digest, Reading, Surroundings, Tracking, Version},
 };

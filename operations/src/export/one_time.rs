@@ -39,6 +39,25 @@ pub struct OneTimeOptions {
     always_accepts_smaller: bool,
 }
 
+/// Form in which the workers of a round get all of these options.
+#[derive(serde::Serialize, serde::Deserialize)]
+#[serde(remote = "OneTimeOptions")]
+pub(crate) struct PortableOneTime {
+    #[serde(
+        serialize_with = "write_age",
+        deserialize_with = "text::option",
+        skip_serializing_if = "Option::is_none",
+        default
+    )]
+    purge_deleted: Option<PurgeAge>,
+    accept_smaller: bool,
+    accept_gap: bool,
+    new_keys: bool,
+    reread: bool,
+    is_internal: bool,
+    always_accepts_smaller: bool,
+}
+
 /// Losses of a tenant's files that the operator accepts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum AcceptedLosses {
@@ -111,5 +130,12 @@ impl OneTimeOptions {
             }
         }
         Ok(())
+    }
+}
+
+fn write_age<S: serde::Serializer>(age: &Option<PurgeAge>, to: S) -> Result<S::Ok, S::Error> {
+    match age {
+        Some(PurgeAge(PurgeDeleted::AfterDays(days))) => to.serialize_str(&format!("{days}d")),
+        _ => to.serialize_str("now"),
     }
 }

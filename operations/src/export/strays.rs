@@ -6,7 +6,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
-    sync::{Mutex, PoisonError},
+    sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use delivery::subscription::kept_contents;
@@ -37,9 +37,11 @@ const IDS_MAX: usize = 3;
 #[derive(Default)]
 pub(crate) struct Findings {
     pub(super) arrivals: BTreeMap<String, Arrivals>,
-    /// Tables of which each tenant may have lost rows.
-    doubts: Mutex<BTreeMap<String, Vec<String>>>,
+    doubts: Mutex<Doubts>,
 }
+
+/// Tables of which each tenant may have lost rows.
+pub(super) type Doubts = BTreeMap<String, Vec<String>>;
 
 /// Share of one tenant, before its export.
 pub(super) struct Comparison<'a> {
@@ -76,9 +78,13 @@ struct Known {
 }
 
 impl Findings {
+    pub(super) fn doubts(&self) -> MutexGuard<'_, Doubts> {
+        self.doubts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Gives one warning for all tenants that are in doubt.
     pub(crate) fn warn_of_doubts(&self, session: &Session, plan: &str) -> Result<(), Error> {
-        let doubts = self.doubts.lock().unwrap_or_else(PoisonError::into_inner);
+        let doubts = self.doubts();
         let (who, only) = match Vec::from_iter(doubts.keys())[..] {
             [] => return Ok(()),
             [name] => (format!("tenant {name}"), Some(Path::new(name))),
@@ -234,11 +240,7 @@ impl Comparison<'_> {
             self.session.warn("unowned-rows", text("it has probably"))?;
         } else if known.is_open() {
             let name = home.file_name().unwrap_or_default().display().to_string();
-            let mut doubts = self
-                .findings
-                .doubts
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner);
+            let mut doubts = self.findings.doubts();
             doubts.entry(name).or_default().push(table.to_owned());
         }
         Ok(())

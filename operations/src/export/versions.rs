@@ -26,6 +26,7 @@ pub(crate) struct Version {
 }
 
 /// Facts that need no connection to the database.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Surroundings {
     pub(crate) options: Digest,
     pub(crate) map: Digest,
@@ -74,7 +75,7 @@ pub(crate) struct Tracking<'a> {
 }
 
 /// Description of the share of a tenant.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Content {
     pub(crate) rows: [u8; 32],
     /// `None` if a file is newer than the index.
@@ -104,7 +105,12 @@ impl Reading<'_> {
 impl Digest {
     /// Hashes the debug form of a value, which must have a fixed order. Another version of the program can give another digest.
     pub(crate) fn of(value: &impl Debug) -> Self {
-        let hash = blake3::hash(format!("{value:?}").as_bytes());
+        let mut text = format!("{value:?}");
+        // Each server of a shared state has its cache at another path.
+        if let Some(backing) = store::backing::installed() {
+            text = text.replace(format!("{:?}", backing.root()).trim_matches('"'), "");
+        }
+        let hash = blake3::hash(text.as_bytes());
         Self(u128::from_le_bytes(std::array::from_fn(|at| {
             hash.as_bytes()[at]
         })))

@@ -271,6 +271,18 @@ impl Bindings {
         })
     }
 
+    /// Returns the ids that are not stopped. With a `database`, only those that the plan has bound there before.
+    pub(crate) fn admitted(&self, database: Option<&str>) -> BTreeSet<&str> {
+        let absent = self.absent.lock().unwrap_or_else(PoisonError::into_inner);
+        let admitted = self.tenants.iter().filter(|one| {
+            one.binding.loss.is_none()
+                && !self.is_stopped(&one.id)
+                && !absent.contains_key(&one.id)
+                && database.is_none_or(|name| one.has_delivery_from(&self.plan, name))
+        });
+        admitted.map(|one| one.id.as_str()).collect()
+    }
+
     pub(crate) fn is_stopped(&self, id: &str) -> bool {
         self.refusals().contains_key(id)
     }
@@ -302,6 +314,9 @@ impl Bindings {
 
     /// Returns true if the home of a tenant is restored or copied, or cannot say so.
     fn went_back(&self, tenant: &Tenant) -> bool {
+        let Ok(_visit) = store::backing::visit(&tenant.path) else {
+            return true;
+        };
         if self.roster.is_some() {
             delivery::state::ask_for_hosted(&tenant.path, self.session);
         }
@@ -312,8 +327,9 @@ impl Bindings {
         if tenant.has_left || tenant.defect.is_some() {
             return Ok(());
         }
+        let home = Home::open(&tenant.path)?;
         delivery::state::ask_for_hosted(&tenant.path, self.session);
-        Account::new(&Home::open(&tenant.path)?, self.session).log_loss(loss)
+        Account::new(&home, self.session).log_loss(loss)
     }
 
     fn refusals(&self) -> MutexGuard<'_, BTreeMap<String, Error>> {
