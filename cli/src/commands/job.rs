@@ -37,6 +37,7 @@ fn perform(context: &Context, work: Work, is_resumable: &mut bool) -> Result<(),
         Work::Run(options) => Command::Run(run::Args {
             options,
             supervised: false,
+            worker: false,
         }),
         Work::Verify(options) => Command::Verify(verify::Args { options }),
         Work::Pull(options) => Command::Pull(pull::Args { options }),

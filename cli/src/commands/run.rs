@@ -23,13 +23,19 @@ pub(crate) struct Args {
     /// Stop when standard input is closed, as `souverain serve` does when it ends
     #[arg(long, hide = true, requires = "continuous")]
     pub(super) supervised: bool,
+    /// Help with a round of another server; PLAN is the id of its offer
+    #[arg(long, hide = true, conflicts_with_all = ["continuous", "dry_run"])]
+    pub(super) worker: bool,
 }
 
 impl Args {
     pub(crate) fn run(mut self, context: &Context) -> Result<(), Error> {
         self.options.skips_estimate = context.ui.is_quiet();
-        if self.supervised {
+        if self.supervised || self.worker {
             signals::stop_at_end_of_input(context.interrupted(), &context.progress.stop);
+        }
+        if self.worker {
+            return run::deliver::sharing::work(context, &self.options.name);
         }
         let prints_only_news = self.options.continuous && !context.ui.is_json();
         let mut errors = HashMap::new();

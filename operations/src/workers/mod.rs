@@ -35,6 +35,11 @@ pub(crate) enum Lane {
     Remote,
 }
 
+/// New jobs. One without a lane is done.
+pub(crate) type Arrivals<J> = Vec<(Option<Lane>, J)>;
+/// Takes the number of jobs that can begin at once. It is called often, until it returns `None`.
+type Feed<'a, J> = &'a mut dyn FnMut(usize) -> Result<Option<Arrivals<J>>, Error>;
+
 /// Source of sessions for one step of a job.
 pub(crate) struct Worker<'a> {
     sessions: &'a TenantSessions,
@@ -58,16 +63,25 @@ pub(crate) fn run<J: Send>(
     step: impl Fn(&Worker<'_>, &mut J) -> Option<Lane> + Sync,
     on_done: impl FnMut(J) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    run_few(usize::MAX, session, jobs, step, |_| false, on_done)
+    run_fed(
+        usize::MAX,
+        session,
+        jobs,
+        &mut |_| Ok(None),
+        step,
+        |_| false,
+        on_done,
+    )
 }
 
-/// Does the same as [`run`] with at most `busy_max` steps in homes at once.
+/// Does the same as [`run`] with at most `busy_max` steps in homes at once, and with further jobs from `feed`.
 ///
 /// After an interruption, `on_done` still gets the jobs for which `is_news` is true, even if they have further steps.
-pub(crate) fn run_few<J: Send>(
+pub(crate) fn run_fed<J: Send>(
     busy_max: usize,
     session: &Session,
     jobs: impl IntoIterator<Item = (Lane, J)>,
+    feed: Feed<'_, J>,
     step: impl Fn(&Worker<'_>, &mut J) -> Option<Lane> + Sync,
     is_news: impl Fn(&J) -> bool,
     mut on_done: impl FnMut(J) -> Result<(), Error>,
@@ -85,8 +99,23 @@ pub(crate) fn run_few<J: Send>(
     thread::scope(|scope| {
         let mut outcome = Ok(());
         let mut done = Vec::new();
+        let mut is_fed = true;
         loop {
             outcome = outcome.and_then(|()| session.stop_if_overdue());
+            if is_fed && outcome.is_ok() {
+                match feed(queues.room()) {
+                    Ok(Some(arrivals)) => {
+                        for (lane, job) in arrivals {
+                            match lane {
+                                Some(lane) => queues.push(lane, job),
+                                None => done.push(job),
+                            }
+                        }
+                    }
+                    Ok(None) => is_fed = false,
+                    Err(error) => outcome = Err(error),
+                }
+            }
             while outcome.is_ok()
                 && let Some((number, mut job)) = queues.begin(Instant::now())
             {
@@ -110,7 +139,7 @@ pub(crate) fn run_few<J: Send>(
             if outcome.is_err() {
                 sessions.interrupt();
             }
-            if queues.running.is_empty() {
+            if queues.running.is_empty() && !(is_fed && outcome.is_ok()) {
                 return outcome;
             }
             let first = results.recv_timeout(POLL_INTERVAL).ok();
@@ -157,6 +186,14 @@ impl<J> Queues<J> {
 
     fn push(&mut self, lane: Lane, job: J) {
         self.waiting[lane as usize].push_back(job);
+    }
+
+    /// Returns the number of further local jobs that would not have to wait.
+    fn room(&self) -> usize {
+        let local = self.running.values().filter(|one| one.lane != Lane::Remote);
+        self.limits
+            .busy
+            .saturating_sub(local.count() + self.waiting[Lane::Local as usize].len())
     }
 
     /// Dequeues a job that can start, and marks it as running. Returns it with the number of its step.
