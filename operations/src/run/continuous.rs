@@ -165,6 +165,7 @@ impl Rounds<'_> {
             lock.keep_last_result()?;
             self.lock = Some(lock);
         }
+        store::backing::refresh()?;
         let plan = read_plan(self.home, self.options);
         if let (Err(error), Some(lock)) = (&plan, &self.lock) {
             // The edit can be meant to withhold data, so the earlier plan must not go on.

@@ -15,7 +15,9 @@ use crate::Error;
 const ATTEMPTS_MAX: usize = 1000;
 
 /// Earlier attempts whose deliveries are recent enough to count for this run.
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Attempts {
+    #[serde(skip)]
     path: PathBuf,
     earlier: Vec<Attempt>,
 }

@@ -8,10 +8,9 @@ use std::{
 use delivery::roster::Cause;
 use privacy::tenant::FileClaims;
 use snapshot::clock::now_ms;
-use store::Store;
 
 use super::{
-    Outcome,
+    Outcome, glance,
     ledger::Ledger,
     observation::Observation,
     stamps::Stamp,
@@ -26,7 +25,7 @@ pub(super) const CHANGE_MISSED: &str = "change-missed";
 /// Number of rows from which a continuous run reads a tenant apart from the small ones.
 const LARGE_ROWS: u64 = 200_000;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) enum Scope {
     /// Reads all rows, and serves all tenants.
     Whole,
@@ -58,11 +57,16 @@ enum Verdict {
 }
 
 /// Export that takes place unless the share of the tenant equals its last delivery.
-#[derive(Clone)]
+#[derive(Clone, serde::Serialize, serde::Deserialize)]
 pub(super) struct Task {
     version: Version,
     /// Stamp of the last delivery, if it has the same terms and settings.
+    #[serde(with = "privacy::serde_forms::optional_arc")]
     pub(super) last: Option<Arc<Stamp>>,
+    /// Terms of the tenant at the start of the round.
+    terms: Digest,
+    /// True if the tenant has had no delivery since the daily pass became due.
+    pub(super) is_new_day: bool,
     is_marked: bool,
     /// True if an equal share needs a delivery too.
     is_required: bool,
@@ -170,22 +174,35 @@ impl Batch {
 
     /// Returns false if a tenant has got, or is about to get, a newer state than that of this batch.
     pub(super) fn begin(&self, turn: &mut Turn) -> bool {
-        let (Some(position), Some(task)) = (turn.position, &mut turn.task) else {
+        let Some(task) = &mut turn.task else {
             return true;
         };
-        let has_same_terms = self.seen.start.terms(&turn.tenant) == self.seen.tenants[position].1;
+        let has_same_terms = self.seen.start.present_terms(&turn.tenant) == task.terms;
         if !has_same_terms || turn.is_second_attempt {
             task.renews = true;
             task.is_required = true;
         }
         self.scope != Scope::Unchanged
             || turn.is_second_attempt
-            || (has_same_terms && self.claim(&mut self.ledger(), &turn.tenant.name))
+            || (has_same_terms && self.reserve(turn))
+    }
+
+    /// Keeps other batches from a tenant. Returns false if one has come first.
+    pub(super) fn reserve(&self, turn: &Turn) -> bool {
+        self.has_claimed(turn) || self.claim(&mut self.ledger(), &turn.tenant.name)
+    }
+
+    /// Frees a tenant that gets nothing from this batch after all.
+    pub(super) fn release(&self, turn: &Turn) {
+        let mut ledger = self.ledger();
+        if self.claimed().remove(&turn.tenant.name) {
+            ledger.release(&turn.tenant.name);
+        }
     }
 
     /// Returns a digest of all that an earlier delivery must share with a new one, to lend it its parts.
     pub(super) fn terms(&self, turn: &Turn, task: &Task) -> [u8; 32] {
-        let terms = self.seen.start.terms(&turn.tenant);
+        let terms = self.seen.start.present_terms(&turn.tenant);
         Digest::of(&(terms, self.seen.settings, task.version.map)).widened()
     }
 
@@ -273,7 +290,7 @@ impl Batch {
             || before_erasure.is_some_and(|stamp| stamp.has_leftovers)
             || seen.is_forced
             || tenant.is_leaving
-            || Store::has_seen_damage(&tenant.path);
+            || glance::has_damage(&tenant.path);
         let is_required = must_renew
             || (is_old && (self.is_whole() || ledger.stamps.day().passed_ms.is_some()))
             || retried.is_some_and(|stamp| stamp.has_failed);
@@ -296,6 +313,11 @@ impl Batch {
             _ => Verdict::Examine(Task {
                 version,
                 last: last.cloned(),
+                terms: seen.tenants[position].1,
+                is_new_day: ledger
+                    .stamps
+                    .of(&tenant.name)
+                    .is_none_or(|last| last.day_ms != seen.day_ms),
                 is_marked: unchanged.is_none(),
                 // A tenant that is marked in each round gets nothing from the full pass.
                 is_required: is_required || is_old,
@@ -346,8 +368,7 @@ impl Batch {
         let lacks_copy = turn.cause() == Some(Cause::Holder)
             || turn.warnings.iter().any(|one| one.code == "tenant-holder");
         let has_failed = turn.cause().is_some_and(|cause| cause != Cause::Holder);
-        let (Some(task), Some(content), Some(root), Some(position)) =
-            (&turn.task, &turn.content, &turn.report.cid, turn.position)
+        let (Some(task), Some(content), Some(root)) = (&turn.task, &turn.content, &turn.report.cid)
         else {
             if let Some(last) = ledger.stamps.of(name) {
                 let stamp = Stamp {
@@ -360,23 +381,48 @@ impl Batch {
             }
             return false;
         };
-        let version = Version {
-            sum: content.own_sum.or(task.version.sum),
-            ..task.version
+        let stamp = Stamp {
+            lacks_copy,
+            has_failed,
+            ..self.new_stamp(turn, task, content, root, has_warnings)
         };
-        let is_unmarked = !task.is_marked && version.sum == task.version.sum;
+        let is_unmarked = !task.is_marked && stamp.version.sum == task.version.sum;
         // The rows name the missing files, so a file that has only just changed can make them differ.
         let is_missed = is_unmarked
             && content.watch.is_some()
             && (task.last.as_ref())
                 .is_some_and(|last| last.has_files(content) && !last.has_rows(content));
+        ledger.stamps.set(name, stamp);
+        // Later rounds have confirmed the same state while the full pass was at work.
+        let confirmed_ms = if self.scope == Scope::Unchanged && is_unmarked && !is_missed {
+            ledger.as_of_ms(name)
+        } else {
+            0
+        };
+        ledger.confirm(name, seen.start.time_ms.max(confirmed_ms));
+        is_missed && turn.report.outcome == Outcome::Delivered
+    }
+
+    pub(super) fn new_stamp(
+        &self,
+        turn: &Turn,
+        task: &Task,
+        content: &Content,
+        root: &str,
+        has_warnings: bool,
+    ) -> Stamp {
+        let seen = &*self.seen;
+        let version = Version {
+            sum: content.own_sum.or(task.version.sum),
+            ..task.version
+        };
         // A disk that was away only during the export leaves the same sum. A large loss is retried anyway.
         let is_sure = content.files.is_some() && (!turn.lacks_files || turn.large_loss.is_some());
         let watch = content.watch.as_ref().filter(|_| is_sure);
-        let kept = task.last.as_ref().filter(|last| last.root == *root);
-        let stamp = Stamp {
-            root: root.clone(),
-            terms: seen.tenants[position].1,
+        let kept = task.last.as_ref().filter(|last| last.root == root);
+        Stamp {
+            root: root.to_owned(),
+            terms: task.terms,
             settings: seen.settings,
             erasures: seen.erasures,
             has_leftovers: kept.map_or(!task.renews, |last| last.has_leftovers),
@@ -395,18 +441,9 @@ impl Batch {
             served_ms: now_ms(),
             rows: turn.report.rows,
             is_incomplete: has_warnings || turn.unaccepted().is_some() || turn.large_loss.is_some(),
-            lacks_copy,
-            has_failed,
-        };
-        ledger.stamps.set(name, stamp);
-        // Later rounds have confirmed the same state while the full pass was at work.
-        let confirmed_ms = if self.scope == Scope::Unchanged && is_unmarked && !is_missed {
-            ledger.as_of_ms(name)
-        } else {
-            0
-        };
-        ledger.confirm(name, seen.start.time_ms.max(confirmed_ms));
-        is_missed && turn.report.outcome == Outcome::Delivered
+            lacks_copy: false,
+            has_failed: false,
+        }
     }
 
     fn claim(&self, ledger: &mut Ledger, name: &str) -> bool {

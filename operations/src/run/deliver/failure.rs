@@ -36,6 +36,7 @@ impl Failure {
 
     pub(super) fn of_tenant(tenant: &Tenant, cause: Cause, error: Error) -> Self {
         if error.is_over_quota() {
+            let _visit = store::backing::visit(&tenant.path);
             let quota = store::quota::read(&tenant.path).ok().flatten().unwrap_or(0);
             let hint = format!(
                 "`souverain tenant set {} --max-bytes {}MiB` raises the quota",

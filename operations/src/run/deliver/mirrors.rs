@@ -10,14 +10,16 @@ use std::{
 
 use delivery::{
     mirror::{self, Publisher},
-    roster::Tenant,
+    roster::{Roster, Tenant},
     rounds::RoundLog,
 };
 use holders::copies::{CopyState, Depth, Records, Settings};
 use snapshot::{home::Home, name::Name};
+use store::backing;
 
 use super::{
     copies::{SILENCE, Silences},
+    glance,
     turn::Turn,
 };
 use crate::{
@@ -54,7 +56,11 @@ impl Mirrored {
     /// Notes the state of the log at the end of a round. Later entries need another update, with the proof of their round.
     pub(super) fn as_sealed(tenant: &Tenant) -> Option<Self> {
         Some(Self {
-            stamp: log_stamp(&tenant.path),
+            stamp: if backing::of(&tenant.path).is_some() {
+                roster_stamp(tenant)
+            } else {
+                log_stamp(&tenant.path)
+            },
             ..Self::new(tenant)?
         })
     }
@@ -101,8 +107,23 @@ pub(super) fn update(
     } else {
         complete.clone()
     };
+    let is_shared = backing::of(server).is_some();
+    let mut in_roster = Stamps::new();
+    if is_shared && tenants.iter().any(|tenant| tenant.stamp.is_none()) {
+        let all = Roster::open(server)?.tenants()?;
+        in_roster.extend(
+            all.iter()
+                .filter_map(|one| Some((one.name.clone(), roster_stamp(one)?))),
+        );
+    }
     tenants.retain_mut(|tenant| {
-        tenant.stamp = tenant.stamp.or_else(|| log_stamp(&tenant.home));
+        tenant.stamp = tenant.stamp.or_else(|| {
+            if is_shared {
+                in_roster.remove(&tenant.name)
+            } else {
+                log_stamp(&tenant.home)
+            }
+        });
         let unchanged = earlier
             .remove_entry(&tenant.name)
             .filter(|(_, stamp)| Some(*stamp) == tenant.stamp);
@@ -120,6 +141,13 @@ pub(super) fn update(
     )?;
     let json = serde_json::to_vec(&complete).expect("plain structures serialize");
     state::keep(server, &plan.name, MIRRORED, &json)
+}
+
+/// Takes the place of [`log_stamp`] in a shared state.
+fn roster_stamp(tenant: &Tenant) -> Option<u64> {
+    Some(u64::from_le_bytes(
+        *tenant.checkpoint.as_ref()?.root.first_chunk()?,
+    ))
 }
 
 fn log_stamp(home: &Path) -> Option<u64> {
@@ -140,7 +168,14 @@ fn publish(
     mut tenants: Vec<Mirrored>,
     complete: &mut Stamps,
 ) -> Result<(), Error> {
-    tenants.retain(|tenant| match Settings::names(&tenant.home) {
+    let holders = |home: &Path| {
+        if glance::lacks_holders(home) {
+            Ok(Default::default())
+        } else {
+            Settings::names(home)
+        }
+    };
+    tenants.retain(|tenant| match holders(&tenant.home) {
         Ok(names) if names.is_empty() => {
             complete.extend(tenant.stamp.map(|stamp| (tenant.name.clone(), stamp)));
             false

@@ -16,8 +16,11 @@ mod batch;
 mod copies;
 mod failure;
 mod findings;
+mod flaws;
+mod glance;
 mod homes;
 mod lanes;
+mod late_pass;
 mod ledger;
 mod mirrors;
 mod observation;
@@ -27,7 +30,10 @@ mod report;
 mod retention;
 mod root;
 mod serving;
+#[doc(hidden)]
+pub mod sharing;
 mod slot;
+mod spare_stamps;
 mod stamps;
 mod tally;
 mod tenant;
@@ -39,6 +45,7 @@ use std::{mem, sync::Arc};
 use delivery::roster::{Cause, Roster};
 use delivery::rounds::{RoundLog, recall_short_promises};
 use snapshot::home::Home;
+use store::backing;
 
 pub(super) use self::lanes::Continuity;
 pub use self::report::{Outcome, Summary, TenantReport};
@@ -46,6 +53,7 @@ use self::{
     attempts::Attempts,
     batch::{Batch, Scope},
     failure::Failure,
+    late_pass::LatePass,
     observation::{Observation, Start},
     promise::FirstPass,
     tally::Tally,
@@ -118,6 +126,10 @@ impl<'a> Round<'a> {
     ) -> Result<Self, Error> {
         let is_frequent = plan.every.is_some() && is_run(plan);
         let mut start = is_frequent.then(|| Start::new(home, plan, continuity));
+        if is_run(plan) && backing::of(home.path()).is_some() {
+            sharing::end_abandoned(session, home.path(), &plan.name)?;
+            backing::refresh()?;
+        }
         let options = &plan.export.tenant;
         let directory = homes::directory(home, options);
         if directory.is_err() && plan.export.dry_run {
@@ -148,8 +160,17 @@ impl<'a> Round<'a> {
             attempts: attempts.as_ref(),
         };
         if let Some(start) = &mut start {
+            if let Some(backing) = backing::of(&directory) {
+                glance::survey(session, &backing.revisions(&directory)?, &chosen)?;
+                spare_stamps::recover(session, start, &plan.name, &chosen)?;
+            }
             start.admit(plan, pass.rounds, &mut chosen);
         }
+        late_pass::defer(plan, &roster, &mut chosen, |name| {
+            start
+                .as_ref()
+                .is_some_and(|start| start.ledger.lock().stamps.of(name).is_some())
+        });
         let (mut turns, chosen): (Vec<_>, Vec<_>) =
             chosen.into_iter().partition(|turn| turn.is_unchecked);
         pass.ask_buckets(session, chosen.iter());
@@ -320,6 +341,11 @@ impl<'a> Round<'a> {
             self.turns.retain(|turn| batch.has_claimed(turn));
         }
         if self.session.stop_if_interrupted().is_ok() {
+            if let Some(late) = self.late_pass()
+                && let Err(error) = late.visit_deferred(self.session, &mut self.turns)
+            {
+                tracing::info!(%error, "cannot state all promises");
+            }
             self.has_failed_for_all = self.turns.iter().any(|turn| turn.next == Step::Deliver);
             self.tally.fail_all(mem::take(&mut self.turns), &failure);
         }
@@ -341,6 +367,10 @@ impl<'a> Round<'a> {
     /// Returns true if the first full pass of a day has ended since the round before.
     pub(super) fn is_daily(&self) -> bool {
         self.is_daily
+    }
+
+    fn late_pass(&self) -> Option<LatePass<'a>> {
+        LatePass::new(self.plan, &self.tally.roster, self.attempts.as_ref())
     }
 
     /// Gives the roster the times up to which the deliveries are current.

@@ -6,7 +6,6 @@ use delivery::{
     roster::{Cause, Tenant},
     rounds::RoundLog,
 };
-use holders::copies::Settings;
 use privacy::{
     subject::ErasureList,
     tenant::{BrokenKeys, FileClaims, changes::Basis},
@@ -16,8 +15,9 @@ use snapshot::{clock::now_ms, home::Home};
 use super::{
     Continuity,
     batch::Scope,
+    glance::{self, TermFiles},
     ledger::{Ledger, SharedLedger},
-    stamps::{Stamp, file_identity},
+    stamps::Stamp,
     turn::{Step, Turn},
 };
 use crate::{
@@ -32,7 +32,7 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 const RETRY_MS: u64 = 5 * 60_000;
 
 /// Start of a round.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct Start {
     pub(super) ledger: SharedLedger,
     pub(super) round: u64,
@@ -62,6 +62,16 @@ pub(super) struct Observation {
     pub(super) is_forced: bool,
 }
 
+/// Part of an [`Observation`] that the second pass needs on another server.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) struct Outline {
+    rounds: Option<String>,
+    settings: Digest,
+    erasures: Digest,
+    day_ms: u64,
+    is_forced: bool,
+}
+
 impl Start {
     pub(super) fn new(home: &Home, plan: &Plan, continuity: Option<&Continuity>) -> Self {
         let ledger = continuity.map(Continuity::ledger).unwrap_or_default();
@@ -85,10 +95,6 @@ impl Start {
         let ledger = self.ledger.lock();
         for turn in turns.iter_mut().filter(|turn| turn.next == Step::Promise) {
             let tenant = &turn.tenant;
-            let is_served = tenant.has_key
-                && !tenant.is_suspended
-                && !tenant.has_left
-                && tenant.obstacle().is_none();
             let is_settled = || {
                 !tenant.is_leaving
                     && tenant.plan(&plan.name).and_then(|one| one.promise) == plan.promise()
@@ -96,7 +102,7 @@ impl Start {
                         .stamp(tenant, &plan.name)
                         .is_some_and(|stamp| stamp.terms == self.terms(tenant))
             };
-            if is_served && (!ledger.is_free(&tenant.name, self.round) || is_settled()) {
+            if turn.is_served() && (!ledger.is_free(&tenant.name, self.round) || is_settled()) {
                 turn.next = Step::Deliver;
                 turn.is_unchecked = true;
             }
@@ -105,12 +111,15 @@ impl Start {
 
     /// Returns a digest of the keys, the erasures and the account of a tenant. Opens no file.
     pub(super) fn terms(&self, tenant: &Tenant) -> Digest {
-        let files = [
-            tenant.path.join("recipients.txt"),
-            ErasureList::path(&tenant.path),
-            Settings::tenant_bucket_file(&tenant.path),
-        ];
-        let files = files.map(|path| file_identity(&path));
+        self.terms_with(tenant, glance::known_terms(&tenant.path))
+    }
+
+    /// Does the same as [`Start::terms`], but also sees a change in a shared state since the round began.
+    pub(super) fn present_terms(&self, tenant: &Tenant) -> Digest {
+        self.terms_with(tenant, glance::present_terms(&tenant.path))
+    }
+
+    fn terms_with(&self, tenant: &Tenant, files: TermFiles) -> Digest {
         Digest::of(&(files, &tenant.id, tenant.subscribers, &self.rounds))
     }
 
@@ -139,7 +148,7 @@ impl Observation {
         continuity: Option<&Continuity>,
         turns: &mut [Turn],
     ) -> Result<Self, Error> {
-        let erasures = Digest::of(&file_identity(&ErasureList::path(home.path())));
+        let erasures = Digest::of(&glance::file_version(&ErasureList::path(home.path())));
         let ids = super::turn::number(turns);
         let numbered = turns.iter().filter(|turn| turn.position.is_some());
         let tenants = numbered
@@ -202,6 +211,37 @@ impl Observation {
             broken,
             day_ms,
         })
+    }
+
+    pub(super) fn outline(&self) -> Outline {
+        Outline {
+            rounds: self.start.rounds.clone(),
+            settings: self.settings,
+            erasures: self.erasures,
+            day_ms: self.day_ms,
+            is_forced: self.is_forced,
+        }
+    }
+
+    /// Returns an observation without tenants and stamps. The leader of the round chooses and stamps.
+    pub(super) fn of_outline(outline: Outline, surroundings: Surroundings) -> Self {
+        Self {
+            start: Start {
+                rounds: outline.rounds,
+                ..Start::default()
+            },
+            plan: String::new(),
+            tenants: Vec::new(),
+            ids: Vec::new(),
+            settings: outline.settings,
+            erasures: outline.erasures,
+            surroundings,
+            sums: None,
+            basis: None,
+            broken: BrokenKeys::default(),
+            day_ms: outline.day_ms,
+            is_forced: outline.is_forced,
+        }
     }
 
     /// Returns the positions of the tenants that wait for their last delivery.

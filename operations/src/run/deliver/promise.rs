@@ -6,12 +6,13 @@ use delivery::{
     roster::{Cause, Roster, StopKind, Tenant},
 };
 use snapshot::catalog;
-use store::Store;
+use store::{Store, backing};
 use uuid::Uuid;
 
 use super::{
     Attempts, Outcome,
     failure::Failure,
+    is_run,
     turn::{Step, Turn},
 };
 use crate::{Error, Session, input::SnapshotInput, plan::Plan, verify, workers::Worker};
@@ -59,6 +60,14 @@ impl FirstPass<'_> {
             return;
         }
         let tenant = &turn.tenant;
+        let _visit = match self
+            .signs_for(tenant)
+            .then(|| backing::visit(&tenant.path))
+            .transpose()
+        {
+            Ok(visit) => visit,
+            Err(cause) => return turn.fail(Failure::new(Cause::Other, cause.into())),
+        };
         if let Some(failure) = self.check_rollback(tenant) {
             return turn.fail(failure);
         }
@@ -87,7 +96,7 @@ impl FirstPass<'_> {
         !self.plan.export.dry_run && tenant.defect.is_none() && !is_skipped
     }
 
-    fn check_rollback(&self, tenant: &Tenant) -> Option<Failure> {
+    pub(super) fn check_rollback(&self, tenant: &Tenant) -> Option<Failure> {
         if !self.signs_for(tenant) {
             return None;
         }
@@ -109,9 +118,21 @@ impl FirstPass<'_> {
         if let Some(promise) = self.promise {
             account.promise(plan, promise)?;
         }
-        if let Some(attempts) = self.attempts.filter(|attempts| !attempts.is_empty())
-            && let Some(newest) = account.settle_log().and_then(|()| account.newest(plan))?
-            && attempts.contains(Uuid::from_bytes(newest.session))
+        let attempts = self.attempts.filter(|attempts| !attempts.is_empty());
+        // In a shared state, another server can have worked under the id of this session.
+        let is_shared = is_run(self.plan) && backing::of(home.path()).is_some();
+        if attempts.is_some()
+            || turn.is_retaken
+            || (is_shared && !self.plan.export.tenant.only.is_empty())
+        {
+            account.settle_log()?;
+        }
+        let is_of_round = |id: Uuid| {
+            (is_shared && id == session.id) || attempts.is_some_and(|all| all.contains(id))
+        };
+        if (is_shared || attempts.is_some())
+            && let Some(newest) = account.newest(plan)?
+            && is_of_round(Uuid::from_bytes(newest.session))
             && !Store::has_seen_damage(home.path())
         {
             turn.report.outcome = Outcome::DeliveredBefore;

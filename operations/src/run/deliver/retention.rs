@@ -29,6 +29,13 @@ use crate::{
 
 pub(super) struct Retention<'a> {
     plan: &'a Plan,
+    pub(super) premises: Premises,
+    has_files: AtomicBool,
+}
+
+/// Facts about a round that hold for all its tenants.
+#[derive(Clone, Copy, Default, serde::Serialize, serde::Deserialize)]
+pub(super) struct Premises {
     pub(super) knowledge: Knowledge,
     /// Start of the last daily pass without a warning, in a plan with `every`.
     pub(super) clean_ms: u64,
@@ -38,13 +45,13 @@ pub(super) struct Retention<'a> {
     pub(super) is_unchecked: bool,
     /// True if rows without a tenant are all that frequent deliveries lack. The rules then spare the same as those of a subscriber.
     pub(super) has_orphans: bool,
-    has_files: AtomicBool,
 }
 
 /// Findings about the round as a whole.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) enum Knowledge {
     /// Exports are still running.
+    #[default]
     Pending,
     /// Some tenants were not exported, so the patterns were not checked.
     Partial,
@@ -57,11 +64,7 @@ impl<'a> Retention<'a> {
     pub(super) fn new(plan: &'a Plan) -> Self {
         Self {
             plan,
-            knowledge: Knowledge::Pending,
-            clean_ms: 0,
-            may_lack_rows: false,
-            is_unchecked: false,
-            has_orphans: false,
+            premises: Premises::default(),
             has_files: AtomicBool::new(false),
         }
     }
@@ -82,25 +85,25 @@ impl<'a> Retention<'a> {
         let misses_files = wants_files && !self.has_files();
         let rules = self.plan.forget.as_ref();
         let may_warn = misses_files || (rules.is_some() && !export.selection.exclude.is_empty());
-        if self.knowledge == Knowledge::Pending && may_warn {
+        if self.premises.knowledge == Knowledge::Pending && may_warn {
             return;
         }
         turn.next = Step::Done;
         let warnings = turn.warnings.iter().filter(|one| one.is_serious).count() as u64;
-        let lacks_data =
-            self.knowledge == Knowledge::LacksData || warnings > turn.stray_warnings.unwrap_or(0);
-        let has_orphans = self.has_orphans || turn.stray_warnings.is_some();
+        let lacks_data = self.premises.knowledge == Knowledge::LacksData
+            || warnings > turn.stray_warnings.unwrap_or(0);
+        let has_orphans = self.premises.has_orphans || turn.stray_warnings.is_some();
         if lacks_data && self.plan.every.is_none() {
             return;
         }
-        let is_in_doubt = self.knowledge == Knowledge::Partial
+        let is_in_doubt = self.premises.knowledge == Knowledge::Partial
             && misses_files
             && !turn.has_accepted_loss
             && !export.one_time.accept_smaller;
         turn.in_session(worker, self.plan, |turn, session| {
             let apply = || -> Result<(), Error> {
                 let is_complete = !(lacks_data
-                    || self.may_lack_rows
+                    || self.premises.may_lack_rows
                     || (is_in_doubt && self.warn_of_lost_files(session, &turn.tenant)?)
                     || turn.lacks_files);
                 let home = &turn.tenant.path;
@@ -167,13 +170,13 @@ impl<'a> Retention<'a> {
         if !options.rules.is_empty() {
             // Only the next pass gives the warnings that need all rows.
             let checked = (history.deliveries.iter())
-                .find(|one| one.plan == *name && one.time_ms >= self.clean_ms);
+                .find(|one| one.plan == *name && one.time_ms >= self.premises.clean_ms);
             let reason = "the deliveries of a daily pass without warnings";
             options
                 .spared
                 .extend(checked.map(|one| (one.root, reason.to_owned())));
             let mut own = history.deliveries.iter().filter(|one| one.plan == *name);
-            if let Some(previous) = own.nth_back(1).filter(|_| self.is_unchecked) {
+            if let Some(previous) = own.nth_back(1).filter(|_| self.premises.is_unchecked) {
                 options.spare_before_unchecked(previous.root);
             }
         }

@@ -12,6 +12,7 @@ use super::{
     is_run,
     promise::FirstPass,
     retention::Knowledge,
+    sharing::Leader,
     tenant::SecondPass,
     turn::{self, Step, Turn},
 };
@@ -22,9 +23,6 @@ use crate::{
     run::{Event, OnEvent},
     workers::{self, Worker},
 };
-
-/// Maximum number of exports at once in a batch beside the rounds.
-const BESIDE_BUSY_MAX: usize = 2;
 
 impl Round<'_> {
     pub(super) fn read_and_serve(&mut self, on_event: OnEvent<'_>) -> Result<(), Error> {
@@ -106,11 +104,16 @@ impl Round<'_> {
         let tenants = self.turns.len();
         let is_for_all = self.plan.export.tenant.only.is_empty();
         let mut pass = SecondPass::new(self.plan, self.home.path(), divided, &self.turns);
+        pass.late = self.late_pass();
         // After a warning about the whole database, each tenant can lack data.
         self.tally.common_warnings = session.reporter.unaccepted_codes();
         self.tally.undecided = divided.map(Divided::undecided).unwrap_or_default();
         if let Some(batch) = batch {
-            self.assign(batch);
+            batch.assign(&mut self.turns);
+            self.tally.common_warnings.extend(batch.earlier_warnings());
+            if pass.late.is_none() {
+                self.check_late();
+            }
         }
         let full_pass = batch
             .zip(divided)
@@ -122,24 +125,30 @@ impl Round<'_> {
         }
         let may_see_all = batch.is_none_or(|batch| batch.scope == Scope::Whole);
         pass.batch = batch;
-        pass.retention.may_lack_rows = divided.is_some_and(|divided| match batch {
+        pass.retention.premises.may_lack_rows = divided.is_some_and(|divided| match batch {
             Some(batch) => batch.count_tenantless(divided),
             None => divided.is_excerpt(),
         });
-        pass.retention.is_unchecked = divided.is_some_and(|one| one.orphan_check.is_some());
-        pass.retention.clean_ms = batch.map_or(0, Batch::clean_ms);
-        pass.has_warnings = !self.tally.common_warnings.is_empty();
-        pass.retention.has_orphans = batch.is_some()
-            && pass.has_warnings
+        pass.retention.premises.is_unchecked =
+            divided.is_some_and(|one| one.orphan_check.is_some());
+        pass.retention.premises.clean_ms = batch.map_or(0, Batch::clean_ms);
+        pass.common_warnings = self
+            .tally
+            .common_warnings
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        pass.retention.premises.has_orphans = batch.is_some()
+            && pass.has_warnings()
             && self
                 .tally
                 .common_warnings
                 .iter()
                 .all(|code| *code == WarningKind::Unowned.code());
-        if pass.has_warnings && !pass.retention.has_orphans {
-            pass.retention.knowledge = Knowledge::LacksData;
+        if pass.has_warnings() && !pass.retention.premises.has_orphans {
+            pass.retention.premises.knowledge = Knowledge::LacksData;
         } else if !may_see_all {
-            pass.retention.knowledge = Knowledge::Partial;
+            pass.retention.premises.knowledge = Knowledge::Partial;
         }
         let has_all_turns = self.turns.len() == tenants;
         let _bar = session.step("delivering");
@@ -148,13 +157,15 @@ impl Round<'_> {
         let has_seen_all = is_for_all
             && may_see_all
             && has_all_turns
+            && !self.tally.has_earlier_deliveries
             && self.tally.summary.failed + self.tally.summary.current == 0
             && self.attempts.as_ref().is_none_or(Attempts::is_empty);
-        pass.retention.knowledge = Knowledge::Partial;
+        pass.retention.premises.knowledge = Knowledge::Partial;
         if let Some(divided) = divided.filter(|_| has_seen_all) {
             let before = session.reporter.unaccepted_warnings();
             divided.warn_of_unused(session, pass.retention.has_files())?;
-            pass.retention.knowledge = if session.reporter.unaccepted_warnings() == before {
+            pass.retention.premises.knowledge = if session.reporter.unaccepted_warnings() == before
+            {
                 Knowledge::Complete
             } else {
                 self.tally.common_warnings.push("unused-pattern");
@@ -172,9 +183,7 @@ impl Round<'_> {
         self.tally.warn_of_further_smaller()
     }
 
-    fn assign(&mut self, batch: &Batch) {
-        batch.assign(&mut self.turns);
-        self.tally.common_warnings.extend(batch.earlier_warnings());
+    fn check_late(&mut self) {
         let pass = FirstPass {
             plan: self.plan,
             roster: &self.tally.roster,
@@ -192,7 +201,7 @@ impl Round<'_> {
         on_event: OnEvent<'_>,
     ) -> Result<(), Error> {
         let session = self.session;
-        let (idle, turns): (Vec<_>, Vec<_>) = mem::take(&mut self.turns)
+        let (idle, mut turns): (Vec<_>, Vec<_>) = mem::take(&mut self.turns)
             .into_iter()
             .partition(|turn| turn.is_idle);
         let mut on_done = |mut turn: Turn| {
@@ -202,21 +211,28 @@ impl Round<'_> {
                 }
                 return self.tally.add(turn, on_event);
             }
-            self.turns
-                .extend((turn.next != Step::Elsewhere).then_some(turn));
+            match pass.batch.filter(|_| turn.next == Step::Elsewhere) {
+                Some(batch) => batch.release(&turn),
+                None => self.turns.push(turn),
+            }
             Ok(())
         };
         idle.into_iter().try_for_each(&mut on_done)?;
+        let mut leader = Leader::begin(session, pass, &mut turns);
+        let feed = &mut |room| leader.as_mut().map_or(Ok(None), |leader| leader.feed(room));
         let jobs = turns.into_iter().map(|turn| (pass.lane(&turn), turn));
         let serve = |worker: &Worker<'_>, turn: &mut Turn| pass.serve(worker, turn);
-        let busy_max = if pass.batch.is_some_and(Batch::is_beside) {
-            BESIDE_BUSY_MAX
-        } else {
-            usize::MAX
-        };
         let is_delivered = |turn: &Turn| turn.report.outcome == Outcome::Delivered;
-        let served = workers::run_few(busy_max, session, jobs, serve, is_delivered, on_done)
-            .and(session.stop_if_overdue());
+        let served = workers::run_fed(
+            pass.busy_max(),
+            session,
+            jobs,
+            feed,
+            serve,
+            is_delivered,
+            on_done,
+        )
+        .and(session.stop_if_overdue());
         if served.is_err() {
             // These deliveries are in the logs, although their later steps were stopped.
             for turn in self.turns.extract_if(.., |turn| is_delivered(turn)) {

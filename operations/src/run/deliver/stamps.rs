@@ -138,6 +138,8 @@ impl Stamps {
         let mut day = self.day.clone();
         change(&mut day);
         self.append(Line::Day(day));
+        // Unlike a stamp, this line has no copy from which another server could recover it.
+        self.wrote(store::backing::commit(&self.path));
     }
 
     pub(super) fn set(&mut self, tenant: &str, stamp: Stamp) {

@@ -32,6 +32,8 @@ pub(super) struct Tally<'a> {
     pub(super) common_warnings: Vec<&'static str>,
     /// Texts of the warnings about open decisions that concern all tenants.
     pub(super) undecided: Vec<String>,
+    /// True if a tenant has its delivery from a process whose findings are lost.
+    pub(super) has_earlier_deliveries: bool,
     alike: Alike,
     failures: Vec<(String, Error)>,
     /// Tenants whose data has shrunk.
@@ -53,6 +55,7 @@ impl<'a> Tally<'a> {
             },
             common_warnings: Vec::new(),
             undecided: Vec::new(),
+            has_earlier_deliveries: false,
             alike: Alike::default(),
             failures: Vec::new(),
             smaller: Vec::new(),
@@ -65,6 +68,7 @@ impl<'a> Tally<'a> {
     pub(super) fn add(&mut self, turn: Turn, on_event: OnEvent<'_>) -> Result<(), Error> {
         self.record(std::slice::from_ref(&turn));
         let mut report = turn.report;
+        self.has_earlier_deliveries |= report.outcome == Outcome::DeliveredBefore;
         let mut warnings = turn.warnings;
         let is_smaller = |warning: &Warning| warning.code == "smaller" && !warning.is_serious;
         if warnings.iter().any(is_smaller) {

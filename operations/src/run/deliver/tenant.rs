@@ -10,13 +10,18 @@ use cid::Cid;
 use delivery::roster::Cause;
 use holders::copies::Settings;
 use snapshot::{catalog::circumstances, home::Home, name::Name};
-use store::Store;
+use store::{Store, backing};
 
 use super::{
     Outcome,
     batch::Batch,
     copies::{Copies, Silences},
+    failure::Failure,
+    flaws::Flaws,
+    glance::{self, Glance},
+    late_pass::LatePass,
     retention::Retention,
+    spare_stamps,
     turn::{Step, Turn},
 };
 use crate::{
@@ -32,16 +37,21 @@ use crate::{
     workers::{Lane, Worker},
 };
 
+/// Maximum number of exports at once in a batch beside the rounds.
+const BESIDE_BUSY_MAX: usize = 2;
+
 pub(super) struct SecondPass<'a, 'b> {
-    plan: &'a Plan,
+    pub(super) plan: &'a Plan,
     /// Home of the server.
     server: &'a Path,
     /// `None` if no tenant needs a delivery.
-    divided: Option<&'a Divided<'b>>,
+    pub(super) divided: Option<&'a Divided<'b>>,
+    /// `None` on a disk.
+    pub(super) late: Option<LatePass<'a>>,
     /// `None` unless the plan has `every`.
     pub(super) batch: Option<&'a Batch>,
-    /// True after an unaccepted warning about the whole database.
-    pub(super) has_warnings: bool,
+    /// Codes of the unaccepted warnings about the whole database.
+    pub(super) common_warnings: Vec<String>,
     pub(super) retention: Retention<'a>,
     silences: Silences,
     /// Homes whose leftovers can go if a disk is full.
@@ -56,13 +66,16 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         divided: Option<&'a Divided<'b>>,
         turns: &[Turn],
     ) -> Self {
-        let usable = turns.iter().filter(|turn| turn.tenant.obstacle().is_none());
+        let usable = turns.iter().filter(|turn| {
+            turn.tenant.obstacle().is_none() && backing::of(&turn.tenant.path).is_none()
+        });
         Self {
             plan,
             server,
             divided,
+            late: None,
             batch: None,
-            has_warnings: false,
+            common_warnings: Vec::new(),
             retention: Retention::new(plan),
             silences: Silences::default(),
             homes: usable.map(|turn| turn.tenant.path.clone()).collect(),
@@ -70,11 +83,25 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         }
     }
 
+    pub(super) fn has_warnings(&self) -> bool {
+        !self.common_warnings.is_empty()
+    }
+
+    pub(super) fn busy_max(&self) -> usize {
+        if self.batch.is_some_and(Batch::is_beside) {
+            BESIDE_BUSY_MAX
+        } else {
+            usize::MAX
+        }
+    }
+
     /// Returns the lane of the next step of a tenant.
     pub(super) fn lane(&self, turn: &Turn) -> Lane {
         let has_holders = || {
-            let names = Settings::names(&turn.tenant.path);
-            self.plan.copy.is_some() || names.is_ok_and(|names| !names.is_empty())
+            let home = &turn.tenant.path;
+            self.plan.copy.is_some()
+                || (!glance::lacks_holders(home)
+                    && Settings::names(home).is_ok_and(|names| !names.is_empty()))
         };
         match turn.next {
             Step::Copy(_) | Step::Forget if has_holders() => Lane::Remote,
@@ -84,11 +111,37 @@ impl<'a, 'b> SecondPass<'a, 'b> {
 
     /// Does the steps of a tenant until it needs another lane. Leaves out [`Step::Forget`] if that has to wait for the others.
     pub(super) fn serve(&self, worker: &Worker<'_>, turn: &mut Turn) -> Option<Lane> {
-        if turn.next == Step::Deliver {
-            if self.batch.is_some_and(|batch| !batch.begin(turn)) {
-                turn.next = Step::Elsewhere;
-                return None;
+        if turn.next == Step::Done {
+            return None;
+        }
+        let _visit = backing::visit(&turn.tenant.path)
+            .map_err(|cause| turn.fail(Failure::new(Cause::Other, cause.into())))
+            .ok()?;
+        let lane = self.take_steps(worker, turn);
+        // The rest of the round then does not have to fetch the home again.
+        if let Some(late) = self.late.as_ref().filter(|_| lane.is_none()) {
+            let home = &turn.tenant.path;
+            let settle = || -> Result<(), Error> {
+                backing::commit(home)?;
+                Ok(late.roster.catch_up(home)?)
+            };
+            if let Err(error) = settle() {
+                tracing::debug!(%error, "cannot update the roster");
             }
+            Glance::renew(home);
+        }
+        lane
+    }
+
+    fn take_steps(&self, worker: &Worker<'_>, turn: &mut Turn) -> Option<Lane> {
+        if turn.next == Step::Deliver && self.batch.is_some_and(|batch| !batch.begin(turn)) {
+            turn.next = Step::Elsewhere;
+            return None;
+        }
+        if let Some(late) = &self.late {
+            late.visit(worker, turn);
+        }
+        if turn.next == Step::Deliver {
             self.forget_first_attempt(worker, turn);
             turn.in_session(worker, self.plan, |turn, session| {
                 self.deliver(session, turn);
@@ -151,12 +204,35 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         let (root, export) = self.export(session, home, turn)?;
         let delivered = session
             .stop_if_interrupted()
+            .and_then(|()| self.prepare_takeover(session, turn, root))
             .and_then(|()| session.deliver(home, &self.plan.name, root, &export));
         turn.check(session, Cause::Other, delivered)?;
         turn.report.outcome = Outcome::Delivered;
         turn.report.cid = Some(root.to_string());
         turn.next = Step::Copy(root);
         Some(())
+    }
+
+    /// Stores what another server needs if this one dies right after the delivery.
+    fn prepare_takeover(&self, session: &Session, turn: &Turn, root: Cid) -> Result<(), Error> {
+        if self.late.is_none() || self.plan.name.is_empty() {
+            return Ok(());
+        }
+        let own = session
+            .reporter
+            .unaccepted_codes()
+            .into_iter()
+            .map(str::to_owned);
+        let flaws = Flaws {
+            root: root.to_string(),
+            codes: own.chain(self.common_warnings.iter().cloned()).collect(),
+            large_loss: turn.large_loss.clone(),
+        };
+        if let (Some(batch), Some(task), Some(content)) = (self.batch, &turn.task, &turn.content) {
+            let stamp = batch.new_stamp(turn, task, content, &flaws.root, !flaws.codes.is_empty());
+            spare_stamps::keep(&turn.tenant.path, &self.plan.name, stamp)?;
+        }
+        flaws.keep(&turn.tenant.path, &self.plan.name)
     }
 
     /// Exports and verifies the share of a tenant. Returns `None` after a failure, in a dry run, and if the tenant is current.
@@ -248,7 +324,7 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         let found = Cell::new(None);
         let equal = Cell::new(None);
         let is_needed = |content: Content| {
-            let has_warnings = self.has_warnings || session.reporter.unaccepted_warnings() > 0;
+            let has_warnings = self.has_warnings() || session.reporter.unaccepted_warnings() > 0;
             equal.set(task.equal_delivery(&content, has_warnings));
             session.set_frequent(Frequent {
                 plan: plan.clone(),
@@ -259,14 +335,9 @@ impl<'a, 'b> SecondPass<'a, 'b> {
             found.set(Some(content));
             equal.get().is_none()
         };
-        let is_new_day = batch
-            .ledger()
-            .stamps
-            .of(&turn.tenant.name)
-            .is_none_or(|last| last.day_ms != batch.seen.day_ms);
         let tracking = Tracking {
             seed: task.seed,
-            is_new_day,
+            is_new_day: task.is_new_day,
             files: &batch.seen.surroundings.files,
             is_needed: &is_needed,
         };
@@ -282,9 +353,13 @@ impl<'a, 'b> SecondPass<'a, 'b> {
     /// Offers the erasures, and copies a delivery to the holders of the plan and of the tenant. Goes on after one has failed.
     fn copy(&self, session: &Session, turn: &mut Turn, root: Cid) -> Option<()> {
         turn.report.cid = Some(root.to_string());
-        let is_new = turn.position.is_some() && turn.report.outcome != Outcome::Current;
+        let is_new = turn.report.outcome == Outcome::Delivered;
         turn.next = if is_new { Step::Forget } else { Step::Done };
         let home = &turn.check(session, Cause::Other, session.open_home())?;
+        if turn.report.outcome == Outcome::DeliveredBefore {
+            let recalled = Flaws::recall(turn, &self.plan.name, root, &self.common_warnings);
+            turn.check(session, Cause::Other, recalled.map_err(Error::from));
+        }
         let published = session.account(home).publish_erasures();
         turn.check(session, Cause::Other, published.map_err(Error::from));
         let copies = Copies {

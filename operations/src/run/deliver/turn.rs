@@ -23,6 +23,10 @@ pub(super) struct Turn {
     pub(super) is_second_attempt: bool,
     /// True if it has skipped the first pass, which asks its holders for a newer log.
     pub(super) is_unchecked: bool,
+    /// True if it has skipped that pass although its log can lack the promise.
+    pub(super) is_deferred: bool,
+    /// True if a worker has had it, and may have delivered.
+    pub(super) is_retaken: bool,
     /// True if the round does nothing in its home.
     pub(super) is_idle: bool,
     /// Only a plan with `every` has these two.
@@ -67,6 +71,8 @@ impl Turn {
             position: None,
             is_second_attempt: false,
             is_unchecked: false,
+            is_deferred: false,
+            is_retaken: false,
             is_idle: false,
             task: None,
             content: None,
@@ -81,6 +87,18 @@ impl Turn {
             warnings: Vec::new(),
             failure: None,
         }
+    }
+
+    /// Returns true if the roster knows no reason to leave the tenant out.
+    pub(super) fn is_served(&self) -> bool {
+        let tenant = &self.tenant;
+        tenant.has_key && !tenant.is_suspended && !tenant.has_left && tenant.obstacle().is_none()
+    }
+
+    /// Makes the next step find out whether a worker has delivered.
+    pub(super) fn retake(&mut self) {
+        self.is_retaken = true;
+        self.is_unchecked = true;
     }
 
     pub(super) fn skip(&mut self, outcome: Outcome) {
