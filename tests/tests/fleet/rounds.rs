@@ -1,0 +1,200 @@
+//! Rounds that several servers share.
+
+use std::{
+    fs,
+    process::{Child, Stdio},
+};
+
+use rustix::process::{Pid, Signal, kill_process};
+use souverain_tests::{federation::wait_until, fleet::Fleet, program::CommandOutput};
+
+/// A few more than a shared round needs.
+const TENANTS: usize = 36;
+const COMMON: &str =
+    "CREATE TABLE colours (id integer PRIMARY KEY); INSERT INTO colours VALUES (1);";
+const CLAIMS: &str = "SELECT worker FROM souverain_rounds.batches";
+
+/// Starts two servers with the plan `p`. Each note and each file of the tenant with the id `c7` has the text `<c7>`.
+fn fleet(application: &str, options: &str) -> Fleet {
+    let mut fleet = Fleet::stopped(2);
+    let url = fleet.postgres.create_database("app");
+    fleet
+        .postgres
+        .psql(&url, &format!("{COMMON} {application}"));
+    fleet.ok("init");
+    let created = fleet.run_in("node", "init").succeeded().stdout;
+    let key = created
+        .split_whitespace()
+        .find(|word| word.starts_with("age1"))
+        .expect("a recipient");
+    for number in 1..=TENANTS {
+        fleet.ok(&format!("tenant add t{number} --id c{number} --to {key}"));
+        fs::create_dir_all(fleet.sandbox.path(&format!("uploads/c{number}"))).expect("creates");
+        fleet
+            .sandbox
+            .write(&format!("uploads/c{number}/logo"), format!("<c{number}>"));
+    }
+    fleet.ok(&format!(
+        "plan add p {url} --shared colours --files uploads/{{id}}/** {options}"
+    ));
+    fleet.start_all();
+    fleet
+}
+
+fn by_column() -> Fleet {
+    let application = format!(
+        "CREATE TABLE tenants (id text PRIMARY KEY);
+        CREATE TABLE notes (id serial PRIMARY KEY, tenant_id text REFERENCES tenants, colour_id integer REFERENCES colours, body text, path text);
+        INSERT INTO tenants SELECT 'c' || n FROM generate_series(1, {TENANTS}) n;
+        INSERT INTO notes (tenant_id, colour_id, body) SELECT id, 1, '<' || id || '>' FROM tenants"
+    );
+    fleet(
+        &application,
+        "--each-tenant tenants.id --files uploads/{notes.path}",
+    )
+}
+
+fn wait_for(fleet: &Fleet, condition: &str) {
+    wait_until(condition, || {
+        (fleet.sql(&format!("SELECT {condition}")) == "t").then_some(())
+    });
+}
+
+/// Starts a round, and holds up its leader until both servers have joined.
+fn lead(fleet: &Fleet) -> Child {
+    let leader = fleet
+        .command("run p")
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("starts");
+    wait_for(fleet, "count(*) = 1 FROM souverain_rounds.offers");
+    kill_process(Pid::from_child(&leader), Signal::STOP).expect("signals");
+    wait_for(fleet, "count(*) = 2 FROM souverain_rounds.workers");
+    kill_process(Pid::from_child(&leader), Signal::CONT).expect("signals");
+    leader
+}
+
+fn kill_leader_of_round(fleet: &Fleet, number: usize) {
+    let mut leader = lead(fleet);
+    wait_for(
+        fleet,
+        &format!("count(*) >= 12 FROM souverain_roster.plans WHERE deliveries = {number}"),
+    );
+    leader.kill().expect("kills");
+    leader.wait().expect("ends");
+    fleet.sql("DELETE FROM souverain.sessions WHERE NOT is_server");
+}
+
+fn finish(leader: Child) -> CommandOutput {
+    CommandOutput::of(leader.wait_with_output().expect("ends")).succeeded()
+}
+
+fn assert_deliveries(fleet: &Fleet, each: usize) {
+    let counts = "SELECT deliveries, cause, count(*) FROM souverain_roster.plans GROUP BY 1, 2";
+    assert_eq!(fleet.sql(counts), format!("{each}||{TENANTS}"));
+    assert_eq!(fleet.sql("SELECT id FROM souverain_rounds.offers"), "");
+}
+
+fn assert_only_own_data(fleet: &Fleet) {
+    for number in 1..=TENANTS {
+        let folder = format!("restored-{number}");
+        fleet.ok(&format!(
+            "--home /:state/tenants/t{number} import latest -i node/identity.txt --into {folder}"
+        ));
+        let mut grep = std::process::Command::new("grep");
+        let marks = CommandOutput::run(
+            grep.args(["-rhoE", "<c[0-9]+>"])
+                .arg(fleet.sandbox.path(&folder)),
+        )
+        .stdout;
+        assert_eq!(marks, format!("<c{number}>\n").repeat(2));
+    }
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS, and makes four rounds"]
+fn each_tenant_gets_its_own_rows_once_whoever_dies() {
+    let mut fleet = by_column();
+    finish(lead(&fleet)).assert_stderr_has("other servers have served");
+    assert_deliveries(&fleet, 1);
+    assert_only_own_data(&fleet);
+
+    kill_leader_of_round(&fleet, 2);
+    fleet.ok("run p");
+    assert_deliveries(&fleet, 2);
+
+    let leader = lead(&fleet);
+    let worker = fleet.server_of(CLAIMS);
+    let session = fleet.session(worker).expect("it runs");
+    wait_for(
+        &fleet,
+        "count(*) >= 12 FROM souverain_roster.plans WHERE deliveries = 3",
+    );
+    fleet.servers[worker].kill();
+    fleet.expire(session);
+    finish(leader);
+    assert_deliveries(&fleet, 3);
+
+    // Only the deliveries from before the kill lack files.
+    fleet.start(worker);
+    let app = fleet.postgres.url("app");
+    fleet
+        .postgres
+        .psql(&app, "UPDATE notes SET path = tenant_id || '/gone'");
+    kill_leader_of_round(&fleet, 4);
+    fleet.postgres.psql(&app, "UPDATE notes SET path = NULL");
+    fleet.run("run p").exited(
+        1,
+        "an interrupted attempt has delivered with the warning missing-file",
+    );
+    assert_eq!(
+        fleet.sql("SELECT count(*) >= 12 FROM souverain_roster.plans WHERE cause = 'incomplete'"),
+        "t"
+    );
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn workers_serve_tenants_with_schemas() {
+    let schema = |number| {
+        format!(
+            "CREATE SCHEMA c{number}; CREATE TABLE c{number}.notes (id integer PRIMARY KEY, body text); INSERT INTO c{number}.notes VALUES (1, '<c{number}>');"
+        )
+    };
+    let fleet = fleet(
+        &String::from_iter((1..=TENANTS).map(schema)),
+        "--each-tenant schema",
+    );
+    finish(lead(&fleet)).assert_stderr_has("other servers have served");
+    assert_deliveries(&fleet, 1);
+    assert_only_own_data(&fleet);
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn frequent_round_of_a_killed_leader_repeats_no_delivery() {
+    let mut fleet = by_column();
+    fleet.ok("plan set p every=1h");
+    let leader = fleet.server_of("SELECT leader FROM souverain_rounds.offers");
+    let session = fleet.session(leader).expect("it runs");
+    wait_for(
+        &fleet,
+        "count(*) >= 12 FROM souverain_roster.plans WHERE deliveries = 1",
+    );
+    fleet.servers[leader].kill();
+    fleet.expire(session);
+    wait_for(
+        &fleet,
+        &format!("count(attempt_ms) = {TENANTS} FROM souverain_roster.plans"),
+    );
+    fleet.postgres.psql(
+        &fleet.postgres.url("app"),
+        "UPDATE notes SET colour_id = NULL WHERE tenant_id = 'c7'",
+    );
+    fleet.ok("run p");
+    assert_eq!(
+        fleet.sql("SELECT tenant FROM souverain_roster.plans WHERE deliveries <> 1"),
+        "t7"
+    );
+}
