@@ -16,6 +16,7 @@ mod drill;
 mod engines;
 mod export_faults;
 mod federation;
+mod fleet;
 mod fresh;
 mod full_disk;
 mod gateway;

@@ -208,11 +208,17 @@ fn in_bucket(world: &World, node: &Node, key: &str) -> String {
 
 fn sync(world: &World, node: &Node) -> CommandOutput {
     let synced = world.run(&node.home, "sync");
-    let accuses = ["forked", "true log", "another log of rounds"]
-        .iter()
-        .any(|words| synced.stderr.contains(words));
-    assert!(!accuses, "one history: an honest operator is accused");
+    assert!(
+        !accuses(&synced),
+        "one history: an honest operator is accused"
+    );
     synced
+}
+
+pub(super) fn accuses(synced: &CommandOutput) -> bool {
+    ["forked", "true log", "another log of rounds"]
+        .iter()
+        .any(|words| synced.stderr.contains(words))
 }
 
 fn list(world: &World, node: &Node) -> Vec<String> {
@@ -242,6 +248,6 @@ fn incidents(world: &World) -> BTreeMap<String, Value> {
         .collect()
 }
 
-fn is_open(alert: &Value) -> bool {
+pub(super) fn is_open(alert: &Value) -> bool {
     alert["type"] == "incident.began"
 }

@@ -19,6 +19,7 @@ mod minutes;
 mod model;
 mod night;
 mod rounds;
+mod servers;
 mod world;
 
 use std::{
@@ -120,6 +121,6 @@ fn live(seed: u64, events: &[Event]) -> Result<(), String> {
     outcome.map_err(|_| {
         let end = seed + 1;
         let events = past.join(",");
-        format!("LIFE_SEEDS={seed}..{end} LIFE_EVENTS={events} tests/run long life::")
+        format!("LIFE_SEEDS={seed}..{end} LIFE_EVENTS={events} tests/run long life::invariants")
     })
 }
