@@ -45,10 +45,8 @@ impl Kubernetes {
         );
         let sandbox = Sandbox::empty();
         sandbox.write("tokens", "made-up,admin,admin,system:masters\n");
-        sandbox.write(
-            "accounts.key",
-            rcgen::KeyPair::generate().expect("a key").serialize_pem(),
-        );
+        let key = rcgen::KeyPair::generate().expect("a key");
+        sandbox.write("accounts.key", key.serialize_pem() + &key.public_key_pem());
         let config = json!({
             "clusters": [{"name": "test", "cluster": {"server": URL, "certificate-authority": "apiserver.crt"}}],
             "users": [{"name": "admin", "user": {"token": "made-up"}}],

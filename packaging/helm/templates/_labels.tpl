@@ -1,0 +1,3 @@
+{{- define "souverain.labels" -}}
+{app.kubernetes.io/name: souverain, app.kubernetes.io/instance: {{ quote .Release.Name }}}
+{{- end }}
