@@ -34,9 +34,7 @@ use crate::{
     error::{Refusal, Result, at},
     http::{guard::Guard, listener},
     jobs::{self, JobRequest, confine},
-    monitor, plans,
-    portal::links::public_url,
-    runner,
+    monitor, plans, runner,
     tenants::{OWN_TENANT, Tenant},
 };
 
@@ -99,7 +97,7 @@ impl Server {
         let is_shared = service.database.is_shared();
         // Links must outlive this one of several servers.
         let lasting = if is_shared {
-            public_url(&service.config, url.clone())
+            node::public_url(&service.config, url.clone())
         } else {
             url.clone()
         };

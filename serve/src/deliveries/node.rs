@@ -77,7 +77,7 @@ impl Node {
         }
         // Each of several servers has other addresses, and keeps them only until it is replaced.
         if store::backing::installed().is_some() && !config.hosts.is_empty() {
-            return vec![crate::portal::links::public_url(config, url.to_owned())];
+            return vec![public_url(config, url.to_owned())];
         }
         // With a name but without a certificate, the server is behind a proxy.
         let proxy = config.hosts.first().filter(|_| config.tls_cert.is_none());
@@ -91,6 +91,16 @@ impl Node {
         all.sort_by_key(|address| is_loopback(address));
         all
     }
+}
+
+/// Returns the URL at which browsers reach the server, without a slash at its end.
+pub(crate) fn public_url(config: &Config, listener: String) -> String {
+    let announced = config.announce.iter().find(|text| !text.starts_with('/'));
+    // With a name but without a certificate, the server is behind a proxy.
+    let proxy = config.hosts.first().filter(|_| config.tls_cert.is_none());
+    (announced.map(|url| url.trim_end_matches('/').to_owned()))
+        .or(proxy.map(|host| format!("https://{host}")))
+        .unwrap_or(listener)
 }
 
 fn start_gossip(service: &Service) -> Result<Gossip> {

@@ -11,8 +11,7 @@ use utoipa::ToSchema;
 use super::own_copy::OwnCopy;
 use crate::{
     Service, Time,
-    config::Config,
-    deliveries::rows,
+    deliveries::{node::public_url, rows},
     error::{Missing, Refusal, Result, not_found},
     hosting::{self, Keys},
     http::portal_paths::PAGE_PATH,
@@ -232,16 +231,6 @@ fn checked_tenant(
         rows::bind(service, Some(&tenant.name));
     }
     Ok(tenant)
-}
-
-/// Returns the URL at which browsers reach the server, without a slash at its end.
-pub(crate) fn public_url(config: &Config, listener: String) -> String {
-    let announced = config.announce.iter().find(|text| !text.starts_with('/'));
-    // With a name but without a certificate, the server is behind a proxy.
-    let proxy = config.hosts.first().filter(|_| config.tls_cert.is_none());
-    (announced.map(|url| url.trim_end_matches('/').to_owned()))
-        .or(proxy.map(|host| format!("https://{host}")))
-        .unwrap_or(listener)
 }
 
 fn choose_tenant(
