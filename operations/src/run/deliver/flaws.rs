@@ -1,6 +1,6 @@
-//! Keeps the flaws of a delivery in `plans/NAME.flaws` of its home, in a shared state.
+//! Keeps the flaws of a delivery in `plans/NAME.flaws` of its home.
 //!
-//! A server that continues the round of a killed one must not take that delivery for a complete one.
+//! A run that continues a killed one must not take that delivery for a complete one.
 
 use std::{
     collections::BTreeSet,

@@ -213,9 +213,10 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         Some(())
     }
 
-    /// Stores what another server needs if this one dies right after the delivery.
+    /// Stores what the next attempt needs if this one is killed right after the delivery.
     fn prepare_takeover(&self, session: &Session, turn: &Turn, root: Cid) -> Result<(), Error> {
-        if self.late.is_none() || self.plan.name.is_empty() {
+        // On a disk, a frequent round exports again if a kill has left no stamp.
+        if self.plan.name.is_empty() || (self.late.is_none() && self.batch.is_some()) {
             return Ok(());
         }
         let own = session

@@ -44,6 +44,18 @@ fn stopped_runs_resume_and_deliver_nothing_twice() {
 }
 
 #[test]
+fn resumed_run_fails_if_the_killed_one_has_delivered_with_a_warning() {
+    let service = after_first_night();
+    let change = |sql: &str| service.sandbox.sqlite("saas.sqlite", sql);
+    change("UPDATE notes SET user_id = NULL WHERE id = 1");
+    stop_run(&service, 2, Signal::KILL);
+    change("UPDATE notes SET user_id = 'acme-user' WHERE id = 1");
+    let resumed = service.sandbox.run(&["run", "nightly"]);
+    resumed.exited(1, "an interrupted attempt has delivered with the warning");
+    service.run(&[]).delivered_to_all();
+}
+
+#[test]
 fn next_night_does_not_resume_a_killed_run() {
     let service = after_first_night();
     stop_run(&service, 2, Signal::KILL);
