@@ -20,6 +20,7 @@ use operations::{Error, ErrorCode, Session};
 use serde::Serialize;
 use store::backing::{self, Access, Lease, Wait};
 
+pub use self::side::recode_record;
 use self::side::{Phase, Record, Side};
 
 /// Lease in the server's home that all users of a state share, and that a move has alone.
@@ -57,7 +58,7 @@ pub fn admit() -> Result<Admission, Error> {
     }
 }
 
-/// Moves the server of the session into the shared state. A dry run checks only the server, and needs no state.
+/// Moves the server of the session into the shared state. A dry run also works before the state exists.
 pub fn to_state(session: &Session, dry_run: bool) -> Result<Report, Error> {
     let home = homes::resolve(&session.home()?);
     let _lock = side::lock(&home)?;
@@ -122,10 +123,17 @@ impl Move<'_> {
                 return Err(Error::failed("the last move of this server has not ended")
                     .with_hint("run that command again"));
             }
-            Some(Record {
-                phase: Phase::Leaving | Phase::Left,
-                ..
-            }) if dry_run => {
+            Some(
+                record @ Record {
+                    phase: Phase::Leaving | Phase::Left,
+                    ..
+                },
+            ) if dry_run => {
+                if record.phase == Phase::Left {
+                    self.has_arrived(&record)?;
+                } else {
+                    checks::target(&self.target, &record.server)?;
+                }
                 self.session.note(
                     "an earlier move has begun; without `--dry-run`, this command completes it",
                 );
@@ -212,13 +220,19 @@ impl Move<'_> {
 
     /// Makes the last step.
     fn arrive(&self, record: &Record) -> Result<(), Error> {
+        if self.has_arrived(record)? {
+            return Ok(());
+        }
+        self.target.open()?;
+        self.target.enter(record, Phase::Arrived)
+    }
+
+    /// Fails unless the target has the complete copy of this attempt.
+    fn has_arrived(&self, record: &Record) -> Result<bool, Error> {
         let own = self.target.record()?.filter(|found| found.id == record.id);
         match own.map(|found| found.phase) {
-            Some(Phase::Arrived) => Ok(()),
-            Some(Phase::Copied) => {
-                self.target.open()?;
-                self.target.enter(record, Phase::Arrived)
-            }
+            Some(Phase::Arrived) => Ok(true),
+            Some(Phase::Copied) => Ok(false),
             _ => Err(
                 Error::failed("this server has already moved to another place")
                     .with_hint("use it there: a second copy would contradict its logs"),

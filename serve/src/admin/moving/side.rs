@@ -59,6 +59,14 @@ impl Record {
     }
 }
 
+/// Decodes the record of a move, and encodes it again. For the fuzzer.
+#[doc(hidden)]
+#[must_use]
+pub fn recode_record(json: &[u8]) -> Option<Vec<u8>> {
+    let record: Record = serde_json::from_slice(json).ok()?;
+    Some(serde_json::to_vec(&record).expect("a path from JSON is UTF-8"))
+}
+
 impl Side {
     pub(super) fn of_state() -> Self {
         Self::below(&backing::local_path(Path::new(backing::PORTABLE_ROOT)))
