@@ -58,7 +58,13 @@ fn run(ui: &Ui) -> Result<(), Error> {
     let global = &mut arguments.global;
     let state = global.state.open(&usage, &mut global.home)?;
     ui.repeat_in_hints(global.state.to_repeat());
-    let outcome = run_command(arguments, ui);
+    let outcome = run_command(arguments, ui).map_err(|error| {
+        let text = format!("{error} {}", error.hint().unwrap_or_default());
+        match shared_state::hint_to_edit(&text).filter(|_| state.is_some()) {
+            Some(hint) => error.with_more_hints(&hint),
+            None => error,
+        }
+    });
     outcome.and(state.map_or(Ok(()), State::finish))
 }
 

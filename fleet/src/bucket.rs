@@ -30,6 +30,7 @@ pub struct BucketSettings {
 
 #[derive(Debug)]
 pub(crate) struct Bucket {
+    pub(crate) url: String,
     address: copies::Bucket,
     environment: Environment,
     idle: Mutex<Vec<BucketConnection>>,
@@ -51,6 +52,7 @@ impl Bucket {
         }));
         let connection = BucketConnection::new(&address, &environment).map_err(to_io_error)?;
         Ok(Self {
+            url: settings.url.clone(),
             address,
             environment,
             idle: Mutex::new(vec![connection]),

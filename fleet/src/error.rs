@@ -18,6 +18,8 @@ pub enum FleetError {
     ForeignDatabase(String),
     #[error("the database has no state yet")]
     NoState,
+    #[error("the user of --state may not create a schema in its database")]
+    NoPrivilege,
     #[error("a new state needs a bucket")]
     NoBucket,
     #[error("the state keeps its blocks in another bucket: {0}")]
@@ -51,6 +53,7 @@ impl FleetError {
             Self::NoState => {
                 "Check --state. `souverain serve --state env:STATE_URL --blocks s3://BUCKET/PREFIX` creates a new state."
             }
+            Self::NoPrivilege => "Make that user the owner of the database.",
             Self::NoBucket => "Add --blocks s3://BUCKET/PREFIX.",
             Self::OtherBucket(_) => "Leave out --blocks, or check --state.",
             Self::BucketInUse => {

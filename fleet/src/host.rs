@@ -54,6 +54,19 @@ impl Host {
         Ok(host)
     }
 
+    /// Returns false if the state exists, and fails if it cannot be created. Writes nothing.
+    pub fn would_create(settings: &Settings) -> Result<bool, FleetError> {
+        setup::key_of(&settings.secret)?;
+        let connection = PostgresPool::new(&settings.state)?.connection()?;
+        setup::would_create(&*connection, settings.blocks.as_ref())
+    }
+
+    /// Returns the URL of the blocks.
+    #[must_use]
+    pub fn blocks(&self) -> &str {
+        &self.keeper.bucket.url
+    }
+
     #[must_use]
     pub fn server_home(&self) -> PathBuf {
         self.keeper.root().join(SERVER)

@@ -76,6 +76,29 @@ pub(crate) fn open(
     })
 }
 
+/// Returns false if the database has a state, and fails if it cannot get one. Writes nothing.
+pub(crate) fn would_create(
+    connection: &dyn Connection,
+    blocks: Option<&BucketSettings>,
+) -> Result<bool, FleetError> {
+    if exists(connection)? {
+        return Ok(false);
+    }
+    refuse_other_tables(connection)?;
+    let query = "SELECT has_database_privilege(current_database(), 'CREATE')";
+    let is_allowed: bool = first(connection.query(query, &[])?)?;
+    if !is_allowed {
+        return Err(FleetError::NoPrivilege);
+    }
+    let bucket = Bucket::open(blocks.ok_or(FleetError::NoBucket)?).map_err(FleetError::Bucket)?;
+    // Only a listing tells a missing bucket from a missing object.
+    Mark::list(&bucket).map_err(FleetError::Bucket)?;
+    match bucket.get(OWNER).map_err(FleetError::Bucket)? {
+        Some(_) => Err(FleetError::BucketInUse),
+        None => Ok(true),
+    }
+}
+
 fn exists(connection: &dyn Connection) -> Result<bool, sql::Error> {
     let query = "SELECT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'souverain' AND tablename = 'state')";
     first(connection.query(query, &[])?)

@@ -62,6 +62,8 @@ pub mod group;
 mod hard_links;
 pub mod history;
 pub mod home;
+#[doc(hidden)]
+pub mod home_settings;
 mod hook;
 mod hosted;
 pub mod init;

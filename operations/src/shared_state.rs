@@ -5,8 +5,10 @@ use std::{
     fs::File,
     io::Read,
     path::{Path, PathBuf},
+    sync::OnceLock,
 };
 
+use holders::copies::{Address, Bucket};
 use snapshot::{disk::durable_file, name::Name};
 pub use store::backing::PORTABLE_ROOT;
 use store::{
@@ -22,12 +24,53 @@ pub const FILES: &str = "files";
 /// Maximum size of such a file in bytes. Each server keeps it in its cache.
 pub const FILE_SIZE_MAX: u64 = 16 << 20;
 
+static BLOCKS: OnceLock<Bucket> = OnceLock::new();
+
 /// Records the address of the state database, and the variable that holds it. Neither then reaches an export or another program.
 pub fn protect(address: &str, variable: Option<&str>) {
     let identity = connectors::database::locate(address)
         .ok()
         .map(|found| found.identity);
     connectors::state_database::remember(identity, variable);
+}
+
+/// Records the URL of the blocks for [`refuse_blocks`].
+pub fn protect_blocks(url: &str) {
+    if let Ok(Address::Bucket(bucket)) = url.parse() {
+        BLOCKS.get_or_init(|| bucket);
+    }
+}
+
+/// Fails for a holder inside or around the prefix of the blocks: whoever deletes one would delete the other.
+///
+/// Ignores the endpoints, because one server can have several. Only the host of a cache knows the prefix.
+pub fn refuse_blocks(holder: &Address) -> Result<(), Error> {
+    let is_inside = |inner: &Bucket, outer: &Bucket| {
+        inner.cloud == outer.cloud
+            && inner.name == outer.name
+            && Path::new(&inner.prefix).starts_with(&outer.prefix)
+    };
+    match (holder, BLOCKS.get()) {
+        (Address::Bucket(bucket), Some(blocks)) if is_inside(bucket, blocks) || is_inside(blocks, bucket) => {
+            Err(Error::usage("the holder overlaps the prefix in which the server keeps its blocks")
+                .with_hint("give each a bucket of its own, or prefixes of which neither contains the other"))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Says how to edit the first file with settings of the server that a message names.
+#[must_use]
+pub fn hint_to_edit(message: &str) -> Option<String> {
+    let home = format!("{PORTABLE_ROOT}/{}/", backing::SERVER);
+    let name = message
+        .split(&home)
+        .skip(1)
+        .filter_map(|rest| rest.split([' ', '\n', ':', ',', ';', ')', '`', '"']).next())
+        .find(|name| name.starts_with(FILES) || name.ends_with(".toml"))?;
+    (is_used() && !message.contains("souverain home file")).then(|| {
+        format!("`souverain home file {name}` prints that file, and with `--from FILE` replaces it")
+    })
 }
 
 /// Returns true if this process uses a shared state.

@@ -95,10 +95,10 @@ impl MoveArgs {
             .ui
             .print_result(&format!("{kind}_server"), &report, text)?;
         context.note(match (self.dry_run, self.to_state) {
-            (true, true) => "nothing was changed, and neither the database nor the bucket was asked".to_owned(),
+            (true, true) => "nothing was changed, so the right to write to the bucket is untested".to_owned(),
             (true, false) => "nothing was changed".to_owned(),
             (false, true) => "start the servers with `--state`. The old homes still have all keys: delete them when `souverain verify --all` passes".to_owned(),
-            (false, false) => format!("`souverain --home {to} serve` starts the server. Delete the database and the blocks when `verify --all` passes there"),
+            (false, false) => format!("without SOUVERAIN_STATE and SOUVERAIN_BLOCKS, `souverain --home {to} serve` starts the server. Delete the database and the blocks when `verify --all` passes there"),
         });
         Ok(())
     }

@@ -15,9 +15,8 @@ pub(crate) fn state_use(matches: &ArgMatches) -> StateUse {
         ["completions" | "man" | "reader"] | ["serve", "print"] => StateUse::Ignores,
         ["serve"] => StateUse::Serves,
         ["init"] => StateUse::Creates,
-        // Connecting would create the tables.
         ["home", "move"] if last.get_flag("to_state") && last.get_flag("dry_run") => {
-            StateUse::Ignores
+            StateUse::WouldMoveIn
         }
         ["home", "move"] if last.get_flag("to_state") => StateUse::MovesIn,
         ["home", "move"] if last.contains_id("from_state") => StateUse::MovesOut,

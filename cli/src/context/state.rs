@@ -46,6 +46,8 @@ pub(crate) enum StateUse {
     Creates,
     Serves,
     MovesIn,
+    /// The dry run of a move, which creates no state.
+    WouldMoveIn,
     MovesOut,
 }
 
@@ -78,12 +80,20 @@ impl StateOptions {
         }
         let tenant = home
             .as_deref()
-            .filter(|_| *usage != StateUse::MovesIn)
+            .filter(|_| !usage.has_local_home())
             .map(|home| tenant_in(home, usage))
             .transpose()?
             .flatten();
-        let host = Host::start(self.settings(&address, usage)?).map_err(explain)?;
-        if *usage != StateUse::MovesIn {
+        let settings = self.settings(&address, usage)?;
+        if *usage == StateUse::WouldMoveIn && Host::would_create(&settings).map_err(explain)? {
+            if let Some(blocks) = &settings.blocks {
+                shared_state::protect_blocks(&blocks.url);
+            }
+            return Ok(None);
+        }
+        let host = Host::start(settings).map_err(explain)?;
+        shared_state::protect_blocks(host.blocks());
+        if !usage.has_local_home() {
             *home =
                 Some(tenant.map_or_else(|| host.server_home(), |name| host.tenants().join(name)));
         }
@@ -207,6 +217,9 @@ impl StateOptions {
                 "`--state` contains a password, which every user of this machine can read",
             ));
         }
+        if !address.contains([':', '=']) {
+            return Err(refuse("the address of the state is not a URL"));
+        }
         Ok(address.into())
     }
 
@@ -228,7 +241,11 @@ impl StateOptions {
 
 impl StateUse {
     fn is_move(&self) -> bool {
-        matches!(self, Self::MovesIn | Self::MovesOut)
+        self.has_local_home() || *self == Self::MovesOut
+    }
+
+    fn has_local_home(&self) -> bool {
+        matches!(self, Self::MovesIn | Self::WouldMoveIn)
     }
 }
 

@@ -7,7 +7,7 @@ use std::io;
 use ::sql::{Error, Result, Value, params};
 use data_encoding::BASE64;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
-use store::backing::Backing;
+use store::backing::{self, Backing};
 
 use super::sql::Row;
 use crate::{error::random, sql_rows::Cell};
@@ -74,7 +74,13 @@ impl Keys {
         };
         let salt = random().map_err(|error| Error::Unusable(error.to_string()))?;
         let (key, nonce) = secrets.cipher(&salt, slot);
-        let mut bytes = text.as_bytes().to_vec();
+        let mut bytes = match (slot, backing::installed()) {
+            // Other processes show a message, and they have other caches.
+            (Slot::Message, Some(state)) => text
+                .replace(&*state.root().to_string_lossy(), backing::PORTABLE_ROOT)
+                .into_bytes(),
+            _ => text.as_bytes().to_vec(),
+        };
         key.seal_in_place_append_tag(nonce, Aad::empty(), &mut bytes)
             .expect("a text is shorter than 64 GiB");
         bytes.extend(salt);

@@ -58,6 +58,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
 fn add(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
     let home = session.open_home()?;
     let address = options.address(session)?;
+    shared_state::refuse_blocks(&address)?;
     if backing::of(home.path()).is_some() && matches!(address, Address::Directory(_)) {
         return Err(shared_state::needs_local_home("a directory as a holder")
             .with_hint("use a bucket, which all servers reach"));

@@ -129,7 +129,7 @@ impl Divider<'_> {
         if matches!(reading, Reading::Few) && !is_clean && !division.is_whole() {
             return Ok(false);
         }
-        if let Some(map) = self.options.rows.map_file() {
+        if let Some(map) = &self.options.rows.map_file() {
             last_round::refuse_emptied_map(
                 self.home,
                 &self.options.plan,

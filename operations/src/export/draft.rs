@@ -20,7 +20,7 @@ impl TenantOptions {
         given: &[OsString],
         options: &SourceOptions,
     ) -> Result<String, Error> {
-        if let Some(path) = self.rows.map_file() {
+        if let Some(path) = &self.rows.map_file() {
             check_map_file(session, path)?;
         }
         let folders = Vec::from_iter(

@@ -1,6 +1,6 @@
 //! Options that select the rows of a tenant.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use privacy::{
     map::Map,
@@ -74,14 +74,15 @@ impl RowOptions {
         self.tenant.is_some() || self.tenant_schema.is_some()
     }
 
-    pub(crate) fn map_file(&self) -> Option<&Path> {
-        self.map.as_deref()
+    /// Returns the path at which this process finds the map, which can be in a shared state.
+    pub(crate) fn map_file(&self) -> Option<PathBuf> {
+        self.map.as_deref().map(store::backing::local_path)
     }
 
     /// Returns the request, whose map extends `map`.
     pub(crate) fn request(&self, mut map: Map) -> Result<Request, Error> {
         map.shared.extend_from_slice(&self.shared);
-        if let Some(path) = &self.map {
+        if let Some(path) = &self.map_file() {
             map.extend(Map::read(path)?);
         }
         let foreign_rows = match self.foreign_rows {

@@ -290,7 +290,7 @@ impl TenantOptions {
         identity: &[u8],
         options: &SourceOptions,
     ) -> Result<(Request, Option<PathBuf>), Error> {
-        let mut file = self.rows.map_file().map(PathBuf::from);
+        let mut file = self.rows.map_file();
         let mut map = Map::default();
         if let Some(home) = session.open_home_if_any()?.filter(|_| file.is_none())
             && let Some(stored) = StoredMap::find(&home, &AllEngines, identity)?

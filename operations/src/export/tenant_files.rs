@@ -34,7 +34,7 @@ impl TenantOptions {
     }
 
     pub(super) fn uploads_of_map_file(&self) -> Result<Vec<FilePattern>, Error> {
-        match self.rows.map_file() {
+        match &self.rows.map_file() {
             Some(file) => uploads(&Map::read(file)?, Some(file)),
             None => Ok(Vec::new()),
         }

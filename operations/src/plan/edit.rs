@@ -188,7 +188,7 @@ impl Planned {
         self.intake.apply()?;
         let saved = select(super::parse(&self.text)?, &self.plan.name)?;
         // No round has shown yet what the map withholds, so the first one must at least find its owners.
-        if let Some(map) = saved.export.tenant.rows.map_file()
+        if let Some(map) = &saved.export.tenant.rows.map_file()
             && self.plan.delivers()
             && Map::read(map).is_ok_and(|map| map.has_owners())
         {

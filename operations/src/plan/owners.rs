@@ -8,6 +8,7 @@ use super::Plan;
 use crate::{
     Error, Session,
     export::{self, RowOptions},
+    shared_state::hint_to_edit,
     text::shell_quoted,
 };
 
@@ -123,10 +124,14 @@ impl Plan {
         let name = &self.name;
         let tenant = &self.export.tenant;
         if let Some(path) = &tenant.rows.map {
-            return format!(
+            let hint = format!(
                 "decide in the map {} who owns these rows; `souverain plan check {name}` lists the open decisions",
-                path.display()
+                store::backing::portable_path(path).display()
             );
+            return match hint_to_edit(&hint) {
+                Some(more) => format!("{hint}; {more}"),
+                None => hint,
+            };
         }
         let mut words = self.sources.clone();
         words.extend(
@@ -144,7 +149,7 @@ impl Plan {
 
 /// Returns the way in which the options for a single tenant, or their map, find tenants.
 fn each_tenant(rows: &RowOptions) -> Result<EachTenant, Error> {
-    let name = match (&rows.tenant_schema, &rows.tenant, &rows.map) {
+    let name = match (&rows.tenant_schema, &rows.tenant, &rows.map_file()) {
         (Some(_), ..) => Some("schema".to_owned()),
         (_, Some(tenant), _) => Some(tenant.column.clone()),
         (.., Some(path)) => Map::read(path)?.tenant,

@@ -26,7 +26,7 @@ use store::{
     private_file,
 };
 
-use crate::{Error, Session};
+use crate::{Error, Session, error::without_cache};
 
 /// Extensions of the files with results of runs.
 pub(super) const RESULTS: [&str; 11] = [
@@ -203,6 +203,7 @@ impl PlanLock {
     /// Records the result of the run. If it has not delivered, keeps the time of the last one that has.
     pub(crate) fn record(&self, mut result: LastRun) -> Result<(), Error> {
         result.delivered = result.delivered.or_else(|| last_delivery(&self.result));
+        result.error = result.error.map(without_cache);
         let text = serde_json::to_vec(&result).expect("plain structures serialize");
         let written = durable_file::replace(&self.result, &text);
         written

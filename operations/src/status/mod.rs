@@ -82,6 +82,12 @@ pub enum Problem<'a> {
     TooOld,
 }
 
+/// Losses of a restored server that no node or holder reports.
+#[doc(hidden)]
+pub const UNDONE_BY_RESTORE: &str = "If the server was restored from a backup:\n  \
+    Tokens that you have revoked since then work again. Check `souverain token list` now, and repeat `souverain token revoke ID`.\n  \
+    Later erasures are missing from the server's own list and register. Add your newest copy of the list with `souverain subject erasures --add FILE`, or repeat each `souverain subject erase WHO`.";
+
 /// Part of the status.
 #[derive(Clone, Copy)]
 #[non_exhaustive]
@@ -158,6 +164,12 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         groups = hosted.groups(&options.plans);
         on_event(Event::Tenants(&Tenants::of(hosted, &groups)?))?;
         hold_error = server::report(home.path(), hosted, on_event)?;
+        if groups
+            .iter()
+            .any(|group| group.cause == delivery::roster::Cause::Rollback)
+        {
+            session.note(UNDONE_BY_RESTORE);
+        }
         hosted
             .overview
             .notes

@@ -6,7 +6,7 @@ use std::{
 };
 
 use operations::{
-    Error, Session,
+    Error, Session, home_settings,
     plan::{self, Intake},
     shared_state::{self, FILES},
     text::Printable,
@@ -89,6 +89,7 @@ pub fn replace(session: &Session, name: &str, from: &Path, dry_run: bool) -> Res
     } else if name.ends_with(".toml") {
         parse_toml::<serde::de::IgnoredAny>(from, &decode(from, &content)?)?;
     }
+    home_settings::check(&home, &path, from, || decode(from, &content))?;
     if dry_run {
         return Ok(());
     }
@@ -117,7 +118,8 @@ fn find(session: &Session, name: &str, needed: Right) -> Result<PathBuf, Error> 
     let home = session.open_home()?;
     let given = store::backing::local_path(Path::new(name));
     let relative = given.strip_prefix(home.path()).unwrap_or(&given);
-    if relative.to_str().and_then(right_to) >= Some(needed) {
+    let right = relative.to_str().and_then(right_to);
+    if right >= Some(needed) {
         return Ok(home.path().join(relative));
     }
     let verb = match needed {
@@ -125,10 +127,12 @@ fn find(session: &Session, name: &str, needed: Right) -> Result<PathBuf, Error> 
         Right::Replace => "replace",
         Right::Remove => "remove",
     };
-    Err(
-        Error::usage(format!("this command cannot {verb} {}", Printable(name)))
-            .with_hint("`souverain home file` lists the files; your own belong below files/"),
-    )
+    let hint = match right {
+        Some(Right::Replace) => "the home needs this file; `--from FILE` replaces it",
+        Some(Right::Read) => "this file is evidence, so you can only print it",
+        _ => "`souverain home file` lists the files; your own belong below files/",
+    };
+    Err(Error::usage(format!("this command cannot {verb} {}", Printable(name))).with_hint(hint))
 }
 
 fn right_to(name: &str) -> Option<Right> {

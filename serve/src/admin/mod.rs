@@ -7,6 +7,7 @@ pub mod hosted;
 pub mod install;
 pub mod moving;
 mod options;
+pub mod removed;
 pub mod tenants;
 
 use std::collections::BTreeSet;

@@ -130,6 +130,7 @@ impl Location {
             ));
             if shared_state::is_used() {
                 session.note("keep a copy of its identity offline: `souverain home file identity.txt` prints it");
+                session.note("move the recovery key of its log offline too: `souverain home file log-recovery-1.key` prints it after the first entry, and with `--remove` deletes it");
             }
         }
         Ok(())

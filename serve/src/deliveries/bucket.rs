@@ -24,6 +24,7 @@ pub(crate) fn set(
     require_allowed(&service.config, &new.endpoint)?;
     tenant.require_active()?;
     tenant.require_id()?;
+    refuse_blocks(&new.address)?;
     let set = with_caller(service.session(), token, tenant, |caller| {
         bucket::set(caller, new)
     });
@@ -38,6 +39,16 @@ pub(crate) fn set(
         }
         _ => error,
     })
+}
+
+/// Fails for an address that overlaps the blocks of a shared state.
+pub(crate) fn refuse_blocks(address: &str) -> Result<()> {
+    address
+        .parse()
+        .map_or(Ok(()), |holder| {
+            operations::shared_state::refuse_blocks(&holder)
+        })
+        .map_err(|error| ServeError::Refused(Refusal::Invalid, error.into()))
 }
 
 /// Fails unless tenants may name buckets at this endpoint.

@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     config::Config,
-    deliveries::bucket::require_allowed,
+    deliveries::bucket::{refuse_blocks, require_allowed},
     error::{Refusal, Result},
     tenants::{Tenant, refuse_password},
 };
@@ -56,6 +56,7 @@ impl NewHolder {
     pub(super) fn check(&self) -> Result<()> {
         let invalid = |error: &str, hint: &str| Err(Refusal::Invalid.with(error, hint));
         let is_s3 = matches!(self.address()?, Some(Address::Bucket(to)) if to.cloud == Cloud::S3);
+        refuse_blocks(&self.address)?;
         if let Some(endpoint) = &self.endpoint {
             refuse_password(endpoint)?;
         }

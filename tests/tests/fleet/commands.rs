@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use souverain_tests::{
     federation::wait_until,
     fleet::{Fleet, SECRET, STATE_PASSWORD, call},
@@ -11,6 +11,7 @@ use souverain_tests::{
 
 const APPLICATION: &str = "CREATE TABLE tenants (id INTEGER PRIMARY KEY, name TEXT);
     INSERT INTO tenants VALUES (1, 'acme'), (2, 'birch'), (3, 'cedar')";
+const MAP: &str = "/:state/server/files/nightly/map.toml";
 const MOVE_IN: &str = "--home disk/server home move --to-state";
 
 /// Adds a plan and its tenants. Only the state then has the map.
@@ -47,10 +48,7 @@ fn settings_live_in_the_state_and_hooks_get_no_secret() {
     fleet.ok("init");
     add_plan(&fleet);
     let plans = fleet.ok("home file plans.toml");
-    assert!(
-        plans.contains("/:state/server/files/nightly/map.toml"),
-        "{plans}"
-    );
+    assert!(plans.contains(MAP), "{plans}");
     fleet
         .sandbox
         .write("edited", plans.replace("max-age", "max-aeg"));
@@ -67,7 +65,14 @@ fn settings_live_in_the_state_and_hooks_get_no_secret() {
         printed.contains("PATH=") && !printed.contains(SECRET) && !printed.contains(STATE_PASSWORD),
         "{printed}"
     );
+    fleet.sandbox.write("bad", "jobz = 3");
+    for name in [MAP, "subjects/app.toml", "audit.toml", "places.toml"] {
+        fleet
+            .run(&format!("home file {name} --from bad"))
+            .exited(2, "jobz");
+    }
     for (line, text) in [
+        ("--state STATE_URL status", "env:NAME"),
         ("plan add own env:STATE_URL", "the state database"),
         ("copy add disk ./disk", "needs a local home"),
         ("plan set nightly agent=true", "needs a local home"),
@@ -104,7 +109,25 @@ fn subscribers_go_on_after_moves_and_only_one_place_opens() {
         .run("home move --from-state other")
         .exited(1, "already moved");
 
+    let dry_run = format!("{MOVE_IN} --dry-run");
+    fleet.run(&dry_run).exited(1, "has or had a server");
+    let used = fleet.variables["SOUVERAIN_BLOCKS"].clone();
+    use_empty_state(&mut fleet, "application");
+    fleet
+        .postgres
+        .psql(&fleet.postgres.url("application"), "CREATE TABLE users ()");
+    fleet.run(&dry_run).exited(1, "public.users");
     use_empty_state(&mut fleet, "second");
+    for (blocks, text) in [
+        (&*used, "has the blocks of a state"),
+        ("s3://missing/x", "cannot use the bucket"),
+    ] {
+        fleet
+            .run(&format!("{dry_run} --blocks {blocks}"))
+            .exited(1, text);
+    }
+    fleet.ok(&dry_run);
+    fleet.run("status").exited(1, "no state yet");
     let packs = fleet.sandbox.path("disk/tenants/acme/packs");
     fs::rename(&packs, fleet.sandbox.path("packs")).expect("renames");
     fleet
@@ -125,6 +148,7 @@ fn subscribers_go_on_after_moves_and_only_one_place_opens() {
     }
     fleet.ok("run nightly");
     use_empty_state(&mut fleet, "third");
+    fleet.run(&dry_run).exited(1, "already moved");
     fleet.run(MOVE_IN).exited(1, "already moved");
 
     // The servers of the harness know only the first name.
@@ -155,6 +179,17 @@ fn a_restored_server_stays_paused_after_a_move() {
     let backup = fleet.dump_state();
     fleet.ok("run nightly");
     fleet.restore_state(&backup);
+    for line in [
+        "status",
+        "tenant confirm-restore --dry-run",
+        "tenant confirm-restore",
+    ] {
+        let printed = fleet.run(line).stderr;
+        assert!(
+            printed.contains("token revoke ID") && printed.contains("subject erasures --add FILE"),
+            "{line}: {printed}"
+        );
+    }
     fleet.ok("home move --from-state disk");
     fleet
         .run_in("disk/server", "status")
@@ -162,4 +197,90 @@ fn a_restored_server_stays_paused_after_a_move() {
     use_empty_state(&mut fleet, "second");
     fleet.ok(MOVE_IN);
     fleet.run("run nightly").exited(1, "confirm-restore");
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn hints_after_a_migration_work_in_later_commands() {
+    let fleet = Fleet::running(1);
+    add_plan(&fleet);
+    subscribe(&fleet, "acme", &fleet.ok("tenant invite acme"));
+    fleet.ok("run nightly");
+    fleet.sandbox.sqlite(
+        "app.sqlite",
+        "CREATE TABLE notes (text TEXT); INSERT INTO notes VALUES ('a')",
+    );
+    for line in ["run nightly", "status"] {
+        let output = fleet.run(line);
+        let printed = output.stdout + &output.stderr;
+        assert!(
+            printed.contains("home file files/nightly/map.toml")
+                && !printed.contains("souverain-cache-"),
+            "{line}: {printed}"
+        );
+    }
+    let draft = fleet.ok(&format!("export sqlite:app.sqlite --draft --map {MAP}"));
+    assert!(draft.contains("notes"), "{draft}");
+    let map = fleet.ok(&format!("home file {MAP}"));
+    fleet
+        .sandbox
+        .write("new", format!("exclude = ['notes']\n{map}"));
+    fleet.ok(&format!("home file {MAP} --from new"));
+    fleet.ok(&format!(
+        "plan check --database sqlite:app.sqlite --map {MAP}"
+    ));
+    fleet.ok("run nightly");
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn no_holder_overlaps_the_blocks() {
+    let fleet = Fleet::running(1);
+    let blocks = &fleet.variables["SOUVERAIN_BLOCKS"];
+    let token = fleet.ok("token create --scope admin");
+    let url = fleet.url("/api/v1/tenants/default/holders/near");
+    for address in [blocks, &format!("{blocks}/objects/"), "s3://fleet"] {
+        fleet
+            .run(&format!("copy add near {address}"))
+            .exited(2, "overlaps");
+        let holder = json!({ "address": address, "endpoint": fleet.variables["AWS_ENDPOINT_URL"] });
+        let (_, answer) = call("PUT", &url, &token, &holder);
+        assert!(answer.to_string().contains("overlaps"), "{answer}");
+    }
+    fleet.ok(&format!("copy add near {blocks}-2"));
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn a_purge_deletes_one_removed_home() {
+    let fleet = Fleet::running(1);
+    add_plan(&fleet);
+    subscribe(&fleet, "acme", &fleet.ok("tenant invite acme"));
+    fleet.ok("run nightly");
+    let id = fleet.sql("SELECT id FROM souverain.homes WHERE path = 'tenants/acme'");
+    let files = || {
+        fleet.sql(&format!(
+            "SELECT count(*) FROM souverain.files WHERE home = {id}"
+        ))
+    };
+    let purge = "tenant remove acme --purge --yes";
+    fleet.run(purge).exited(1, "no removed tenant");
+    let removed = fleet.ok("tenant remove acme --yes");
+    let (_, home) = removed.rsplit_once('/').expect("a path");
+    fleet.run("tenant list").assert_stderr_has(home);
+    fleet
+        .run("tenant remove acme --purge")
+        .exited(1, "not confirmed");
+    assert!(fleet.ok(&format!("{purge} --dry-run")).contains(home));
+    fleet.ok("tenant add acme --with-identity");
+    fleet.ok("tenant remove acme --yes");
+    fleet.ok("tenant add acme --with-identity");
+    fleet.run(purge).exited(2, home);
+    assert_ne!(files(), "0");
+    fleet.ok(&format!("tenant remove {home} --purge --yes"));
+    assert_eq!(files(), "0");
+    fleet.ok(purge);
+    fleet.run(purge).exited(1, "no removed tenant");
+    fleet.ok("--home /:state/tenants/acme log verify");
+    fleet.ok("run nightly");
 }

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use operations::{Error, ErrorCode};
+use operations::{Error, ErrorCode, status::UNDONE_BY_RESTORE};
 use serde_json::json;
 use serve::{
     Service,
@@ -95,24 +95,39 @@ impl ConfirmRestoreArgs {
         {
             context.note(LATER_CHANGES);
         }
-        let replaces_rounds = lacks_rounds && self.force;
-        if (replaces_rounds || !listed.is_empty()) && !self.dry_run {
-            if !self.yes && !is_confirmed(&context.ui, EFFECT, "confirm") {
-                return Err(Error::failed("not confirmed; the deliveries stay stopped")
-                    .with_code(ErrorCode::NotConfirmed)
-                    .with_hint(format!("`--yes` {EFFECT}")));
-            }
-            if replaces_rounds && let Some(key) = restore::replace_rounds(&service)? {
-                context.caution(
-                    "rounds-replaced",
-                    format!(
-                        "a new log of rounds begins; give your auditors and witnesses its key {key}"
-                    ),
-                )?;
-            }
-            self.confirm_all(context, &service, &listed)?;
+        let decided = self.decide(context, &service, &listed, lacks_rounds && self.force);
+        // This comes last, so that the lines of many tenants do not hide it.
+        if lacks_rounds || !listed.is_empty() {
+            context.note(UNDONE_BY_RESTORE);
         }
-        failure.map_or(Ok(()), Err)
+        decided.and(failure.map_or(Ok(()), Err))
+    }
+
+    /// Asks the operator, and confirms.
+    fn decide(
+        &self,
+        context: &Context,
+        service: &Service,
+        listed: &[(Arc<Tenant>, RestoreStatus)],
+        replaces_rounds: bool,
+    ) -> Result<(), Error> {
+        if self.dry_run || (listed.is_empty() && !replaces_rounds) {
+            return Ok(());
+        }
+        if !self.yes && !is_confirmed(&context.ui, EFFECT, "confirm") {
+            return Err(Error::failed("not confirmed; the deliveries stay stopped")
+                .with_code(ErrorCode::NotConfirmed)
+                .with_hint(format!("`--yes` {EFFECT}")));
+        }
+        if replaces_rounds && let Some(key) = restore::replace_rounds(service)? {
+            context.caution(
+                "rounds-replaced",
+                format!(
+                    "a new log of rounds begins; give your auditors and witnesses its key {key}"
+                ),
+            )?;
+        }
+        self.confirm_all(context, service, listed)
     }
 
     fn tenants(&self, service: &Service) -> Result<Vec<Arc<Tenant>>, Error> {

@@ -1,13 +1,13 @@
 //! `souverain tenant`: manages the homes that a server hosts.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use operations::{Error, ErrorCode, text::Printable};
 use serde_json::{Value, json};
 use serve::{
     Service,
     admin::{
-        Location,
+        Location, removed,
         tenants::{self, Changes},
     },
     deliveries::{SubscriberState, Via},
@@ -65,6 +65,9 @@ pub(crate) struct SetArgs {
 pub(crate) struct RemoveArgs {
     #[command(flatten)]
     named: Named,
+    /// Delete the home of an already removed tenant from --state, with its keys, log and snapshots
+    #[arg(long)]
+    purge: bool,
     /// Print what would happen, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -108,6 +111,9 @@ impl Command {
 
 impl RemoveArgs {
     fn run(&self, context: &Context, service: &Service) -> Result<(), Error> {
+        if self.purge {
+            return self.purge(context, service);
+        }
         let tenant = service.tenant_to_remove(&self.named.name)?;
         let print = |kind, verb, path: PathBuf| {
             let place = if path == tenant.home {
@@ -130,16 +136,43 @@ impl RemoveArgs {
             "revokes the tokens of {}, ends its schedules, and moves its home",
             tenant.name
         );
-        if !self.yes && !is_confirmed(&context.ui, &effect, "remove") {
-            return Err(Error::failed("not confirmed; nothing was changed")
-                .with_code(ErrorCode::NotConfirmed)
-                .with_hint(format!("`--yes` {effect}")));
-        }
+        self.confirm(context, &effect)?;
         print(
             "removed",
             "removed",
             hosting::remove_tenant(service, None, &tenant)?,
         )
+    }
+
+    fn purge(&self, context: &Context, service: &Service) -> Result<(), Error> {
+        let what = |home: &Path| format!("{} with its keys, log and snapshots", home.display());
+        let home = removed::purge(service, &self.named.name, |home| {
+            if !self.dry_run {
+                self.confirm(context, &format!("deletes {} for good", what(home)))?;
+            }
+            Ok(!self.dry_run)
+        })?;
+        let (kind, verb) = if self.dry_run {
+            ("would_purge", "would delete")
+        } else {
+            ("purged", "deleted")
+        };
+        context.ui.print_result(
+            kind,
+            &json!({ "home": home.display().to_string() }),
+            format!("{verb} {}", what(&home)),
+        )?;
+        context.note("its blocks stay in the bucket for a week (SOUVERAIN_BLOCKS_GRACE_HOURS); holders and backups of the database keep what they have");
+        Ok(())
+    }
+
+    fn confirm(&self, context: &Context, effect: &str) -> Result<(), Error> {
+        if self.yes || is_confirmed(&context.ui, effect, "remove") {
+            return Ok(());
+        }
+        Err(Error::failed("not confirmed; nothing was changed")
+            .with_code(ErrorCode::NotConfirmed)
+            .with_hint(format!("`--yes` {effect}")))
     }
 }
 
@@ -182,6 +215,13 @@ fn list(context: &Context, location: &Location) -> Result<(), Error> {
         .map(|group| format!("{}; {}", group.text, group.hint));
     for note in hints.chain(listing.notes) {
         context.note(Printable(&note));
+    }
+    let homes = removed::list()?.join(", ");
+    if !homes.is_empty() {
+        context.note(format!(
+            "homes of removed tenants: {}; `souverain tenant remove NAME --purge` deletes one",
+            Printable(&homes)
+        ));
     }
     Ok(())
 }

@@ -12,7 +12,10 @@ use delivery::{
     subscription,
 };
 use holders::copies::{Address, Settings};
-use operations::{Error, ErrorCode, Session, plan, shared_state::needs_local_home};
+use operations::{
+    Error, ErrorCode, Session, plan,
+    shared_state::{needs_local_home, refuse_blocks},
+};
 use snapshot::home::{self, Home};
 use store::{backing, log::LogReader};
 
@@ -72,6 +75,8 @@ pub(super) fn local_target(directory: &Path) -> Result<Side, Error> {
     // A missing parent can mean that the disk is not mounted.
     let reason = if !directory.parent().is_some_and(Path::is_dir) {
         "its parent directory does not exist"
+    } else if !is_writable(directory) {
+        "this user cannot write there"
     } else if directory.ancestors().any(home::is_home) {
         "it is inside a home"
     } else if target.record()?.is_none() && names_in(directory)?.iter().any(is_foreign) {
@@ -84,6 +89,12 @@ pub(super) fn local_target(directory: &Path) -> Result<Side, Error> {
         directory.display()
     ))
     .with_hint("choose a new or empty directory"))
+}
+
+/// Returns true if this process can write to a directory, or create it.
+fn is_writable(directory: &Path) -> bool {
+    let existing = directory.ancestors().find(|path| path.exists());
+    existing.is_some_and(|path| rustix::fs::access(path, rustix::fs::Access::WRITE_OK).is_ok())
 }
 
 /// Fails unless a target is empty, or has only an incomplete copy of this server.
@@ -159,7 +170,12 @@ fn shareable(session: &Session, home: &Path, source: &Side) -> Result<(), Error>
     plan::read(home)?
         .iter()
         .try_for_each(plan::Plan::check_shareable)?;
-    if let Some(holder) = Settings::list(home)?
+    let holders = Settings::list(home)?;
+    for holder in &holders {
+        refuse_blocks(&holder.address)
+            .map_err(|error| error.within(format!("cannot keep the holder {}", holder.name)))?;
+    }
+    if let Some(holder) = holders
         .iter()
         .find(|one| matches!(one.address, Address::Directory(_)))
     {
