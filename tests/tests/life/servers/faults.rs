@@ -125,7 +125,7 @@ impl Life {
         note(format_args!(
             "server {victim} is hit; it leads: {}, it has the job: {}, the round is over: {}",
             victim == leader,
-            self.fleet.sql(&runner) == chosen,
+            self.fleet.sql(&runner).parse() == Ok(sessions[victim]),
             self.has_ended(&job),
         ));
         let session = format!("souverain.sessions WHERE id = {}", sessions[victim]);
@@ -256,16 +256,16 @@ impl Life {
         self.add_rows();
         let target = self.commits() + 1 + self.random.below(self.round_commits / 2);
         let job = self.start_round();
-        self.fleet.sql(&format!(
-            "DO $$ BEGIN
-                WHILE ({COMMITS}) < {target} AND clock_timestamp() < now() + interval '1 min' LOOP PERFORM pg_sleep(0.01); END LOOP;
-            END $$"
-        ));
         if self.shares_rounds() {
             wait_for("no worker takes a batch", || {
                 self.has_rows(CLAIMED_BATCHES) || self.has_ended(&job)
             });
         }
+        self.fleet.sql(&format!(
+            "DO $$ BEGIN
+                WHILE ({COMMITS}) < {target} AND clock_timestamp() < now() + interval '1 min' LOOP PERFORM pg_sleep(0.01); END LOOP;
+            END $$"
+        ));
         job
     }
 
