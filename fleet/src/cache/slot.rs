@@ -98,7 +98,8 @@ impl Slot {
                     return Err(self.was_removed());
                 }
                 Some(listed) if is_visited => {
-                    if !self.load(listed)? {
+                    let is_there = self.load(listed)?;
+                    if !is_there {
                         self.origin.listing.poll(&self.origin.session)?;
                         continue;
                     }
