@@ -10,12 +10,15 @@ use std::{
 };
 
 use cid::Cid;
-use protocol::block::raw_cid;
+use protocol::block::{UnverifiedBlock, raw_cid};
 use rustix::io::Errno;
 
-use crate::{Store, StoreError, Table, backing, private_file};
-
-const FILE: &str = "damage-seen";
+use crate::{
+    Store, StoreError, Table,
+    bucket::BucketStore,
+    damage_note::{self, FILE},
+    staged::Portion,
+};
 
 impl Store {
     /// Returns true if a damaged block was read in this home since the last [`Store::mark_damage`].
@@ -29,6 +32,10 @@ impl Store {
     /// Returns early if `stop` is set. The next call then begins again.
     pub fn mark_damage(&self, stop: &AtomicBool) -> Result<(), StoreError> {
         if !Self::has_seen_damage(self.home()) {
+            return Ok(());
+        }
+        self.mend_index(stop)?;
+        if stop.load(Ordering::Relaxed) {
             return Ok(());
         }
         let mut page = self.stored_blocks(None)?;
@@ -56,15 +63,62 @@ impl Store {
         Ok(())
     }
 
+    /// Fails with [`StoreError::Damaged`] if the bucket has lost a part of the index. On a disk, opening checks the index.
+    pub fn check_index(&self) -> Result<(), StoreError> {
+        self.catalog
+            .bucket
+            .as_ref()
+            .map_or(Ok(()), BucketStore::check_index)
+    }
+
+    /// Returns true if [`Store::mend_index`] has work to do.
+    pub fn needs_new_index(&self) -> Result<bool, StoreError> {
+        self.catalog
+            .bucket
+            .as_ref()
+            .map_or(Ok(false), BucketStore::needs_rebuild)
+    }
+
+    /// Builds the index anew from all packs, if the bucket has lost a part of it. That empties the tables that describe blocks.
+    ///
+    /// Durable on return. Returns early, without a change, if `stop` is set.
+    pub fn mend_index(&self, stop: &AtomicBool) -> Result<(), StoreError> {
+        let Some(bucket) = &self.catalog.bucket else {
+            return Ok(());
+        };
+        let writer = self.writer()?;
+        let _kept = writer.keep_turn()?;
+        if !bucket.needs_rebuild()? {
+            return Ok(());
+        }
+        let committing = writer.lock_commits();
+        writer.commit_staged(&committing, Portion::All)?;
+        let mut state = writer.state();
+        let total = bucket.rebuild(stop).and_then(|()| bucket.blocks());
+        state.stopped |= total.is_err();
+        state.durable = total?;
+        Ok(())
+    }
+
+    /// Returns a block like [`Store::get`], but one without bytes if the bucket has lost it. The caller then treats it like any
+    /// damaged block, and never like one that was not stored.
+    pub fn get_or_blank(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, StoreError> {
+        match (self.get(cid), &self.catalog.bucket) {
+            (Err(error @ StoreError::Damaged { .. }), Some(bucket)) => {
+                bucket.loss_warning.call_once(|| tracing::warn!("{error}"));
+                Ok(Some(UnverifiedBlock {
+                    cid: *cid,
+                    bytes: Vec::new(),
+                }))
+            }
+            (found, _) => found,
+        }
+    }
+
     /// Leaves the file, unless the damage is known, or the home is not writable.
     pub(crate) fn note_damage(&self, cid: &Cid) {
-        if let Ok(None) = self.value(Table::Damaged, &cid.hash().to_bytes())
-            && let Err(error) = private_file()
-                .create(true)
-                .open(self.home().join(FILE))
-                .and_then(|_| backing::commit(self.home()))
-        {
-            tracing::debug!(%error, "cannot note a damaged block");
+        if let Ok(None) = self.value(Table::Damaged, &cid.hash().to_bytes()) {
+            damage_note::leave(self.home());
         }
     }
 }

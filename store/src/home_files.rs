@@ -25,6 +25,7 @@ pub fn is_store_file(name: &str) -> bool {
     ];
     let shared = [
         bucket::HEAD,
+        bucket::FILES,
         bucket::LOCK,
         bucket::QUEUE_LOCK,
         ObjectId::DIRECTORY,

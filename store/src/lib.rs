@@ -32,6 +32,7 @@ mod catalog;
 mod commit_counter;
 mod completion;
 mod copy;
+mod damage_note;
 mod decay;
 mod digests;
 mod disk;
@@ -66,7 +67,7 @@ mod uses;
 mod waiting;
 mod writer;
 
-pub use bucket::recode_head;
+pub use bucket::{intact_blocks, recode_head};
 pub use copy::{copy_store, require_shareable};
 pub use digests::{Cursor, DigestSet, ShortDigest};
 pub use disk::{Disk, free_space, private_file};

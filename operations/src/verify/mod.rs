@@ -12,7 +12,7 @@ use std::{cell::RefCell, collections::HashSet, path::Path};
 
 use cid::Cid;
 use snapshot::{blocks::folder::SnapshotFolder, catalog, verify::Sample};
-use store::Store;
+use store::{Store, StoreError};
 use tlog::{LogFolder, statement::drill::Drill};
 
 use self::{file_kind::FileKind, tenants::Chosen};
@@ -249,6 +249,10 @@ impl Verifier<'_> {
         let session = self.session;
         let mut sample = self.sample();
         let store = session.open_store_to_read("verify")?;
+        let index = match store.check_index() {
+            Err(loss @ StoreError::Damaged { .. }) => Err(loss),
+            checked => checked.map(Ok)?,
+        };
         let (mut damaged, mut verified, mut partial) = (Vec::new(), Vec::new(), 0);
         for (root, _) in catalog::snapshots(&store)? {
             let _held = store.hold(&root);
@@ -285,6 +289,7 @@ impl Verifier<'_> {
                 "only the encrypted blocks that are in this home were verified of {partial}, because only some streams were pulled"
             ))?;
         }
+        index?;
         let total = verified.len();
         let damaged = verified.iter().filter(|result| result.is_damaged);
         match damaged.count() {

@@ -3,6 +3,7 @@
 use cid::Cid;
 use holders::{copies::Settings, repair::give_up_lost_packs};
 use snapshot::catalog;
+use store::backing;
 
 use super::{Event, Verifier};
 use crate::{
@@ -28,6 +29,16 @@ impl Verifier<'_> {
                     pack.display()
                 ))?;
             }
+        }
+        if backing::of(home.path()).is_some()
+            && session.open_store_to_read("repair")?.needs_new_index()?
+        {
+            let store = session.open_store_to_write("repair")?;
+            store.mend_index(&session.progress.stop)?;
+            // This ends the note of damage, of which the next delivery would warn.
+            store.mark_damage(&session.progress.stop)?;
+            session.stop_if_interrupted()?;
+            session.note("rebuilt the index from the packs in the bucket");
         }
         let roots = self.roots_to_repair()?;
         let mut result = self.verify();

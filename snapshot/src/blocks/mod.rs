@@ -93,7 +93,7 @@ pub enum BlocksError {
 
 impl Blocks for Store {
     fn block(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, BlocksError> {
-        Ok(self.get(cid)?)
+        Ok(self.get_or_blank(cid)?)
     }
 
     fn store(&self) -> Option<&Store> {

@@ -104,7 +104,14 @@ impl Chain {
             link.record.purged_ms = last.purged_ms;
         } else if self.is_unchanged {
             for block in listed_objects(store, &root) {
-                if reuse::segment(store, &block)?.is_some_and(|one| one.unused_since == 0) {
+                let segment = match reuse::segment(store, &block) {
+                    // The export rebuilds the index.
+                    Err(CatalogError::Store(StoreError::Damaged { .. })) if store.is_shared() => {
+                        break;
+                    }
+                    read => read?,
+                };
+                if segment.is_some_and(|one| one.unused_since == 0) {
                     link.divisible.insert(block);
                 }
             }

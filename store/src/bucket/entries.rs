@@ -8,11 +8,27 @@ use std::{collections::BTreeMap, io, iter};
 const REMOVED: u32 = u32::MAX;
 const LENGTHS_SIZE: usize = 8;
 
+// The first byte of a key says what the entry is. Derived entries come first.
+pub(super) const BLOCK: u8 = b'b';
+/// Value of a table that only describes blocks.
+pub(super) const BLOCK_VALUE: u8 = b'c';
+pub(super) const PACK: u8 = b'p';
+/// Number of times that the index was rebuilt.
+pub(super) const REBUILDS: u8 = b'r';
+pub(super) const VALUE: u8 = b't';
+/// Pack that a rebuild could not read. No prune sees it, so it stays if it comes back.
+pub(super) const LOST_PACK: u8 = b'u';
+
 /// A key and its value. `None` hides older values.
 pub(super) type Entry<T = Vec<u8>> = (T, Option<T>);
 pub(super) type EntryMap = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 /// Entries in the order of their keys.
 pub(super) type Sorted<'a> = Box<dyn Iterator<Item = io::Result<Entry>> + 'a>;
+
+/// Returns true for an entry that the packs can give back, or that only saves work. No other entry goes to the bucket.
+pub(super) fn is_derived(key: &[u8]) -> bool {
+    key.first() < Some(&PACK)
+}
 
 pub(super) fn push(bytes: &mut Vec<u8>, key: &[u8], value: Option<&[u8]>) {
     let len = |bytes: &[u8]| u32::try_from(bytes.len()).expect("keys and values have limits");

@@ -3,19 +3,19 @@
 use std::{collections::BTreeSet, fmt, io, iter, ops::Bound, sync::Arc};
 
 use super::{
-    entries::{self, EntryMap, Sorted, malformed, take_array, take_u32},
-    objects::Objects,
+    entries::{self, EntryMap, Sorted, is_derived, malformed, take_array, take_u32},
+    objects::{Objects, if_intact},
     part::Part,
 };
 use crate::{backing::ObjectId, error::StoreError, index::BlockTotals};
 
 const VERSION: u32 = 1;
-/// Size in bytes above which the newest entries move to the bucket. Each commit writes all of them to the database.
+/// Size in bytes above which the newest entries move to parts. Each commit writes all of them to the database.
 const RECENT_SIZE_MAX: u64 = 24 << 10;
 /// Each run is larger than the next newer one by this factor, so that there are few.
 const GROWTH: u64 = 3;
 
-/// Parts whose keys ascend.
+/// Parts whose keys ascend. A part has only derived entries, or none.
 type Run = Vec<Arc<Part>>;
 
 #[derive(Clone, Default)]
@@ -104,7 +104,7 @@ impl Head {
         self.scan_newest(objects, from, self.runs.len())
     }
 
-    /// Moves the newest entries to the bucket if there are too many.
+    /// Moves the newest entries to parts if there are too many.
     pub(super) fn shrink(&mut self, objects: &Objects) -> io::Result<()> {
         if self.runs.is_empty() {
             self.recent.retain(|_, value| value.is_some());
@@ -122,7 +122,28 @@ impl Head {
             size += run_size;
             count += 1;
         }
-        self.merge_newest(objects, count)
+        // A store that has lost a part must still be able to record the damage.
+        if_intact(self.merge_newest(objects, count))?
+            .map_or_else(|| self.merge_newest(objects, 0), Ok)
+    }
+
+    /// Fails if the bucket lacks a part, or has changed it.
+    pub(super) fn check(&self, objects: &Objects) -> io::Result<()> {
+        let mut uploaded = self
+            .runs
+            .iter()
+            .flatten()
+            .filter(|part| is_derived(&part.first));
+        uploaded.try_for_each(|part| part.check(objects))
+    }
+
+    /// Drops the derived entries of all runs. Those of an older run could be outdated by a lost part.
+    pub(super) fn drop_derived(&mut self) {
+        self.recent.retain(|key, _| !is_derived(key));
+        for run in &mut self.runs {
+            run.retain(|part| !is_derived(&part.first));
+        }
+        self.runs.retain(|run| !run.is_empty());
     }
 
     /// Writes all entries as one run, without removed values.
@@ -134,11 +155,19 @@ impl Head {
     fn merge_newest(&mut self, objects: &Objects, count: usize) -> io::Result<()> {
         let has_older = count < self.runs.len();
         let merged = self.scan_newest(objects, &[], count);
-        let mut needed: Sorted<'_> =
-            Box::new(merged.filter(move |entry| has_older || !matches!(entry, Ok((_, None)))));
+        let mut needed = merged
+            .filter(move |entry| has_older || !matches!(entry, Ok((_, None))))
+            .peekable();
         let mut run = Run::new();
-        while let Some(part) = Part::write(objects, &mut needed)? {
-            run.push(Arc::new(part));
+        for takes_rest in [false, true] {
+            let mut some: Sorted<'_> = Box::new(iter::from_fn(|| {
+                needed.next_if(|entry| {
+                    takes_rest || entry.as_ref().is_ok_and(|(key, _)| is_derived(key))
+                })
+            }));
+            while let Some(part) = Part::write(objects, &mut some)? {
+                run.push(Arc::new(part));
+            }
         }
         drop(needed);
         self.recent.clear();
@@ -173,5 +202,7 @@ pub fn recode_head(bytes: &[u8]) -> Option<Vec<u8>> {
 /// Returns the part that can contain a key, and all later ones.
 fn parts_from<'a>(run: &'a [Arc<Part>], key: &[u8]) -> &'a [Arc<Part>] {
     let after = run.partition_point(|part| part.first.as_slice() <= key);
-    &run[after.saturating_sub(1)..]
+    // Other entries must stay readable if the last derived part is lost.
+    let skipped = run.partition_point(|part| is_derived(&part.first) && !is_derived(key));
+    &run[after.saturating_sub(1).max(skipped)..]
 }

@@ -2,6 +2,8 @@
 //!
 //! Packs and the older entries of the index are objects, which never change. One shared file, the head, leads to all of them.
 //! A commit uploads objects and then publishes a new head. So readers need no lock, and a crash leaves only unused objects.
+//!
+//! Entries that nothing could give back, such as snapshots, epochs and the list of packs, are in files of the home instead.
 
 mod entries;
 mod head;
@@ -9,28 +11,30 @@ mod head_file;
 mod objects;
 mod packs;
 mod part;
+mod rebuilding;
 mod turn;
 mod writing;
 
 use std::{
     io,
     path::Path,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, Once},
 };
 
 use protocol::block::FOREIGN_BLOCK_SIZE_MAX;
 
-pub use self::head::recode_head;
 use self::{
-    entries::malformed,
+    entries::{BLOCK, BLOCK_VALUE, PACK, VALUE, malformed},
     head::Head,
     head_file::HeadFile,
     objects::Objects,
     packs::{Pack, Windows},
     turn::Turn,
 };
+pub use self::{head::recode_head, rebuilding::intact_blocks};
 pub(crate) use self::{
     head_file::{HEAD, checksum},
+    objects::FILES,
     turn::{LOCK, POLL_INTERVAL, QUEUE_LOCK},
 };
 use crate::{
@@ -46,16 +50,15 @@ pub(crate) const PACK_SIZE_MAX: u64 = 16 << 20;
 /// Size in bytes of staged blocks from which they are uploaded. They then fill two packs.
 pub(crate) const STAGED_SIZE_MAX: u64 = 2 * (PACK_SIZE_MAX - FOREIGN_BLOCK_SIZE_MAX as u64);
 
-const BLOCK: u8 = b'b';
-const PACK: u8 = b'p';
-const VALUE: u8 = b't';
-
 #[derive(Debug)]
 pub(crate) struct BucketStore {
     objects: Objects,
     head: HeadFile,
     windows: Windows,
     turn: Mutex<Option<Turn>>,
+    /// Number of rebuilds of the index that this writer knows.
+    rebuilds: Mutex<Option<u32>>,
+    pub(crate) loss_warning: Once,
     _visit: Visit,
 }
 
@@ -78,6 +81,8 @@ impl BucketStore {
             objects,
             windows: Windows::default(),
             turn: Mutex::default(),
+            rebuilds: Mutex::default(),
+            loss_warning: Once::new(),
         }))
     }
 
@@ -213,5 +218,10 @@ fn pack_key(number: u32) -> Vec<u8> {
 }
 
 fn value_key(table: Table, key: &[u8]) -> Vec<u8> {
-    [&[VALUE, table as u8], key].concat()
+    let kind = if table.describes_blocks() {
+        BLOCK_VALUE
+    } else {
+        VALUE
+    };
+    [&[kind, table as u8], key].concat()
 }

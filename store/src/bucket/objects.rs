@@ -1,4 +1,4 @@
-//! The objects of one store, with their markers.
+//! The objects of one store, with their markers, and the files that take their place for entries that must not be lost.
 
 use std::{
     collections::BTreeSet,
@@ -8,11 +8,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use ring::rand::{SecureRandom, SystemRandom};
+
 use crate::{
     backing::{self, Backing, ObjectId},
     disk::Disk,
 };
 
+/// Directory of a home with the parts of the index that stay out of the bucket.
+pub(crate) const FILES: &str = "catalog-parts";
 /// Content of our markers. Others also keep objects in a home.
 const MARKER: &[u8] = b"store";
 
@@ -36,6 +40,17 @@ impl Objects {
         Ok(id)
     }
 
+    /// Writes a file that never changes, and that the next commit of the home stores.
+    pub(super) fn put_file(&self, content: &[u8]) -> io::Result<ObjectId> {
+        let id = ObjectId(random()?);
+        write_whole(&self.file(id), content)?;
+        Ok(id)
+    }
+
+    pub(super) fn file(&self, id: ObjectId) -> PathBuf {
+        self.home.join(FILES).join(id.to_string())
+    }
+
     /// Reads a range. Only a missing or short object counts as damage.
     pub(super) fn read(&self, id: ObjectId, range: Range<u64>) -> io::Result<Vec<u8>> {
         let len = range.end - range.start;
@@ -48,20 +63,24 @@ impl Objects {
         }
     }
 
-    /// Gives up an object. The committed head must no longer lead to it.
+    /// Gives up an object or a file. The committed head must no longer lead to it.
     pub(super) fn release(&self, id: ObjectId) {
-        if let Err(error) = fs::remove_file(id.marker(&self.home)) {
+        if let Err(error) =
+            fs::remove_file(self.file(id)).or_else(|_| fs::remove_file(id.marker(&self.home)))
+        {
             tracing::debug!(%error, %id, "an object stays until the next prune");
         }
     }
 
-    /// Returns the marked objects of the store, except those in `known`.
+    /// Returns the marked objects and the files of the store, except those in `known`.
     pub(super) fn others(&self, known: &BTreeSet<ObjectId>) -> io::Result<Vec<ObjectId>> {
         let mut ids = ids_in(&self.home.join(ObjectId::DIRECTORY))?;
         ids.retain(|id| {
             !known.contains(id)
                 && fs::read(id.marker(&self.home)).is_ok_and(|content| content == MARKER)
         });
+        let files = ids_in(&self.home.join(FILES))?;
+        ids.extend(files.into_iter().filter(|id| !known.contains(id)));
         Ok(ids)
     }
 }
@@ -94,4 +113,20 @@ pub(super) fn damaged(id: ObjectId, fault: &str) -> io::Error {
         io::ErrorKind::InvalidData,
         format!("the object {id} in the bucket {fault}"),
     )
+}
+
+/// Returns `None` for damage. An outage stays an error.
+pub(super) fn if_intact<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+pub(super) fn random<const N: usize>() -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    SystemRandom::new()
+        .fill(&mut bytes)
+        .map_err(|_| io::Error::other("the system gives no random bytes"))?;
+    Ok(bytes)
 }

@@ -1,29 +1,24 @@
-//! An object with consecutive entries of the index.
+//! Consecutive entries of the index: an object if they are derived, and otherwise a file of the home.
 //!
 //! It has pages of entries, and then a directory with the first key and the range of each page. Each of them is encrypted
 //! with AES-256-GCM, under a random key for this object and with its offset as the nonce. `index/` has copies of the objects.
 
 use std::{
     collections::BTreeSet,
-    fmt,
-    fs::{self, File},
-    io, mem,
+    fmt, fs, io, mem,
     ops::Range,
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::OnceLock,
 };
 
-use ring::{
-    aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
-    rand::{SecureRandom, SystemRandom},
-};
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
 use super::{
-    entries::{self, Sorted, malformed, or_error, take_array, take_u32},
-    objects::{Objects, damaged, ids_in, write_whole},
+    entries::{self, Sorted, is_derived, malformed, or_error, take_array, take_u32},
+    objects::{Objects, damaged, ids_in, random, write_whole},
+    packs::read_file,
 };
-use crate::{backing::ObjectId, limits::VALUE_SIZE_MAX, load::index_dir};
+use crate::{backing::ObjectId, damage_note, limits::VALUE_SIZE_MAX, load::index_dir};
 
 /// Size in bytes from which a page is full. A lookup decrypts one page.
 const PAGE_SIZE: usize = 8 << 10;
@@ -51,12 +46,9 @@ impl fmt::Debug for Part {
 }
 
 impl Part {
-    /// Uploads the next entries. Returns `None` if there are none.
+    /// Stores the next entries. Returns `None` if there are none.
     pub(super) fn write(objects: &Objects, source: &mut Sorted<'_>) -> io::Result<Option<Self>> {
-        let mut key = Key::default();
-        SystemRandom::new()
-            .fill(&mut key)
-            .map_err(|_| io::Error::other("the system gives no random bytes"))?;
+        let key: Key = random()?;
         let mut object = Vec::new();
         let mut directory = Vec::new();
         let mut page = Vec::new();
@@ -76,14 +68,22 @@ impl Part {
         if object.is_empty() {
             return Ok(None);
         }
+        let first = first_key(&directory)?;
+        let is_object = is_derived(&first);
         let part = Self {
-            first: first_key(&directory)?,
+            first,
             key,
             directory: seal(&key, directory, &mut object),
             pages: OnceLock::new(),
-            id: objects.put(object.clone())?,
+            id: if is_object {
+                objects.put(object.clone())?
+            } else {
+                objects.put_file(&object)?
+            },
         };
-        part.keep_copy(objects, &object);
+        if is_object {
+            part.keep_copy(objects, &object);
+        }
         Ok(Some(part))
     }
 
@@ -166,17 +166,52 @@ impl Part {
 
     /// Decrypts a range. Downloads the object if its copy is missing or damaged.
     fn read(&self, objects: &Objects, range: &Range<u32>) -> io::Result<Vec<u8>> {
-        let mut sealed = vec![0; range.len()];
-        let copy = File::open(copy_path(&objects.home, self.id));
-        if copy
-            .and_then(|file| file.read_exact_at(&mut sealed, range.start.into()))
-            .is_ok()
-            && let Some(page) = open(&self.key, sealed, range.start)
-        {
-            return Ok(page);
+        let read_local = |path: &Path| {
+            let sealed = read_file(path, range.start.into()..range.end.into())?;
+            open(&self.key, sealed, range.start).ok_or_else(malformed)
+        };
+        if !is_derived(&self.first) {
+            let path = objects.file(self.id);
+            // A refresh that is under way can bring the head before the file.
+            return read_local(&path)
+                .or_else(|_| objects.backing.refresh().and_then(|()| read_local(&path)));
         }
-        let object = objects.read(self.id, 0..self.size())?;
-        self.keep_copy(objects, &object);
+        read_local(&copy_path(&objects.home, self.id))
+            .or_else(|_| self.download(objects, |object| self.decrypt(object, range)))
+    }
+
+    /// Downloads and decrypts the whole object.
+    pub(super) fn check(&self, objects: &Objects) -> io::Result<()> {
+        self.download(objects, |object| {
+            for (_, range) in entries::decode(&self.decrypt(object, &self.directory)?)? {
+                self.decrypt(object, &decode_range(&range.unwrap_or_default())?)?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Reads from the object in the bucket, and notes damage for the next export.
+    fn download<T>(
+        &self,
+        objects: &Objects,
+        read: impl FnOnce(&[u8]) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let result = objects.read(self.id, 0..self.size()).and_then(|object| {
+            self.keep_copy(objects, &object);
+            read(&object)
+        });
+        if result
+            .as_ref()
+            .is_err_and(|error| error.kind() == io::ErrorKind::InvalidData)
+        {
+            // A copy would hide from this server what all others meet.
+            let _ = fs::remove_file(copy_path(&objects.home, self.id));
+            damage_note::leave(&objects.home);
+        }
+        result
+    }
+
+    fn decrypt(&self, object: &[u8], range: &Range<u32>) -> io::Result<Vec<u8>> {
         object
             .get(range.start as usize..range.end as usize)
             .and_then(|sealed| open(&self.key, sealed.to_vec(), range.start))

@@ -2,7 +2,9 @@
 
 use std::{fs, io, sync::MutexGuard};
 
-use super::{BucketStore, Head, PACK, Pack, Turn, block_key, pack_key, value_key};
+use super::{
+    BucketStore, Head, PACK, Pack, Turn, block_key, entries::LOST_PACK, pack_key, value_key,
+};
 use crate::{
     disk::Disk,
     error::{StoreError, io_error},
@@ -25,6 +27,10 @@ impl BucketStore {
             .map_err(|e| io_error("create", &staging, e))?;
         self.remove_staged()?;
         let head = self.head.pin().map_err(|cause| self.error(cause))?;
+        if let Err(cause) = self.refuse_rebuilt(&head) {
+            self.head.unpin();
+            return Err(self.error(cause));
+        }
         *self.turn() = Some(turn);
         Ok(Loaded {
             packs: Packs {
@@ -98,8 +104,8 @@ impl BucketStore {
             head.merge_all(&self.objects)?;
         }
         let mut needed = head.parts();
-        for (_, pack) in self.scan(&head, &[PACK], None, usize::MAX)?.entries {
-            needed.insert(Pack::decode(&pack)?.id);
+        for (_, pack) in self.listed_packs(&head, &[PACK, LOST_PACK])? {
+            needed.insert(pack.id);
         }
         let unneeded = self.objects.others(&needed)?;
         if rewrites || !unneeded.is_empty() {

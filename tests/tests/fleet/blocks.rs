@@ -31,6 +31,35 @@ fn objects(fleet: &Fleet, condition: &str) -> Vec<String> {
     fleet.sql(&query).lines().map(str::to_owned).collect()
 }
 
+/// Deletes the packs, or the parts of all indexes. Returns their paths and contents.
+fn lose(fleet: &Fleet, packs: bool) -> Vec<(String, Vec<u8>)> {
+    let mut lost = Vec::new();
+    for path in objects(fleet, "unused_since IS NULL") {
+        let (status, content) = fleet.s3.request("GET", &path, &[], &[]);
+        if status == 200 && content.starts_with(b"\x11\xa2\x65roots") == packs {
+            fleet.s3.request("DELETE", &path, &[], &[]);
+            lost.push((path, content));
+        }
+    }
+    assert!(!lost.is_empty());
+    lost
+}
+
+/// Creates `app.sqlite` with so many tables that the index of an export does not fit into its head.
+fn create_application(fleet: &Fleet) {
+    let tables = Vec::from_iter((0..250).map(|number| {
+        format!(
+            "CREATE TABLE t{number} (id INTEGER PRIMARY KEY, tenant_id INTEGER REFERENCES tenants);
+            INSERT INTO t{number} VALUES ({number}, 1);"
+        )
+    }));
+    let tenants = "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1)";
+    fleet.sandbox.sqlite(
+        "app.sqlite",
+        &format!("BEGIN; {tenants}; {} COMMIT", tables.concat()),
+    );
+}
+
 fn stored_bytes(fleet: &Fleet) -> usize {
     let size = |path: &String| fleet.s3.request("GET", path, &[], &[]).1.len();
     objects(fleet, "unused_since IS NULL")
@@ -99,7 +128,8 @@ fn only_a_lost_object_is_damage_and_the_next_export_replaces_it() {
     fleet.ok(&format!("verify {root}"));
 
     fleet.s3.request("DELETE", &packs[0], &[], &[]);
-    fleet.run(&format!("verify {root}")).exited(1, "is missing");
+    fleet.run(&format!("verify {root}")).exited(3, "is missing");
+    fleet.run("status").exited(1, "is damaged");
     assert_eq!(fleet.sql(damage), "1");
     assert_restores(&fleet, &export(&fleet, 1, 100_000), 1);
 }
@@ -142,4 +172,75 @@ fn only_own_objects_are_deleted_after_their_grace_period() {
         EXCEPTION WHEN SQLSTATE 'SV003' THEN END $$",
     );
     assert_restores(&fleet, &kept, 1);
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn a_lost_index_costs_no_snapshot_and_no_pack() {
+    let mut fleet = Fleet::stopped(1);
+    let proxy = S3Proxy::start(fleet.s3.address());
+    fleet.set("AWS_ENDPOINT_URL", &proxy.endpoint());
+    fleet.ok("init");
+    create_application(&fleet);
+    let first = export(&fleet, 1, 1000);
+    fleet.ok("export sqlite:app.sqlite");
+    let prune = "prune --leftovers --max-unused 0%";
+
+    proxy.refuse(&["/objects/"], 403, "AccessDenied");
+    fleet
+        .run("verify --all --repair")
+        .exited(1, "cannot reach the store");
+    proxy.forward_all();
+    fleet.ok("status");
+
+    lose(&fleet, false);
+    fleet.run(prune).exited(3, "verify --all --repair");
+    fleet.run("verify --all").exited(3, "verify --all --repair");
+    fleet.run("status").exited(1, "is damaged");
+    fleet.ok("verify --all --repair");
+    fleet.ok("status");
+    fleet.ok(prune);
+    assert_restores(&fleet, &first, 1);
+
+    // An export rebuilds the index too, this time while the packs are away.
+    let second = export(&fleet, 2, 1000);
+    lose(&fleet, false);
+    let packs = lose(&fleet, true);
+    fleet
+        .run(&format!("verify {second}"))
+        .exited(3, "is damaged");
+    assert_restores(&fleet, &export(&fleet, 3, 1000), 3);
+    fleet.run("verify --all --repair").exited(3, "3 of 4");
+    for (path, content) in &packs {
+        fleet.s3.request("PUT", path, &[], content);
+    }
+    fleet.run(prune).assert_stderr_has("missing");
+    let kept = objects(&fleet, "unused_since IS NULL");
+    assert!(packs.iter().all(|(path, _)| kept.contains(path)));
+    fleet.ok("verify --all --repair");
+    assert_restores(&fleet, &second, 2);
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn deliveries_go_on_after_a_lost_index() {
+    let fleet = Fleet::stopped(1);
+    fleet.ok("init");
+    let created = fleet.run_in("node", "init").succeeded().stdout;
+    let key = created
+        .split_whitespace()
+        .find(|word| word.starts_with("age1"))
+        .unwrap();
+    create_application(&fleet);
+    fleet.ok(&format!("tenant add acme --id 1 --to {key}"));
+    fleet.ok("plan add p sqlite:app.sqlite --each-tenant tenants.id");
+    fleet.ok("run p");
+    for remedy in ["verify --all --repair", "run p"] {
+        lose(&fleet, false);
+        fleet.run("verify --all").exited(3, "verify --all --repair");
+        fleet.run("status").exited(1, "damaged");
+        for line in [remedy, "status", "run p", "verify --all"] {
+            fleet.ok(line);
+        }
+    }
 }

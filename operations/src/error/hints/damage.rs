@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+pub(super) const LOST_OBJECT: &str = "put the object back into the bucket if you can; \
+     `souverain verify --all --repair` rebuilds a lost index from the packs, and fetches lost blocks from the holders";
 const NEW_HOME: &str = "keep the home as it is, and make a new one with \
      `souverain --home NEW recover --from HOLDER -i HOME/identity.txt --new-home`";
 const FROM_PACKS: &str = "without a holder, copy all undamaged blocks to a new home with \
@@ -10,11 +12,6 @@ const FROM_PACKS: &str = "without a holder, copy all undamaged blocks to a new h
 
 /// Returns the way to repair a damaged pack, index or log.
 pub(super) fn remedy(path: &Path) -> String {
-    if path.ends_with("catalog") {
-        return "put the object back into the bucket, or restore a newer backup of the state database; \
-                `souverain verify --all --repair` fetches lost blocks from the holders"
-            .to_owned();
-    }
     // Look from the end, because the directories above the home can have any name.
     let is_archived = path.ends_with("archive/index");
     let mut names = path

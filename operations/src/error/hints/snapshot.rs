@@ -58,6 +58,9 @@ impl Explain for StoreError {
                 "put the archive back in its place: its CID is {root}. `souverain log show --from {}` shows the entries after it",
                 last + 1
             )),
+            Self::Damaged { path, .. } if path.ends_with("catalog") => {
+                unverified(super::damage::LOST_OBJECT)
+            }
             Self::Damaged { path, .. } => failed(super::damage::remedy(path)),
             Self::DamagedBlock { .. } => failed(OTHER_COPY),
             Self::Io { cause, .. } => cause.advice(),
