@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # A tour of the commands and of the API, on two servers. `homes.rs` runs it under strace, with the variables of an empty state.
 # PORTS has two free ports, and HOLDER the address of an empty folder in a bucket.
 set -eo pipefail
