@@ -284,3 +284,51 @@ fn a_purge_deletes_one_removed_home() {
     fleet.ok("--home /:state/tenants/acme log verify");
     fleet.ok("run nightly");
 }
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn move_refuses_to_leave_anything_behind() {
+    let fleet = Fleet::stopped(1);
+    let files = &fleet.sandbox;
+    let local = |line: &str| fleet.run_in("disk/server", line).succeeded();
+    let refuses = |cause: &str| fleet.run(MOVE_IN).exited(1, cause);
+    let rename = |from: &str, to: &str| fs::rename(files.path(from), files.path(to)).unwrap();
+    let service = |sql: &str| files.sqlite("disk/server/serve/state.sqlite", sql);
+    files.sqlite("app.sqlite", APPLICATION);
+    fs::create_dir_all(files.path("disk/shard")).unwrap();
+    local("init");
+    files.write("disk/server/serve.toml", "tenants = '../tenants'");
+    local("tenant add acme --id 1 --to disk/server/recipients.txt");
+    let plan = "plan add p sqlite:app.sqlite --each-tenant tenants.id";
+
+    local(&format!("{plan} --tenants disk/shard"));
+    refuses("the server has tenants in");
+    files.write("disk/server/plans.toml", "");
+
+    service(r#"INSERT INTO stores VALUES ('{"tenant": "oak"}')"#);
+    refuses("the home of the tenant oak is gone");
+    local("tenant add oak --to disk/server/recipients.txt");
+    local("tenant remove oak --yes");
+
+    service(r#"INSERT INTO jobs VALUES ('{"id": "j", "state": "running"}')"#);
+    refuses("the end of the job j");
+    service("DELETE FROM jobs");
+
+    std::os::unix::fs::symlink("unmounted", files.path("disk/server/audit.toml")).unwrap();
+    refuses("audit.toml leads nowhere");
+    rename("disk/server/audit.toml", "link");
+
+    local(plan);
+    local("run p");
+    rename("disk/tenants", "unmounted");
+    rename("disk/server/delivery/roster.sqlite", "roster");
+    refuses("mount its disk");
+    rename("unmounted", "disk/tenants");
+
+    files.write("disk/server/index.html", "notes");
+    fleet
+        .run(MOVE_IN)
+        .succeeded()
+        .assert_stderr_has("index.html stays on this disk");
+    assert!(fleet.ok("tenant list").contains("acme"));
+}

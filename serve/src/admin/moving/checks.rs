@@ -23,6 +23,11 @@ use super::{
     files::Contents,
     side::{self, Phase, Record, Side, names_in},
 };
+use crate::{
+    database::{self, Database},
+    service::LastStart,
+    tenants::OWN_TENANT,
+};
 
 /// Finds the directory of the tenants of a server on a disk.
 pub(super) fn local_server(home: PathBuf) -> Result<Side, Error> {
@@ -47,6 +52,12 @@ pub(super) fn local_server(home: PathBuf) -> Result<Side, Error> {
     if let Some(roster) = Roster::current(&home)? {
         directories.extend(roster.directories()?);
     }
+    // The move points every plan to one directory. A plan for another one would then deliver to strangers with the same ids.
+    let of_plans = plan::read(&home)?
+        .into_iter()
+        .filter_map(|plan| plan.export.tenant.tenants);
+    let named = of_plans.chain(LastStart::read(&home)?.tenants);
+    directories.extend(named.map(|path| homes::resolve(&path)));
     match Vec::from_iter(directories).as_slice() {
         [tenants] => Ok(Side {
             home,
@@ -145,11 +156,11 @@ pub(super) fn source(session: &Session, source: &Side) -> Result<(), Error> {
         .flatten()
         .find(|one| one.defect == Some(Cause::HomeGone) && !one.has_left)
     {
-        return Err(
-            Error::failed(format!("the home of the tenant {} is gone", gone.name))
-                .with_hint("mount its disk; `souverain status` says how to give it up"),
-        );
+        return Err(home_is_gone(&gone.name)
+            .with_hint("mount its disk; `souverain status` says how to give it up"));
     }
+    require_served_tenants(source)?;
+    require_settled_service(source)?;
     require_newest_rounds(source)?;
     shareable(session, &source.home, source)?;
     for name in source.hosted()? {
@@ -161,6 +172,49 @@ pub(super) fn source(session: &Session, source: &Side) -> Result<(), Error> {
                 error.within(format!("cannot move the tenant {}", name.display()))
             })?;
         }
+    }
+    Ok(())
+}
+
+fn home_is_gone(tenant: &str) -> Error {
+    Error::failed(format!("the home of the tenant {tenant} is gone"))
+}
+
+/// Fails for an empty directory to which a plan has delivered. A rebuilt roster does not know its tenants.
+fn require_served_tenants(source: &Side) -> Result<(), Error> {
+    let results = names_in(&source.home.join("plans"))?;
+    let has_delivered = |name: &PathBuf| {
+        name.extension() == Some("tenants".as_ref())
+            && results.contains(&name.with_extension("tables"))
+    };
+    if homes::is_bare(&source.tenants) && results.iter().any(has_delivered) {
+        let text = format!(
+            "{} has no tenants, although a plan has delivered there",
+            source.tenants.display()
+        );
+        return Err(Error::failed(text).with_hint("mount its disk"));
+    }
+    Ok(())
+}
+
+/// Fails for a missing tenant without deliveries, and for a job whose result is only in files that do not move.
+fn require_settled_service(source: &Side) -> Result<(), Error> {
+    let file = source.home.join("serve").join(database::FILE);
+    if !file.exists() {
+        return Ok(());
+    }
+    let database = Database::open(&file)?;
+    let select = |query| database.read().column::<String>(query, &[]);
+    for tenant in select("SELECT tenant FROM tasks UNION SELECT tenant FROM stores")? {
+        if tenant != OWN_TENANT && !home::is_home(&source.tenants.join(&tenant)) {
+            return Err(home_is_gone(&tenant).with_hint(format!("mount its disk; to give it up, run `souverain tenant add {tenant} --to RECIPIENT` and `souverain tenant remove {tenant}`")));
+        }
+    }
+    if let Some(job) = select("SELECT id FROM jobs WHERE state = 'running'")?.first() {
+        return Err(Error::failed(format!(
+            "the server has not recorded the end of the job {job}"
+        ))
+        .with_hint("start it once more, and stop it when no job runs"));
     }
     Ok(())
 }
@@ -196,7 +250,7 @@ fn shareable(session: &Session, home: &Path, source: &Side) -> Result<(), Error>
         session.warn(
             "not-moved",
             format!(
-                "{} stays on this disk: it is large, and no part of a home",
+                "{} stays on this disk: it is no part of a home, and is large or has a reserved name",
                 home.join(name).display()
             ),
         )?;

@@ -10,7 +10,7 @@ use delivery::rounds::RoundLog;
 use operations::{Error, Session, shared_state::FILE_SIZE_MAX};
 use store::{Disk, backing, private_file};
 
-use super::side::{RECORD, Side, VERSION, VERSION_MOVED, if_present, names_in};
+use super::side::{MOVED_TO, RECORD, Side, VERSION, VERSION_MOVED, if_present, names_in};
 
 /// Names at the top of a home that move whatever their size. The operator can keep other things there, such as a database.
 const OWN_NAMES: [&str; 12] = [
@@ -32,7 +32,7 @@ const OWN_NAMES: [&str; 12] = [
 pub(super) struct Contents {
     /// Relative paths of files and directories, parents first.
     pub(super) moved: Vec<PathBuf>,
-    /// Names at the top that would fill the cache of each server.
+    /// Names at the top that would fill the cache of each server, or that a cache would not share.
     pub(super) left: Vec<PathBuf>,
 }
 
@@ -40,6 +40,12 @@ impl Contents {
     pub(super) fn of(home: &Path, source: &Side) -> Result<Self, Error> {
         let mut contents = Self::default();
         for name in names_in(home)? {
+            let text = name.to_string_lossy();
+            if !store::is_store_file(&text) && (text.starts_with("index") || text.ends_with(".new"))
+            {
+                contents.left.push(name);
+                continue;
+            }
             let mut paths = Vec::new();
             let size = list(home, &name, &source.tenants, &mut paths)?;
             if size <= FILE_SIZE_MAX
@@ -106,6 +112,11 @@ fn list(home: &Path, name: &Path, tenants: &Path, paths: &mut Vec<PathBuf>) -> R
                 .map(|child| list(home, &name.join(child), tenants, paths))
                 .sum()
         }
+        None if path.is_symlink() && name != Path::new(MOVED_TO) => Err(Error::failed(format!(
+            "the link {} leads nowhere",
+            path.display()
+        ))
+        .with_hint("mount its target, or delete the link")),
         _ => Ok(0),
     }
 }

@@ -23,7 +23,7 @@ pub(super) const RECORD: &str = "server-move.json";
 pub(super) const VERSION: &str = "version";
 pub(super) const VERSION_MOVED: &str = "version.moved";
 /// Link by which a closed home explains itself.
-const MOVED_TO: &str = "moved-to";
+pub(super) const MOVED_TO: &str = "moved-to";
 
 pub(super) struct Side {
     pub(super) home: PathBuf,
