@@ -185,6 +185,7 @@ impl<'a> Account<'a> {
         selection: Selection,
         reach: Reach,
     ) -> Result<(), DeliveryError> {
+        let contents = files::keep(self.home.path(), &contents.encode(&random::<16>()?))?;
         let _lock = self.lock()?;
         // Before the entry: an erasure must find each tenant that can have the data.
         self.change_locked(|state| {
@@ -196,7 +197,6 @@ impl<'a> Account<'a> {
             )?;
             Ok(state.selections.insert(selection))
         })?;
-        let contents = files::keep(self.home.path(), &contents.encode(&random::<16>()?))?;
         self.change_locked(|state| {
             let mark = Vec::from_iter(self.is_frequent.then(frequent_mark));
             let subjects = [vec![root, contents], inline(plan.as_bytes()), mark].concat();
