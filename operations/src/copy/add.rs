@@ -63,7 +63,7 @@ fn add(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<()
         return Err(shared_state::needs_local_home("a directory as a holder")
             .with_hint("use a bucket, which all servers reach"));
     }
-    let _lock = session.lock(
+    let _lock = session.take_lock(
         &home.path().join("holders.lock"),
         "another `souverain copy add`",
     )?;

@@ -373,7 +373,7 @@ fn record_erased(
 
 /// Keeps other `forget` commands from running until the returned file is closed. Waits for a running one.
 fn lock(session: &Session, home: &Home) -> Result<FileLock, Error> {
-    session.lock(
+    session.take_lock(
         &home.path().join("forget.lock"),
         "another `souverain forget`",
     )

@@ -31,7 +31,7 @@ fn lock(
     subscription: &Subscription,
     lock: Lock,
 ) -> Result<FileLock, Error> {
-    session.lock(
+    session.take_lock(
         &lock.path(home.path(), subscription)?,
         "another command that updates live copies",
     )

@@ -212,7 +212,7 @@ fn peer_name(text: &str) -> Result<Name, String> {
 
 /// Keeps other commands from changing members and groups, until the returned file is closed.
 pub(crate) fn lock_names(session: &Session, home: &Home) -> Result<FileLock, Error> {
-    session.lock(
+    session.take_lock(
         &home.path().join("names.lock"),
         "another command that changes peers or groups",
     )

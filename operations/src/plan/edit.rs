@@ -291,7 +291,7 @@ fn text_of(name: &str, settings: &[Setting]) -> Result<String, Error> {
 
 /// Locks the file of a home. Returns its path, the lock and its text.
 pub(super) fn open(session: &Session, home: &Path) -> Result<(PathBuf, FileLock, String), Error> {
-    let lock = session.lock(&home.join("plans.lock"), "another `souverain plan add`")?;
+    let lock = session.take_lock(&home.join("plans.lock"), "another `souverain plan add`")?;
     let path = file::path(home);
     let text = file::text(&path)?;
     Ok((path, lock, text))

@@ -240,9 +240,9 @@ pub(super) fn wait(session: &Session, home: &Path, plan: &str) -> Result<FileLoc
     // The continuous run of another server leaves no file here.
     let has_queue = backing::of(home).is_some() || path(home, plan, CONTINUOUS_LOCK).exists();
     let _place = has_queue
-        .then(|| session.lock(&path(home, plan, QUEUE_LOCK), &other))
+        .then(|| session.take_lock(&path(home, plan, QUEUE_LOCK), &other))
         .transpose()?;
-    session.lock(&path(home, plan, "lock"), &other)
+    session.take_lock(&path(home, plan, "lock"), &other)
 }
 
 /// Returns true if a command waits for the lock that a continuous run has.
@@ -258,7 +258,7 @@ pub(crate) fn lock_continuous(
 ) -> Result<FileLock, Error> {
     create_directory(home)?;
     let other = format!("another continuous run of the plan {plan}");
-    session.lock(&path(home, plan, CONTINUOUS_LOCK), &other)
+    session.take_lock(&path(home, plan, CONTINUOUS_LOCK), &other)
 }
 
 fn create_directory(home: &Path) -> io::Result<()> {

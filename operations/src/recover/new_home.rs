@@ -92,7 +92,7 @@ impl super::Options {
         let confirmed = self.confirm_log(session, &new, &place, &owner)?;
         new.create()?;
         let home = session.open_home()?;
-        let _lock = session.lock(
+        let _lock = session.take_lock(
             &home.path().join("holders.lock"),
             "another `souverain recover`",
         )?;

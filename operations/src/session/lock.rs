@@ -14,7 +14,7 @@ use rustix::{
 };
 use store::{
     backing::{Access, Wait},
-    file_lock::FileLock,
+    file_lock::{FileLock, try_lock},
 };
 
 use super::Session;
@@ -26,9 +26,17 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 impl Session {
     /// Locks a file, until the result is dropped. Waits as long as the options allow. `other` names the command that
     /// may hold the lock.
-    pub fn lock(&self, path: &Path, other: &str) -> Result<FileLock, Error> {
+    pub fn take_lock(&self, path: &Path, other: &str) -> Result<FileLock, Error> {
         self.wait_for(path, other, || {
             FileLock::take(path, Access::Exclusive, Wait::Never)
+        })
+    }
+
+    /// Locks a file like [`Self::take_lock`], but excludes only the processes of this machine.
+    pub fn lock(&self, path: &Path, other: &str) -> Result<File, Error> {
+        self.wait_for(path, other, || {
+            let (file, is_locked) = try_lock(path)?;
+            Ok(is_locked.then_some(file))
         })
     }
 

@@ -245,7 +245,7 @@ pub fn cancel(session: &Session, name: Option<&str>) -> Result<Report, Error> {
 /// Waits until no other command changes the subscriptions of a home.
 pub(crate) fn lock(session: &Session, home: &Home) -> Result<FileLock, Error> {
     let path = subscription::lock_path(home.path())?;
-    session.lock(&path, "another command that gets deliveries")
+    session.take_lock(&path, "another command that gets deliveries")
 }
 
 /// Returns the subscriptions with a name, a fingerprint or an origin, or all. Fails if there is none.

@@ -69,7 +69,7 @@ pub fn replace(session: &Session, name: &str, from: &Path, dry_run: bool) -> Res
         return Err(Error::failed(format!("{} is empty", from.display()))
             .with_hint("`--remove` deletes a file"));
     }
-    let _lock = session.lock(&home.join("plans.lock"), "another change of the settings")?;
+    let _lock = session.take_lock(&home.join("plans.lock"), "another change of the settings")?;
     let mut intake = Intake::default();
     if path == home.join(plans::FILE) {
         let mut text = decode(from, &content)?;

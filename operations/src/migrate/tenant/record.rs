@@ -55,7 +55,7 @@ impl Records {
         let digest = |bytes: &[u8]| blake3::hash(bytes).to_hex()[..24].to_owned();
         let start = digest(origin.join("\0").as_bytes());
         Ok(Self {
-            _lock: session.lock(&directory.join("lock"), "the move of another tenant")?,
+            _lock: session.take_lock(&directory.join("lock"), "the move of another tenant")?,
             path: directory.join(format!("{start}-{}.json", digest(target))),
             directory,
             start,

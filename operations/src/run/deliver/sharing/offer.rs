@@ -66,7 +66,7 @@ pub(in crate::run::deliver) fn end_abandoned(
         if offer.plan != plan {
             offer.end_if_abandoned()?;
         } else if !offer.end(Wait::AtMost(STOP_TIMEOUT))? {
-            drop(session.lock(&offer.path(WORKERS_LOCK), "a worker of an earlier round")?);
+            drop(session.take_lock(&offer.path(WORKERS_LOCK), "a worker of an earlier round")?);
             offer.delete()?;
         }
     }
