@@ -53,6 +53,10 @@ impl RosterCheck {
         self.waits_since = None;
         let overview = match self.read(service, !plans.is_empty()) {
             Err(error) if error.is_outage() => return Err(error),
+            // A full disk has its own incident.
+            Err(error) if store::free_space(&own.home) < runs::FULL_DISK_BYTES => {
+                return Err(error);
+            }
             read => read,
         };
         service.database.write(|tables| {
