@@ -83,6 +83,13 @@ impl Roster {
         self.catch_up_at(&path, place.as_ref())
     }
 
+    /// Commits the home at the path of a tenant, and catches up with the changes of this process. Can miss those of other servers.
+    pub fn commit_and_catch_up(&self, path: &Path) -> Result<()> {
+        backing::commit(path).map_err(DeliveryError::io("write", path))?;
+        let place = self.look(|sql| places::at(sql, path))?;
+        self.catch_up_at(path, place.as_ref())
+    }
+
     /// Returns the size and root of the log in each home that has not changed since the roster read it. Opens no home.
     pub(crate) fn unchanged_heads(&self) -> Result<Heads> {
         let known = self.look(places::all)?;
@@ -95,6 +102,18 @@ impl Roster {
         Ok(unchanged
             .filter_map(|(place, _)| Some((place.path, place.head?)))
             .collect())
+    }
+
+    /// Returns those of several tenants that one query shows to need no reading. A disk has no round trips to save.
+    pub(super) fn current_names(&self, names: &[&str]) -> Result<BTreeSet<String>> {
+        if !self.database.is_postgres || names.len() < 2 {
+            return Ok(BTreeSet::new());
+        }
+        let mut found = self.look(|sql| places::all_named(sql, names))?;
+        found.retain(|place| {
+            stamps::of(&place.path).is_ok_and(|stamp| is_current(place, stamp.as_deref()))
+        });
+        Ok(found.into_iter().map(|place| place.name).collect())
     }
 
     pub(super) fn catch_up_at(&self, path: &Path, place: Option<&Place>) -> Result<()> {
@@ -382,6 +401,9 @@ impl Roster {
             backing::commit(path).map_err(DeliveryError::io("write", path))?;
         }
         self.write(|sql| {
+            if let Some(place) = place {
+                intake::read_ahead(sql, &place.name)?;
+            }
             if places::at(sql, path)?.as_ref() != place {
                 return Ok(false);
             }

@@ -15,7 +15,9 @@ impl Roster {
     pub fn record(&self, plan: &str, attempts: &[(&str, Attempt)]) -> Result<()> {
         // Catch up first. Otherwise, an older delivery that the roster finds later would clear the new failure.
         crate::homes::refresh(self.home())?;
-        for (name, _) in attempts {
+        let names = Vec::from_iter(attempts.iter().map(|(name, _)| *name));
+        let current = self.current_names(&names)?;
+        for name in names.into_iter().filter(|name| !current.contains(*name)) {
             if let Some(place) = self.look(|sql| places::named(sql, name))?
                 && let Err(error) = self.catch_up_at(&place.path, Some(&place))
             {

@@ -19,6 +19,14 @@ pub(super) const LATER_STAGES: &str = "'incomplete', 'holder', 'own_bucket', 'fo
 pub(super) const END_FAILURE: &str =
     "UPDATE plans SET cause = NULL, message = NULL, hint = NULL WHERE tenant = ?1 AND plan = ?2";
 
+const STOP_KINDS: &str = "SELECT kind FROM stops WHERE tenant = ?1";
+
+/// Saves [`take_pause`] and [`take`] their round trips, during which the writers of all servers would wait.
+pub(super) fn read_ahead(sql: Sql<'_>, name: &str) -> Result<()> {
+    sql.read_ahead(STOP_KINDS, [name])?;
+    sql.read_ahead(queries::SUBSCRIBERS, [name])
+}
+
 pub(super) fn take(
     sql: Sql<'_>,
     name: &str,
@@ -49,8 +57,7 @@ pub(super) fn take(
 
 /// Updates a tenant's rollback stops to match the pause that its home records.
 pub(super) fn take_pause(sql: Sql<'_>, name: &str, pause: Option<&Stop>) -> Result<()> {
-    let query = "SELECT kind FROM stops WHERE tenant = ?1";
-    for kind in sql.rows(query, [name], |row| row.get::<StopKind>(0))? {
+    for kind in sql.rows(STOP_KINDS, [name], |row| row.get::<StopKind>(0))? {
         if kind.cause() == Cause::Rollback && pause.is_none_or(|stop| stop.kind != kind) {
             changes::clear_stop(sql, name, kind)?;
         }

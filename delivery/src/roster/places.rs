@@ -36,6 +36,15 @@ pub(super) fn named(sql: Sql<'_>, name: &str) -> Result<Option<Place>> {
     Ok(select(sql, "WHERE name = ?1", [name])?.pop())
 }
 
+/// Returns the tenants with any of these names. Works only in PostgreSQL.
+pub(super) fn all_named(sql: Sql<'_>, names: &[&str]) -> Result<Vec<Place>> {
+    select(
+        sql,
+        "WHERE name = ANY (string_to_array(?1, '/'))",
+        [names.join("/")],
+    )
+}
+
 /// Returns the tenants with one log, oldest first. There are several if a home was copied under another name.
 pub(super) fn with_log(sql: Sql<'_>, log: Option<[u8; 32]>) -> Result<Vec<Place>> {
     select(sql, "WHERE log = ?1 ORDER BY added", [log])

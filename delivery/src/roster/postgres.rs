@@ -1,6 +1,6 @@
 //! The roster of a shared state. It is never rebuilt: each failure is an error.
 
-use std::{cell::RefCell, io, path::Path, sync::OnceLock};
+use std::{cell::RefCell, io, mem, path::Path, sync::OnceLock};
 
 use ::sql::{Connection, Result, Row, Value, shared};
 use snapshot::clock::now_ms;
@@ -27,10 +27,16 @@ pub(super) enum Mode {
     Write,
 }
 
+type Statement = (String, Vec<Value>);
+
 /// Collects the statements whose results nobody needs, and sends them with the next query.
 pub(super) struct Statements<'a> {
     transaction: Option<&'a dyn Connection>,
-    queued: RefCell<Vec<(String, Vec<Value>)>>,
+    queued: RefCell<Vec<Statement>>,
+    /// Positions in `queued` of the queries that are read ahead.
+    ahead: RefCell<Vec<usize>>,
+    /// Results of those queries. Each is used once.
+    answered: RefCell<Vec<(Statement, Vec<Row>)>>,
     pub(super) keys: Keys,
 }
 
@@ -47,6 +53,8 @@ pub(super) fn run<T>(
         let statements = Statements {
             transaction,
             queued: RefCell::default(),
+            ahead: RefCell::default(),
+            answered: RefCell::default(),
             keys,
         };
         let value = work(Sql::Postgres(&statements))?;
@@ -71,7 +79,21 @@ impl Statements<'_> {
         Ok(())
     }
 
+    pub(super) fn read_ahead(&self, query: &str, values: Vec<Value>) -> Result<()> {
+        self.queue(query, values)?;
+        self.ahead.borrow_mut().push(self.queued.borrow().len() - 1);
+        Ok(())
+    }
+
     pub(super) fn query(&self, query: &str, values: Vec<Value>) -> Result<Vec<Row>> {
+        let found = self
+            .answered
+            .borrow()
+            .iter()
+            .position(|((text, own), _)| text == query && *own == values);
+        if let Some(position) = found {
+            return Ok(self.answered.borrow_mut().swap_remove(position).1);
+        }
         self.queue(query, values)?;
         self.send()
     }
@@ -79,6 +101,7 @@ impl Statements<'_> {
     /// Returns the rows of the last statement.
     fn send(&self) -> Result<Vec<Row>> {
         let queued = self.queued.take();
+        let ahead = self.ahead.take();
         let statements = queued
             .iter()
             .map(|(text, values)| (text.as_str(), &values[..]));
@@ -88,7 +111,12 @@ impl Statements<'_> {
                 .map(|(text, values)| shared::query(SCHEMA, text, values))
                 .collect(),
         };
-        Ok(results?.pop().unwrap_or_default())
+        let mut results = results?;
+        let answers = ahead
+            .into_iter()
+            .map(|at| (queued[at].clone(), mem::take(&mut results[at])));
+        self.answered.borrow_mut().extend(answers);
+        Ok(results.pop().unwrap_or_default())
     }
 }
 

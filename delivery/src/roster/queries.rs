@@ -31,12 +31,18 @@ impl Roster {
 
     /// Returns the names of the tenants that have an id, in any directory.
     pub fn names_with_id(&self, id: &str) -> Result<Vec<String>> {
-        let query = |proven| format!("SELECT id, name{proven} FROM tenants WHERE id IS NOT NULL");
+        let key = self.database.is_postgres.then(|| id_key(id));
+        let condition = match key {
+            Some(_) => format!("{ID_KEY} = ?1"),
+            None => "id IS NOT NULL".to_owned(),
+        };
+        let query = |proven| format!("SELECT id, name{proven} FROM tenants WHERE {condition}");
         let convert = |row: &Row<'_>| {
             let has_it = homes::is_same_id(&row.get::<String>(0)?, id) && sealing::is_proven(row)?;
             has_it.then(|| row.get::<String>(1)).transpose()
         };
-        let found = self.look(|sql| sql.rows(&query(sql.keys().proven_columns()), [], convert))?;
+        let found = self
+            .look(|sql| sql.rows(&query(sql.keys().proven_columns()), key.as_slice(), convert))?;
         Ok(found.into_iter().flatten().collect())
     }
 
@@ -72,9 +78,22 @@ impl Roster {
     }
 }
 
+/// Expression of the index `tenants_by_id` in PostgreSQL.
+const ID_KEY: &str = "left(regexp_replace(lower(id), '[^1-9a-z]', '', 'g'), 64)";
+
+/// Returns the value of [`ID_KEY`], which is the same for all spellings of an id.
+fn id_key(id: &str) -> String {
+    let lower = id.chars().map(|one| one.to_ascii_lowercase());
+    lower
+        .filter(|one| matches!(one, '1'..='9' | 'a'..='z'))
+        .take(64)
+        .collect()
+}
+
+pub(super) const SUBSCRIBERS: &str = "SELECT fingerprint, node, since_ms, revoked_ms FROM subscribers WHERE tenant = ?1 ORDER BY since_ms";
+
 pub(super) fn subscribers(sql: Sql<'_>, name: &str) -> ::sql::Result<Vec<Subscriber>> {
-    let query = "SELECT fingerprint, node, since_ms, revoked_ms FROM subscribers WHERE tenant = ?1 ORDER BY since_ms";
-    let found = sql.rows(query, [name], |row| {
+    let found = sql.rows(SUBSCRIBERS, [name], |row| {
         let slot = Slot::Node {
             tenant: name,
             fingerprint: &row.get::<String>(0)?,

@@ -41,6 +41,14 @@ impl Sql<'_> {
         }
     }
 
+    /// Lets PostgreSQL answer a query together with the next one. No statement may change its rows until the caller asks for them.
+    pub(super) fn read_ahead(self, query: &str, values: impl Params) -> Result<()> {
+        match self {
+            Self::Sqlite(_) => Ok(()),
+            Self::Postgres(statements) => statements.read_ahead(query, values.into_values()),
+        }
+    }
+
     pub(super) fn rows<T>(
         self,
         query: &str,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use protocol::block::sha256;
 use tlog::{excerpt, now_ms};
 
-use super::{guard, own::Names, reading};
+use super::{Growths, growth, guard, own::Names, reading};
 use crate::{
     DeliveryError,
     format::round::{Change, FreshPlans, Label, Leaf, LeafOutcome, Leaves},
@@ -20,6 +20,7 @@ pub(super) struct Collector<'a> {
     pub(super) names: &'a mut Names,
     /// Homes that need not be opened.
     pub(super) unchanged: Heads,
+    pub(super) growths: &'a Growths,
     /// Short promises for the new leaves. A leaf without an entry keeps its own.
     pub(super) fresh: BTreeMap<Label, FreshPlans>,
 }
@@ -75,7 +76,7 @@ impl Collector<'_> {
     /// Fails if the home cannot be fetched from a shared state: an outage must not show as a stopped tenant.
     fn change(&mut self, tenant: &Tenant) -> Result<Option<Change>, DeliveryError> {
         let is_doubtful = tenant.defect.is_some() || tenant.is_behind || guard::is_restored(tenant);
-        if !is_doubtful && let Some(change) = self.repeat(tenant) {
+        if !is_doubtful && let Some(change) = self.repeat(tenant).or_else(|| self.grow(tenant)) {
             self.fresh.insert(change.label, fresh_plans(tenant));
             return Ok(Some(change));
         }
@@ -153,6 +154,31 @@ impl Collector<'_> {
             .then(|| with_outcome(label, leaf, outcome(tenant)))
     }
 
+    /// Returns the change that the round has read already, if it leads from the last leaf to the present end of the log.
+    fn grow(&mut self, tenant: &Tenant) -> Option<Change> {
+        let growth = growth::find(self.growths, self.origin, tenant)?;
+        let label = growth.label;
+        if self.unchanged.get(&tenant.path) != Some(&growth.head)
+            || self.leaf(&label).map(|leaf| (leaf.size, leaf.root)) != growth.base
+            || self.known_label(tenant).is_some_and(|known| known != label)
+        {
+            return None;
+        }
+        self.names.logs.insert(
+            growth.origin.clone(),
+            (label.to_string(), tenant.name.clone()),
+        );
+        let (size, root) = growth.head;
+        Some(Change {
+            label,
+            size,
+            root,
+            outcome: outcome(tenant),
+            facts: growth.facts.clone(),
+            restarts: false,
+        })
+    }
+
     /// Returns an empty leaf for a tenant whose label is lost with its home. It is removed when that is back.
     fn stand_in(&mut self, tenant: &Tenant) -> Change {
         let log = tenant
@@ -191,7 +217,7 @@ fn fresh_plans(tenant: &Tenant) -> FreshPlans {
         .collect()
 }
 
-fn origin(checkpoint: &[u8]) -> &str {
+pub(super) fn origin(checkpoint: &[u8]) -> &str {
     str::from_utf8(checkpoint)
         .unwrap_or_default()
         .lines()

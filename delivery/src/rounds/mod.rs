@@ -11,6 +11,7 @@ mod claims;
 mod collect;
 pub mod coverage;
 pub mod gossip;
+mod growth;
 pub mod guard;
 mod intent;
 mod key_change;
@@ -26,10 +27,11 @@ pub mod standing;
 pub mod witness;
 
 pub use self::{
+    growth::{Baseline, Growth, Growths},
     key_change::change_key,
     own::RoundLog,
     prover::Prover,
     recall::recall_short_promises,
-    seal::{Sealed, seal, seal_if_any},
+    seal::{Sealed, seal, seal_if_any, seal_with},
 };
 pub use crate::replica::Replica;

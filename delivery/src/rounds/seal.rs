@@ -7,8 +7,9 @@ use protocol::log::{entry::Action, keys::ORIGIN_PREFIX};
 use tlog::{Event, OwnLog, now_ms, statement::stored::digest};
 
 use super::{
-    RoundLog, change_files,
+    Growths, RoundLog, change_files,
     collect::Collector,
+    growth,
     guard::{self, Hold},
     reading,
     recall::recall_short_promises,
@@ -31,6 +32,16 @@ pub enum Sealed {
 
 /// Adds one entry with the present state of all tenants of a roster.
 pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed, DeliveryError> {
+    seal_with(log, roster, &Growths::new(), session)
+}
+
+/// Works like [`seal()`], but opens no home whose growth is still current.
+pub fn seal_with(
+    log: &RoundLog,
+    roster: &Roster,
+    growths: &Growths,
+    session: [u8; 16],
+) -> Result<Sealed, DeliveryError> {
     let _lock = log.lock()?;
     let time_ms = now_ms();
     recall_short_promises(roster)?;
@@ -57,13 +68,14 @@ pub fn seal(log: &RoundLog, roster: &Roster, session: [u8; 16]) -> Result<Sealed
         } else {
             Heads::new()
         },
+        growths,
         fresh: BTreeMap::new(),
     };
     let mut changes = Changes::new(random()?, collector.changes(&tenants)?);
     let fresh = collector.fresh;
     let base = leaves.seq;
     if base == 0 {
-        changes.former = former_logs(log, &tenants)?;
+        changes.former = former_logs(log, &tenants, growths)?;
     }
     leaves.apply(seq, &changes)?;
     changes.fresh = leaves.freshen(&fresh)?;
@@ -96,10 +108,17 @@ pub fn seal_if_any(roster: &Roster, session: [u8; 16]) -> Result<(), DeliveryErr
 }
 
 /// Returns the logs that this one has replaced. Only the tenants' logs still name one that is lost.
-fn former_logs(log: &RoundLog, tenants: &[Tenant]) -> Result<Vec<Cid>, DeliveryError> {
+fn former_logs(
+    log: &RoundLog,
+    tenants: &[Tenant],
+    growths: &Growths,
+) -> Result<Vec<Cid>, DeliveryError> {
     let joined = |tenant: &Tenant| reading::joined(&tlog::open_own(&tenant.path).ok()??).ok();
     let mut origins = BTreeSet::new();
     for tenant in tenants {
+        if growth::find(growths, log.origin(), tenant).is_some_and(|one| !one.may_name_former) {
+            continue;
+        }
         let _visit = homes::visit(&tenant.path)?;
         origins.extend(joined(tenant).into_iter().flatten());
     }

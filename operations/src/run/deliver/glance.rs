@@ -9,6 +9,7 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use delivery::rounds::{Growth, Growths};
 use holders::copies::Settings;
 use privacy::subject::ErasureList;
 use serde::{Deserialize, Serialize};
@@ -27,23 +28,25 @@ type FileVersion = Option<[u64; 3]>;
 /// Versions of the files with the keys, the erasures and the bucket of a tenant.
 pub(super) type TermFiles = [FileVersion; 3];
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Glance {
     revision: u64,
     terms: TermFiles,
     has_damage: bool,
     has_holders: bool,
+    /// Present from the turn of the tenant until the next seal.
+    growth: Option<Box<Growth>>,
 }
 
 impl Glance {
     /// Returns the newest facts that this process has. They are at least as new as the last [`survey`].
     pub(super) fn known(home: &Path) -> Option<Self> {
-        known().get(home).copied()
+        known().get(home).cloned()
     }
 
     /// Reads a home of a shared state, and remembers the facts.
-    pub(super) fn renew(home: &Path) {
-        match Self::read(home) {
+    pub(super) fn renew(home: &Path, growth: Option<Growth>) {
+        match Self::read(home, growth) {
             Some(glance) => glance.remember(home),
             None => drop(known().remove(home)),
         }
@@ -53,7 +56,7 @@ impl Glance {
         known().insert(home.to_owned(), self);
     }
 
-    fn read(home: &Path) -> Option<Self> {
+    fn read(home: &Path, growth: Option<Growth>) -> Option<Self> {
         // The revision comes first, so that the facts are never older.
         let revision = backing::of(home)?.revision(home).ok()??;
         let _visit = backing::visit(home).ok()?;
@@ -62,6 +65,7 @@ impl Glance {
             terms: present_terms(home),
             has_damage: Store::has_seen_damage(home),
             has_holders: !Settings::names(home).ok()?.is_empty(),
+            growth: growth.map(Box::new),
         })
     }
 }
@@ -80,7 +84,7 @@ pub(super) fn survey(
     let homes = turns.iter().map(|turn| turn.tenant.path.as_path());
     let changed = homes.filter(|home| Glance::known(home).is_none());
     let read = |_: &Worker<'_>, home: &mut &Path| {
-        Glance::renew(home);
+        Glance::renew(home, None);
         None
     };
     workers::run(
@@ -89,6 +93,14 @@ pub(super) fn survey(
         read,
         |_| Ok(()),
     )
+}
+
+pub(super) fn take_growths() -> Growths {
+    let take = |(home, glance): (&PathBuf, &mut Glance)| {
+        let growth = glance.growth.take()?;
+        Some((home.clone(), *growth))
+    };
+    known().iter_mut().filter_map(take).collect()
 }
 
 pub(super) fn known_terms(home: &Path) -> TermFiles {

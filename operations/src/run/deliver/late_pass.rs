@@ -2,11 +2,18 @@
 
 use std::{
     iter, mem,
-    sync::atomic::{AtomicUsize, Ordering},
+    path::Path,
+    sync::{
+        OnceLock,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::{Duration, Instant},
 };
 
-use delivery::{roster::Roster, rounds::RoundLog};
+use delivery::{
+    roster::Roster,
+    rounds::{Baseline, Growth, RoundLog},
+};
 
 use super::{
     Attempts, is_run,
@@ -28,6 +35,7 @@ pub(super) struct LatePass<'a> {
     plan: &'a Plan,
     pub(super) roster: Roster,
     rounds: Option<RoundLog>,
+    baseline: OnceLock<Option<Baseline>>,
     pub(super) attempts: Option<Attempts>,
     silences: AtomicUsize,
 }
@@ -44,6 +52,7 @@ impl<'a> LatePass<'a> {
             roster: roster.clone(),
             // The end of the round reports a log that cannot be opened.
             rounds: RoundLog::open(roster.home()).ok().flatten(),
+            baseline: OnceLock::new(),
             attempts: attempts.cloned(),
             silences: AtomicUsize::new(0),
         })
@@ -77,6 +86,12 @@ impl<'a> LatePass<'a> {
         } else if let Some(failure) = pass.check_rollback(&turn.tenant) {
             turn.fail(failure);
         }
+    }
+
+    /// Reads a home for the seal. The first call reads the leaves of all tenants, which only a round for all of them repays.
+    pub(super) fn growth(&self, home: &Path) -> Option<Growth> {
+        let read = || Baseline::read(self.rounds.as_ref()?).ok();
+        self.baseline.get_or_init(read).as_ref()?.growth(home)
     }
 
     /// States the promises of a round that has failed as a whole.

@@ -9,6 +9,7 @@ use delivery::{
 };
 use snapshot::{clock::now_ms, home::Home};
 
+use super::glance;
 use crate::{Error, Session, lost_erasures, text::Printable};
 
 /// Returns the log that the tenants of a round join. Replaces one that is forked.
@@ -29,7 +30,13 @@ pub(super) fn open(session: &Session, server: &Path) -> Result<RoundLog, Error> 
 
 /// Signs the root over all tenants.
 pub(super) fn seal(session: &Session, log: &RoundLog) -> Result<(), Error> {
-    match rounds::seal(log, &Roster::open(log.server())?, session.id.into_bytes())? {
+    let roster = Roster::open(log.server())?;
+    match rounds::seal_with(
+        log,
+        &roster,
+        &glance::take_growths(),
+        session.id.into_bytes(),
+    )? {
         Sealed::Round(_) => cosign(session, log),
         Sealed::Held(hold) => session.caution("round-held", hold),
     }

@@ -233,6 +233,7 @@ impl Round<'_> {
             on_done,
         )
         .and(session.stop_if_overdue());
+        self.tally.flush();
         if served.is_err() {
             // These deliveries are in the logs, although their later steps were stopped.
             for turn in self.turns.extract_if(.., |turn| is_delivered(turn)) {

@@ -22,6 +22,8 @@ use crate::{
 
 /// Maximum number of tenants that an error names, and that get their own warnings about smaller data.
 const NAMES_MAX: usize = 10;
+/// Age of the oldest waiting success from which the next one sends all to the roster.
+const RECORD_DELAY_MS: u64 = 2000;
 
 pub(super) struct Tally<'a> {
     session: &'a Session,
@@ -38,6 +40,8 @@ pub(super) struct Tally<'a> {
     failures: Vec<(String, Error)>,
     /// Tenants whose data has shrunk.
     smaller: Vec<String>,
+    /// Attempts that wait for a common transaction, with the names of their tenants.
+    waiting: Vec<(String, Attempt)>,
     /// First error in writing to the roster. Deliveries continue after it.
     unrecorded: Option<Error>,
     has_failed_attempts: bool,
@@ -59,6 +63,7 @@ impl<'a> Tally<'a> {
             alike: Alike::default(),
             failures: Vec::new(),
             smaller: Vec::new(),
+            waiting: Vec::new(),
             unrecorded: None,
             has_failed_attempts: false,
         }
@@ -174,11 +179,10 @@ impl<'a> Tally<'a> {
         self.unrecorded.is_none() && (self.has_failed_attempts || !self.failures.is_empty())
     }
 
-    fn record(&mut self, turns: &[Turn]) {
-        let attempts: Vec<_> = turns
-            .iter()
-            .filter_map(|turn| Some((turn.tenant.name.as_str(), self.attempt(turn)?)))
-            .collect();
+    /// Sends the waiting attempts to the roster.
+    pub(super) fn flush(&mut self) {
+        let (names, attempts): (Vec<_>, Vec<_>) = mem::take(&mut self.waiting).into_iter().unzip();
+        let attempts = Vec::from_iter(names.iter().map(String::as_str).zip(attempts));
         let mut failures = attempts.iter().flat_map(|(_, attempt)| &attempt.failure);
         self.has_failed_attempts |= failures.any(|failure| failure.cause != Cause::OwnBucket);
         if !attempts.is_empty()
@@ -186,6 +190,32 @@ impl<'a> Tally<'a> {
         {
             let error = Error::from(error).within("cannot record the outcome of a delivery");
             self.unrecorded.get_or_insert(error);
+        }
+    }
+
+    fn record(&mut self, turns: &[Turn]) {
+        // The batches of a plan with `every` overlap, so a late success could replace a newer failure.
+        let mut may_wait = is_run(self.plan)
+            && self.plan.every.is_none()
+            && store::backing::of(self.roster.home()).is_some();
+        for turn in turns {
+            if let Some(attempt) = self.attempt(turn) {
+                // Only a success after a success waits, so that a kill loses nothing but figures.
+                let last = turn
+                    .tenant
+                    .plan(&self.plan.name)
+                    .and_then(|record| record.attempt.as_ref());
+                may_wait &=
+                    attempt.failure.is_none() && last.is_none_or(|last| last.failure.is_none());
+                self.waiting.push((turn.tenant.name.clone(), attempt));
+            }
+        }
+        let is_due = self
+            .waiting
+            .first()
+            .is_some_and(|(_, oldest)| now_ms().abs_diff(oldest.time_ms) >= RECORD_DELAY_MS);
+        if is_due || !may_wait {
+            self.flush();
         }
     }
 

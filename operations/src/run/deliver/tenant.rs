@@ -121,14 +121,12 @@ impl<'a, 'b> SecondPass<'a, 'b> {
         // The rest of the round then does not have to fetch the home again.
         if let Some(late) = self.late.as_ref().filter(|_| lane.is_none()) {
             let home = &turn.tenant.path;
-            let settle = || -> Result<(), Error> {
-                backing::commit(home)?;
-                Ok(late.roster.catch_up(home)?)
-            };
-            if let Err(error) = settle() {
+            if let Err(error) = late.roster.commit_and_catch_up(home) {
                 tracing::debug!(%error, "cannot update the roster");
             }
-            Glance::renew(home);
+            let is_for_all =
+                self.plan.export.tenant.only.is_empty() && self.batch.is_none_or(Batch::is_whole);
+            Glance::renew(home, is_for_all.then(|| late.growth(home)).flatten());
         }
         lane
     }

@@ -15,6 +15,7 @@ const PEERS: &str = "SELECT id FROM souverain.sessions WHERE id <> ?1 AND expire
 pub(super) struct Queue<'a>(pub(super) &'a str);
 
 /// One snapshot of an offer. It has all results of each batch that is gone.
+#[derive(Default)]
 pub(super) struct Progress {
     pub(super) workers: usize,
     /// True for each batch that a worker has claimed, by number.
@@ -92,27 +93,23 @@ impl Queue<'_> {
     }
 
     pub(super) fn progress(self) -> io::Result<Progress> {
-        Ok(shared::read_retrying(SCHEMA, |sql| -> sql::Result<_> {
-            let found = sql.pipeline(&[
-                (
-                    "SELECT session FROM workers WHERE offer = ?1",
-                    params![self.0],
-                ),
-                (
-                    "SELECT number, worker IS NOT NULL FROM batches WHERE offer = ?1",
-                    params![self.0],
-                ),
-                (
-                    "SELECT id, sealed FROM results WHERE offer = ?1",
-                    params![self.0],
-                ),
-            ])?;
-            Ok(Progress {
-                workers: found[0].len(),
-                batches: numbered(&found[1])?,
-                results: numbered(&found[2])?,
-            })
-        })?)
+        // One statement has one snapshot, and needs no transaction.
+        let query = "SELECT 'result', id, FALSE, sealed FROM results WHERE offer = ?1
+            UNION ALL SELECT 'batch', number, worker IS NOT NULL, NULL FROM batches WHERE offer = ?1
+            UNION ALL SELECT 'worker', session, FALSE, NULL FROM workers WHERE offer = ?1";
+        let mut progress = Progress::default();
+        for mut row in shared::query(SCHEMA, query, params![self.0])? {
+            match row.get::<String>(0)?.as_str() {
+                "result" => {
+                    progress.results.insert(row.get(1)?, row.take(3)?);
+                }
+                "batch" => {
+                    progress.batches.insert(row.get(1)?, row.get(2)?);
+                }
+                _ => progress.workers += 1,
+            }
+        }
+        Ok(progress)
     }
 
     /// Deletes the results that the leader has read, and the batches that are complete.
