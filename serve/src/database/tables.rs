@@ -10,6 +10,9 @@ use super::{
 };
 use crate::{Time, error::Result};
 
+/// Maximum number of records in one round trip.
+const PIPELINE_MAX: usize = 256;
+
 /// Access to the tables, for reading or within a transaction.
 #[derive(Clone, Copy)]
 pub(crate) struct Tables<'a> {
@@ -49,6 +52,27 @@ impl Tables<'_> {
     pub(crate) fn put<R: Record>(self, record: &R) -> Result<()> {
         let text = serde_json::to_string(record).expect("plain structures serialize");
         self.put_text(R::TABLE, &text)
+    }
+
+    /// Puts each record. A transaction of a shared state needs few round trips for that.
+    pub(crate) fn put_all<R: Record>(self, records: &[R]) -> Result<()> {
+        let Some((key, transaction)) = self.database.key().zip(self.transaction) else {
+            return records.iter().try_for_each(|record| self.put(record));
+        };
+        let table = Table::named(R::TABLE);
+        for part in records.chunks(PIPELINE_MAX) {
+            let mut rows = Vec::new();
+            for record in part {
+                let text = serde_json::to_string(record).expect("plain structures serialize");
+                let excerpt = table.excerpt(&parse(&text)?);
+                rows.push(vec![
+                    Value::Text(excerpt.to_string()),
+                    key.seal(R::TABLE, excerpt, &text)?.to_value(),
+                ]);
+            }
+            transaction.execute_each(&table.upsert(), &rows)?;
+        }
+        Ok(())
     }
 
     /// Changes members other than the key, and keeps those that `R` lacks. Returns the number of records.

@@ -91,6 +91,7 @@ impl Usage {
                 .into_iter()
                 .map(|one| (one.tenant.clone(), one))
                 .collect();
+            let mut changed = Vec::new();
             // Read within the transaction, so that older totals cannot overwrite newer ones.
             for tenant in roster.tenants()? {
                 let mut usage = known.remove(&tenant.name).unwrap_or_default();
@@ -116,9 +117,9 @@ impl Usage {
                         });
                     }
                 }
-                tables.put(&usage)?;
+                changed.push(usage);
             }
-            Ok(())
+            tables.put_all(&changed)
         })
     }
 

@@ -9,7 +9,7 @@ mod runs;
 mod server;
 
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -34,6 +34,11 @@ const SCAN_INTERVAL_PER_TENANT: Duration = Duration::from_millis(10);
 const SERVER_INTERVAL: Duration = Duration::from_secs(60);
 /// Interval for checking the roster of a shared state while no home changes.
 const IDLE_ROSTER_INTERVAL: Duration = Duration::from_secs(12);
+/// Number of tenants in a shared state from which a scan waits for the end of a round, which changes each home anyway.
+const PAUSE_TENANTS_MIN: usize = 100;
+/// Time for which one scan can wait, and the time that each tenant adds to that.
+const PAUSE_MAX: Duration = Duration::from_secs(10 * 60);
+const PAUSE_PER_TENANT: Duration = Duration::from_millis(200);
 
 /// Watches, if this server leads, until the sender of `stop` is dropped. Then stops the agents and the continuous runs.
 pub(crate) fn run(service: &Service, stop: &Receiver<()>) {
@@ -71,8 +76,10 @@ struct Monitor {
     waiting: VecDeque<Arc<Tenant>>,
     with_agents: Vec<Arc<Tenant>>,
     continuous: ContinuousRuns,
-    /// Hosted tenants that have a plan with `every`.
-    with_intervals: Vec<Arc<Tenant>>,
+    /// Hosted tenants that have a plan with `every`, by name.
+    with_intervals: BTreeMap<String, Arc<Tenant>>,
+    /// Time at which the present scan first waited for a round.
+    paused_since: Option<Instant>,
     tenant_count: usize,
     next_scan: Option<Instant>,
     next_server_check: Option<Instant>,
@@ -108,21 +115,36 @@ impl Monitor {
             service.report("reserve disk space", service.database.reserve_space());
         }
         self.homes.promises.refresh(service);
+        let mut is_paused = false;
         if let Ok(own) = service.tenants.find(OWN_TENANT) {
+            is_paused = is_scanning && self.waits_for_round(service, &own);
+            if is_paused {
+                let names = self.with_intervals.keys().cloned().collect();
+                service.report("list the tenants", self.reload_all(service, names));
+            }
             if self.homes.check_if_changed(service, &own) {
                 self.next_roster_check = None;
             }
-            let tenants = [vec![own], self.with_intervals.clone()].concat();
+            let mut tenants = vec![own];
+            tenants.extend(self.with_intervals.values().cloned());
             self.continuous.supervise(service, &tenants);
         }
-        while let Some(tenant) = self.waiting.pop_front() {
-            self.roster.is_stale |= self.homes.check_if_changed(service, &tenant);
+        while !is_paused && let Some(listed) = self.waiting.pop_front() {
+            let tenant = if service.database.is_shared() {
+                service
+                    .report("check a home", self.reload(service, &listed.name))
+                    .flatten()
+            } else {
+                Some(listed)
+            };
+            self.roster.is_stale |=
+                tenant.is_none_or(|tenant| self.homes.check_if_changed(service, &tenant));
             if Instant::now() >= deadline {
                 break;
             }
         }
         let is_due = self.roster.is_stale || self.next_roster_check <= Some(now);
-        if is_scanning && self.waiting.is_empty() && is_due {
+        if is_scanning && (self.waiting.is_empty() || is_paused) && is_due {
             let checked = service.report("check the roster", self.roster.run(service));
             let may_rest =
                 service.database.is_shared() && checked.is_some() && !self.roster.is_waiting();
@@ -130,6 +152,33 @@ impl Monitor {
             // Deliveries that a full disk has failed must join its incident before it ends, or they get a second alert.
             self.check_disks(service, !self.roster.is_waiting());
         }
+    }
+
+    fn waits_for_round(&mut self, service: &Service, own: &Tenant) -> bool {
+        let limit = PAUSE_MAX + PAUSE_PER_TENANT * self.tenant_count.try_into().unwrap_or(u32::MAX);
+        service.database.is_shared()
+            && self.tenant_count >= PAUSE_TENANTS_MIN
+            && runs::is_in_round(own)
+            && self.paused_since.get_or_insert_with(Instant::now).elapsed() < limit
+    }
+
+    /// Returns the present state of a tenant in a shared state, and notes whether it has a plan with `every`.
+    fn reload(&mut self, service: &Service, name: &str) -> Result<Option<Arc<Tenant>>> {
+        let tenant = service.tenants.peek(name)?;
+        match tenant
+            .as_ref()
+            .filter(|one| continuous::plans(one).next().is_some())
+        {
+            Some(tenant) => self.with_intervals.insert(name.to_owned(), tenant.clone()),
+            None => self.with_intervals.remove(name),
+        };
+        Ok(tenant)
+    }
+
+    fn reload_all(&mut self, service: &Service, names: BTreeSet<String>) -> Result<()> {
+        names
+            .into_iter()
+            .try_for_each(|name| self.reload(service, &name).map(drop))
     }
 
     fn check_disks(&self, service: &Service, may_end: bool) {
@@ -141,7 +190,7 @@ impl Monitor {
     }
 
     fn begin_scan(&mut self, service: &Service) -> Result<()> {
-        let tenants = match service.tenants.all() {
+        let tenants = match service.tenants.last_known() {
             Err(error) if error.is_outage() => return Err(error),
             // Without the disk of the tenants, all other checks must go on.
             listed => service.report("list the tenants", listed),
@@ -157,13 +206,21 @@ impl Monitor {
         self.next_scan = Some(Instant::now() + interval);
         let with_agents = tenants.iter().filter(|tenant| agents::is_wanted(tenant));
         self.with_agents = with_agents.cloned().collect();
+        self.paused_since = None;
         self.waiting = tenants.into();
         self.waiting.retain(|tenant| tenant.name != OWN_TENANT);
         let with_intervals = self
             .waiting
             .iter()
             .filter(|tenant| continuous::plans(tenant).next().is_some());
-        self.with_intervals = with_intervals.cloned().collect();
+        if service.database.is_shared() {
+            let listed = with_intervals.map(|tenant| &tenant.name);
+            let names = listed.chain(self.with_intervals.keys()).cloned().collect();
+            return self.reload_all(service, names);
+        }
+        self.with_intervals = with_intervals
+            .map(|tenant| (tenant.name.clone(), tenant.clone()))
+            .collect();
         Ok(())
     }
 }

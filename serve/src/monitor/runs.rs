@@ -89,6 +89,15 @@ pub(super) fn delivers(tenant: &Tenant, plan: &str) -> bool {
             .is_some_and(|plan| plan.settings.export.is_set("each_tenant"))
 }
 
+/// Returns true while a plan without `every` delivers to tenants, on any server.
+pub(super) fn is_in_round(own: &Tenant) -> bool {
+    own.plans.keys().any(|plan| {
+        delivers(own, plan)
+            && operations::plan::is_running(&own.home, plan)
+            && operations::plan::find(&own.home, plan).is_ok_and(|one| one.every.is_none())
+    })
+}
+
 /// Returns true for an incident that only the check of the roster begins and ends.
 pub(super) fn is_of_rounds(tenant: &Tenant, open: &Tracked) -> bool {
     let plan = open.incident.subject.as_ref();

@@ -15,7 +15,7 @@ use store::backing::{self, Backing, Visit};
 
 use super::{
     REGISTER, REMOVED, Tenant, TenantSettings, Tenants, databases::recent, figures::Figures,
-    if_found,
+    if_found, is_hosted,
 };
 use crate::{
     ServeError,
@@ -77,6 +77,14 @@ impl Digests<'_> {
         let mut homes = Vec::from_iter(self.backing.revisions(self.directory)?);
         homes.retain(|(name, _)| is_wanted(name));
         self.all(&homes)
+    }
+
+    /// Returns all tenants at any revision. Visits only the homes that have no digest.
+    pub(super) fn last_known(&self) -> Result<Vec<Arc<Tenant>>> {
+        let names = self.backing.revisions(self.directory)?.into_keys();
+        self.all(&Vec::from_iter(
+            names.filter(|name| is_hosted(name)).map(|name| (name, 0)),
+        ))
     }
 
     pub(super) fn removed(&self) -> Result<Vec<Arc<Tenant>>> {

@@ -136,6 +136,16 @@ impl Tenants {
         Ok(self.matching(None, |_| true)?.collect())
     }
 
+    /// Returns all tenants. Those of a shared state can be outdated, because this fetches no changed home.
+    pub(crate) fn last_known(&self) -> Result<Vec<Arc<Tenant>>> {
+        let Some(digests) = self.digests() else {
+            return self.all();
+        };
+        let mut all = digests.last_known()?;
+        all.extend(self.peek(OWN_TENANT)?);
+        Ok(all)
+    }
+
     /// Returns a tenant like a list does, without a visit. An error does not mean that the tenant is missing.
     pub fn peek(&self, name: &str) -> Result<Option<Arc<Tenant>>> {
         match self.digests() {
