@@ -81,6 +81,7 @@ targets! {
     sealed
     secrets_in_text
     server_state
+    shared_round
     shared_state
     size
     snapshot_walk

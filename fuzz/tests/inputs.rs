@@ -7,6 +7,7 @@ use std::{
     path::Path,
 };
 
+use operations::run::deliver::sharing::{first_frame, recode_message};
 use souverain_fuzz::{TARGETS, Target, target};
 
 const RANDOM_INPUTS: usize = 300;
@@ -92,6 +93,7 @@ tests! {
     sealed
     secrets_in_text
     server_state
+    shared_round
     shared_state
     size
     snapshot_walk
@@ -102,6 +104,15 @@ tests! {
     uploads
     value
     variables
+}
+
+/// These forms can change freely, and an outdated seed would reach little of its decoder.
+#[test]
+fn seeds_of_shared_rounds_have_the_present_form() {
+    for seed in seeds("shared_round") {
+        let message = first_frame(&seed).unwrap_or(&seed);
+        assert!(recode_message(message).is_some(), "{}", seed.escape_ascii());
+    }
 }
 
 fn pass_inputs(name: &str) {

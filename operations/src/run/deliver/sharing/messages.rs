@@ -1,11 +1,12 @@
 //! Values that the leader and its workers exchange. Both have the same release, so the forms can change freely.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use snapshot::export::FileHash;
 
+use super::parcel::Objects;
 use crate::{
     Warning,
-    export::{Content, Digest, OneTimeOptions, WorkerFindings},
+    export::{Content, Digest, OneTimeOptions, Surroundings, WorkerFindings},
     plan::Plan,
     run::deliver::{
         Attempts, Outcome,
@@ -87,6 +88,20 @@ enum End {
     Elsewhere,
     /// A step has failed, or was interrupted.
     Unfinished,
+}
+
+/// Decodes a message or the label of a parcel, and encodes it again, for the fuzz target.
+#[must_use]
+pub fn recode_message(json: &[u8]) -> Option<Vec<u8>> {
+    fn recode<T: Serialize + DeserializeOwned>(json: &[u8]) -> Option<Vec<u8>> {
+        let value: T = serde_json::from_slice(json).ok()?;
+        Some(serde_json::to_vec(&value).expect("plain structures serialize"))
+    }
+    recode::<Briefing>(json)
+        .or_else(|| recode::<Surroundings>(json))
+        .or_else(|| recode::<Vec<Assignment>>(json))
+        .or_else(|| recode::<Results>(json))
+        .or_else(|| recode::<Objects>(json))
 }
 
 /// Hashes a plan without the directory of its tenants, which a shared state fixes.

@@ -16,6 +16,8 @@ mod worker;
 
 pub(super) use self::{leader::Leader, offer::end_abandoned};
 pub use self::{
+    messages::recode_message,
+    parcel::first_frame,
     queue::{leave, open_offers, prepare},
     worker::work,
 };

@@ -15,7 +15,7 @@ pub(super) const COMMON: i64 = 0;
 const OBJECT_LEN: usize = 8 << 20;
 
 /// Name and size of each object of a parcel.
-type Objects = Vec<([u8; 16], u64)>;
+pub(super) type Objects = Vec<([u8; 16], u64)>;
 
 pub(super) struct ParcelWriter<'a> {
     offer: &'a Offer,
@@ -119,13 +119,17 @@ impl FrameReader for ParcelReader<'_> {
             self.offset = 0;
             self.fetched += 1;
         }
-        let frame = self.buffer[self.offset..]
-            .split_first_chunk()
-            .and_then(|(len, rest)| rest.get(..u32::from_le_bytes(*len) as usize))
-            .ok_or(io::ErrorKind::UnexpectedEof)?;
+        let frame = first_frame(&self.buffer[self.offset..]).ok_or(io::ErrorKind::UnexpectedEof)?;
         self.offset += size_of::<u32>() + frame.len();
         Ok(frame.to_vec())
     }
+}
+
+/// Returns the frame at the start of decrypted bytes, without its length. Returns `None` if the frame is cut short.
+#[must_use]
+pub fn first_frame(bytes: &[u8]) -> Option<&[u8]> {
+    let (len, rest) = bytes.split_first_chunk()?;
+    rest.get(..u32::from_le_bytes(*len) as usize)
 }
 
 fn label_purpose(number: i64) -> String {
