@@ -7,6 +7,7 @@ mod interface;
 mod long;
 mod rounds;
 mod service;
+mod shared_state;
 
 use std::{
     fs,
