@@ -190,6 +190,12 @@ impl Fleet {
         self.server_of("SELECT session FROM souverain.leases WHERE name LIKE '%leader.lock' ORDER BY turn LIMIT 1")
     }
 
+    /// Returns true if a worker has ever sent a result to the leader of a round.
+    #[must_use]
+    pub fn has_shared_a_round(&self) -> bool {
+        self.sql("SELECT is_called FROM souverain_rounds.results_id_seq") == "t"
+    }
+
     /// Ends a session as its expiry would, but without the wait.
     pub fn expire(&self, session: i64) {
         self.sql(&format!(

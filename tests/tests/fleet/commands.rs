@@ -186,7 +186,7 @@ fn a_restored_server_stays_paused_after_a_move() {
     ] {
         let printed = fleet.run(line).stderr;
         assert!(
-            printed.contains("token revoke ID") && printed.contains("subject erasures --add FILE"),
+            !printed.contains("token revoke ID") && printed.contains("subject erasures --add FILE"),
             "{line}: {printed}"
         );
     }

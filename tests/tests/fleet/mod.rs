@@ -10,3 +10,4 @@ mod roster;
 mod rounds;
 mod servers;
 mod state;
+mod tokens;

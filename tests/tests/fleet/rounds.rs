@@ -6,13 +6,20 @@ use std::{
 };
 
 use rustix::process::{Pid, Signal, kill_process};
-use souverain_tests::{federation::wait_until, fleet::Fleet, program::CommandOutput};
+use souverain_tests::{federation::wait_until, fleet::Fleet, program::CommandOutput, skip};
 
 /// A few more than a shared round needs.
 const TENANTS: usize = 36;
 const COMMON: &str =
     "CREATE TABLE colours (id integer PRIMARY KEY); INSERT INTO colours VALUES (1);";
 const CLAIMS: &str = "SELECT worker FROM souverain_rounds.batches";
+/// Makes each upload wait while its session is in the table `held`.
+const HOLD_UPLOADS: &str = "CREATE TABLE souverain.held (session bigint);
+    CREATE FUNCTION souverain.hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        WHILE NEW.uploader IN (TABLE souverain.held) LOOP PERFORM pg_sleep(0.1); END LOOP;
+        RETURN NEW;
+    END $$;
+    CREATE TRIGGER hold BEFORE INSERT ON souverain.objects FOR EACH ROW EXECUTE FUNCTION souverain.hold()";
 
 /// Starts two servers with the plan `p`. Each note and each file of the tenant with the id `c7` has the text `<c7>`.
 fn fleet(application: &str, options: &str) -> Fleet {
@@ -62,6 +69,13 @@ fn wait_for(fleet: &Fleet, condition: &str) {
 
 /// Starts a round, and holds up its leader until both servers have joined.
 fn lead(fleet: &Fleet) -> Child {
+    lead_after(fleet, || {
+        wait_for(fleet, "count(*) = 2 FROM souverain_rounds.workers")
+    })
+}
+
+/// Starts a round, and holds up its leader from its offer until `wait` returns.
+fn lead_after(fleet: &Fleet, wait: impl FnOnce()) -> Child {
     let leader = fleet
         .command("run p")
         .stdout(Stdio::piped())
@@ -70,7 +84,7 @@ fn lead(fleet: &Fleet) -> Child {
         .expect("starts");
     wait_for(fleet, "count(*) = 1 FROM souverain_rounds.offers");
     kill_process(Pid::from_child(&leader), Signal::STOP).expect("signals");
-    wait_for(fleet, "count(*) = 2 FROM souverain_rounds.workers");
+    wait();
     kill_process(Pid::from_child(&leader), Signal::CONT).expect("signals");
     leader
 }
@@ -86,6 +100,30 @@ fn kill_leader_of_round(fleet: &Fleet, number: usize) {
     fleet.sql("DELETE FROM souverain.sessions WHERE NOT is_server");
 }
 
+/// Starts a round, and pauses the first server when its worker is about to upload a delivery. Returns when its session has expired.
+fn pause_worker_in_batch(fleet: &Fleet) -> Child {
+    let session = fleet.session(0).expect("it runs");
+    fleet.sql(&format!("INSERT INTO souverain.held VALUES ({session})"));
+    let leader = lead(fleet);
+    wait_for(
+        fleet,
+        "count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'PgSleep'",
+    );
+    fleet.servers[0].pause();
+    assert_ne!(fleet.sql(&format!("{CLAIMS} WHERE worker = {session}")), "");
+    fleet.sql("DELETE FROM souverain.held");
+    wait_for(
+        fleet,
+        &format!("count(*) = 0 FROM souverain.sessions WHERE id = {session}"),
+    );
+    leader
+}
+
+fn wait_for_new_session(fleet: &mut Fleet) {
+    wait_until("the server does not come back", || fleet.session(0));
+    fleet.servers[0].wait_until_ready();
+}
+
 fn finish(leader: Child) -> CommandOutput {
     CommandOutput::of(leader.wait_with_output().expect("ends")).succeeded()
 }
@@ -94,6 +132,21 @@ fn assert_deliveries(fleet: &Fleet, each: usize) {
     let counts = "SELECT deliveries, cause, count(*) FROM souverain_roster.plans GROUP BY 1, 2";
     assert_eq!(fleet.sql(counts), format!("{each}||{TENANTS}"));
     assert_eq!(fleet.sql("SELECT id FROM souverain_rounds.offers"), "");
+}
+
+/// Counts the deliveries in each log, and lets an auditor compare the logs with the seals of all rounds.
+fn assert_one_history(fleet: &Fleet, each: usize) {
+    for number in 1..=TENANTS {
+        let show = format!("--home /:state/tenants/t{number} log show --json");
+        let mut entries = fleet.run(&show).succeeded().objects();
+        entries.retain(|entry| entry["action"] == "deliver");
+        assert_eq!(entries.len(), each, "{entries:#?}");
+    }
+    fleet.ok("log bundle all.car --all-tenants");
+    let key = fleet.ok("log vkey --all-tenants");
+    fleet
+        .run_in("node", &format!("log deliveries all.car --vkey {key}"))
+        .succeeded();
 }
 
 fn assert_only_own_data(fleet: &Fleet) {
@@ -197,4 +250,67 @@ fn frequent_round_of_a_killed_leader_repeats_no_delivery() {
         fleet.sql("SELECT tenant FROM souverain_roster.plans WHERE deliveries <> 1"),
         "t7"
     );
+}
+
+#[test]
+#[ignore = "long: waits for two leases"]
+fn worker_that_resumes_after_its_lease_repeats_no_delivery() {
+    let mut fleet = by_column();
+    fleet.sql(HOLD_UPLOADS);
+
+    // The worker resumes during the takeover.
+    let leader = pause_worker_in_batch(&fleet);
+    fleet.servers[0].resume();
+    finish(leader);
+    wait_for_new_session(&mut fleet);
+    assert_deliveries(&fleet, 1);
+
+    // The worker resumes after the seal.
+    finish(pause_worker_in_batch(&fleet));
+    fleet.servers[0].resume();
+    wait_for_new_session(&mut fleet);
+    assert_deliveries(&fleet, 2);
+    assert!(fleet.has_shared_a_round());
+    assert_one_history(&fleet, 2);
+    assert_only_own_data(&fleet);
+    fleet.ok("status");
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn worker_without_the_volume_of_the_uploads_declines() {
+    let is_root = rustix::process::geteuid().is_root();
+    let mut isolated = skip::unshare(if is_root { "-m" } else { "-rm" });
+    let mut fleet = by_column();
+    for server in &mut fleet.servers {
+        server.stop();
+    }
+    let serve = fleet.command(&format!("serve --listen {}", fleet.servers[0].port));
+    isolated
+        .args([
+            "sh",
+            "-ec",
+            r#"mkdir empty; mount --bind empty uploads; exec "$0" "$@""#,
+        ])
+        .arg(serve.get_program())
+        .args(serve.get_args())
+        .current_dir(fleet.sandbox.path(""))
+        .env_clear()
+        .envs(
+            serve
+                .get_envs()
+                .filter_map(|(name, value)| Some((name, value?))),
+        );
+    fleet.servers[0].spawn(&mut isolated);
+    fleet.servers[0].wait_until_ready();
+
+    let cause = "is not the same directory as on the leading server";
+    finish(lead_after(&fleet, || {
+        wait_until("the worker does not decline", || {
+            fleet.servers[0].log().contains(cause).then_some(())
+        });
+    }));
+    assert!(!fleet.has_shared_a_round());
+    assert_deliveries(&fleet, 1);
+    assert_only_own_data(&fleet);
 }

@@ -1,8 +1,8 @@
-//! Files, leases and generations of the shared state.
+//! Files, leases, generations and connections of the shared state.
 
 use std::thread;
 
-use souverain_tests::{federation::wait_until, fleet::Fleet};
+use souverain_tests::{federation::wait_until, fleet::Fleet, postgres::Authority};
 
 const EPOCH: &str = "SELECT epoch FROM souverain.state";
 
@@ -96,4 +96,41 @@ fn work_for_a_removed_tenant_never_reaches_the_next_one_with_its_name() {
     files.write("go", "");
     assert!(!run.join().unwrap().status.success());
     assert_eq!(fleet.sql(version), before);
+}
+
+#[test]
+#[ignore = "long: starts a fleet"]
+fn state_over_tls_needs_a_trusted_certificate_for_its_host() {
+    let mut fleet = Fleet::stopped(1);
+    let authority = Authority::new("ca");
+    fleet.postgres.write_file(
+        "pg_hba.conf",
+        "local all all trust\nhostssl all all 127.0.0.1/32 trust\n",
+    );
+    let url = format!(
+        "{}?sslmode=verify-full&sslrootcert={}",
+        fleet.variables["STATE_URL"],
+        fleet.sandbox.path("ca.crt").display()
+    );
+    fleet.set("STATE_URL", &url);
+    fleet.sandbox.write("ca.crt", authority.pem());
+    for wrong in [
+        authority.issue("db", &["db.test"]),
+        Authority::new("other").issue("db", &["127.0.0.1"]),
+    ] {
+        fleet.postgres.serve_tls(&wrong, &authority);
+        assert_refuses(&fleet, "init", "certificate");
+    }
+
+    fleet
+        .postgres
+        .serve_tls(&authority.issue("db", &["127.0.0.1"]), &authority);
+    let mut serve = fleet.command(&format!("serve --listen {}", fleet.servers[0].port));
+    fleet.servers[0].spawn(&mut serve);
+    fleet.servers[0].wait_until_ready();
+    // The file is larger than the buffers of a connection.
+    let text = "line\n".repeat(1 << 20);
+    fleet.sandbox.write("list", &text);
+    fleet.ok("home file files/list --from list");
+    assert!(fleet.ok("home file files/list") == text.trim_end());
 }

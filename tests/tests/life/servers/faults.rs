@@ -269,7 +269,7 @@ impl Life {
         job
     }
 
-    fn shares_rounds(&self) -> bool {
+    pub(super) fn shares_rounds(&self) -> bool {
         self.model.customers.len() == MANY_TENANTS
     }
 

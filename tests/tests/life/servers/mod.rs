@@ -80,6 +80,10 @@ fn invariants_hold_in_long_lives() {
             life.undergo(fault);
         }
         life.expect_one_history();
+        // One round can end before a worker joins, so a replay of a few faults need not share any.
+        if life.shares_rounds() && env::var("FLEET_FAULTS").is_err() {
+            assert!(life.fleet.has_shared_a_round(), "no round was shared");
+        }
     }
 }
 
