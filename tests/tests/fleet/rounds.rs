@@ -14,7 +14,7 @@ const COMMON: &str =
     "CREATE TABLE colours (id integer PRIMARY KEY); INSERT INTO colours VALUES (1);";
 const CLAIMS: &str = "SELECT worker FROM souverain_rounds.batches";
 /// Makes each upload wait while its session is in the table `held`.
-const HOLD_UPLOADS: &str = "CREATE TABLE souverain.held (session bigint);
+const HOLD_UPLOADS: &str = "CREATE TABLE souverain.held (session bigint); GRANT SELECT ON souverain.held TO souverain;
     CREATE FUNCTION souverain.hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
         WHILE NEW.uploader IN (TABLE souverain.held) LOOP PERFORM pg_sleep(0.1); END LOOP;
         RETURN NEW;
