@@ -11,7 +11,7 @@ use std::{
 use store::private_file;
 
 use super::{
-    content::{CHUNK_SIZE, Spool, Update},
+    content::{CHUNK_SIZE, Spool, Stamp, Update},
     home::{CachedHome, Changes},
     names,
     scan::{is_changed, present},
@@ -30,15 +30,16 @@ enum Step {
 
 /// Fills an empty directory that nobody else uses.
 pub(super) fn fill(directory: &Path, changes: &mut Changes) -> io::Result<()> {
-    for (name, update) in &changes.files {
+    for (name, update) in &mut changes.files {
         let path = directory.join(name);
         match update {
             Some(update) if update.header.is_directory => create_private(&path)?,
-            Some(update) => patch(
-                &private_file().create_new(true).open(path)?,
-                update,
-                &mut changes.spool,
-            )?,
+            Some(update) => {
+                let file = private_file().create_new(true).open(path)?;
+                write(&file, update, &mut changes.spool)?;
+                set_time(&file, update)?;
+                update.stamp = Stamp::of(&file.metadata()?).settled(SystemTime::now());
+            }
             None => {}
         }
     }
@@ -109,14 +110,23 @@ fn step(home: &CachedHome, name: &str, update: &Update) -> Step {
 }
 
 fn patch(file: &File, update: &Update, spool: &mut Spool) -> io::Result<()> {
+    file.set_len(write(file, update, spool)?)?;
+    set_time(file, update)
+}
+
+/// Returns the new size.
+fn write(file: &File, update: &Update, spool: &mut Spool) -> io::Result<u64> {
     for &(number, position) in &update.new_chunks {
         file.write_all_at(&spool.chunk(position)?, number * CHUNK_SIZE)?;
     }
     let header = &update.header;
     let start = u64::from(header.chunks) * CHUNK_SIZE;
     file.write_all_at(&header.tail, start)?;
-    file.set_len(start + header.tail.len() as u64)?;
-    file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_nanos(header.modified_ns))
+    Ok(start + header.tail.len() as u64)
+}
+
+fn set_time(file: &File, update: &Update) -> io::Result<()> {
+    file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_nanos(update.header.modified_ns))
 }
 
 /// Keeps a directory in which a local process has just created a shared file.
@@ -150,7 +160,9 @@ mod tests {
     ];
 
     fn home_in(directory: &Path) -> CachedHome {
-        CachedHome::empty(1, "server", directory.to_owned())
+        let mut home = CachedHome::empty(1, "server", directory.to_owned());
+        home.inventory.watch();
+        home
     }
 
     fn transfer(from: &mut CachedHome, to: &mut CachedHome) -> io::Result<()> {

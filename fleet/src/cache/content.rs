@@ -80,6 +80,8 @@ pub(super) struct Update {
     pub(super) content: Content,
     /// The number of each chunk that differs, and its position in the [`Spool`].
     pub(super) new_chunks: Vec<(u64, u64)>,
+    /// A local file with this stamp has the new content.
+    pub(super) stamp: Option<Stamp>,
 }
 
 /// Holds the changed chunks of one transfer, so that a large file needs little memory.
@@ -119,6 +121,8 @@ pub(super) struct Stamp {
     inode: u64,
     size: u64,
     changed: Duration,
+    /// A download sets an earlier time, which the next write replaces.
+    modified: Duration,
 }
 
 impl Stamp {
@@ -126,12 +130,16 @@ impl Stamp {
         if metadata.is_dir() {
             return Self::default();
         }
+        let time = |seconds: i64, nanoseconds: i64| {
+            Duration::from_secs(seconds.unsigned_abs())
+                + Duration::from_nanos(nanoseconds.unsigned_abs())
+        };
         Self {
             is_file: true,
             inode: metadata.ino(),
             size: metadata.len(),
-            changed: Duration::from_secs(metadata.ctime().unsigned_abs())
-                + Duration::from_nanos(metadata.ctime_nsec().unsigned_abs()),
+            changed: time(metadata.ctime(), metadata.ctime_nsec()),
+            modified: time(metadata.mtime(), metadata.mtime_nsec()),
         }
     }
 
@@ -142,6 +150,6 @@ impl Stamp {
         } else {
             20
         });
-        (SystemTime::UNIX_EPOCH + self.changed + tick < now).then_some(self)
+        (SystemTime::UNIX_EPOCH + self.changed.min(self.modified) + tick < now).then_some(self)
     }
 }

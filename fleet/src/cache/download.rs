@@ -137,6 +137,7 @@ impl Download<'_> {
             content: Content::new(&header, chunks),
             header,
             new_chunks,
+            stamp: None,
         })
     }
 

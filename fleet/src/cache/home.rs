@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use blake3::Hash;
 
-use super::content::{Content, Spool, Stamp, Update};
+use super::{
+    content::{Content, Spool, Stamp, Update},
+    inventory::Inventory,
+};
 use crate::keys::Key;
 
 pub(super) struct CachedHome {
@@ -15,6 +18,7 @@ pub(super) struct CachedHome {
     /// Number of commits. The database does not have a home with none.
     pub(super) version: i64,
     pub(super) files: BTreeMap<String, Known>,
+    pub(super) inventory: Inventory,
     /// Exclusive or of a keyed hash of each file, so that a proof costs only what changed.
     sum: [u8; 32],
 }
@@ -40,6 +44,7 @@ impl CachedHome {
             directory,
             version: 0,
             files: BTreeMap::new(),
+            inventory: Inventory::default(),
             sum: [0; 32],
         }
     }
@@ -86,13 +91,9 @@ impl CachedHome {
         self.version = version;
         for (name, update) in changes.files {
             match update {
-                Some(Update { content, .. }) => self.files.insert(
-                    name,
-                    Known {
-                        content,
-                        stamp: None,
-                    },
-                ),
+                Some(Update { content, stamp, .. }) => {
+                    self.files.insert(name, Known { content, stamp })
+                }
                 None => self.files.remove(&name),
             };
         }

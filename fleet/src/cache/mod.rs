@@ -8,11 +8,13 @@ mod apply;
 mod content;
 mod download;
 mod home;
+mod inventory;
 mod listing;
 pub(crate) mod names;
 mod scan;
 mod slot;
 mod upload;
+mod watch;
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -89,6 +91,7 @@ impl Cache {
             }
             // Whoever needed a write to last has committed it, so these may be lost, as in a crash.
             let has_failed = entry.slot.id().is_some() && entry.slot.commit(None).is_err();
+            entry.slot.unwatch();
             if has_failed || entry.slot.follow(false).is_err() {
                 self.evict(entry);
             }
@@ -179,7 +182,10 @@ impl Cache {
         work: impl FnOnce(&mut Slot) -> io::Result<()>,
     ) -> io::Result<()> {
         self.enter(home)?;
-        let result = self.with(home, |entry| work(&mut entry.slot));
+        let result = self.with(home, |entry| {
+            entry.slot.watch();
+            work(&mut entry.slot)
+        });
         self.leave(home);
         result
     }

@@ -1,7 +1,6 @@
 //! Finds the local changes of a home.
 
 use std::{
-    collections::BTreeMap,
     fs::{self, File},
     io::{self, Cursor, ErrorKind, Read, Seek, SeekFrom},
     os::unix::fs::{MetadataExt, OpenOptionsExt},
@@ -14,6 +13,7 @@ use rustix::fs::OFlags;
 use super::{
     content::{CHUNK_SIZE, Content, Header, Spool, Stamp, Update, read_at},
     home::{CachedHome, Changes},
+    inventory::Stamps,
     names,
 };
 
@@ -28,10 +28,12 @@ pub(super) fn changes(home: &mut CachedHome) -> io::Result<Changes> {
         attempts += 1;
         let is_last = attempts == ATTEMPTS_MAX;
         let now = SystemTime::now();
-        let listing = list(&home.directory)?;
+        let listing = home.inventory.list(&home.directory)?;
         match compare(home, &listing, now) {
             Ok(changes)
-                if changes.files.is_empty() || is_last || listing == list(&home.directory)? =>
+                if changes.files.is_empty()
+                    || is_last
+                    || listing == home.inventory.list(&home.directory)? =>
             {
                 return Ok(changes);
             }
@@ -108,42 +110,7 @@ fn has_raced(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof)
 }
 
-fn list(home: &Path) -> io::Result<BTreeMap<String, Stamp>> {
-    let mut listing = BTreeMap::new();
-    let mut prefixes = vec![String::new()];
-    while let Some(prefix) = prefixes.pop() {
-        for entry in present(fs::read_dir(home.join(&prefix)))?
-            .into_iter()
-            .flatten()
-        {
-            let entry = entry?;
-            let Some(kind) = present(entry.file_type())? else {
-                continue;
-            };
-            let last = entry.file_name().into_string();
-            let name = prefix.clone()
-                + &last
-                    .map_err(|_| io::Error::other("the name of a file in the home is not UTF-8"))?;
-            if names::is_local(&name, kind.is_dir()) {
-                continue;
-            }
-            if kind.is_dir() {
-                prefixes.push(format!("{name}/"));
-                listing.insert(name, Stamp::default());
-            } else if let Some(metadata) = present(entry.metadata())?.filter(fs::Metadata::is_file)
-            {
-                listing.insert(name, Stamp::of(&metadata));
-            }
-        }
-    }
-    Ok(listing)
-}
-
-fn compare(
-    home: &mut CachedHome,
-    listing: &BTreeMap<String, Stamp>,
-    now: SystemTime,
-) -> io::Result<Changes> {
+fn compare(home: &mut CachedHome, listing: &Stamps, now: SystemTime) -> io::Result<Changes> {
     let mut changes = home.no_changes();
     for (name, &stamp) in listing {
         if home
@@ -198,6 +165,7 @@ fn read(home: &CachedHome, name: &str, stamp: Stamp, spool: &mut Spool) -> io::R
         content: Content::new(&header, Vec::new()),
         header,
         new_chunks: Vec::new(),
+        stamp: None,
     })
 }
 
@@ -237,5 +205,6 @@ fn read_file(
         content: Content::new(&header, chunks),
         header,
         new_chunks,
+        stamp: None,
     })
 }

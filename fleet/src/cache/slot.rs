@@ -15,6 +15,7 @@ use super::{
     apply,
     download::download,
     home::{CachedHome, Changes},
+    inventory::Inventory,
     listing::{Listed, Listing},
     names,
     scan::{self, present},
@@ -75,6 +76,19 @@ impl Slot {
     /// Returns `None` if no home is cached.
     pub(super) fn disk_usage(&self) -> Option<u64> {
         self.id().map(|_| scan::disk_usage(&self.directory))
+    }
+
+    /// Makes the further commits of this visit cheap.
+    pub(super) fn watch(&mut self) {
+        if let Some(home) = &mut self.home {
+            home.inventory.watch();
+        }
+    }
+
+    pub(super) fn unwatch(&mut self) {
+        if let Some(home) = &mut self.home {
+            home.inventory = Inventory::Unwatched;
+        }
     }
 
     /// Makes the directory follow the listing. Only a visited home gets its files.
