@@ -23,6 +23,7 @@ use crate::{
     leases::{LeaseName, Leases},
     lock,
     objects::Objects,
+    revocations,
     session::Session,
     setup::Opened,
 };
@@ -250,10 +251,21 @@ impl Backing for Keeper {
     }
 
     fn put_object(&self, home: &Path, content: Vec<u8>) -> io::Result<ObjectId> {
-        self.objects.put(self.id_of(home)?, content)
+        self.objects.put(&self.session, self.id_of(home)?, content)
     }
 
     fn read_object(&self, home: &Path, id: ObjectId, range: Range<u64>) -> io::Result<Vec<u8>> {
         self.objects.read(self.id_of(home)?, id, range)
+    }
+
+    fn keep_revocation(&self, token: &str) -> io::Result<()> {
+        revocations::keep(&self.bucket, &self.key, token)
+    }
+
+    fn revocations(&self) -> io::Result<Vec<String>> {
+        if self.session.seen().epoch == 0 {
+            return Ok(Vec::new());
+        }
+        revocations::list(&self.bucket, &self.key)
     }
 }

@@ -23,6 +23,7 @@ mod marks;
 mod objects;
 mod pool;
 mod restart;
+mod revocations;
 mod session;
 mod setup;
 mod socket;

@@ -1,4 +1,4 @@
--- Each function is one round trip, so that a server that is paused holds no lock.
+-- Each function is one round trip, so that a server that is paused holds no lock. All are in PL/pgSQL, which keeps its plans.
 CREATE SCHEMA souverain;
 
 CREATE TABLE souverain.state (
@@ -80,9 +80,10 @@ ALTER TABLE souverain.files ALTER header SET STORAGE EXTERNAL;
 ALTER TABLE souverain.chunks ALTER content SET STORAGE EXTERNAL;
 
 -- Differs in a database that was loaded from a dump, or copied from a template.
-CREATE FUNCTION souverain.place() RETURNS text LANGUAGE sql STABLE AS $$
-    SELECT oid || '.' || 'souverain.state'::regclass::oid FROM pg_database WHERE datname = current_database()
-$$;
+CREATE FUNCTION souverain.place() RETURNS text LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN (SELECT oid || '.' || 'souverain.state'::regclass::oid FROM pg_database WHERE datname = current_database());
+END $$;
 
 CREATE FUNCTION souverain.fence(own bigint) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE

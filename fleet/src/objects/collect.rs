@@ -7,11 +7,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use sql::{Row, params, shared};
+use sql::{Row, Value, params, shared};
 use store::backing::ObjectId;
 
-use super::{Objects, SCHEMA_NAME, folder, name, parse_name, write};
+use super::{Objects, folder, name, parse_name};
 
+const SCHEMA_NAME: &str = "souverain";
 /// Time after which a collection leaves the rest to the next one.
 const DURATION_MAX: Duration = Duration::from_secs(40);
 const OBJECTS_PER_STATEMENT: usize = 256;
@@ -109,6 +110,11 @@ fn parse_row(row: &Row) -> sql::Result<(i64, ObjectId)> {
     let id = ObjectId::parse(&row.get::<String>(1)?);
     let invalid = || sql::Error::Conversion("the name of an object".to_owned());
     Ok((row.get(0)?, id.ok_or_else(invalid)?))
+}
+
+/// Runs a statement that does no harm if it commits twice.
+fn write(statement: &str, values: &[Value]) -> sql::Result<Vec<Row>> {
+    shared::write_retrying(SCHEMA_NAME, |sql| sql.query(statement, values))
 }
 
 /// Runs a statement that takes an array of homes and one of ids.

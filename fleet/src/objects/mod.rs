@@ -4,14 +4,13 @@ mod collect;
 
 use std::{io, ops::Range, sync::Arc};
 
-use sql::{Row, Value, params, shared};
+use sql::params;
 use store::backing::{self, ObjectId};
 
-use crate::bucket::Bucket;
+use crate::{bucket::Bucket, session::Session};
 
 /// Needs the table `souverain.files`.
 pub(crate) const SCHEMA: &str = include_str!("schema.sql");
-const SCHEMA_NAME: &str = "souverain";
 /// Object that the bucket of each state has.
 const STATE_OBJECT: &str = "state";
 
@@ -25,13 +24,18 @@ impl Objects {
         Self { bucket }
     }
 
-    pub(crate) fn put(&self, home: i64, content: Vec<u8>) -> io::Result<ObjectId> {
+    pub(crate) fn put(
+        &self,
+        session: &Session,
+        home: i64,
+        content: Vec<u8>,
+    ) -> io::Result<ObjectId> {
         let mut id = ObjectId([0; 16]);
         getrandom::fill(&mut id.0).map_err(|error| io::Error::other(error.to_string()))?;
-        write(
-            "INSERT INTO objects (home, id, uploader) VALUES (?1, ?2, ?3) ON CONFLICT DO NOTHING",
-            params![home, id.to_string(), shared::session()],
-        )?;
+        let insert = "INSERT INTO souverain.objects (home, id, uploader) SELECT ?1, ?2, ?3 FROM souverain.fence(?3) ON CONFLICT DO NOTHING";
+        session.insist(|connection| {
+            connection.execute(insert, params![home, id.to_string(), session.id])
+        })?;
         self.bucket.put(&name(home, id), content)?;
         Ok(id)
     }
@@ -55,11 +59,6 @@ impl Objects {
             || io::Error::new(io::ErrorKind::NotFound, format!("the bucket has no {name}"));
         self.bucket.read(&name, &range)?.ok_or_else(missing)
     }
-}
-
-/// Runs a statement that does no harm if it commits twice.
-fn write(statement: &str, values: &[Value]) -> sql::Result<Vec<Row>> {
-    shared::write_retrying(SCHEMA_NAME, |sql| sql.query(statement, values))
 }
 
 /// Objects are spread over 256 folders, so that each listing stays short.

@@ -218,6 +218,14 @@ impl Backing for Client {
         };
         Ok(self.exchange::<()>(request, &[])?.1)
     }
+
+    fn keep_revocation(&self, token: &str) -> io::Result<()> {
+        self.call(Request::KeepRevocation(token.to_owned()))
+    }
+
+    fn revocations(&self) -> io::Result<Vec<String>> {
+        self.call(Request::Revocations)
+    }
 }
 
 fn connect(socket: &SocketPath, hello: &Hello) -> io::Result<BufReader<UnixStream>> {

@@ -70,6 +70,8 @@ pub(super) enum Request {
         id: [u8; 16],
         range: Range<u64>,
     },
+    KeepRevocation(String),
+    Revocations,
 }
 
 #[derive(Deserialize, Serialize)]

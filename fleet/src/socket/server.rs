@@ -163,6 +163,8 @@ impl Server {
             Request::Revision(path) => Ok(json!(backing.revision(&path)?)),
             Request::MoveHome { from, to } => backing.move_home(&from, to.as_deref()).map(nothing),
             Request::PutObject(home) => Ok(json!(backing.put_object(&home, content)?.0)),
+            Request::KeepRevocation(token) => backing.keep_revocation(&token).map(nothing),
+            Request::Revocations => Ok(json!(backing.revocations()?)),
             Request::ReadObject { home, id, range } => {
                 *bytes = backing.read_object(&home, ObjectId(id), range)?;
                 Ok(Value::Null)
@@ -200,6 +202,8 @@ fn stays_in(request: &Request, home: &Path) -> bool {
         Request::DeriveKey(_)
         | Request::Revisions(_)
         | Request::MoveHome { .. }
+        | Request::KeepRevocation(_)
+        | Request::Revocations
         | Request::ChildEnvironment(None) => false,
         Request::ChildEnvironment(Some(path))
         | Request::Visit(path)

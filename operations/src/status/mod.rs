@@ -82,11 +82,21 @@ pub enum Problem<'a> {
     TooOld,
 }
 
-/// Losses of a restored server that no node or holder reports.
+/// Describes the losses of a restored server that no node or holder reports.
 #[doc(hidden)]
-pub const UNDONE_BY_RESTORE: &str = "If the server was restored from a backup:\n  \
-    Tokens that you have revoked since then work again. Check `souverain token list` now, and repeat `souverain token revoke ID`.\n  \
-    Later erasures are missing from the server's own list and register. Add your newest copy of the list with `souverain subject erasures --add FILE`, or repeat each `souverain subject erase WHO`.";
+#[must_use]
+pub fn undone_by_restore() -> String {
+    // The bucket of a shared state keeps the revocations.
+    let tokens = if store::backing::installed().is_some() {
+        ""
+    } else {
+        "Tokens that you have revoked since then work again. Check `souverain token list` now, and repeat `souverain token revoke ID`.\n  "
+    };
+    format!(
+        "If the server was restored from a backup:\n  {tokens}\
+        Later erasures are missing from the server's own list and register. Add your newest copy of the list with `souverain subject erasures --add FILE`, or repeat each `souverain subject erase WHO`."
+    )
+}
 
 /// Part of the status.
 #[derive(Clone, Copy)]
@@ -168,7 +178,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             .iter()
             .any(|group| group.cause == delivery::roster::Cause::Rollback)
         {
-            session.note(UNDONE_BY_RESTORE);
+            session.note(undone_by_restore());
         }
         hosted
             .overview

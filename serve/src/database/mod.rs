@@ -51,6 +51,20 @@ pub(crate) fn parse<T: DeserializeOwned>(text: &str) -> Result<T> {
     Ok(serde_json::from_str(text).map_err(|error| sql::Error::Conversion(error.to_string()))?)
 }
 
+/// Deletes the revoked tokens that a restore of the shared state has brought back, and the tokens below them.
+fn repeat_revocations(backing: &dyn Backing) -> Result<()> {
+    let delete = "WITH RECURSIVE family (id) AS (
+            SELECT id FROM tokens WHERE id = ANY (string_to_array(?1, ' ')) UNION SELECT tokens.id FROM tokens JOIN family ON parent = family.id)
+        DELETE FROM tokens WHERE id IN (SELECT id FROM family)";
+    let revoked = backing.revocations()?;
+    if !revoked.is_empty() {
+        shared::write_locked(SCHEMA, |sql| {
+            sql.execute(delete, &[Value::Text(revoked.join(" "))])
+        })?;
+    }
+    Ok(())
+}
+
 impl Database {
     /// Opens or creates a file. A path in the cache stands for the shared state.
     pub(crate) fn open(path: &Path) -> Result<Self> {
@@ -67,6 +81,7 @@ impl Database {
             return Ok(Self(Engine::Shared(key)));
         }
         shared::ensure_schema(SCHEMA, SCHEMA_VERSION, &catalogue::definition())?;
+        repeat_revocations(backing)?;
         let key = RecordKey::new(backing.derive_key("records of the service")?);
         Ok(Self(Engine::Shared(KEY.get_or_init(|| key))))
     }

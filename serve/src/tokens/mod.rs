@@ -325,7 +325,13 @@ pub fn revoke(service: &Service, caller: Option<&Token>, id: &str) -> Result<()>
     }
     service
         .database
-        .write(|tables| tables.delete::<Token>(FAMILY, &[&id]))
+        .write(|tables| tables.delete::<Token>(FAMILY, &[&id]))?;
+    // This comes last, so that an outage of the bucket does not delay the revocation.
+    if let Some(state) = store::backing::of(&service.tenants.own_home) {
+        let work = format!("keep the token {id} revoked after a restore of the database");
+        service.report(&work, state.keep_revocation(id).map_err(Into::into));
+    }
+    Ok(())
 }
 
 /// Deletes expired tokens. Each stays listed for as long as it was valid, and at most for 30 days.

@@ -74,6 +74,11 @@ pub trait Backing: Send + Sync {
     fn put_object(&self, home: &Path, content: Vec<u8>) -> io::Result<ObjectId>;
     /// Reads a part of an object. A missing one gives [`io::ErrorKind::NotFound`].
     fn read_object(&self, home: &Path, id: ObjectId, range: Range<u64>) -> io::Result<Vec<u8>>;
+
+    /// Records the id of a revoked token outside the database, so that no restore brings the token back.
+    fn keep_revocation(&self, token: &str) -> io::Result<()>;
+    /// Returns all these ids, if the state has ever been restored.
+    fn revocations(&self) -> io::Result<Vec<String>>;
 }
 
 /// Sets the backing of this process. Only the first call counts.

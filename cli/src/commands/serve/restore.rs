@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use operations::{Error, ErrorCode, status::UNDONE_BY_RESTORE};
+use operations::{Error, ErrorCode, status::undone_by_restore};
 use serde_json::json;
 use serve::{
     Service,
@@ -98,7 +98,7 @@ impl ConfirmRestoreArgs {
         let decided = self.decide(context, &service, &listed, lacks_rounds && self.force);
         // This comes last, so that the lines of many tenants do not hide it.
         if lacks_rounds || !listed.is_empty() {
-            context.note(UNDONE_BY_RESTORE);
+            context.note(undone_by_restore());
         }
         decided.and(failure.map_or(Ok(()), Err))
     }
