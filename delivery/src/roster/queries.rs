@@ -79,7 +79,7 @@ impl Roster {
 }
 
 /// Expression of the index `tenants_by_id` in PostgreSQL.
-const ID_KEY: &str = "left(regexp_replace(lower(id), '[^1-9a-z]', '', 'g'), 64)";
+const ID_KEY: &str = "left(regexp_replace(lower(id COLLATE \"C\"), '[^1-9a-z]', '', 'g'), 64)";
 
 /// Returns the value of [`ID_KEY`], which is the same for all spellings of an id.
 fn id_key(id: &str) -> String {
