@@ -62,7 +62,7 @@ CREATE TABLE souverain.files (
     -- The size, the time, and the bytes after the last full chunk. NULL for a deleted file.
     header bytea,
     PRIMARY KEY (home, name)
-);
+) WITH (toast_tuple_target = 8160);
 CREATE INDEX ON souverain.files (home) WHERE header IS NULL;
 
 CREATE TABLE souverain.chunks (
@@ -72,7 +72,7 @@ CREATE TABLE souverain.chunks (
     version bigint NOT NULL,
     content bytea NOT NULL,
     PRIMARY KEY (home, name, number)
-);
+) WITH (toast_tuple_target = 8160);
 CREATE INDEX ON souverain.chunks (home, name, version);
 
 -- Ciphertext does not compress.
@@ -113,6 +113,14 @@ BEGIN
         RAISE 'the state was restored' USING ERRCODE = 'SV010';
     END IF;
     RETURN true;
+END $$;
+
+-- Returns the homes with later commits. Planning this query for each call would cost more than running it.
+CREATE FUNCTION souverain.changed_homes(since bigint, own_generation text, seen bigint) RETURNS SETOF souverain.homes
+LANGUAGE plpgsql STABLE SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+    PERFORM souverain.require(own_generation, seen);
+    RETURN QUERY SELECT * FROM souverain.homes WHERE revision > since ORDER BY revision;
 END $$;
 
 -- Begins a new generation, if the database lacks a known commit or is a copy. All logs then pause.

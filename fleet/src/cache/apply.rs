@@ -193,7 +193,7 @@ mod tests {
             let position = random.usize(..=bytes.len());
             match random.u8(..4) {
                 0 if position < bytes.len() && !names::is_appended(name) => bytes[position] ^= 1,
-                1 => bytes.truncate(position - position % 4096),
+                1 => bytes.truncate(position - position % (CHUNK_SIZE as usize / 2)),
                 _ => {
                     bytes.resize(position + random.usize(..40_000), 0);
                     random.fill(&mut bytes[position..]);

@@ -12,7 +12,8 @@ use std::{
 use blake3::Hash;
 use tempfile::SpooledTempFile;
 
-pub(super) const CHUNK_SIZE: u64 = 8 << 10;
+/// A row with this many bytes just fits into a page of PostgreSQL, which would otherwise cut it into five.
+pub(super) const CHUNK_SIZE: u64 = 7936;
 const SPOOL_MEMORY_MAX: usize = 1 << 20;
 
 /// The plaintext of a row of `souverain.files`.

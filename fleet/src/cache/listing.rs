@@ -37,10 +37,19 @@ impl Listing {
         let since = lock(&self.0).complete_to;
         let changed: Vec<(Option<String>, Listed)> = session.ask(|connection| {
             let rows = connection.query(
-                "SELECT path, id, version, revision FROM souverain.homes WHERE revision > ?1 AND souverain.require(?2, ?3) ORDER BY revision",
+                "SELECT path, id, version, revision FROM souverain.changed_homes(?1, ?2, ?3)",
                 params![since, session.generation, session.seen().revision],
             )?;
-            let parse = |row: &sql::Row| Ok((row.get(0)?, Listed { id: row.get(1)?, version: row.get(2)?, revision: row.get(3)? }));
+            let parse = |row: &sql::Row| {
+                Ok((
+                    row.get(0)?,
+                    Listed {
+                        id: row.get(1)?,
+                        version: row.get(2)?,
+                        revision: row.get(3)?,
+                    },
+                ))
+            };
             rows.iter().map(parse).collect()
         })?;
         let mut homes = lock(&self.0);

@@ -22,7 +22,7 @@ fn files_of_any_size_come_back_and_no_row_can_be_replaced() {
     let fleet = Fleet::stopped(1);
     fleet.ok("init");
     let mut random = fastrand::Rng::with_seed(1);
-    for size in [5_000_000, 1, 8192, 30_000, 20_000] {
+    for size in [5_000_000, 1, 7936, 30_000, 20_000] {
         fleet.sql("DROP TABLE IF EXISTS old; CREATE TABLE old AS TABLE souverain.chunks");
         let text: String = (0..size).map(|_| random.alphanumeric()).collect();
         fleet.sandbox.write("list", &text);
