@@ -36,8 +36,9 @@ from tables import ENVIRONMENT, Postgres, postgres
 
 PARTS = ["disk", "three", "fifth", "cold", "takeover", "many"]
 WAIT_SECONDS_MAX = 7200
-SETTLE_SECONDS_MAX = 300
-# Share of a core below which a server counts as idle.
+SETTLE_SECONDS_MAX = 900
+# Servers count as idle if they use less than this share of a core for this time.
+IDLE_SECONDS = 4
 IDLE_SHARE = 0.1
 ROWS = """CREATE TABLE tenants (id integer PRIMARY KEY);
     CREATE TABLE orders (id integer PRIMARY KEY, tenant_id integer NOT NULL REFERENCES tenants, item text);
@@ -68,6 +69,8 @@ class Round:
     bucket_bytes: float
     wal_bytes: float
     mib: float
+    # Processor time until the servers are idle again.
+    check_seconds: float
 
 
 class Service:
@@ -94,10 +97,11 @@ class Service:
             self.variables |= {"SOUVERAIN_HOME": str(self.work / "home"), "SOUVERAIN_TENANTS": str(self.work / "tenants")}
         recipients = json.loads(self.run("--json", "init"))["recipients"]
         self.token = self.run("token", "create", "--scope", "admin")
-        self.run("plan", "add", "nightly", self.source, "--each-tenant", "tenants.id")
         with self.running(1):
             for tenant in range(tenants):
                 self.call("tenants", {"name": f"t{tenant}", "tenant_id": str(tenant), "recipients": recipients})
+            # With a plan, each new tenant would be looked up in the source.
+            self.run("plan", "add", "nightly", self.source, "--each-tenant", "tenants.id")
             self.first = self.measure("first")
 
     def run(self, *arguments: str) -> str:
@@ -145,10 +149,10 @@ class Service:
 
     def settle(self) -> None:
         """Waits for the checks that follow a start or a round."""
-        for _ in range(SETTLE_SECONDS_MAX // 2):
+        for _ in range(SETTLE_SECONDS_MAX // IDLE_SECONDS):
             before = processor_seconds(self.pids)
-            time.sleep(2)
-            if processor_seconds(self.pids) - before < 2 * IDLE_SHARE * len(self.pids):
+            time.sleep(IDLE_SECONDS)
+            if processor_seconds(self.pids) - before < IDLE_SECONDS * IDLE_SHARE:
                 return
         print("the servers do not become idle", flush=True)
 
@@ -180,13 +184,15 @@ class Service:
         finally:
             watcher.finish()
         own, database, rows, bucket, wal = (after - earlier for after, earlier in zip(self.counters(), before, strict=True))
+        self.settle()
+        checks = processor_seconds(self.pids) - before[0] - own
         print(
-            f"{self.name}, {len(self.servers)} running, {label}: {seconds:.1f} s; processor {own:.1f} s, PostgreSQL {database:.1f} s; "
-            f"{rows:,.0f} rows read; {watcher.peak_mib:.0f} MiB; "
+            f"{self.name}, {len(self.servers)} running, {label}: {seconds:.1f} s; processor {own:.1f} s and then {checks:.1f} s, "
+            f"PostgreSQL {database:.1f} s; {rows:,.0f} rows read; {watcher.peak_mib:.0f} MiB; "
             f"for each tenant {bucket / self.tenants:,.0f} bytes to the bucket, and {wal / self.tenants:,.0f} of WAL",
             flush=True,
         )
-        return Round(seconds, own, database, rows, bucket, wal, watcher.peak_mib)
+        return Round(seconds, own, database, rows, bucket, wal, watcher.peak_mib, checks)
 
     def later_round(self, servers: int, share: float | None = None) -> Round:
         """Starts new servers for each round: with several, a tenant seldom meets the same cache again."""
@@ -240,6 +246,8 @@ class Benchmark:
 
     def three(self) -> Iterator[str]:
         yield ratio("three servers, relative to one: processor seconds", self.on_three.processor_seconds, self.on_one.processor_seconds)
+        totals = [one.processor_seconds + one.check_seconds for one in (self.on_three, self.on_one)]
+        yield ratio("three servers, relative to one: processor seconds with the checks after the round", *totals)
         yield ratio("three servers, relative to one: rows read", self.on_three.rows_read, self.on_one.rows_read)
 
     def fifth(self) -> Iterator[str]:
