@@ -223,6 +223,7 @@ impl Roster {
         let mut lost = Vec::new();
         for served in homes::served(self.home()) {
             if served.has_delivered
+                && backing::of(&served.directory).is_none()
                 && !self.look(|sql| places::has_directory(sql, &served.directory))?
                 && homes::is_bare(&served.directory)
             {

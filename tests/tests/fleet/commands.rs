@@ -287,6 +287,25 @@ fn a_purge_deletes_one_removed_home() {
 
 #[test]
 #[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn the_purge_of_the_last_tenant_is_no_lost_disk() {
+    let mut fleet = Fleet::running(1);
+    add_plan(&fleet);
+    subscribe(&fleet, "acme", &fleet.ok("tenant invite acme"));
+    fleet.ok("run nightly");
+    fleet.servers[0].stop();
+    for name in ["acme", "birch", "cedar"] {
+        fleet.ok(&format!("tenant remove {name} --yes"));
+        fleet.ok(&format!("tenant remove {name} --purge --yes"));
+    }
+    fleet.ok("verify --all");
+    fleet.ok("home move --from-state disk");
+    fleet.run_in("disk/server", "verify --all").succeeded();
+    use_empty_state(&mut fleet, "second");
+    fleet.ok(MOVE_IN);
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
 fn move_refuses_to_leave_anything_behind() {
     let fleet = Fleet::stopped(1);
     let files = &fleet.sandbox;

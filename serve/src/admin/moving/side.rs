@@ -162,6 +162,10 @@ impl Side {
         if self.is_shared() {
             return Ok(backing::commit(&self.home)?);
         }
+        if homes::is_bare(&self.tenants) {
+            // After the purge of the last tenant, the directory would look like a disk that is not mounted.
+            store::Disk::default().create_dir(&self.tenants.join(homes::REMOVED))?;
+        }
         homes::mark(&self.tenants, &self.home)?;
         Ok(rustix::fs::syncfs(File::open(&self.home)?).map_err(io::Error::from)?)
     }
