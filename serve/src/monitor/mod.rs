@@ -144,7 +144,9 @@ impl Monitor {
             }
         }
         let is_due = self.roster.is_stale || self.next_roster_check <= Some(now);
-        if is_scanning && (self.waiting.is_empty() || is_paused) && is_due {
+        // The alert about a shared round must not wait until the scan has fetched each home.
+        let follows_round = is_paused || (self.paused_since.is_some() && self.roster.is_waiting());
+        if is_scanning && (self.waiting.is_empty() || follows_round) && is_due {
             let checked = service.report("check the roster", self.roster.run(service));
             let may_rest =
                 service.database.is_shared() && checked.is_some() && !self.roster.is_waiting();

@@ -128,3 +128,23 @@ fn changed_rows_grant_nothing_and_hide_no_other_tenant() {
         list("incidents?open=true").get(0).cloned()
     });
 }
+
+#[test]
+#[ignore = "long: starts a fleet with 100 tenants"]
+fn failed_tenant_gets_an_incident_although_the_checks_wait_for_its_round() {
+    let fleet = Fleet::running(1);
+    let token = fleet.ok("token create -q --scope admin");
+    for id in 1..=100 {
+        let tenant = json!({"name": format!("t{id}"), "tenant_id": id.to_string(), "recipients": [RECIPIENT]});
+        api(&fleet, &token, "POST tenants", &tenant);
+    }
+    let all_but_one = "CREATE TABLE tenants (id INTEGER PRIMARY KEY);
+        WITH n (id) AS (SELECT 1 UNION SELECT id + 1 FROM n WHERE id < 100) INSERT INTO tenants SELECT id FROM n WHERE id <> 77";
+    fleet.sandbox.sqlite("app.sqlite", all_but_one);
+    fleet.ok("plan add p sqlite:app.sqlite --each-tenant tenants.id");
+    fleet.run("run p").exited(1, "t77");
+    wait_until("the incident", || {
+        let incidents = api(&fleet, &token, "GET incidents", &Value::Null);
+        incidents.to_string().contains("t77").then_some(())
+    });
+}
