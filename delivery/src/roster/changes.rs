@@ -131,9 +131,11 @@ fn record(sql: Sql<'_>, name: &str, plan: &str, attempt: &Attempt) -> ::sql::Res
         "INSERT INTO plans (tenant, plan) SELECT name, ?2 FROM tenants WHERE name = ?1 ON CONFLICT DO NOTHING",
         (name, plan),
     )?;
+    // A success can arrive after a later failure. A time in the future comes from a wrong clock.
     sql.run(
         "UPDATE plans SET attempt_ms = ?3, cause = ?4, message = ?5, hint = ?6, row_count = ?7, bytes_read = ?8,
-            bytes_written = ?9, bytes_total = bytes_total + ?9 WHERE tenant = ?1 AND plan = ?2",
+            bytes_written = ?9, bytes_total = bytes_total + ?9 WHERE tenant = ?1 AND plan = ?2
+            AND (cause IS NULL OR attempt_ms IS NULL OR attempt_ms <= ?3 OR attempt_ms > ?10)",
         params![
             name,
             plan,
@@ -144,6 +146,7 @@ fn record(sql: Sql<'_>, name: &str, plan: &str, attempt: &Attempt) -> ::sql::Res
             attempt.rows,
             attempt.bytes_read,
             attempt.bytes_written,
+            if failure.is_some() { 0 } else { tlog::now_ms() },
         ],
     )
 }

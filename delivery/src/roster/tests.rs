@@ -299,6 +299,22 @@ fn has_the_last_periods_of_the_log_also_after_it_was_lost() {
 }
 
 #[test]
+fn late_success_keeps_a_later_failure() {
+    let server = Server::new();
+    let now = now_ms();
+    let record = |time_ms, attempt| {
+        let attempts = [("one", Attempt { time_ms, ..attempt })];
+        server.roster.record("hourly", &attempts).expect("records");
+        server.record("one").attempt.expect("an attempt").failure
+    };
+    record(now - 10, failed(Cause::Damage));
+    assert!(record(now - 20, Attempt::default()).is_some());
+    assert!(record(now, Attempt::default()).is_none());
+    record(2 * now, failed(Cause::Damage));
+    assert!(record(now, Attempt::default()).is_none());
+}
+
+#[test]
 fn delivery_ends_only_failures_of_the_stages_before_it() {
     let server = Server::new();
     let attempts = [
