@@ -53,15 +53,15 @@ impl RosterCheck {
         self.waits_since = None;
         let overview = match self.read(service, !plans.is_empty()) {
             Err(error) if error.is_outage() => return Err(error),
-            // A full disk has its own incident.
-            Err(error) if store::free_space(&own.home) < runs::FULL_DISK_BYTES => {
-                return Err(error);
-            }
             read => read,
         };
         service.database.write(|tables| {
             match &overview {
                 Ok(overview) => update(service, tables, &own, &plans, overview)?,
+                // A full disk has its own incident, but a full cache has none.
+                Err(_)
+                    if !service.database.is_shared()
+                        && store::free_space(&own.home) < runs::FULL_DISK_BYTES => {}
                 Err(error) => {
                     let key = key("unreadable");
                     let finding = Finding {
