@@ -216,6 +216,7 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
             hint,
         ));
     }
+    keep_revocations(service, tenant)?;
     delivery::account::Binding::retire_requests(&roster, &tenant.name)?;
     service.record(
         &service.tenants.own_home,
@@ -273,6 +274,18 @@ fn check_settings(service: &Service, settings: &TenantSettings) -> Result<()> {
         )),
         None => Ok(()),
     }
+}
+
+/// Keeps a restore of the state database from bringing back the tokens of a removed tenant.
+fn keep_revocations(service: &Service, tenant: &Tenant) -> Result<()> {
+    if let Some(state) = backing::of(&tenant.home) {
+        let valid = "SELECT id FROM tokens WHERE tenant = ? AND expires > ?";
+        let tables = service.database.read();
+        for id in tables.column::<String>(valid, &[&tenant.name, &crate::Time::now()])? {
+            state.keep_revocation(&id)?;
+        }
+    }
+    Ok(())
 }
 
 /// Deletes everything that the server knows of a tenant, so that a later one with its name inherits nothing.

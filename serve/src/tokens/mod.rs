@@ -328,8 +328,13 @@ pub fn revoke(service: &Service, caller: Option<&Token>, id: &str) -> Result<()>
         .write(|tables| tables.delete::<Token>(FAMILY, &[&id]))?;
     // This comes last, so that an outage of the bucket does not delay the revocation.
     if let Some(state) = store::backing::of(&service.tenants.own_home) {
-        let work = format!("keep the token {id} revoked after a restore of the database");
-        service.report(&work, state.keep_revocation(id).map_err(Into::into));
+        state.keep_revocation(id).map_err(|error| {
+            tracing::error!(%error, token = id, "cannot record a revocation in the bucket");
+            Refusal::Unavailable.with(
+                format!("the token {id} is revoked, but the bucket has no record of that"),
+                "revoke it again if the state database is restored from an earlier backup",
+            )
+        })?;
     }
     Ok(())
 }

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use souverain_tests::{
     federation::wait_until,
     fleet::{Fleet, call},
+    s3_proxy::S3Proxy,
 };
 
 struct Token {
@@ -18,13 +19,19 @@ fn revocations_outlast_a_restore_of_the_database() {
     let operator = fleet.ok("token create --scope admin");
     let [kept, by_command, by_api] = [(); 3].map(|()| create(&fleet, &operator));
     let child = create(&fleet, &by_api.secret);
-    let revoked = [&by_command, &by_api, &child];
+    fleet.ok("tenant add acme --with-identity");
+    let of_tenant = create(
+        &fleet,
+        &fleet.ok("token create --scope admin --tenant acme"),
+    );
+    let revoked = [&by_command, &by_api, &child, &of_tenant];
     let assert_access = |fleet: &Fleet| {
-        assert_eq!(revoked.map(|token| status(fleet, token)), [401; 3]);
+        assert_eq!(revoked.map(|token| status(fleet, token)), [401; 4]);
         assert_eq!(status(fleet, &kept), 200);
     };
-    assert_eq!(revoked.map(|token| status(&fleet, token)), [200; 3]);
+    assert_eq!(revoked.map(|token| status(&fleet, token)), [200; 4]);
     let backup = fleet.dump_state();
+    fleet.ok("tenant remove acme --yes");
     fleet.ok(&format!("token revoke {}", by_command.id));
     let url = fleet.url(&format!("/api/v1/tokens/{}", by_api.id));
     assert_eq!(call("DELETE", &url, &operator, &Value::Null).0, 204);
@@ -53,6 +60,20 @@ fn revocations_outlast_a_restore_of_the_database() {
     );
     fleet.start(0);
     assert_access(&fleet);
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn revocation_that_the_bucket_refuses_takes_effect_but_fails() {
+    let mut fleet = Fleet::running(1);
+    let token = create(&fleet, &fleet.ok("token create --scope admin"));
+    let proxy = S3Proxy::start(fleet.s3.address());
+    proxy.refuse(&["/revoked/"], 403, "AccessDenied");
+    fleet.set("AWS_ENDPOINT_URL", &proxy.endpoint());
+    fleet
+        .run(&format!("token revoke {}", token.id))
+        .exited(1, "the bucket has no record");
+    assert_eq!(status(&fleet, &token), 401);
 }
 
 fn create(fleet: &Fleet, parent: &str) -> Token {
