@@ -29,11 +29,12 @@ impl Inventory {
             return walk(home, None).map(Arc::new);
         }
         if let Self::Watched(watch, mut stamps) = mem::replace(self, Self::Wanted)
-            && let Some(changed) = watch.take_changed()
+            && let Some(changed) = watch.take_changed(home)
         {
             for name in changed {
                 let found = present(home.join(&name).symlink_metadata())?;
-                match found.filter(fs::Metadata::is_file) {
+                // Writes to a deleted file come under its old name, which a directory can have by now.
+                match found.filter(|one| one.is_file() || one.is_dir()) {
                     Some(file) => Arc::make_mut(&mut stamps).insert(name, Stamp::of(&file)),
                     None => Arc::make_mut(&mut stamps).remove(&name),
                 };
@@ -41,7 +42,7 @@ impl Inventory {
             *self = Self::Watched(watch, stamps.clone());
             return Ok(stamps);
         }
-        let mut watch = Watch::default();
+        let mut watch = Watch::new(home);
         let stamps = Arc::new(walk(home, Some(&mut watch))?);
         *self = Self::Watched(watch, stamps.clone());
         Ok(stamps)

@@ -5,7 +5,7 @@
 use std::{
     collections::{BTreeSet, HashMap},
     mem::{self, MaybeUninit},
-    os::fd::OwnedFd,
+    os::{fd::OwnedFd, unix::fs::MetadataExt},
     path::Path,
     sync::{LazyLock, Mutex},
 };
@@ -39,13 +39,22 @@ struct Directory {
 }
 
 /// The watches of all directories of one home.
-#[derive(Default)]
 pub(super) struct Watch {
+    /// The kernel reports the deletion of the home itself only after its last file is closed.
+    inode: Option<u64>,
     numbers: Vec<i32>,
     has_gap: bool,
 }
 
 impl Watch {
+    pub(super) fn new(home: &Path) -> Self {
+        Self {
+            inode: inode(home),
+            numbers: Vec::new(),
+            has_gap: false,
+        }
+    }
+
     /// Watches a directory. Call it before reading that directory.
     pub(super) fn add(&mut self, home: &Path, prefix: &str) {
         match QUEUE.as_ref().and_then(|queue| queue.add(home, prefix)) {
@@ -55,8 +64,10 @@ impl Watch {
     }
 
     /// Returns the shared files that may have changed since the last call, or `None` if any may have.
-    pub(super) fn take_changed(&self) -> Option<Vec<String>> {
-        let queue = QUEUE.as_ref().filter(|_| !self.has_gap)?;
+    pub(super) fn take_changed(&self, home: &Path) -> Option<Vec<String>> {
+        let queue = QUEUE
+            .as_ref()
+            .filter(|_| !self.has_gap && self.inode == inode(home))?;
         let mut directories = lock(&queue.directories);
         queue.drain(&mut directories);
         let mut changed = Vec::new();
@@ -133,4 +144,8 @@ impl Directory {
         self.changed.insert(name);
         !is_directory
     }
+}
+
+fn inode(path: &Path) -> Option<u64> {
+    path.metadata().ok().map(|metadata| metadata.ino())
 }
