@@ -18,8 +18,9 @@ use crate::{Error, Session};
 /// Size in bytes of the shared tables and large objects from which a round is not shared. Each worker would need them all.
 const COMMON_LEN_MAX: u64 = 1 << 30;
 
+/// First frame of a divided database.
 #[derive(Serialize, Deserialize)]
-struct Head {
+pub(crate) struct HandoverHead {
     ids: Vec<String>,
     /// Identity of the database whose map names the uploads.
     identity: Vec<u8>,
@@ -72,7 +73,7 @@ impl<'a> Divided<'a> {
             Tree::Live(root, _) => Some(MountSample::take(root)),
             _ => None,
         };
-        frames.write_value(&Head {
+        frames.write_value(&HandoverHead {
             ids: self.ids.to_vec(),
             identity: self.identity.clone(),
             orphan_check: self.orphan_check,
@@ -188,7 +189,7 @@ impl Options {
         f: impl FnOnce(&Divided<'_>) -> Result<T, Error>,
     ) -> Result<T, Error> {
         let tenant = &self.tenant;
-        let head: Head = frames.read_value()?;
+        let head: HandoverHead = frames.read_value()?;
         if let Some(root) = head.mounts.iter().find_map(MountSample::missing) {
             return Err(Error::failed(format!(
                 "{} is not the same directory as on the leading server",

@@ -34,7 +34,7 @@ static FILES: Mutex<()> = Mutex::new(());
 
 /// Strays of one table.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Arrivals {
+pub(crate) struct Arrivals {
     /// Latest arrival of each key.
     pub(super) keys: HashMap<u64, u64>,
     pub(super) latest: u64,

@@ -56,7 +56,8 @@ use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, tex
 pub(crate) use self::{
     before_import::{UNDO_TAG, save_before_import},
     divided::{Divided, TenantExport},
-    handover::WorkerFindings,
+    handover::{HandoverHead, WorkerFindings},
+    leftovers::Arrivals,
     one_time::PortableOneTime,
     tenant_files::uploads,
     versions::{Choice, Content, Digest, Reading, Surroundings, Tracking, Version},

@@ -1,12 +1,17 @@
 //! Values that the leader and its workers exchange. Both have the same release, so the forms can change freely.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use privacy::tenant::FileClaims;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use snapshot::export::FileHash;
 
 use super::parcel::Objects;
 use crate::{
     Warning,
-    export::{Content, Digest, OneTimeOptions, Surroundings, WorkerFindings},
+    export::{
+        Arrivals, Content, Digest, HandoverHead, OneTimeOptions, Surroundings, WorkerFindings,
+    },
     plan::Plan,
     run::deliver::{
         Attempts, Outcome,
@@ -99,6 +104,10 @@ pub fn recode_message(json: &[u8]) -> Option<Vec<u8>> {
     }
     recode::<Briefing>(json)
         .or_else(|| recode::<Surroundings>(json))
+        .or_else(|| recode::<HandoverHead>(json))
+        .or_else(|| recode::<FileClaims>(json))
+        .or_else(|| recode::<BTreeMap<String, Arrivals>>(json))
+        .or_else(|| recode::<Option<BTreeMap<String, BTreeSet<String>>>>(json))
         .or_else(|| recode::<Vec<Assignment>>(json))
         .or_else(|| recode::<Results>(json))
         .or_else(|| recode::<Objects>(json))
