@@ -221,6 +221,15 @@ impl Store {
         self.writer()?.commit(Portion::All)
     }
 
+    /// Lets small commits share a transaction with the next log entry, in a [shared state](crate::backing). Does nothing on a disk.
+    ///
+    /// Their blocks are still uploaded at once. They are durable with any later commit of the home, and before another process writes.
+    pub fn postpone_small_commits(&self) {
+        if let Some(bucket) = &self.catalog.bucket {
+            bucket.postpone_small_commits();
+        }
+    }
+
     /// Returns true if a block is stored, even if it is not durable yet.
     ///
     /// If the store is open for writing, other processes do not remove the block while it is open. So a new snapshot

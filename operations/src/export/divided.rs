@@ -123,7 +123,8 @@ impl Divided<'_> {
 
     /// Exports the share of the tenant at a position among the ids. `session` and `home` are those of the tenant.
     ///
-    /// Returns `None` if `tracking` needs no export. The store and the log are then unchanged.
+    /// Returns `None` if `tracking` needs no export. The store and the log are then unchanged. Otherwise the caller
+    /// ends with [`Session::record_export`].
     pub(crate) fn export(
         &self,
         plan: &str,
@@ -245,7 +246,10 @@ impl Divided<'_> {
         let mut missing_files = MissingFiles::default();
         if let (Some(root), false) = (report.root, options.dry_run) {
             report::add_to_log(session, &report, &root);
-            session.record_export()?;
+            // In a shared state, the caller first marks the snapshot, so that one commit stores all.
+            if store::backing::of(home.path()).is_none() {
+                session.record_export()?;
+            }
             options.one_time.record_accepted(&store, &root)?;
             let newest = Newest {
                 plan,

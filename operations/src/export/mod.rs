@@ -226,6 +226,10 @@ impl Options {
             true => Store::open_read(home.path(), "export")?,
             false => Store::open_within(home.path(), "export", &session.wait_limit())?,
         };
+        // Nobody relies on such a snapshot before its entries in the log.
+        if session.is_in_round() {
+            store.postpone_small_commits();
+        }
         let (keyring, destination) = match self.dry_run {
             true => (Keyring::dry_run(&store), Destination::DryRun(Some(&store))),
             false => (Keyring::new(&store), Destination::Store(&store)),

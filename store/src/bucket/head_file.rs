@@ -15,6 +15,7 @@ use super::{
     objects::{Objects, write_whole},
     part,
 };
+use crate::backing::ObjectId;
 
 pub(crate) const HEAD: &str = "catalog";
 
@@ -77,15 +78,7 @@ impl HeadFile {
 
     /// Commits a head together with the markers of its new objects, and then gives up the parts that it replaces.
     pub(super) fn publish(&self, head: Head) -> io::Result<()> {
-        let old_parts = {
-            let known = self.known();
-            if !known.is_pinned || known.checksum != checksum(&self.path)? {
-                return Err(io::Error::other(
-                    "another process has changed the store meanwhile",
-                ));
-            }
-            known.head.parts()
-        };
+        let old_parts = self.pinned_parts()?;
         let (checksum, content) = encode(&head);
         self.objects.backing.publish(&self.path, &content)?;
         let parts = head.parts();
@@ -94,6 +87,28 @@ impl HeadFile {
             self.objects.release(*id);
         }
         Ok(())
+    }
+
+    /// Leaves a head to the next commit of the home, unless it has other parts.
+    pub(super) fn stage(&self, head: Head) -> io::Result<()> {
+        if self.pinned_parts()? != head.parts() {
+            return self.publish(head);
+        }
+        let (checksum, content) = encode(&head);
+        write_whole(&self.path, &content)?;
+        self.replace(&mut self.known(), checksum, head);
+        Ok(())
+    }
+
+    /// Returns the parts of the head that a writer is about to replace.
+    fn pinned_parts(&self) -> io::Result<BTreeSet<ObjectId>> {
+        let known = self.known();
+        if !known.is_pinned || known.checksum != checksum(&self.path)? {
+            return Err(io::Error::other(
+                "another process has changed the store meanwhile",
+            ));
+        }
+        Ok(known.head.parts())
     }
 
     fn catch_up(&self, known: &mut Known) -> io::Result<()> {

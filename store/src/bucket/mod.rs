@@ -18,7 +18,7 @@ mod writing;
 use std::{
     io,
     path::Path,
-    sync::{Arc, Mutex, Once},
+    sync::{Arc, Mutex, Once, atomic::AtomicBool},
 };
 
 use protocol::block::FOREIGN_BLOCK_SIZE_MAX;
@@ -58,6 +58,8 @@ pub(crate) struct BucketStore {
     turn: Mutex<Option<Turn>>,
     /// Number of rebuilds of the index that this writer knows.
     rebuilds: Mutex<Option<u32>>,
+    /// See [`crate::Store::postpone_small_commits`].
+    postpones: AtomicBool,
     pub(crate) loss_warning: Once,
     _visit: Visit,
 }
@@ -82,6 +84,7 @@ impl BucketStore {
             windows: Windows::default(),
             turn: Mutex::default(),
             rebuilds: Mutex::default(),
+            postpones: AtomicBool::new(false),
             loss_warning: Once::new(),
         }))
     }

@@ -1,6 +1,9 @@
 //! Changes a store in a bucket. During a turn, `packs/` has the blocks that wait for a commit.
 
-use std::{fs, io, sync::MutexGuard};
+use std::{
+    fs, io,
+    sync::{MutexGuard, atomic::Ordering},
+};
 
 use super::{
     BucketStore, Head, PACK, Pack, Turn, block_key, entries::LOST_PACK, pack_key, value_key,
@@ -56,6 +59,10 @@ impl BucketStore {
         self.turn().as_mut().is_some_and(Turn::is_wanted)
     }
 
+    pub(crate) fn postpone_small_commits(&self) {
+        self.postpones.store(true, Ordering::Relaxed);
+    }
+
     /// Uploads the new packs, and makes all changes durable at once. Only one thread may commit at a time.
     pub(crate) fn commit(&self, changes: &Changes<'_>) -> io::Result<()> {
         let staging = packs_dir(&self.objects.home);
@@ -85,7 +92,13 @@ impl BucketStore {
         }
         head.blocks = changes.total;
         head.shrink(&self.objects)?;
-        self.head.publish(head)?;
+        // A large export must be able to resume, and only a committed head may give up objects.
+        let is_small = changes.packs.len() <= 1 && retired.is_empty();
+        if is_small && self.postpones.load(Ordering::Relaxed) {
+            self.head.stage(head)?;
+        } else {
+            self.head.publish(head)?;
+        }
         for pack in retired {
             self.objects.release(pack.id);
         }

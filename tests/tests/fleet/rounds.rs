@@ -209,6 +209,31 @@ fn each_tenant_gets_its_own_rows_once_whoever_dies() {
 
 #[test]
 #[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn small_snapshot_commits_with_its_export_entry_and_the_delivery_once_more() {
+    let fleet = by_column();
+    let version = |file: &str| -> u64 {
+        let query = format!(
+            "SELECT files.version FROM souverain.files JOIN souverain.homes ON id = home WHERE path = 'tenants/t7' AND name = '{file}'"
+        );
+        fleet.sql(&query).parse().expect("a number")
+    };
+    fleet.ok("run p --only t7");
+    let before = version("log/own/checkpoint");
+    let app = fleet.postgres.url("app");
+    fleet
+        .postgres
+        .psql(&app, "UPDATE notes SET body = body || ' changed'");
+    fleet.ok("run p --only t7");
+    // The entry of the export has these details.
+    assert_eq!(version("clear-details.jsonl"), before + 1);
+    assert_eq!(version("catalog"), before + 1);
+    assert_eq!(version("log/own/checkpoint"), before + 2);
+    // A command has an empty cache.
+    fleet.ok("--home /:state/tenants/t7 verify --all -i node/identity.txt");
+}
+
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
 fn workers_serve_tenants_with_schemas() {
     let schema = |number| {
         format!(

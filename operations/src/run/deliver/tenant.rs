@@ -287,6 +287,7 @@ impl<'a, 'b> SecondPass<'a, 'b> {
             };
             turn.check(session, cause, mark())?;
         }
+        turn.check(session, cause, session.record_export())?;
         let Some(mut options) = self.plan.verify.clone() else {
             return Some((root, export));
         };
