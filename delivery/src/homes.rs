@@ -108,7 +108,12 @@ pub fn server_of(directory: &Path) -> Option<PathBuf> {
 
 /// Writes the path of the server's home into a directory of tenants.
 pub fn mark(directory: &Path, server: &Path) -> Result<(), DeliveryError> {
-    if backing::of(directory).is_some() || server_of(directory).as_deref() == Some(server) {
+    if backing::of(directory).is_some() {
+        // The log of a home with this directory packs its details. Otherwise each tenant would add files that all commits compare.
+        let path = files::path(server, SERVER_FILE);
+        return files::make_parents(&path).map_err(DeliveryError::io("write", &path));
+    }
+    if server_of(directory).as_deref() == Some(server) {
         return Ok(());
     }
     let path = directory.join(SERVER_FILE);

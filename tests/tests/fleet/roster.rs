@@ -19,6 +19,20 @@ fn after_first_round(fleet: &Fleet) {
     fleet.ok("run nightly");
 }
 
+/// Each commit looks at all files of its home, so adding tenants would take quadratic time.
+#[test]
+#[ignore = "long: starts PostgreSQL and SeaweedFS"]
+fn further_tenants_add_no_files_to_the_home_of_the_server() {
+    let fleet = Fleet::stopped(1);
+    fleet.ok("init");
+    let files = "SELECT name FROM souverain.files JOIN souverain.homes ON id = home WHERE path = 'server' ORDER BY name";
+    fleet.ok("tenant add first --id 1");
+    fleet.ok("tenant add second --id 2");
+    let before = fleet.sql(files);
+    fleet.ok("tenant add third --id 3");
+    assert_eq!(fleet.sql(files), before);
+}
+
 #[test]
 #[ignore = "long: starts PostgreSQL and SeaweedFS"]
 fn rows_that_were_changed_without_the_secret_come_back_from_the_homes() {
