@@ -46,6 +46,8 @@ ROWS = """CREATE TABLE tenants (id integer PRIMARY KEY);
     INSERT INTO orders SELECT n, n % {tenants}, md5(n::text) FROM generate_series(1, {rows} * {tenants}) n;
     CREATE INDEX ON orders (tenant_id);
     ANALYZE"""
+COMMITS = "SELECT sum(version) FROM souverain.homes"
+STATE_BYTES = "SELECT pg_database_size(current_database())"
 BUSY_WORKERS = "SELECT name FROM souverain.sessions WHERE id IN (SELECT worker FROM souverain_rounds.batches)"
 
 
@@ -68,6 +70,9 @@ class Round:
     rows_read: float
     bucket_bytes: float
     wal_bytes: float
+    commits: float
+    # Growth of the state database.
+    state_bytes: float
     mib: float
     # Processor time until the servers are idle again.
     check_seconds: float
@@ -157,15 +162,17 @@ class Service:
         print("the servers do not become idle", flush=True)
 
     def counters(self) -> list[float]:
-        """Returns the totals behind the fields of a round, from `processor_seconds` to `wal_bytes`."""
+        """Returns the totals behind the fields of a round, from `processor_seconds` to `state_bytes`."""
         setting = self.setting
         postmaster = int((setting.work / "postgres/data/postmaster.pid").read_text().split()[0])
+        state = self.variables.get("SOUVERAIN_STATE")
         return [
             processor_seconds(self.pids),
             processor_seconds([postmaster]),
             float(setting.ask(self.source, "SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_user_tables")),
             sum(volume.stat().st_size for volume in setting.work.glob("s3/bench_*.dat")),
             float(setting.ask(self.source, "SELECT pg_current_wal_insert_lsn() - '0/0'")),
+            *(float(setting.ask(state, query)) if state else 0 for query in (COMMITS, STATE_BYTES)),
         ]
 
     def measure(self, label: str, *, share: float | None = None, has_changes: bool = True) -> Round:
@@ -183,16 +190,18 @@ class Service:
             seconds = time.monotonic() - began
         finally:
             watcher.finish()
-        own, database, rows, bucket, wal = (after - earlier for after, earlier in zip(self.counters(), before, strict=True))
+        after = self.counters()
+        own, database, rows, bucket, wal, commits, state = (now - earlier for now, earlier in zip(after, before, strict=True))
         self.settle()
         checks = processor_seconds(self.pids) - before[0] - own
         print(
             f"{self.name}, {len(self.servers)} running, {label}: {seconds:.1f} s; processor {own:.1f} s and then {checks:.1f} s, "
             f"PostgreSQL {database:.1f} s; {rows:,.0f} rows read; {watcher.peak_mib:.0f} MiB; "
-            f"for each tenant {bucket / self.tenants:,.0f} bytes to the bucket, and {wal / self.tenants:,.0f} of WAL",
+            f"for each tenant {bucket / self.tenants:,.0f} bytes to the bucket, {wal / self.tenants:,.0f} of WAL, "
+            f"{commits / self.tenants:.1f} commits, and {after[-1] / self.tenants:,.0f} bytes of state ({state / self.tenants:+,.0f})",
             flush=True,
         )
-        return Round(seconds, own, database, rows, bucket, wal, watcher.peak_mib, checks)
+        return Round(seconds, own, database, rows, bucket, wal, commits, state, watcher.peak_mib, checks)
 
     def later_round(self, servers: int, share: float | None = None) -> Round:
         """Starts new servers for each round: with several, a tenant seldom meets the same cache again."""
