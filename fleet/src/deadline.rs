@@ -2,12 +2,9 @@
 
 use std::{
     io,
-    sync::{
-        Arc, Once,
-        atomic::{AtomicBool, Ordering::SeqCst},
-    },
+    sync::{Arc, Once, OnceLock},
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use signal_hook::{
@@ -20,7 +17,10 @@ use crate::restart;
 /// Time for the drain and the last commit. Kubernetes kills a container after 30 s.
 const STOP_TIMEOUT: Duration = Duration::from_secs(23);
 
-static IS_STOPPING: AtomicBool = AtomicBool::new(false);
+/// Time after which optional work must end, so that the server exits by itself.
+const TIDYING_TIMEOUT: Duration = Duration::from_secs(21);
+
+static SIGNALLED: OnceLock<Instant> = OnceLock::new();
 
 /// Watches for signals. Until the caller completes the result, a signal ends the process at once.
 pub(crate) fn watch() -> io::Result<Arc<Once>> {
@@ -29,7 +29,7 @@ pub(crate) fn watch() -> io::Result<Arc<Once>> {
     let shared = opening.clone();
     thread::spawn(move || {
         signals.forever().next();
-        IS_STOPPING.store(true, SeqCst);
+        SIGNALLED.get_or_init(Instant::now);
         if !shared.is_completed() {
             restart::fail("the server was stopped before it had opened the state");
         }
@@ -43,5 +43,11 @@ pub(crate) fn watch() -> io::Result<Arc<Once>> {
 }
 
 pub(crate) fn is_stopping() -> bool {
-    IS_STOPPING.load(SeqCst)
+    SIGNALLED.get().is_some()
+}
+
+pub(crate) fn has_time_to_tidy() -> bool {
+    SIGNALLED
+        .get()
+        .is_none_or(|time| time.elapsed() < TIDYING_TIMEOUT)
 }

@@ -61,9 +61,16 @@ impl CacheDirectory {
         !self.canaries.iter().all(|canary| canary.exists())
     }
 
-    pub(crate) fn remove(&self) {
-        // The next process deletes what remains.
-        let _ = remove(&self.root);
+    /// Deletes homes for as long as `has_time` returns true. Thousands of them can take longer than a server may take to stop.
+    pub(crate) fn remove(&self, has_time: impl Fn() -> bool) {
+        if let Err(error) = remove(&self.root, has_time)
+            && error.kind() == io::ErrorKind::TimedOut
+        {
+            tracing::warn!(
+                "the next start deletes the rest of the cache in {}",
+                self.root.display()
+            );
+        }
     }
 }
 
@@ -72,10 +79,16 @@ pub(crate) fn create_private(path: &Path) -> io::Result<()> {
 }
 
 /// Deletes the tag after the homes, so that an interrupted deletion is continued.
-fn remove(root: &Path) -> io::Result<()> {
-    for name in [SERVER, TENANTS] {
-        let _ = fs::remove_dir_all(root.join(name));
+fn remove(root: &Path, has_time: impl Fn() -> bool) -> io::Result<()> {
+    let _ = fs::remove_dir_all(root.join(SERVER));
+    let tenants = root.join(TENANTS);
+    for home in fs::read_dir(&tenants).into_iter().flatten().flatten() {
+        if !has_time() {
+            return Err(io::ErrorKind::TimedOut.into());
+        }
+        let _ = fs::remove_dir_all(home.path());
     }
+    let _ = fs::remove_dir_all(tenants);
     fs::remove_dir_all(root)
 }
 
@@ -88,7 +101,7 @@ fn remove_if_abandoned(root: &Path) -> io::Result<()> {
     {
         let lock = File::open(root)?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive)?;
-        remove(root)?;
+        remove(root, || true)?;
     }
     Ok(())
 }
@@ -130,6 +143,23 @@ mod tests {
         let dead = CacheDirectory::create(parent.path()).unwrap().root;
         CacheDirectory::create(parent.path()).unwrap();
         assert!(foreign.exists() && !alive.is_wiped() && !dead.exists());
+    }
+
+    #[test]
+    fn leaves_to_the_next_process_what_it_has_no_time_to_delete() {
+        let parent = tempfile::tempdir().unwrap();
+        let cache = CacheDirectory::create(parent.path()).unwrap();
+        let root = cache.root.clone();
+        let tenants = root.join(TENANTS);
+        for name in ["a", "b", "c"] {
+            create_private(&tenants.join(name).join("log")).unwrap();
+        }
+        let homes = || fs::read_dir(&tenants).unwrap().count();
+        cache.remove(|| homes() == 3);
+        assert_eq!(homes(), 2);
+        drop(cache);
+        CacheDirectory::create(parent.path()).unwrap();
+        assert!(!root.exists());
     }
 
     #[test]

@@ -15,7 +15,8 @@ use sql::{Connection, FromValue, Row, params, shared::Pool};
 use store::backing::unavailable;
 
 use crate::{
-    directory::CacheDirectory, keys::random_id, lock, marks::Mark, pool::PostgresPool, restart,
+    deadline, directory::CacheDirectory, keys::random_id, lock, marks::Mark, pool::PostgresPool,
+    restart,
 };
 
 /// Time after a renewal at which others may end the session.
@@ -143,16 +144,16 @@ impl Session {
     /// Frees all leases at once, and deletes the cache.
     pub(crate) fn end(&self) {
         self.begin_to_end();
-        self.directory.remove();
+        self.directory.remove(deadline::has_time_to_tidy);
     }
 
     /// Gives up the cache with all that is not committed. A server starts anew, and a command fails.
     pub(crate) fn stop(&self, reason: &str) -> ! {
         self.begin_to_end();
-        if self.is_server && !crate::deadline::is_stopping() {
+        if self.is_server && !deadline::is_stopping() {
             restart::start_anew(reason);
         }
-        self.directory.remove();
+        self.directory.remove(deadline::has_time_to_tidy);
         restart::fail(reason)
     }
 
