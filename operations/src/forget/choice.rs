@@ -11,7 +11,7 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{Decision, Options, doubts, held, series};
+use super::{Decision, Options, doubts, held, series, undelivered};
 use crate::{
     Error, ErrorCode, Session,
     export::spared,
@@ -51,7 +51,11 @@ impl Options {
             thinning.default_reasons(&session.home()?, &listed)?
         } else {
             doubts::warn_of_clock(session, &rules, grouped, labels, command)?;
-            rules.apply(grouped, now, &TimeZone::system())
+            let mut reasons = rules.apply(grouped, now, &TimeZone::system());
+            if are_deliveries && self.series.is_none() {
+                undelivered::keep_displaced(session, &rules, now, grouped, &mut reasons)?;
+            }
+            reasons
         };
         if let Some(thinning) = &self.thinning {
             thinning.keep_days(&self.rules, &listed, &mut reasons);

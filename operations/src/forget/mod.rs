@@ -15,6 +15,7 @@ mod pins;
 mod rules;
 mod series;
 mod thinning;
+mod undelivered;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -114,6 +114,26 @@ fn failing_holder_of_a_tenant_fails_no_run() {
 }
 
 #[test]
+fn snapshot_without_a_delivery_takes_no_place_of_the_rules() {
+    let service = Service::new();
+    service.plan(&["--keep-last", "2"]);
+    service.run(&[]).delivered_to_all();
+    // A delivery takes this lock after its export.
+    let lock = service.sandbox.path("tenants/acme/delivery/account.lock");
+    fs::remove_file(&lock).expect("removes");
+    fs::create_dir(&lock).expect("creates");
+    service
+        .run(&[])
+        .ended(1, &["failed", "delivered", "delivered"]);
+    assert_eq!(service.snapshots("acme"), 2);
+    fs::remove_dir(&lock).expect("removes");
+    service.run(&[]).delivered_to_all();
+    assert_eq!(TENANTS.map(|name| service.snapshots(name)), [3, 2, 2]);
+    service.run(&[]).delivered_to_all();
+    assert_eq!(TENANTS.map(|name| service.snapshots(name)), [2, 2, 2]);
+}
+
+#[test]
 fn warning_keeps_the_old_snapshots_of_its_tenant_only() {
     let service = Service::new();
     let sandbox = &service.sandbox;
