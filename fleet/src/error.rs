@@ -55,7 +55,9 @@ impl FleetError {
             }
             Self::NoPrivilege => "Make that user the owner of the database.",
             Self::NoBucket => "Add --blocks s3://BUCKET/PREFIX.",
-            Self::OtherBucket(_) => "Leave out --blocks, or check --state.",
+            Self::OtherBucket(_) => {
+                "Leave out --blocks, or check --state. A new state needs an empty database."
+            }
             Self::BucketInUse => {
                 "Check --state, or restore that database from its backup. A new state needs a new prefix."
             }
