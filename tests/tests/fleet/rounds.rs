@@ -209,27 +209,33 @@ fn each_tenant_gets_its_own_rows_once_whoever_dies() {
 
 #[test]
 #[ignore = "long: starts PostgreSQL and SeaweedFS"]
-fn small_snapshot_commits_with_its_export_entry_and_the_delivery_once_more() {
-    let fleet = by_column();
-    let version = |file: &str| -> u64 {
+fn small_snapshot_commits_with_its_export_entry() {
+    let fleet = Fleet::stopped(1);
+    let application = "CREATE TABLE tenants (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO tenants VALUES (1, 'acme')";
+    fleet.sandbox.sqlite("app.sqlite", application);
+    fleet.ok("init");
+    fleet.run_in("node", "init").succeeded();
+    fleet.ok("plan add p sqlite:app.sqlite --each-tenant tenants.id");
+    fleet.ok("tenant add acme --id 1 --to node/recipients.txt");
+    let version = |files: &str| -> u64 {
         let query = format!(
-            "SELECT files.version FROM souverain.files JOIN souverain.homes ON id = home WHERE path = 'tenants/t7' AND name = '{file}'"
+            "SELECT max(files.version) FROM souverain.files JOIN souverain.homes ON id = home WHERE path = 'tenants/acme' AND name LIKE '{files}'"
         );
         fleet.sql(&query).parse().expect("a number")
     };
-    fleet.ok("run p --only t7");
-    let before = version("log/own/checkpoint");
-    let app = fleet.postgres.url("app");
+    fleet.ok("run p");
+    let before = version("%");
     fleet
-        .postgres
-        .psql(&app, "UPDATE notes SET body = body || ' changed'");
-    fleet.ok("run p --only t7");
+        .sandbox
+        .sqlite("app.sqlite", "UPDATE tenants SET name = 'Acme'");
+    fleet.ok("run p");
+    assert_eq!(version("objects/%"), before + 1);
     // The entry of the export has these details.
     assert_eq!(version("clear-details.jsonl"), before + 1);
-    assert_eq!(version("catalog"), before + 1);
-    assert_eq!(version("log/own/checkpoint"), before + 2);
+    // The result of the verification and the entry of the delivery follow.
+    assert_eq!(version("%"), before + 3);
     // A command has an empty cache.
-    fleet.ok("--home /:state/tenants/t7 verify --all -i node/identity.txt");
+    fleet.ok("--home /:state/tenants/acme import latest -i node/identity.txt --into restored");
 }
 
 #[test]
