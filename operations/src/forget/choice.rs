@@ -43,8 +43,8 @@ impl Options {
             None => "repeat the command with `--accept-gap`".to_owned(),
         };
         let command = self.series.is_none().then_some(&*command);
-        let are_deliveries = self.series.is_some()
-            || (self.plan.is_some() && tlog::hosted::is_hosted(session.open_home()?.path()));
+        let is_hosted = self.series.is_none() && tlog::hosted::is_hosted(&session.home()?);
+        let are_deliveries = self.series.is_some() || (self.plan.is_some() && is_hosted);
         let widened = are_deliveries.then(|| series::widened(&listed, &rules));
         let grouped = widened.as_ref().unwrap_or(&listed);
         let mut reasons = if let Some(thinning) = self.default_rules() {
@@ -52,7 +52,7 @@ impl Options {
         } else {
             doubts::warn_of_clock(session, &rules, grouped, labels, command)?;
             let mut reasons = rules.apply(grouped, now, &TimeZone::system());
-            if are_deliveries && self.series.is_none() {
+            if is_hosted {
                 undelivered::keep_displaced(session, &rules, now, grouped, &mut reasons)?;
             }
             reasons

@@ -113,11 +113,8 @@ fn failing_holder_of_a_tenant_fails_no_run() {
     assert_eq!(service.snapshots("acme"), 1);
 }
 
-#[test]
-fn snapshot_without_a_delivery_takes_no_place_of_the_rules() {
-    let service = Service::new();
-    service.plan(&["--keep-last", "2"]);
-    service.run(&[]).delivered_to_all();
+/// Runs a round in which the first tenant gets a snapshot, but no delivery.
+fn run_without_delivering(service: &Service) {
     // A delivery takes this lock after its export.
     let lock = service.sandbox.path("tenants/acme/delivery/account.lock");
     fs::remove_file(&lock).expect("removes");
@@ -125,8 +122,33 @@ fn snapshot_without_a_delivery_takes_no_place_of_the_rules() {
     service
         .run(&[])
         .ended(1, &["failed", "delivered", "delivered"]);
-    assert_eq!(service.snapshots("acme"), 2);
     fs::remove_dir(&lock).expect("removes");
+}
+
+#[test]
+fn snapshot_without_a_delivery_takes_no_place_of_rules_given_by_hand() {
+    let service = Service::new();
+    service.plan(&[]);
+    service.run(&[]).delivered_to_all();
+    service.run(&[]).delivered_to_all();
+    run_without_delivering(&service);
+    service.as_tenant("acme", &["forget", "--keep-last", "2", "--yes"]);
+    assert_eq!(service.snapshots("acme"), 3);
+    // The newest delivery stays beside the newer snapshot.
+    service.as_tenant("acme", &["forget", "--keep-last", "1", "--yes"]);
+    assert_eq!(service.snapshots("acme"), 2);
+    service.run(&[]).delivered_to_all();
+    service.as_tenant("acme", &["forget", "--keep-last", "1", "--yes"]);
+    assert_eq!(service.snapshots("acme"), 1);
+}
+
+#[test]
+fn snapshot_without_a_delivery_takes_no_place_of_the_rules() {
+    let service = Service::new();
+    service.plan(&["--keep-last", "2"]);
+    service.run(&[]).delivered_to_all();
+    run_without_delivering(&service);
+    assert_eq!(service.snapshots("acme"), 2);
     service.run(&[]).delivered_to_all();
     assert_eq!(TENANTS.map(|name| service.snapshots(name)), [3, 2, 2]);
     service.run(&[]).delivered_to_all();
