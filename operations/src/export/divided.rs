@@ -246,7 +246,7 @@ impl Divided<'_> {
         let mut missing_files = MissingFiles::default();
         if let (Some(root), false) = (report.root, options.dry_run) {
             report::add_to_log(session, &report, &root);
-            // In a shared state, the caller first marks the snapshot, so that one commit stores all.
+            // In a shared state, the caller first marks and verifies the snapshot, so that one commit stores all.
             if store::backing::of(home.path()).is_none() {
                 session.record_export()?;
             }

@@ -232,8 +232,10 @@ fn small_snapshot_commits_with_its_export_entry() {
     assert_eq!(version("objects/%"), before + 1);
     // The entry of the export has these details.
     assert_eq!(version("clear-details.jsonl"), before + 1);
-    // The result of the verification and the entry of the delivery follow.
-    assert_eq!(version("%"), before + 3);
+    // The index has the result of the verification.
+    assert_eq!(version("catalog"), before + 1);
+    // The entry of the delivery follows.
+    assert_eq!(version("%"), before + 2);
     // A command has an empty cache.
     fleet.ok("--home /:state/tenants/acme import latest -i node/identity.txt --into restored");
 }

@@ -287,14 +287,16 @@ impl<'a, 'b> SecondPass<'a, 'b> {
             };
             turn.check(session, cause, mark())?;
         }
+        let failed = self.plan.verify.clone().and_then(|mut options| {
+            // The server has no key to a delivery.
+            options.keyless = true;
+            options.keys = KeyOptions::default();
+            let verified = verify::run_in_store(session, &options, &store, root);
+            verified.is_err().then_some(options)
+        });
+        // In a shared state, this commits the snapshot and the result of its verification too.
         turn.check(session, cause, session.record_export())?;
-        let Some(mut options) = self.plan.verify.clone() else {
-            return Some((root, export));
-        };
-        // The server has no key to a delivery.
-        options.keyless = true;
-        options.keys = KeyOptions::default();
-        if verify::run_in_store(session, &options, &store, root).is_err() {
+        if let Some(mut options) = failed {
             drop(store);
             // This records the damage. Another sample could miss it.
             options.sample = None;
