@@ -52,8 +52,13 @@ impl Options {
         } else {
             doubts::warn_of_clock(session, &rules, grouped, labels, command)?;
             let mut reasons = rules.apply(grouped, now, &TimeZone::system());
-            if is_hosted {
-                undelivered::keep_displaced(session, &rules, now, grouped, &mut reasons)?;
+            if is_hosted && reasons.iter().any(Vec::is_empty) {
+                let home = session.open_home()?;
+                let deliveries = session.account(&home).history()?.deliveries;
+                undelivered::keep_displaced(&deliveries, &rules, now, grouped, &mut reasons);
+                if self.plan.is_none() && !self.all {
+                    undelivered::keep_newest(&deliveries, grouped, &mut reasons);
+                }
             }
             reasons
         };

@@ -135,10 +135,31 @@ fn snapshot_without_a_delivery_takes_no_place_of_rules_given_by_hand() {
     service.as_tenant("acme", &["forget", "--keep-last", "2", "--yes"]);
     assert_eq!(service.snapshots("acme"), 3);
     // The newest delivery stays beside the newer snapshot.
-    service.as_tenant("acme", &["forget", "--keep-last", "1", "--yes"]);
+    let decisions = service.as_tenant("acme", &["forget", "--keep-last", "1", "--yes"]);
+    assert!(
+        decisions.contains("last 1 of the deliveries"),
+        "{decisions}"
+    );
     assert_eq!(service.snapshots("acme"), 2);
     service.run(&[]).delivered_to_all();
     service.as_tenant("acme", &["forget", "--keep-last", "1", "--yes"]);
+    assert_eq!(service.snapshots("acme"), 1);
+}
+
+#[test]
+fn rules_given_by_hand_keep_the_newest_delivery_of_each_plan() {
+    let service = Service::new();
+    service.plan(&[]);
+    let add = ["plan", "add", "weekly", "sqlite:saas.sqlite"];
+    let tenants = ["--tenants", "tenants"];
+    service.sandbox.ok(&[&add[..], &tenants, &EACH].concat());
+    for plan in ["weekly", "weekly", "nightly"] {
+        service.sandbox.ok(&["run", plan]);
+    }
+    let decisions = service.as_tenant("acme", &["forget", "--keep-last", "1", "--yes"]);
+    assert!(decisions.contains("of the plan weekly"), "{decisions}");
+    assert_eq!(service.snapshots("acme"), 2);
+    service.as_tenant("acme", &["forget", "--keep-last", "1", "--all", "--yes"]);
     assert_eq!(service.snapshots("acme"), 1);
 }
 
