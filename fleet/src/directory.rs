@@ -67,8 +67,9 @@ impl CacheDirectory {
             && error.kind() == io::ErrorKind::TimedOut
         {
             tracing::warn!(
-                "the next start deletes the rest of the cache in {}",
-                self.root.display()
+                "the next start deletes the rest of the cache below {}",
+                // Messages would call the root itself `/:state`.
+                self.root.parent().unwrap_or(&self.root).display()
             );
         }
     }

@@ -45,7 +45,9 @@ impl FleetError {
             Self::ShortSecret => {
                 "Make one with `openssl rand -hex 32`, and keep a copy: nothing opens the state without it."
             }
-            Self::WrongSecret => "Give every server and command the same SOUVERAIN_STATE_SECRET.",
+            Self::WrongSecret => {
+                "Give every server and command the same secret. --state-secret-file wins over SOUVERAIN_STATE_SECRET."
+            }
             Self::LaterState { .. } => "Upgrade this program.",
             Self::ForeignDatabase(_) => {
                 "Give --state an empty database of its own. A restore of the application would take the logs back with it."
@@ -56,7 +58,7 @@ impl FleetError {
             Self::NoPrivilege => "Make that user the owner of the database.",
             Self::NoBucket => "Add --blocks s3://BUCKET/PREFIX.",
             Self::OtherBucket(_) => {
-                "Leave out --blocks, or check --state. A new state needs an empty database."
+                "Leave out --blocks and SOUVERAIN_BLOCKS, or check --state. A new state needs an empty database."
             }
             Self::BucketInUse => {
                 "Check --state, or restore that database from its backup. A new state needs a new prefix."
