@@ -107,6 +107,7 @@ class Service:
                 self.call("tenants", {"name": f"t{tenant}", "tenant_id": str(tenant), "recipients": recipients})
             # With a plan, each new tenant would be looked up in the source.
             self.run("plan", "add", "nightly", self.source, "--each-tenant", "tenants.id")
+        with self.running(1):
             self.first = self.measure("first")
 
     def run(self, *arguments: str) -> str:
