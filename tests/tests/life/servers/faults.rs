@@ -291,7 +291,7 @@ impl Life {
             note(format_args!("the outage has failed the round: {failure}"));
             self.expect_alarm();
             self.expect_no_harm();
-            self.healthy_round();
+            self.continue_round(job);
             self.expect_calm(1);
         } else {
             self.expect_health();

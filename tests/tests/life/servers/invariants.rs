@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fs};
 use serde_json::Value;
 use souverain_tests::program::{CommandOutput, note};
 
-use super::{Life, wait_for};
+use super::{Life, Round, wait_for};
 use crate::life::{
     application,
     event::index,
@@ -141,12 +141,19 @@ impl Life {
             .filter(|entry| entry["action"] == "deliver" && entry["outcome"] == "ok")
             .filter_map(|entry| entry["session"].as_str())
             .collect();
+        let is_logged = |job: &String| logged.contains(&job.as_str());
+        let is_due =
+            |round: &Round| round.is_complete && !round.continues.as_ref().is_some_and(is_logged);
         let expected: Vec<&str> = self
             .rounds
             .iter()
-            .filter(|round| round.is_complete || logged.contains(&round.job.as_str()))
+            .filter(|round| is_due(round) || is_logged(&round.job))
             .map(|round| round.job.as_str())
             .collect();
+        let is_skipped = |round: &&Round| round.is_complete && !is_logged(&round.job);
+        for round in self.rounds.iter().filter(is_skipped) {
+            note(format_args!("{} has skipped {}", round.job, customer.name));
+        }
         assert_eq!(
             logged, expected,
             "green means arrived: a delivery to {} is lost or doubled",

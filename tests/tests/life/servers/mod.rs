@@ -53,6 +53,8 @@ struct Round {
     job: String,
     /// False if the round has failed, or if a restore has undone it.
     is_complete: bool,
+    /// Job of the round before, if an outage has broken it off. Its tenants need no second delivery.
+    continues: Option<String>,
 }
 
 /// Each life has each fault once. `FLEET_SEEDS=7..8` and `FLEET_FAULTS=Kill,Pause` replay a failure.
@@ -157,6 +159,18 @@ impl Life {
         self.expect_health();
     }
 
+    /// Runs the round after one that has failed. It gets no new rows, because it can skip the tenants that have their delivery.
+    fn continue_round(&mut self, failed: &str) {
+        let job = self.start_round();
+        assert_eq!(
+            self.finish_round(&job),
+            None,
+            "red means act: a round fails after the outage"
+        );
+        self.rounds.last_mut().expect("it has just run").continues = Some(failed.to_owned());
+        self.expect_health();
+    }
+
     fn add_rows(&mut self) {
         for customer in 0..self.model.customers.len() {
             self.model.give(customer, "order");
@@ -182,6 +196,7 @@ impl Life {
         self.rounds.push(Round {
             job: job.to_owned(),
             is_complete,
+            continues: None,
         });
         (!is_complete).then(|| ended["failure"].to_string())
     }
