@@ -42,6 +42,7 @@ pub(super) fn take(
             take_subscribers(sql, name, &known, facts)?;
             take_promises(sql, name, facts)?;
             take_deliveries(sql, name, &facts.news)?;
+            take_forgotten(sql, name, &facts.news)?;
             take_receipts(sql, name, &facts.news)?;
             fresh::end_unserved(sql, name)?;
             (false, None)
@@ -257,6 +258,18 @@ fn take_deliveries(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
         trim(sql, name, plan)?;
     }
     Ok(())
+}
+
+/// Notes the plans whose newest delivery the home no longer has.
+fn take_forgotten(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
+    if news.forgotten.is_empty() {
+        return Ok(());
+    }
+    let roots = Vec::from_iter(news.forgotten.iter().map(ToString::to_string));
+    sql.run(
+        "UPDATE plans SET cid = NULL WHERE tenant = ?1 AND CAST(?2 AS TEXT) LIKE '%' || cid || '%'",
+        (name, roots.join(" ")),
+    )
 }
 
 fn take_receipts(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {

@@ -63,6 +63,10 @@ pub(super) struct News {
     /// Receipts with the entry that they confirm, and the time of their arrival.
     pub(super) receipts: Vec<(Cid, Receipt, u64)>,
     pub(super) subscribers: BTreeMap<Fingerprint, Subscriber>,
+    /// Forgotten snapshots that can be the newest delivery of a plan.
+    pub(super) forgotten: Vec<Cid>,
+    /// True if the reading began with the first entry, and so knows all deliveries.
+    is_whole: bool,
     unverified_receipts: VecDeque<EntryFields>,
 }
 
@@ -175,10 +179,13 @@ fn read_log(
 
 impl News {
     fn read(log: &LogReader, from: u64) -> Result<Self> {
-        let mut news = Self::default();
+        let mut news = Self {
+            is_whole: from == 0,
+            ..Self::default()
+        };
         let size = log.head().size;
         // Most entries need no parsing, and most readings no keys.
-        let words = ["deliver", "promise", "subscribe"].map(memmem::Finder::new);
+        let words = ["deliver", "promise", "subscribe", "forget"].map(memmem::Finder::new);
         let mut keys = None;
         for first in (from..size).step_by(BUNDLE_WIDTH as usize) {
             let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
@@ -218,6 +225,13 @@ impl News {
             push_bounded(newest, delivery, PERIODS + 1);
         } else if fields.action == Action::DELIVER_RECEIPT {
             push_bounded(&mut self.unverified_receipts, fields.clone(), RECEIPTS_MAX);
+        } else if fields.action == Action::FORGET {
+            let is_newest = |root: &Cid| {
+                let mut newest = self.deliveries.values().filter_map(|(_, all)| all.back());
+                newest.any(|one| one.root == *root)
+            };
+            let roots = fields.subject.iter().copied();
+            (self.forgotten).extend(roots.filter(|root| !self.is_whole || is_newest(root)));
         } else if fields.action == Action::PROMISE
             && let Some((plan, promise)) = Promise::parse(&fields.subject)
         {

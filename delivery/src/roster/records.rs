@@ -167,6 +167,7 @@ pub struct PlanRecord {
     pub deliveries: u64,
     /// Time of the newest delivery.
     pub delivered_ms: Option<u64>,
+    /// Snapshot of the newest delivery, unless it was forgotten.
     pub cid: Option<String>,
     /// True if the newest delivery has a receipt.
     pub is_received: bool,
@@ -246,6 +247,12 @@ impl PlanRecord {
     #[must_use]
     pub fn current_ms(&self) -> Option<u64> {
         self.freshness.map(|one| one.current_ms)
+    }
+
+    /// Returns true if the plan has a promise, and its newest delivery was forgotten.
+    #[must_use]
+    pub fn has_lost_delivery(&self) -> bool {
+        self.promise.is_some() && self.delivered_ms.is_some() && self.cid.is_none()
     }
 
     #[must_use]

@@ -125,6 +125,17 @@ impl Tenant {
                 since_ms: plan.attempt.as_ref().map(|attempt| attempt.time_ms),
                 ..TenantStatus::failed(State::Failed, failure.clone())
             },
+            _ if plan.has_lost_delivery() => TenantStatus {
+                cause: Some(Cause::Damage),
+                hint: retry(),
+                ..TenantStatus::new(
+                    State::Failed,
+                    format!(
+                        "the newest delivery of the plan {} was forgotten",
+                        plan.plan
+                    ),
+                )
+            },
             (_, Some(due_ms)) if plan.is_overdue(now_ms) => TenantStatus {
                 cause: Some(Cause::Overdue),
                 hint: retry(),
@@ -292,7 +303,7 @@ pub(super) fn retry_hint(plan: &PlanRecord, only: Option<&str>) -> String {
     match failure.map(|failure| &failure.hint) {
         Some(Some(hint)) => format!("{hint}; {run} tries again"),
         Some(None) => format!("{run} tries again"),
-        None if plan.freshness.is_some() => format!(
+        None if plan.freshness.is_some() && !plan.has_lost_delivery() => format!(
             "{run} delivers now, and `souverain serve` repeats that; if rounds take too long, raise the plan's `max-age`"
         ),
         None => format!("{run} delivers now"),

@@ -101,7 +101,7 @@ impl Options {
         Ok(decisions)
     }
 
-    /// Returns the named snapshots. Fails if they include the newest data of a source.
+    /// Returns the named snapshots. Fails if they include the newest data of a source, or the newest delivery of a plan.
     fn named(
         &self,
         session: &Session,
@@ -147,6 +147,11 @@ impl Options {
                         .with_hint("add `--all` to forget it anyway; nothing was forgotten"),
                 );
             }
+        }
+        if !self.all && tlog::hosted::is_hosted(&session.home()?) {
+            let home = session.open_home()?;
+            let deliveries = session.account(&home).history()?.deliveries;
+            undelivered::refuse_newest(&deliveries, snapshots, &roots)?;
         }
         let decisions = roots.into_iter().map(|root| {
             let listed = snapshots.iter().find(|listed| listed.root == root);

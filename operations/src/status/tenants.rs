@@ -100,8 +100,11 @@ impl Hosted {
             let record = status.tenant.plan(plan);
             status.severity == Severity::Problem
                 && (status.plan.as_ref().is_none_or(|named| named == plan)
-                    || record
-                        .is_some_and(|one| failure_cause(one).is_some() || one.is_overdue(now_ms)))
+                    || record.is_some_and(|one| {
+                        failure_cause(one).is_some()
+                            || one.is_overdue(now_ms)
+                            || one.has_lost_delivery()
+                    }))
         })
     }
 

@@ -3,13 +3,35 @@
 use delivery::{DeliveryError, History, format::wire::Refusal, history::Delivery};
 
 use super::receive::Receiver;
-use crate::Error;
+use crate::{Error, text::Printable};
 
 impl Receiver<'_, '_> {
     /// Returns true if the server declares a restore that can have lost a delivery.
     pub(super) fn may_be_lost(&self, history: &History, delivery: &Delivery) -> bool {
         self.client.is_at_server()
             && (history.resumed > Some(delivery.seq) || self.subscription.standing.is_held)
+    }
+
+    /// Warns if a delivery that the server no longer has is the newest of a plan with a promise.
+    pub(super) fn warn_if_irreplaceable(
+        &self,
+        history: &History,
+        delivery: &Delivery,
+    ) -> Result<(), Error> {
+        let Delivery { plan, root, .. } = delivery;
+        let newest = history.deliveries.iter().rfind(|one| one.plan == *plan);
+        let promised = history.promises.iter().rfind(|one| one.plan == *plan);
+        if !self.client.is_at_server()
+            || newest.is_some_and(|newest| newest.seq != delivery.seq)
+            || promised.is_none_or(|last| last.promise.is_none())
+        {
+            return Ok(());
+        }
+        let text = format!(
+            "the server no longer has {root}, the newest delivery of the plan {}; ask the operator for a new one",
+            Printable(plan)
+        );
+        self.session.warn("delivery-skipped", text)
     }
 
     /// Warns of a delivery, which stays wanted until a later one arrives. It gets no receipt, and keeps no promise.

@@ -175,7 +175,10 @@ impl Receiver<'_, '_> {
                     | DeliveryError::Invalid(_)
                     | DeliveryError::Mirror(MirrorError::Damaged(_)),
                 ) if missed.contains(&delivery.seq) => {}
-                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => gone += 1,
+                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => {
+                    gone += 1;
+                    self.warn_if_irreplaceable(history, delivery)?;
+                }
                 Err(
                     error @ (DeliveryError::Refused(Refusal::Damaged)
                     | DeliveryError::Invalid(_)

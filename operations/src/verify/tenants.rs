@@ -175,7 +175,7 @@ fn verify(
     let promised = tenant
         .plans
         .iter()
-        .find(|plan| plan.promise.is_some() && plan.cid.is_some());
+        .find(|plan| plan.promise.is_some() && plan.delivered_ms.is_some());
     let again = promised.filter(|_| is_served(tenant)).map(|plan| {
         format!(
             "`souverain run {} --only {}` makes a new delivery",

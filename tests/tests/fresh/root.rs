@@ -268,6 +268,37 @@ fn forced_restore_keeps_the_short_promise_but_not_the_time_of_a_lost_delivery() 
     at(&server, 26, "status").succeeded();
 }
 
+#[test]
+fn idle_tenant_whose_delivery_was_forgotten_gets_a_new_one() {
+    let server = with_two_tenants();
+    let forget = "--home tenants/acme forget latest --all --yes";
+    at(&server, 0, forget).succeeded();
+    at(&server, 0, "status").exited(1, "plan live was forgotten");
+    at(&server, 0, "run live").succeeded();
+    at(&server, 0, "status").succeeded();
+    let listed = server.objects(&["--home", "tenants/acme", "list", "--json"]);
+    assert_eq!(listed.len(), 1);
+}
+
+#[test]
+fn node_is_warned_of_a_forgotten_delivery_beside_that_of_another_plan() {
+    let (server, _serving, node) = with_node();
+    let listed = server.objects(&["--home", "tenants/acme", "list", "--json"]);
+    let cid = listed[0]["cid"].as_str().expect("has a CID");
+    for line in [
+        "plan add other sqlite:app.db --each-tenant tenants.id",
+        "run other",
+        &format!("--home tenants/acme forget {cid} --all --yes"),
+    ] {
+        at(&server, 0, line).succeeded();
+    }
+    at(&node, 0, "sync").exited(1, "the newest delivery of the plan live");
+    assert_eq!(node.snapshot_cids().len(), 1);
+    at(&server, 0, "run live").succeeded();
+    at(&node, 0, "sync").succeeded();
+    assert_eq!(node.snapshot_cids().len(), 2);
+}
+
 /// Returns a running server with one delivery, and a node that has not fetched it.
 fn with_node() -> (Sandbox, RunningAgent, Sandbox) {
     let server = without_tenants();

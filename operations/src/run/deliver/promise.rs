@@ -3,7 +3,7 @@
 use cid::Cid;
 use delivery::{
     Promise, rollback,
-    roster::{Cause, Roster, StopKind, Tenant},
+    roster::{Cause, PlanRecord, Roster, StopKind, Tenant},
 };
 use snapshot::catalog;
 use store::{Store, backing};
@@ -134,6 +134,7 @@ impl FirstPass<'_> {
             && let Some(newest) = account.newest(plan)?
             && is_of_round(Uuid::from_bytes(newest.session))
             && !Store::has_seen_damage(home.path())
+            && !(turn.tenant.plan(plan)).is_some_and(PlanRecord::has_lost_delivery)
         {
             turn.report.outcome = Outcome::DeliveredBefore;
             turn.next = Step::Copy(newest.root);

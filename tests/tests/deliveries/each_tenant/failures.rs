@@ -163,6 +163,62 @@ fn rules_given_by_hand_keep_the_newest_delivery_of_each_plan() {
     assert_eq!(service.snapshots("acme"), 1);
 }
 
+/// Returns the CIDs in the home of the first tenant, oldest first.
+fn cids(service: &Service) -> Vec<String> {
+    let listed = ["--home", "tenants/acme", "list", "--json"];
+    let listed = service.sandbox.objects(&listed).into_iter();
+    listed
+        .map(|one| one["cid"].as_str().expect("has a CID").to_owned())
+        .collect()
+}
+
+#[test]
+fn newest_delivery_of_a_plan_is_forgotten_only_with_all_and_then_missed() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    service.plan(&[]);
+    let add = ["plan", "add", "weekly", "sqlite:saas.sqlite"];
+    sandbox.ok(&[&add[..], &["--tenants", "tenants"], &EACH].concat());
+    for plan in ["weekly", "weekly", "nightly"] {
+        sandbox.ok(&["run", plan]);
+    }
+    let cids = cids(&service);
+    let forget = |cid: &str, more: &[&str]| {
+        sandbox.run(&[&["--home", "tenants/acme", "forget", cid, "--yes"], more].concat())
+    };
+    forget(&cids[1], &[]).exited(1, "newest of the deliveries of the plan weekly");
+    forget(&cids[0], &[]).succeeded();
+    sandbox.ok(&["status"]);
+
+    forget(&cids[1], &["--all"]).succeeded();
+    let is_missed = || {
+        let status = sandbox.run(&["status"]);
+        status
+            .exited(1, "acme: the newest delivery of the plan weekly")
+            .assert_stderr_has("souverain run weekly --only acme");
+    };
+    is_missed();
+    // Neither the other plan nor a new roster hides the loss.
+    sandbox.ok(&["run", "nightly"]);
+    is_missed();
+    fs::remove_file(sandbox.home().join("delivery/roster.sqlite")).expect("removes");
+    is_missed();
+    sandbox.ok(&["run", "weekly", "--only", "acme"]);
+    sandbox.ok(&["status"]);
+}
+
+#[test]
+fn snapshot_without_a_delivery_does_not_hide_the_newest_delivery() {
+    let service = Service::new();
+    service.plan(&[]);
+    service.run(&[]).delivered_to_all();
+    run_without_delivering(&service);
+    let delivered = &cids(&service)[0];
+    let forget = ["--home", "tenants/acme", "forget", delivered, "--yes"];
+    (service.sandbox.run(&forget)).exited(1, "of the plan nightly");
+    assert_eq!(service.snapshots("acme"), 2);
+}
+
 #[test]
 fn snapshot_without_a_delivery_takes_no_place_of_the_rules() {
     let service = Service::new();
