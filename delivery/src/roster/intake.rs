@@ -260,16 +260,21 @@ fn take_deliveries(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
     Ok(())
 }
 
-/// Notes the plans whose newest delivery the home no longer has.
+/// Notes the plans whose newest delivery the home no longer has, or has again.
 fn take_forgotten(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {
-    if news.forgotten.is_empty() {
-        return Ok(());
+    const FORGOTTEN: &str =
+        "UPDATE plans SET cid = NULL WHERE tenant = ?1 AND CAST(?2 AS TEXT) LIKE '%' || cid || '%'";
+    const IMPORTED: &str = "UPDATE plans SET cid = (SELECT d.cid FROM deliveries d
+            WHERE d.tenant = plans.tenant AND d.plan = plans.plan AND d.seq = plans.delivered_seq AND CAST(?2 AS TEXT) LIKE '%' || d.cid || '%')
+        WHERE tenant = ?1 AND cid IS NULL";
+    for (statement, wanted) in [(FORGOTTEN, false), (IMPORTED, true)] {
+        let roots = (news.is_present.iter()).filter(|(_, is_present)| **is_present == wanted);
+        let roots = Vec::from_iter(roots.map(|(root, _)| root.to_string()));
+        if !roots.is_empty() {
+            sql.run(statement, (name, roots.join(" ")))?;
+        }
     }
-    let roots = Vec::from_iter(news.forgotten.iter().map(ToString::to_string));
-    sql.run(
-        "UPDATE plans SET cid = NULL WHERE tenant = ?1 AND CAST(?2 AS TEXT) LIKE '%' || cid || '%'",
-        (name, roots.join(" ")),
-    )
+    Ok(())
 }
 
 fn take_receipts(sql: Sql<'_>, name: &str, news: &News) -> Result<()> {

@@ -63,8 +63,8 @@ pub(super) struct News {
     /// Receipts with the entry that they confirm, and the time of their arrival.
     pub(super) receipts: Vec<(Cid, Receipt, u64)>,
     pub(super) subscribers: BTreeMap<Fingerprint, Subscriber>,
-    /// Forgotten snapshots that can be the newest delivery of a plan.
-    pub(super) forgotten: Vec<Cid>,
+    /// Snapshots that can be the newest delivery of a plan: true if one was last imported from a file, and false if it was last forgotten.
+    pub(super) is_present: BTreeMap<Cid, bool>,
     /// True if the reading began with the first entry, and so knows all deliveries.
     is_whole: bool,
     unverified_receipts: VecDeque<EntryFields>,
@@ -185,7 +185,8 @@ impl News {
         };
         let size = log.head().size;
         // Most entries need no parsing, and most readings no keys.
-        let words = ["deliver", "promise", "subscribe", "forget"].map(memmem::Finder::new);
+        let words =
+            ["deliver", "promise", "subscribe", "forget", "car.import"].map(memmem::Finder::new);
         let mut keys = None;
         for first in (from..size).step_by(BUNDLE_WIDTH as usize) {
             let entries = log.entries(first..size.min(first + BUNDLE_WIDTH))?;
@@ -225,13 +226,15 @@ impl News {
             push_bounded(newest, delivery, PERIODS + 1);
         } else if fields.action == Action::DELIVER_RECEIPT {
             push_bounded(&mut self.unverified_receipts, fields.clone(), RECEIPTS_MAX);
-        } else if fields.action == Action::FORGET {
+        } else if fields.action == Action::FORGET || fields.action == Action::CAR_IMPORT {
             let is_newest = |root: &Cid| {
                 let mut newest = self.deliveries.values().filter_map(|(_, all)| all.back());
                 newest.any(|one| one.root == *root)
             };
             let roots = fields.subject.iter().copied();
-            (self.forgotten).extend(roots.filter(|root| !self.is_whole || is_newest(root)));
+            let roots = roots.filter(|root| !self.is_whole || is_newest(root));
+            let is_present = fields.action == Action::CAR_IMPORT;
+            self.is_present.extend(roots.map(|root| (root, is_present)));
         } else if fields.action == Action::PROMISE
             && let Some((plan, promise)) = Promise::parse(&fields.subject)
         {

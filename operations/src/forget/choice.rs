@@ -54,11 +54,12 @@ impl Options {
             let mut reasons = rules.apply(grouped, now, &TimeZone::system());
             if is_hosted && reasons.iter().any(Vec::is_empty) {
                 let home = session.open_home()?;
-                let deliveries = session.account(&home).history()?.deliveries;
+                let mut deliveries = session.account(&home).history()?.deliveries;
                 undelivered::keep_displaced(&deliveries, &rules, now, grouped, &mut reasons);
-                if self.plan.is_none() && !self.all {
-                    undelivered::keep_newest(&deliveries, grouped, &mut reasons);
-                }
+                // The rules of a plan also cover the deliveries of another one that have its name as a tag.
+                deliveries
+                    .retain(|one| self.plan.as_ref().map_or(!self.all, |own| one.plan != *own));
+                undelivered::keep_newest(&deliveries, grouped, &mut reasons);
             }
             reasons
         };
@@ -148,10 +149,22 @@ impl Options {
                 );
             }
         }
-        if !self.all && tlog::hosted::is_hosted(&session.home()?) {
+        if tlog::hosted::is_hosted(&session.home()?) {
             let home = session.open_home()?;
-            let deliveries = session.account(&home).history()?.deliveries;
-            undelivered::refuse_newest(&deliveries, snapshots, &roots)?;
+            let deliveries = match session.account(&home).history() {
+                Err(_) if self.all => Vec::new(),
+                history => history?.deliveries,
+            };
+            for (root, series) in undelivered::newest_among(&deliveries, snapshots, &roots) {
+                let text = format!("{root} is the newest of {}", Printable(&series));
+                if !self.all {
+                    return Err(Error::failed(text)
+                        .with_hint("add `--all` to forget it anyway; nothing was forgotten"));
+                }
+                session.note(format!(
+                    "{text}: without it, the server's `status` fails until that plan delivers again"
+                ));
+            }
         }
         let decisions = roots.into_iter().map(|root| {
             let listed = snapshots.iter().find(|listed| listed.root == root);

@@ -11,8 +11,6 @@ use snapshot::{
     retention::{Reason, Rules},
 };
 
-use crate::{Error, text::Printable};
-
 /// Adds the reasons that the rules would give if the home had only its deliveries.
 pub(super) fn keep_displaced(
     deliveries: &[Delivery],
@@ -52,26 +50,21 @@ pub(super) fn keep_newest(
     }
 }
 
-/// Fails if `roots` include the newest delivery of a plan, unless it is damaged or a copy with other recipients stays.
-pub(super) fn refuse_newest(
+/// Returns those of `roots` that are the newest delivery of a plan and not damaged, with words for the deliveries of that plan.
+///
+/// A copy with other recipients is no replacement: the log does not name it, so no subscriber gets it.
+pub(super) fn newest_among(
     deliveries: &[Delivery],
     snapshots: &[ListedSnapshot],
     roots: &BTreeSet<Cid>,
-) -> Result<(), Error> {
-    let newest = newest(deliveries);
-    for snapshot in snapshots.iter().filter(|one| !one.is_damaged) {
-        let root = &snapshot.root;
-        let mut copies = snapshots.iter().filter(|one| one.has_same_data(snapshot));
-        if let Some(series) = newest.get(root)
-            && copies.all(|copy| roots.contains(&copy.root))
-        {
-            return Err(
-                Error::failed(format!("{root} is the newest of {}", Printable(series)))
-                    .with_hint("add `--all` to forget it anyway; nothing was forgotten"),
-            );
-        }
-    }
-    Ok(())
+) -> Vec<(Cid, String)> {
+    let mut newest = newest(deliveries);
+    let named = snapshots
+        .iter()
+        .filter(|one| !one.is_damaged && roots.contains(&one.root));
+    named
+        .filter_map(|one| newest.remove_entry(&one.root))
+        .collect()
 }
 
 /// Returns the newest delivery of each plan, with words for the deliveries of that plan.

@@ -136,6 +136,8 @@ impl Planned<'_> {
         }
         let options = forget::Options {
             snapshots: old.into_iter().map(SnapshotRef::Cid).collect(),
+            // Each has a new version, and none may stay for a removed recipient.
+            all: true,
             ..forget::Options::default()
         };
         forget::run(session, &options, &mut |event| {

@@ -12,21 +12,24 @@ impl Receiver<'_, '_> {
             && (history.resumed > Some(delivery.seq) || self.subscription.standing.is_held)
     }
 
-    /// Warns if a delivery that the server no longer has is the newest of a plan with a promise.
-    pub(super) fn warn_if_irreplaceable(
-        &self,
+    /// Returns true if a delivery that the server is asked for is the newest of a plan with a promise.
+    pub(super) fn is_irreplaceable(&self, history: &History, delivery: &Delivery) -> bool {
+        let newest = (history.deliveries.iter()).rfind(|one| one.plan == delivery.plan);
+        let promised = (history.promises.iter()).rfind(|one| one.plan == delivery.plan);
+        self.client.is_at_server()
+            && newest.is_some_and(|newest| newest.seq == delivery.seq)
+            && promised.is_some_and(|last| last.promise.is_some())
+    }
+
+    /// Warns that the server no longer has such a delivery. It stays wanted, because the operator can put it back.
+    pub(super) fn skip_irreplaceable(
+        &mut self,
         history: &History,
         delivery: &Delivery,
     ) -> Result<(), Error> {
+        self.subscription.move_past(history, delivery, true);
+        self.subscription.save(self.home.path())?;
         let Delivery { plan, root, .. } = delivery;
-        let newest = history.deliveries.iter().rfind(|one| one.plan == *plan);
-        let promised = history.promises.iter().rfind(|one| one.plan == *plan);
-        if !self.client.is_at_server()
-            || newest.is_some_and(|newest| newest.seq != delivery.seq)
-            || promised.is_none_or(|last| last.promise.is_none())
-        {
-            return Ok(());
-        }
         let text = format!(
             "the server no longer has {root}, the newest delivery of the plan {}; ask the operator for a new one",
             Printable(plan)

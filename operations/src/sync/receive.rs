@@ -170,15 +170,18 @@ impl Receiver<'_, '_> {
                     self.skip_lost(history, delivery)?;
                     continue;
                 }
+                Err(DeliveryError::Refused(Refusal::Gone))
+                    if !is_newest && self.is_irreplaceable(history, delivery) =>
+                {
+                    self.skip_irreplaceable(history, delivery)?;
+                    continue;
+                }
                 Err(
                     DeliveryError::Refused(_)
                     | DeliveryError::Invalid(_)
                     | DeliveryError::Mirror(MirrorError::Damaged(_)),
                 ) if missed.contains(&delivery.seq) => {}
-                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => {
-                    gone += 1;
-                    self.warn_if_irreplaceable(history, delivery)?;
-                }
+                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => gone += 1,
                 Err(
                     error @ (DeliveryError::Refused(Refusal::Damaged)
                     | DeliveryError::Invalid(_)

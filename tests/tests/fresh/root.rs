@@ -271,8 +271,9 @@ fn forced_restore_keeps_the_short_promise_but_not_the_time_of_a_lost_delivery() 
 #[test]
 fn idle_tenant_whose_delivery_was_forgotten_gets_a_new_one() {
     let server = with_two_tenants();
-    let forget = "--home tenants/acme forget latest --all --yes";
-    at(&server, 0, forget).succeeded();
+    let cid = server.ok(&["--home", "tenants/acme", "list", "--quiet"]);
+    let forget = format!("--home tenants/acme forget {cid} --all --yes");
+    at(&server, 0, &forget).succeeded();
     at(&server, 0, "status").exited(1, "plan live was forgotten");
     at(&server, 0, "run live").succeeded();
     at(&server, 0, "status").succeeded();
@@ -288,15 +289,19 @@ fn node_is_warned_of_a_forgotten_delivery_beside_that_of_another_plan() {
     for line in [
         "plan add other sqlite:app.db --each-tenant tenants.id",
         "run other",
+        &format!("--home tenants/acme car export {cid} saved.car"),
         &format!("--home tenants/acme forget {cid} --all --yes"),
     ] {
         at(&server, 0, line).succeeded();
     }
-    at(&node, 0, "sync").exited(1, "the newest delivery of the plan live");
+    for _ in 0..2 {
+        at(&node, 0, "sync").exited(0, "the newest delivery of the plan live");
+    }
     assert_eq!(node.snapshot_cids().len(), 1);
-    at(&server, 0, "run live").succeeded();
+    at(&server, 0, "--home tenants/acme car import saved.car").succeeded();
     at(&node, 0, "sync").succeeded();
-    assert_eq!(node.snapshot_cids().len(), 2);
+    assert!(node.snapshot_cids().iter().any(|one| one == cid));
+    at(&node, 0, "status").succeeded();
 }
 
 /// Returns a running server with one delivery, and a node that has not fetched it.

@@ -190,6 +190,12 @@ fn newest_delivery_of_a_plan_is_forgotten_only_with_all_and_then_missed() {
     forget(&cids[0], &[]).succeeded();
     sandbox.ok(&["status"]);
 
+    sandbox.ok(&["--home", "tenants/acme", "car", "export", &cids[1], "w.car"]);
+    forget(&cids[1], &["--all"]).exited(0, "`status` fails until");
+    assert_eq!(sandbox.run(&["status"]).code, Some(1));
+    sandbox.ok(&["--home", "tenants/acme", "car", "import", "w.car"]);
+    sandbox.ok(&["status"]);
+
     forget(&cids[1], &["--all"]).succeeded();
     let is_missed = || {
         let status = sandbox.run(&["status"]);
@@ -204,6 +210,55 @@ fn newest_delivery_of_a_plan_is_forgotten_only_with_all_and_then_missed() {
     fs::remove_file(sandbox.home().join("delivery/roster.sqlite")).expect("removes");
     is_missed();
     sandbox.ok(&["run", "weekly", "--only", "acme"]);
+    sandbox.ok(&["status"]);
+}
+
+#[test]
+fn rules_of_a_plan_keep_the_newest_delivery_of_another_plan_with_its_tag() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    service.plan(&["--keep-last", "1"]);
+    let add = [
+        "plan",
+        "add",
+        "weekly",
+        "sqlite:saas.sqlite",
+        "--tag",
+        "nightly",
+    ];
+    sandbox.ok(&[&add[..], &["--tenants", "tenants"], &EACH].concat());
+    sandbox.ok(&["run", "weekly"]);
+    let weekly = cids(&service).remove(0);
+    sandbox.ok(&["run", "nightly"]);
+    sandbox.ok(&["run", "nightly"]);
+    let kept = cids(&service);
+    assert!(kept.len() == 2 && kept[0] == weekly, "{kept:?}");
+    sandbox.ok(&["status"]);
+}
+
+#[test]
+fn copy_with_other_recipients_does_not_replace_the_newest_delivery() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    service.plan(&[]);
+    service.run(&[]).delivered_to_all();
+    let delivered = &cids(&service)[0];
+    let other = sandbox.read("home/recipients.txt");
+    let other = other
+        .lines()
+        .find(|line| line.starts_with("age1"))
+        .expect("has one");
+    let add = [
+        "--home",
+        "tenants/acme",
+        "recipients",
+        "add",
+        delivered,
+        other,
+    ];
+    sandbox.ok(&[&add[..], &["-i", "reader/identity.txt"]].concat());
+    let forget = ["--home", "tenants/acme", "forget", delivered, "--yes"];
+    sandbox.run(&forget).exited(1, "of the plan nightly");
     sandbox.ok(&["status"]);
 }
 
