@@ -34,6 +34,11 @@ MAY_NAME_ENGINES = (
     "cli/src/commands/quickstart/",
     "operations/src/compare.rs",
 )
+# The crate that knows the operating system, and what only it may name.
+SYSTEM = "system"
+SYSTEM_CRATES = {"landlock", "libc", "nix", "rustix", "signal_hook", "windows_sys"}
+SYSTEM_WORDS = re.compile(r'"/(proc|sys)/|"/dev/(?!fuse)|\bUnix(Stream|Listener|Datagram)\b|\bsignal::(unix|windows)\b')
+CONDITION = re.compile(r"\bcfg(?:!|_attr)?\([^\]{;]*\b(?:unix|windows|target_(?:os|env|family|vendor))\b[^\]{;]*(\](?:\s*#\[.*\])*\s*(?:pub\S* )?mod \w+;)?")
 
 Module = tuple[str, ...]
 
@@ -111,6 +116,21 @@ def crossings(module: Module, named: set[Module], code: str) -> Iterator[str]:
         yield "uses files, sockets or processes: leave that to a connector"
 
 
+def system_calls(named: set[Module], code: str) -> Iterator[str]:
+    """Yields what a module knows of the operating system.
+
+    >>> [*system_calls({("std", "os", "fd"), ("rustix", "fs")}, 'read("/proc/self"); if cfg!(windows) {}')]
+    ['names rustix', 'names std::os', 'names "/proc/', 'has a condition on the system that is not for a whole module']
+    >>> [*system_calls(set(), '#[cfg(not(target_os = "linux"))] #[path = "a.rs"] mod a; #[cfg(feature = "b")] fn b() {}')]
+    []
+    """
+    crates = {path[0] for path in named if path[0] in SYSTEM_CRATES} | {"std::os" for path in named if path[:2] == ("std", "os")}
+    yield from (f"names {name}" for name in sorted(crates))
+    yield from (f"names {word.group()}" for word in SYSTEM_WORDS.finditer(code))
+    if any(not condition.group(1) for condition in CONDITION.finditer(code)):
+        yield "has a condition on the system that is not for a whole module"
+
+
 def faults(source: Path) -> Iterator[str]:
     """Yields the broken rules in the `src` of a crate."""
     modules = {entry.stem for entry in source.iterdir()}
@@ -130,6 +150,8 @@ def faults(source: Path) -> Iterator[str]:
         if names_engine and not file.as_posix().startswith(MAY_NAME_ENGINES):
             yield f"{file} names an engine: ask its connector instead"
         yield from (f"{file} {fault}" for fault in crossings((source.parent.name, *module), named, code))
+        if source.parent.name != SYSTEM:
+            yield from (f"{file} {fault}: leave that to the crate {SYSTEM}" for fault in system_calls(named, code))
     if found := loop(edges):
         yield f"{source} has a loop of imports: {' uses '.join(found)}"
 

@@ -21,9 +21,10 @@ use std::{path::Path, process::ExitCode};
 use clap::{ArgMatches, CommandFactory, FromArgMatches};
 use operations::{Error, error::EXIT_BUG, shared_state};
 use snapshot::disk::staging::{self, StagingLock};
+use system::System;
 
 use crate::{
-    commands::{Arguments, state_use},
+    commands::{Arguments, require_command, state_use},
     context::{Context, State, StateUse},
     input::{exposed, usage_error},
     output::{Ui, panic, print_job_event, report_error, start_logging},
@@ -50,6 +51,7 @@ fn main() -> ExitCode {
 fn run(ui: &Ui) -> Result<(), Error> {
     exposed::refuse_keys()?;
     exposed::refuse_passphrase(std::env::args_os())?;
+    require_command(System::CURRENT, std::env::args_os())?;
     let Some((mut arguments, usage, _locks)) = parse(ui)? else {
         return Ok(());
     };

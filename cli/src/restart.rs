@@ -1,9 +1,9 @@
 //! Starts the program again with another environment, where libraries need one. Changing it in place would need `unsafe`.
 
-use std::{env, os::unix::process::CommandExt, process::Command};
+use std::{env, process::Command};
 
-use rustix::process::{Resource, getrlimit};
 use serve::{FEW_ARENAS, FRESH_PAGES};
+use system::{limits, processes};
 
 const KEY_LOG_VARIABLE: &str = "SSLKEYLOGFILE";
 const ARENAS: &str = "MALLOC_ARENA_MAX";
@@ -17,21 +17,19 @@ pub(crate) fn with_fitting_environment() {
     if tuning.is_none() && env::var_os(KEY_LOG_VARIABLE).is_none() {
         return;
     }
-    let mut arguments = env::args_os();
-    if let (Ok(program), Some(name)) = (env::current_exe(), arguments.next()) {
+    if let Ok(program) = env::current_exe() {
         // If this fails, the command runs in the environment that it has.
-        let _ = Command::new(program)
-            .arg0(name)
-            .args(arguments)
-            .envs(tuning)
-            .env_remove(KEY_LOG_VARIABLE)
-            .exec();
+        processes::restart_as(
+            Command::new(program)
+                .envs(tuning)
+                .env_remove(KEY_LOG_VARIABLE),
+        );
     }
 }
 
 /// Returns the variable that tunes the allocator of glibc, unless it is set already.
 fn tuning() -> Option<(&'static str, String)> {
-    if !cfg!(target_env = "gnu") || env::var_os(ARENAS).is_some() {
+    if !processes::USES_GLIBC || env::var_os(ARENAS).is_some() {
         return None;
     }
     // Dozens of threads receive large buffers. Each arena would keep its freed ones, which doubles the memory.
@@ -39,7 +37,7 @@ fn tuning() -> Option<(&'static str, String)> {
         return Some((ARENAS, "1".to_owned()));
     }
     // Each arena reserves 64 MiB of addresses, which is 1 GiB during an export, and can exceed `ulimit -v`.
-    if let Some(space) = getrlimit(Resource::As).current {
+    if let Some(space) = limits::address_space() {
         return Some((ARENAS, (1 + space / SPACE_PER_ARENA).to_string()));
     }
     let (variable, value) = if may_be_server() {

@@ -5,7 +5,6 @@
 
 use std::{
     ffi::{OsStr, OsString},
-    os::unix::ffi::OsStrExt,
     path::{Path, PathBuf},
     sync::{Arc, atomic::AtomicBool},
 };
@@ -62,7 +61,7 @@ pub mod tree {
         restore::{
             compare_with_bucket,
             layout::ArchivedFile,
-            read_back, read_file,
+            read_back, read_back_contents, read_file,
             shared_folder::{FileContent, SharedFolder, TreeFiles},
         },
     };
@@ -291,8 +290,8 @@ pub fn check_target_names(targets: &Targets) -> Result<(), TargetError> {
 fn is_within(path: &Path, target: &Path) -> bool {
     let ending = path
         .as_os_str()
-        .as_bytes()
-        .strip_prefix(target.as_os_str().as_bytes());
+        .as_encoded_bytes()
+        .strip_prefix(target.as_os_str().as_encoded_bytes());
     path.strip_prefix(target)
         .is_ok_and(|below| !below.starts_with(".."))
         || side_files().any(|side| ending == Some(side.as_bytes()))

@@ -1,6 +1,6 @@
 //! All connectors, and the ways to find one.
 
-use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
+use std::{ffi::OsStr, path::Path};
 
 use protocol::manifest::Engine;
 use snapshot::{
@@ -92,7 +92,7 @@ pub fn fault_of(error: &(dyn std::error::Error + 'static)) -> Option<Fault> {
 
 /// Returns the connector that an address or a prefix names.
 pub(crate) fn by_prefix(given: &OsStr) -> Option<&'static dyn Connector> {
-    let starts = |prefix: &str| given.as_bytes().starts_with(prefix.as_bytes());
+    let starts = |prefix: &str| given.as_encoded_bytes().starts_with(prefix.as_bytes());
     by_address(given).or_else(|| {
         CONNECTORS
             .into_iter()

@@ -5,12 +5,12 @@
 
 use std::{
     fs, io,
-    os::fd::{AsFd, AsRawFd},
     path::{Path, PathBuf},
     sync::OnceLock,
 };
 
 use snapshot::disk::dirs::Root;
+use system::files;
 
 /// `application_id` of SQLite databases that no limited process may read. SQLite opens its files itself, so it needs Landlock for
 /// all other files outside of the roots.
@@ -25,14 +25,19 @@ pub fn limit_to(roots: Vec<PathBuf>) {
 
 pub(crate) fn open_directory(path: &Path) -> io::Result<Root> {
     let mut root = Root::open(path)?;
-    check(root.dir(b"")?).map(|()| root)
+    let opened = root.dir(b"")?;
+    check_path(|| opened.real_path()).map(|()| root)
 }
 
-pub(crate) fn check(opened: impl AsFd) -> io::Result<()> {
+pub(crate) fn check(opened: &fs::File) -> io::Result<()> {
+    check_path(|| files::real_path(opened))
+}
+
+fn check_path(real_path: impl FnOnce() -> io::Result<PathBuf>) -> io::Result<()> {
     let Some(roots) = ROOTS.get() else {
         return Ok(());
     };
-    let path = fs::read_link(format!("/proc/self/fd/{}", opened.as_fd().as_raw_fd()))?;
+    let path = real_path()?;
     roots
         .iter()
         .any(|root| path.starts_with(root))

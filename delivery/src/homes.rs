@@ -1,15 +1,13 @@
 //! Finds the homes of the tenants that get deliveries, for commands in the home of the server.
 
 use std::{
-    env,
-    ffi::OsStr,
-    fs, io,
-    os::unix::ffi::OsStrExt,
+    env, fs, io,
     path::{self, Path, PathBuf},
 };
 
 use snapshot::{disk::durable_file, home, name::Name};
 use store::backing::{self, Visit};
+use system::names;
 use toml_edit::{DocumentMut, Item};
 
 use crate::{DeliveryError, account_state::State, files};
@@ -117,7 +115,7 @@ pub fn mark(directory: &Path, server: &Path) -> Result<(), DeliveryError> {
         return Ok(());
     }
     let path = directory.join(SERVER_FILE);
-    durable_file::replace(&path, server.as_os_str().as_bytes())
+    durable_file::replace(&path, server.as_os_str().as_encoded_bytes())
         .map_err(DeliveryError::io("write", &path))
 }
 
@@ -283,7 +281,7 @@ fn setting(home: &Path, keys: &[&str]) -> Item {
 
 fn read_path(file: &Path) -> Option<PathBuf> {
     Some(backing::local_path(
-        OsStr::from_bytes(&fs::read(file).ok()?).as_ref(),
+        names::os_str(&fs::read(file).ok()?).as_ref(),
     ))
 }
 

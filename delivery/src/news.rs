@@ -1,13 +1,10 @@
 //! Lets a server wait for a new entry or a new round, and list the deliveries that it still has.
 
-use std::{
-    fs,
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use snapshot::catalog;
 use store::{Store, backing};
+use system::Status;
 
 use crate::{
     DeliveryError, files,
@@ -46,8 +43,12 @@ impl Watch {
     /// Returns a value that changes with each checkpoint. This is so fast that a thread for it would cost more.
     pub(crate) fn stamp(&self) -> [Option<(u64, i64, i64)>; 2] {
         let of_checkpoint = |home: &Path| {
-            let file = fs::metadata(tlog::paths::own_dir(home).join("checkpoint")).ok()?;
-            Some((file.ino(), file.ctime(), file.ctime_nsec()))
+            let file = Status::of(tlog::paths::own_dir(home).join("checkpoint")).ok()?;
+            Some((
+                file.inode,
+                file.changed.seconds,
+                i64::from(file.changed.nanos),
+            ))
         };
         let tenant = match backing::of(&self.tenant) {
             // A waiting subscriber keeps no home in the cache.

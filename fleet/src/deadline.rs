@@ -1,16 +1,13 @@
 //! Makes sure that a server ends after a signal, also if the database does not answer or the session is lost.
 
 use std::{
-    io,
+    io::{self, Read},
     sync::{Arc, Once, OnceLock},
     thread,
     time::{Duration, Instant},
 };
 
-use signal_hook::{
-    consts::{SIGHUP, SIGINT, SIGTERM},
-    iterator::Signals,
-};
+use system::signals;
 
 use crate::restart;
 
@@ -24,11 +21,12 @@ static SIGNALLED: OnceLock<Instant> = OnceLock::new();
 
 /// Watches for signals. Until the caller completes the result, a signal ends the process at once.
 pub(crate) fn watch() -> io::Result<Arc<Once>> {
-    let mut signals = Signals::new([SIGINT, SIGTERM, SIGHUP])?;
+    let mut signals = signals::stream()?;
     let opening = Arc::new(Once::new());
     let shared = opening.clone();
     thread::spawn(move || {
-        signals.forever().next();
+        // The other end stays open, so only a signal ends this.
+        let _ = signals.read_exact(&mut [0]);
         SIGNALLED.get_or_init(Instant::now);
         if !shared.is_completed() {
             restart::fail("the server was stopped before it had opened the state");

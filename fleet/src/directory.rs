@@ -1,15 +1,17 @@
 //! The private directory of a cache. Each process makes a new one, and deletes those of dead processes.
 
 use std::{
-    fs::{self, DirBuilder, File, FileTimes, Permissions},
+    fs::{self, File, FileTimes},
     io,
-    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt},
     path::{Path, PathBuf},
     time::SystemTime,
 };
 
-use rustix::fs::{FlockOperation, flock};
 use store::backing::{SERVER, TENANTS};
+use system::{
+    Status, access,
+    locks::{self, Access},
+};
 
 const PREFIX: &str = "souverain-cache-";
 /// Tells backup programs to skip the directory, which has keys in clear text.
@@ -38,13 +40,9 @@ impl CacheDirectory {
                 let _ = remove_if_abandoned(&entry.path());
             }
         }
-        let root = tempfile::Builder::new()
-            .prefix(PREFIX)
-            .permissions(Permissions::from_mode(0o700))
-            .tempdir_in(parent)?
-            .keep();
-        let lock = File::open(&root)?;
-        flock(&lock, FlockOperation::LockExclusive)?;
+        let root = access::private_temporary_directory(PREFIX, &parent)?.keep();
+        let lock = locks::open_directory(&root)?;
+        locks::lock(&lock, Access::Exclusive)?;
         let oldest = add_canary(&root, 0)?;
         fs::write(root.join(TAG), TAG_CONTENT)?;
         create_private(&root.join(SERVER))?;
@@ -76,7 +74,7 @@ impl CacheDirectory {
 }
 
 pub(crate) fn create_private(path: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(path)
+    access::create_private_directories(path)
 }
 
 /// Deletes the tag after the homes, so that an interrupted deletion is continued.
@@ -96,13 +94,11 @@ fn remove(root: &Path, has_time: impl Fn() -> bool) -> io::Result<()> {
 fn remove_if_abandoned(root: &Path) -> io::Result<()> {
     let metadata = root.symlink_metadata()?;
     // The owner writes the tag only after it has the lock.
-    if metadata.is_dir()
-        && metadata.uid() == rustix::process::geteuid().as_raw()
-        && root.join(TAG).exists()
-    {
-        let lock = File::open(root)?;
-        flock(&lock, FlockOperation::NonBlockingLockExclusive)?;
-        remove(root, || true)?;
+    if metadata.is_dir() && Status::from(&metadata).is_own() && root.join(TAG).exists() {
+        let lock = locks::open_directory(root)?;
+        if locks::try_lock(&lock, Access::Exclusive)? {
+            remove(root, || true)?;
+        }
     }
     Ok(())
 }

@@ -2,13 +2,13 @@
 
 use std::{
     collections::BTreeMap,
-    fs::File,
     io,
     path::{Path, PathBuf},
 };
 
 use protocol::car;
 use store::{PACK_SIZE_MAX, Store, StoreError, WaitLimit, private_file};
+use system::files;
 
 use crate::holder::CopyError;
 
@@ -73,6 +73,6 @@ fn extend(path: &Path) -> io::Result<u64> {
     io::Write::write_all(&mut &file, &header)?;
     file.set_len(len.max(PACK_SIZE_MAX))?;
     file.sync_all()?;
-    File::open(path.parent().unwrap_or(path))?.sync_all()?;
+    files::sync_directory(path.parent().unwrap_or(path))?;
     Ok(len)
 }

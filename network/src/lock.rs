@@ -3,7 +3,6 @@
 use std::{
     fs::File,
     io::{self, Read},
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     thread,
     time::{Duration, Instant},
@@ -14,6 +13,7 @@ use store::{
     backing::{self, Access, Lease, Wait},
     file_lock::try_lock,
 };
+use system::files::FileExt;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::{control::Client, node::NodeError};

@@ -1,6 +1,6 @@
 //! Records verifications and copies of snapshots, which `souverain status` shows.
 
-use std::{os::unix::fs::MetadataExt, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use cid::Cid;
 use holders::copies::UnnamedCopies;
@@ -12,6 +12,7 @@ use snapshot::{
     home::Home,
 };
 use store::{Store, WaitLimit, WaitNotice};
+use system::Status;
 
 use crate::{Error, Session};
 
@@ -81,7 +82,7 @@ pub(crate) fn record_copy(session: &Session, root: &Cid, place: &str) {
 fn record(session: &Session, write: impl FnOnce(&Home) -> Result<(), Error>) {
     let written = session.open_home().and_then(|home| {
         // Files that another user writes could make the home unusable for its owner.
-        match home.path().metadata()?.uid() == rustix::process::geteuid().as_raw() {
+        match Status::of(home.path())?.is_own() {
             true => write(&home),
             false => Ok(()),
         }

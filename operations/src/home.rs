@@ -2,13 +2,13 @@
 
 use std::{
     fs,
-    os::unix::fs::symlink,
     path::{Path, PathBuf},
 };
 
 use network::control::Client;
 use protocol::log::entry::Action;
 use snapshot::home::{Home, relocation::Relocation};
+use system::files;
 
 use crate::{Error, ErrorCode, Session};
 
@@ -104,7 +104,7 @@ impl Options {
 /// Points the link of an earlier move at the new directory, so that the disk in between can be removed.
 fn shorten_link(session: &Session, home: &Path, to: &Path) -> Result<(), Error> {
     if fs::read_link(home).is_ok_and(|target| target != to)
-        && let Err(error) = fs::remove_file(home).and_then(|()| symlink(to, home))
+        && let Err(error) = fs::remove_file(home).and_then(|()| files::symlink(to, home))
     {
         session.warn(
             "home-not-linked",

@@ -2,14 +2,13 @@
 
 use std::{
     io,
-    os::unix::process::CommandExt,
     path::Path,
-    process::{Child, Command, ExitStatus, Stdio},
+    process::{Child, ExitStatus, Stdio},
     thread,
     time::{Duration, Instant},
 };
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use system::processes::{self, CommandExt, Ending};
 
 use crate::{Error, ErrorCode, Session, input::TimeLimit};
 
@@ -40,18 +39,17 @@ impl Hook<'_> {
     ) -> Result<(), Error> {
         let name = &self.name;
         store::backing::check_leases()?;
-        let mut shell = Command::new("sh");
+        let mut shell = processes::shell(self.command);
         connectors::state_database::withhold(&mut shell);
         if let Some(directory) = self.directory {
             shell.current_dir(directory);
         }
         let mut child = shell
-            .args(["-c", self.command])
             .envs(variables.iter().map(|(name, value)| (name, value)))
             .stdin(Stdio::null())
             .stdout(io::stderr())
             // Everything that the command starts must end with it.
-            .process_group(0)
+            .in_own_group()
             .spawn()
             .map_err(|cause| {
                 Error::failed(format!("cannot run {name}"))
@@ -90,13 +88,13 @@ impl Hook<'_> {
 
 /// Stops a command and everything that it started.
 fn stop(child: &mut Child) -> io::Result<()> {
-    let group = Pid::from_child(child);
+    let group = child.id();
     // Sending fails only if all processes have ended.
-    let _ = kill_process_group(group, Signal::TERM);
+    let _ = processes::end_group(group, Ending::Request);
     let deadline = Instant::now() + STOP_TIMEOUT;
     while child.try_wait()?.is_none() && Instant::now() < deadline {
         thread::sleep(POLL_INTERVAL);
     }
-    let _ = kill_process_group(group, Signal::KILL);
+    let _ = processes::end_group(group, Ending::Kill);
     child.wait().map(|_| ())
 }

@@ -2,13 +2,13 @@
 
 use std::{
     collections::BTreeMap,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
 use delivery::roster::{Attempt, Cause, Failure, Overview, PlanRecord, Roster, Severity, Tenant};
 use serde::Serialize;
 use snapshot::clock;
+use system::Status;
 
 use crate::{
     Error, Session, Silent, Warning,
@@ -79,7 +79,7 @@ impl Hosted {
     }
 
     pub(crate) fn disks(&self) -> Result<Vec<TenantDisk>, Error> {
-        let device = |path: &Path| path.metadata().ok().map(|file| file.dev());
+        let device = |path: &Path| Status::of(path).ok().map(|file| file.device);
         let disk = |path: PathBuf| TenantDisk {
             directory: path.display().to_string(),
             free_bytes: path.is_dir().then(|| store::free_space(&path)),

@@ -7,6 +7,7 @@ use std::{
 };
 
 use snapshot::disk::{deletion::refuse_home, durable_file, staging::StagingDirectory};
+use system::{access, files};
 use tempfile::NamedTempFile;
 
 use crate::{Error, ErrorCode};
@@ -57,8 +58,8 @@ impl OutputFile {
         }
         let staging = StagingDirectory::create(directory, "file")
             .map_err(|cause| cannot_write(path, &cause))?;
-        let file =
-            NamedTempFile::new_in(staging.path()).map_err(|cause| cannot_write(path, &cause))?;
+        let file = access::private_temporary_file(&mut tempfile::Builder::new(), staging.path())
+            .map_err(|cause| cannot_write(path, &cause))?;
         Ok(Self {
             path: path.to_owned(),
             file: BufWriter::new(file),
@@ -95,16 +96,14 @@ impl OutputFile {
             .map_err(|cause| cannot_write(&path, &cause))?;
         let file = file.into_temp_path();
         let published = match replaces {
-            true => file.persist(&path).map_err(std::io::Error::from),
+            true => files::persist(file, &path),
             false => durable_file::persist_new(file, &path),
         };
         published.map_err(|cause| match cause.kind() {
             ErrorKind::AlreadyExists => exists(&path),
             _ => cannot_write(&path, &cause),
         })?;
-        File::open(directory_of(&path))
-            .and_then(|directory| directory.sync_all())
-            .map_err(|cause| cannot_write(&path, &cause))
+        files::sync_directory(directory_of(&path)).map_err(|cause| cannot_write(&path, &cause))
     }
 }
 

@@ -3,12 +3,12 @@
 use std::{
     fs::File,
     io::{self, Read},
-    os::unix::fs::FileExt,
     path::Path,
 };
 
 use privacy::subject::ErasureList;
 use snapshot::blocks::CarFile;
+use system::files::FileExt;
 use zip::{CompressionMethod, ZipArchive, result::ZipError};
 
 use crate::{Error, ErrorCode};

@@ -1,6 +1,6 @@
 //! Gives `privacy` the files of the connectors.
 
-use std::{ffi::OsStr, io, os::unix::ffi::OsStrExt, path::Path};
+use std::{ffi::OsStr, io, path::Path};
 
 use connectors::{
     SourceOptions,
@@ -14,6 +14,7 @@ use connectors::{
 use privacy::files::{BucketFiles, DiskFiles, EntryVisitor, Paths, StoredFiles, Workbook};
 use protocol::paths::PathKind;
 use snapshot::source::{Source, SourceError};
+use system::names;
 use tables::rows::Value;
 
 #[derive(Debug)]
@@ -109,7 +110,7 @@ impl StoredFiles for Stored<'_> {
 
     fn list(&self, visit: &mut dyn FnMut(&Path, PathKind)) -> Result<(), SourceError> {
         self.tree
-            .list(|path, found| visit(Path::new(OsStr::from_bytes(path)), found.entry.kind))
+            .list(|path, found| visit(names::path(path), found.entry.kind))
     }
 
     fn read_entries(&self, visit: &mut EntryVisitor<'_>) -> Result<(), SourceError> {
@@ -161,6 +162,6 @@ fn limited(options: &SourceOptions, only: &Paths) -> SourceOptions {
 fn path_list(paths: &Paths) -> PathList {
     let bytes = paths
         .iter()
-        .flat_map(|path| path.as_os_str().as_bytes().iter().chain(&[0]));
+        .flat_map(|path| path.as_os_str().as_encoded_bytes().iter().chain(&[0]));
     PathList::parse(&Vec::from_iter(bytes.copied()))
 }

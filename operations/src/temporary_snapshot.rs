@@ -5,7 +5,6 @@ use std::{
     env,
     fs::File,
     io::{self, Write},
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
@@ -25,6 +24,7 @@ use snapshot::{
     open::OpenSnapshot,
     source::Source,
 };
+use system::files::FileExt;
 
 use crate::{Error, Session};
 

@@ -1,7 +1,8 @@
 //! Sorts more records than fit in memory. Records consist of numbers and keyed hashes.
 
-use std::{cmp::Reverse, collections::BinaryHeap, fs::File, io, ops::Range, os::unix::fs::FileExt};
+use std::{cmp::Reverse, collections::BinaryHeap, fs::File, io, ops::Range};
 
+use system::files::FileExt;
 use zeroize::Zeroizing;
 
 use crate::PrivacyError;

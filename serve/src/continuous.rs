@@ -6,7 +6,6 @@
 use std::{
     collections::BTreeMap,
     io::{BufRead, BufReader, Read},
-    os::unix::process::CommandExt,
     process::{Child, ChildStderr, Stdio},
     sync::Arc,
     thread,
@@ -15,6 +14,7 @@ use std::{
 
 use operations::plan::LastRun;
 use store::backing::Visit;
+use system::processes::CommandExt;
 
 use crate::{
     Service,
@@ -134,7 +134,7 @@ fn start(service: &Service, tenant: &Tenant, plan: &str) -> Result<Child> {
     tracing::info!(tenant = tenant.name, plan, "starting a continuous run");
     let mut child = command
         .args(["run", "--continuous", "--supervised", "--", plan])
-        .process_group(0)
+        .in_own_group()
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::piped())

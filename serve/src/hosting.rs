@@ -1,16 +1,16 @@
 //! Adds, changes and removes tenants. Each change gets its log entry first.
 
 use std::{
-    fs::{self, File},
+    fs,
     path::{Path, PathBuf},
 };
 
 use delivery::{Account, homes, roster::Roster, rounds};
 use operations::ErrorCode;
 use protocol::log::entry::Action;
-use rustix::fs::{FlockOperation, flock};
 use snapshot::home::{Home, InitOptions};
 use store::{Disk, backing};
+use system::locks::{self, Access};
 
 use crate::{
     ServeError, Service, Time,
@@ -192,7 +192,7 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
     let target = path_after_removal(tenant)?;
     let roster = service.roster()?;
     // Every command has a shared lock on its home.
-    let home = (target != tenant.home).then(|| File::open(&tenant.home));
+    let home = (target != tenant.home).then(|| locks::open_directory(&tenant.home));
     let home = home.transpose().map_err(at(&tenant.home))?;
     let jobs = service
         .database
@@ -202,9 +202,7 @@ pub fn remove_tenant(service: &Service, token: Option<&str>, tenant: &Tenant) ->
         state.is_leased_elsewhere(&tenant.home.join("store.lock"))
     })?;
     if let Some(home) = &home
-        && (jobs > 0
-            || is_written_elsewhere
-            || flock(home, FlockOperation::NonBlockingLockExclusive).is_err())
+        && (jobs > 0 || is_written_elsewhere || !locks::is_granted(home, Access::Exclusive))
     {
         let hint = format!(
             "`souverain tenant suspend {}` stops its jobs and its agent",

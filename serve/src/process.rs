@@ -6,19 +6,18 @@
 use std::{
     fs::{self, File},
     io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write},
-    os::unix::process::CommandExt,
     path::PathBuf,
     process::Command,
     thread,
 };
 
-use rustix::{
-    fs::{FlockOperation, flock},
-    process::{Pid, Signal, kill_process, kill_process_group},
-};
 use serde::Serialize;
 use serde_json::Value;
 use store::{Disk, private_file};
+use system::{
+    locks::{self, Access},
+    processes::{self, CommandExt, Ending},
+};
 
 use crate::{
     Failure,
@@ -67,14 +66,14 @@ impl Process {
         };
         let (output, errors) = (create("stdout")?, create("stderr")?);
         for file in [&output, &errors] {
-            flock(file, FlockOperation::LockExclusive).map_err(io::Error::from)?;
+            locks::lock(file, Access::Exclusive)?;
         }
         // In a group of its own, the command does not get the Ctrl-C that stops the server.
         command
             .args(["--json", "--job", id])
             .args(arguments)
             .env("TMPDIR", &self.0)
-            .process_group(0);
+            .in_own_group();
         let mut child = command
             .stdout(output)
             .stderr(errors)
@@ -96,7 +95,7 @@ impl Process {
 
     fn is_locked(&self, name: &str) -> bool {
         match File::open(self.0.join(name)) {
-            Ok(output) => flock(&output, FlockOperation::NonBlockingLockShared).is_err(),
+            Ok(output) => !locks::is_granted(&output, Access::Shared),
             Err(cause) => cause.kind() != io::ErrorKind::NotFound,
         }
     }
@@ -104,18 +103,19 @@ impl Process {
     /// Asks the command to stop. A second request ends it at once. Returns false if it has not printed its id yet.
     pub(crate) fn stop(&self) -> bool {
         self.pid()
-            .is_some_and(|pid| kill_process(pid, Signal::TERM).is_ok())
+            .is_some_and(|pid| processes::end(pid, Ending::Request).is_ok())
     }
 
     pub(crate) fn kill(&self) {
         // This fails only if the command has ended.
-        self.pid().map(|pid| kill_process_group(pid, Signal::KILL));
+        self.pid()
+            .map(|pid| processes::end_group(pid, Ending::Kill));
     }
 
-    fn pid(&self) -> Option<Pid> {
+    fn pid(&self) -> Option<u32> {
         let pid = self.objects().next()?["pid"].as_u64()?.try_into().ok()?;
         // After the end, another process can have the id.
-        Pid::from_raw(pid).filter(|_| self.is_running())
+        self.is_running().then_some(pid)
     }
 
     /// Returns the objects that the command has printed.

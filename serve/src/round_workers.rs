@@ -5,7 +5,6 @@
 use std::{
     collections::BTreeMap,
     io::{BufRead, BufReader, Read},
-    os::unix::process::CommandExt,
     process::{Child, ChildStderr, Stdio},
     sync::Arc,
     thread,
@@ -13,6 +12,7 @@ use std::{
 };
 
 use operations::run::deliver::sharing;
+use system::processes::CommandExt;
 
 use crate::{
     Service,
@@ -88,7 +88,7 @@ fn start(service: &Service, offer: &str) -> Result<Child> {
     let mut child = service
         .command(&own)?
         .args(["run", "--worker", "--", offer])
-        .process_group(0)
+        .in_own_group()
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::piped())

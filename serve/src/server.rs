@@ -4,7 +4,6 @@ use std::{
     fs::File,
     io::{self, Read},
     net::{Ipv4Addr, SocketAddr},
-    os::unix::net::UnixStream,
     sync::Arc,
     thread,
     time::Duration,
@@ -14,6 +13,7 @@ use agent::http::HttpAddress;
 use crossbeam_channel::Receiver;
 use delivery::roster::{Cause, Roster};
 use store::file_lock::try_lock;
+use system::sockets;
 use tokio::{
     net::{TcpListener, TcpSocket},
     runtime::{Builder, Runtime},
@@ -152,7 +152,7 @@ impl Server {
 
     /// Runs until `stop` becomes readable. With a disk, running jobs continue, and the next server takes them over.
     /// With a shared state, other servers continue them.
-    pub fn run(self, mut stop: UnixStream) {
+    pub fn run(self, mut stop: sockets::Stream) {
         let (running, stopped) = crossbeam_channel::bounded(0);
         let service = self.service.clone();
         thread::spawn(move || {

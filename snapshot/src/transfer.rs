@@ -5,7 +5,6 @@ use std::{
     fs,
     io::{self, Read, Write},
     mem,
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::atomic::Ordering,
 };
@@ -17,6 +16,7 @@ use protocol::{
     snapshot::{Object, Visit, folder, walk},
 };
 use store::{Store, StoreError};
+use system::{access, disks};
 
 use crate::{
     blocks::{Blocks, BlocksError},
@@ -285,10 +285,7 @@ pub fn export_directory(
     parents.create(parent).map_err(failed(parent))?;
     let staging = StagingDirectory::create(parent, "get").map_err(failed(parent))?;
     let new = staging.path().join("new");
-    fs::DirBuilder::new()
-        .mode(0o700)
-        .create(&new)
-        .map_err(failed(&new))?;
+    access::create_private_directory(&new).map_err(failed(&new))?;
     let mut bytes = 0;
     let take = |path: &str, cid: &Cid, block: &[u8]| {
         if cid.codec() == CODEC_DAG_PB {
@@ -296,16 +293,11 @@ pub fn export_directory(
         }
         let path = new.join(path);
         let folder = path.parent().expect("below the staging folder");
-        fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(folder)
-            .map_err(failed(folder))?;
+        access::create_private_directories(folder).map_err(failed(folder))?;
         // The blocks of a large file arrive in order.
-        let mut file = fs::OpenOptions::new()
+        let mut file = access::file_options(0o600)
             .create(true)
             .append(true)
-            .mode(0o600)
             .open(&path)
             .map_err(failed(&path))?;
         file.write_all(block).map_err(failed(&path))?;
@@ -313,8 +305,9 @@ pub fn export_directory(
         Ok(())
     };
     for_each_block(blocks, root, Check::Cid, progress, &|_| true, take)?;
-    rustix::fs::syncfs(fs::File::open(&new).map_err(failed(&new))?)
-        .map_err(|errno| failed(&new)(errno.into()))?;
-    fs::rename(&new, dir).map_err(failed(dir))?;
+    disks::Tree::open(&new)
+        .and_then(|tree| tree.flush())
+        .map_err(failed(&new))?;
+    system::files::rename(&new, dir).map_err(failed(dir))?;
     Ok(bytes)
 }

@@ -11,7 +11,7 @@ use std::{
 
 use cid::Cid;
 use protocol::block::{UnverifiedBlock, raw_cid};
-use rustix::io::Errno;
+use system::OsError;
 
 use crate::{
     Store, StoreError, Table,
@@ -127,7 +127,7 @@ impl StoreError {
     /// Returns true for wrong bytes, a truncated pack and a bad sector, but not for a lack of permissions or descriptors.
     pub(crate) fn is_decay(&self) -> bool {
         match self {
-            Self::Io { cause, .. } => Errno::from_io_error(cause) == Some(Errno::IO),
+            Self::Io { cause, .. } => OsError::DEVICE.is(cause),
             Self::Damaged { .. } | Self::DamagedBlock { .. } => true,
             _ => false,
         }

@@ -2,14 +2,13 @@
 //!
 //! All durable changes go through this module. Without the feature `fault`, the operations are simply executed.
 
-use std::{
-    fs::{DirBuilder, File, OpenOptions},
-    io,
-    os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt},
-    path::Path,
-};
+use std::{fs::File, io, path::Path};
 
-use rustix::fs::OFlags;
+pub use system::access::private_file;
+use system::{
+    access, contents, disks,
+    files::{self, FileExt},
+};
 
 use crate::{
     backing,
@@ -17,21 +16,9 @@ use crate::{
     limits::{PACK_SIZE_MAX, PENDING_VALUES_SIZE_MAX},
 };
 
-/// Options to open a file of a home for writing. They do not follow a symbolic link, which could lead to another
-/// file of the user, and only the owner can read a file that they create.
-#[must_use]
-pub fn private_file() -> OpenOptions {
-    let mut options = OpenOptions::new();
-    options
-        .write(true)
-        .mode(0o600)
-        .custom_flags(OFlags::NOFOLLOW.bits().cast_signed());
-    options
-}
-
 /// Returns the number of bytes that this user can write below `path`, or `u64::MAX` if it is unknown.
 pub fn free_space(path: &Path) -> u64 {
-    rustix::fs::statvfs(path).map_or(u64::MAX, |fs| fs.f_bavail.saturating_mul(fs.f_frsize))
+    disks::space(path).map_or(u64::MAX, |space| space.available)
 }
 
 /// Executes write operations, for this crate and for other files in the home.
@@ -94,7 +81,7 @@ impl Disk {
     /// Creates a directory that only its owner can access, and its missing parents.
     pub fn create_dir(&self, path: &Path) -> io::Result<()> {
         self.execute(|completion| match completion {
-            Completion::Whole => DirBuilder::new().recursive(true).mode(0o700).create(path),
+            Completion::Whole => access::create_private_directories(path),
             Completion::Half => Ok(()),
         })
     }
@@ -166,7 +153,7 @@ impl Disk {
     pub fn sync_dir_before(&self, path: &Path) -> io::Result<()> {
         self.execute(|completion| {
             if completion == Completion::Whole {
-                backing::sync_before(&File::open(path)?, path)?;
+                backing::sync_directory_before(path)?;
                 #[cfg(feature = "fault")]
                 self.notify_faults(|faults| faults.dir_synced(path));
             }
@@ -185,7 +172,7 @@ impl Disk {
     /// Returns a part of a file to the file system. It reads as zeros afterwards.
     pub(crate) fn punch(&self, file: &File, offset: u64, len: u64) -> io::Result<()> {
         self.execute(|completion| match completion {
-            Completion::Whole => punch(file, offset, len),
+            Completion::Whole => contents::punch(file, offset, len),
             Completion::Half => Ok(()),
         })
     }
@@ -214,7 +201,7 @@ impl Disk {
             if completion == Completion::Whole {
                 #[cfg(feature = "fault")]
                 self.notify_faults(|faults| faults.replaced(path));
-                std::fs::rename(&new, path)?;
+                files::rename(&new, path)?;
             }
             Ok(())
         })?;
@@ -224,7 +211,7 @@ impl Disk {
     /// Exchanges two directories: after a crash, either both or none have changed places. Not all file systems can.
     pub(crate) fn exchange(&self, one: &Path, other: &Path) -> io::Result<()> {
         self.execute(|completion| match completion {
-            Completion::Whole => exchange(one, other),
+            Completion::Whole => Ok(files::exchange(one, other)?),
             Completion::Half => Ok(()),
         })
     }
@@ -242,27 +229,4 @@ impl Disk {
             notify(faults);
         }
     }
-}
-
-#[cfg(target_os = "linux")]
-fn exchange(one: &Path, other: &Path) -> io::Result<()> {
-    use rustix::fs::{CWD, RenameFlags, renameat_with};
-    Ok(renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)?)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn exchange(_one: &Path, _other: &Path) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
-}
-
-#[cfg(target_os = "linux")]
-fn punch(file: &File, offset: u64, len: u64) -> io::Result<()> {
-    use rustix::fs::{FallocateFlags, fallocate};
-    let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-    Ok(fallocate(file, flags, offset, len)?)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn punch(_file: &File, _offset: u64, _len: u64) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
 }

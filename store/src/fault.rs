@@ -13,6 +13,8 @@ use std::{
     sync::{Condvar, Mutex},
 };
 
+use system::OsError;
+
 use crate::completion::Completion;
 
 /// Effect of a fault on the failing write, and on earlier writes that were not synced.
@@ -155,7 +157,7 @@ impl Faults {
             FaultKind::Lost => {}
             FaultKind::NoSpace => {
                 operation(Completion::Half)?;
-                return Err(rustix::io::Errno::NOSPC.into());
+                return Err(OsError::NO_SPACE.into());
             }
         }
         self.crash()?;

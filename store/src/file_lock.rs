@@ -7,10 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
-};
+use system::{OsError, locks};
 
 use crate::{
     backing::{self, Access, Lease, Wait},
@@ -45,7 +42,8 @@ impl FileLock {
 
     /// Waits for the exclusive lock of a file.
     pub fn wait(path: &Path) -> io::Result<Self> {
-        Self::take(path, Access::Exclusive, Wait::Forever)?.ok_or_else(|| Errno::WOULDBLOCK.into())
+        Self::take(path, Access::Exclusive, Wait::Forever)?
+            .ok_or_else(|| OsError::WOULD_BLOCK.into())
     }
 
     /// Returns the open file. Other servers do not see its content.
@@ -76,21 +74,15 @@ fn open(path: &Path) -> io::Result<File> {
 }
 
 fn lock_here(file: &File, access: Access, wait: Wait) -> io::Result<bool> {
-    let operation = match (access, wait) {
-        (Access::Shared, Wait::Forever) => FlockOperation::LockShared,
-        (Access::Exclusive, Wait::Forever) => FlockOperation::LockExclusive,
-        (Access::Shared, _) => FlockOperation::NonBlockingLockShared,
-        (Access::Exclusive, _) => FlockOperation::NonBlockingLockExclusive,
-    };
+    if matches!(wait, Wait::Forever) {
+        return locks::lock(file, access).map(|()| true);
+    }
     let began = Instant::now();
-    loop {
-        match (rustix::io::retry_on_intr(|| flock(file, operation)), wait) {
-            (Ok(()), _) => return Ok(true),
-            (Err(Errno::WOULDBLOCK), Wait::AtMost(limit)) if began.elapsed() < limit => {
-                std::thread::sleep(POLL_INTERVAL)
-            }
-            (Err(Errno::WOULDBLOCK), _) => return Ok(false),
-            (Err(errno), _) => return Err(errno.into()),
+    while !locks::try_lock(file, access)? {
+        match wait {
+            Wait::AtMost(limit) if began.elapsed() < limit => std::thread::sleep(POLL_INTERVAL),
+            _ => return Ok(false),
         }
     }
+    Ok(true)
 }

@@ -5,17 +5,16 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, File},
+    fs::File,
     io,
     ops::Bound,
-    os::unix::fs::PermissionsExt,
     path::Path,
     time::{Duration, Instant, SystemTime},
 };
 
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
+use system::{
+    OsError, access, files,
+    locks::{self, Access},
 };
 
 pub(crate) use crate::pack_list::Packs;
@@ -266,7 +265,7 @@ impl Index {
         })?;
         let db = db.ok_or_else(|| io::Error::other("the index was not opened"))?;
         restrict(dir)?;
-        let file = File::open(dir.join("db"))?;
+        let file = files::open_to_sync(dir.join("db"))?;
         Ok(Self { db, file })
     }
 
@@ -320,7 +319,7 @@ impl Index {
         }
         new.apply(batch, disk)?;
         let conf = dir.join("conf");
-        disk.sync(&File::open(&conf)?, &conf)?;
+        disk.sync(&files::open_to_sync(&conf)?, &conf)?;
         disk.sync_dir(dir)?;
         let file = new.close();
         wait_until_closed(&file)?;
@@ -615,7 +614,7 @@ fn part_key(table: Table, key: &[u8], part: u32) -> Vec<u8> {
 /// contain no values.)
 fn restrict(dir: &Path) -> io::Result<()> {
     for (name, mode) in [("conf", 0o600), ("db", 0o600), ("blobs", 0o700)] {
-        fs::set_permissions(dir.join(name), fs::Permissions::from_mode(mode))?;
+        access::set_mode(dir.join(name), mode)?;
     }
     Ok(())
 }
@@ -640,9 +639,9 @@ fn config(dir: &Path) -> sled::Config {
 /// directory.
 pub(crate) fn wait_until_closed(file: &File) -> io::Result<()> {
     let began = Instant::now();
-    while let Err(error) = flock(file, FlockOperation::NonBlockingLockExclusive) {
-        if error != Errno::WOULDBLOCK || began.elapsed() >= RELEASE_WAIT {
-            return Err(error.into());
+    while !locks::try_lock(file, Access::Exclusive)? {
+        if began.elapsed() >= RELEASE_WAIT {
+            return Err(OsError::WOULD_BLOCK.into());
         }
         std::thread::sleep(Duration::from_millis(2));
     }

@@ -4,10 +4,10 @@ use std::{
     env,
     ffi::OsStr,
     fs, io,
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
+use system::{access, disks::SHARED_MEMORY};
 use tempfile::TempDir;
 
 use crate::{
@@ -16,8 +16,6 @@ use crate::{
     error::StoreError,
 };
 
-/// Fallback if the directory for temporary files is full. It is in memory on Linux, and missing on other systems.
-const SHARED_MEMORY: &str = "/dev/shm";
 /// Free space in bytes that must remain after copying. sled writes up to a few MiB when it opens the copy.
 const COPY_RESERVE: u64 = 8 << 20;
 
@@ -48,10 +46,7 @@ fn copy_to(dir: &Path, place: &Path) -> io::Result<TempDir> {
     if free_space(place) < size + COPY_RESERVE {
         return Err(io::ErrorKind::StorageFull.into());
     }
-    let copy = tempfile::Builder::new()
-        .prefix("souverain-index-")
-        .permissions(PermissionsExt::from_mode(0o700))
-        .tempdir_in(place)?;
+    let copy = access::private_temporary_directory("souverain-index-", place)?;
     for (path, _) in files {
         let name = path.file_name().expect("it was listed");
         // Do not use `fs::copy`, which would also copy the permissions of a read-only file.

@@ -48,7 +48,6 @@ mod index_files;
 mod limits;
 mod links;
 mod load;
-pub mod local_socket;
 mod lock;
 pub mod log;
 mod open_index;

@@ -127,7 +127,7 @@ fn init_store(home: &Path, index: &Index, disk: &Disk) -> Result<(), StoreError>
         .record_schema(SCHEMA, disk)
         .map_err(|e| io_error("write", &dir, e))?;
     let conf = dir.join("conf");
-    let file = std::fs::File::open(&conf).map_err(|e| io_error("open", &conf, e))?;
+    let file = system::files::open_to_sync(&conf).map_err(|e| io_error("open", &conf, e))?;
     disk.sync(&file, &conf)
         .map_err(|e| io_error("sync", &conf, e))?;
     let parent = home.parent().filter(|path| !path.as_os_str().is_empty());

@@ -3,12 +3,15 @@
 use std::{
     fs::File,
     io,
-    os::unix::fs::{FileExt, MetadataExt},
     path::Path,
     time::{Duration, Instant},
 };
 
-use rustix::fs::{FlockOperation, flock};
+use system::{
+    Status,
+    files::FileExt,
+    locks::{self, Access},
+};
 
 use crate::{
     disk::Disk,
@@ -54,10 +57,10 @@ impl Lock {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(|e| io_error("open", &path, e))?,
         };
-        match flock(&file, FlockOperation::NonBlockingLockShared) {
-            Ok(()) => Ok(Some(file)),
-            Err(rustix::io::Errno::WOULDBLOCK) => Err(in_use_error(&file)),
-            Err(e) => Err(io_error("lock", &path, e.into())),
+        match locks::try_lock(&file, Access::Shared) {
+            Ok(true) => Ok(Some(file)),
+            Ok(false) => Err(in_use_error(&file)),
+            Err(e) => Err(io_error("lock", &path, e)),
         }
     }
 
@@ -73,13 +76,10 @@ impl Lock {
     ) -> Result<Self, StoreError> {
         let path = home.join("lock");
         let read = |e| io_error("read", &path, e);
-        let (given, own) = (
-            file.metadata().map_err(read)?,
-            path.metadata().map_err(read)?,
-        );
-        let same = (given.dev(), given.ino()) == (own.dev(), own.ino());
+        let same =
+            Status::of_file(&file).map_err(read)?.id() == Status::of(&path).map_err(read)?.id();
         // The lock comes with the file descriptor. Checking it anyway is cheap.
-        if !same || flock(&file, FlockOperation::NonBlockingLockExclusive).is_err() {
+        if !same || !locks::is_granted(&file, Access::Exclusive) {
             return Err(in_use_error(&file));
         }
         Self::write_holder(file, &path, purpose, disk)
@@ -122,7 +122,7 @@ impl Drop for Lock {
         if let Some(file) = &self.file {
             // Empty the file before unlocking, so that it never names a process that no longer holds the lock.
             let _ = file.set_len(0);
-            let _ = flock(file, FlockOperation::Unlock);
+            locks::unlock(file);
         }
     }
 }

@@ -6,7 +6,6 @@ use std::{
     collections::{BTreeMap, VecDeque},
     fs::File,
     io::{self, Read},
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
     time::SystemTime,
@@ -14,6 +13,7 @@ use std::{
 
 use cid::Cid;
 use protocol::block::{Block, FOREIGN_BLOCK_SIZE_MAX};
+use system::files::FileExt;
 
 use crate::{
     disk::{Disk, private_file},

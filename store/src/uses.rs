@@ -13,14 +13,13 @@ use std::{
     collections::BTreeMap,
     fs::{self, File},
     io::{self, Write},
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::{Mutex, MutexGuard},
 };
 
 use cid::Cid;
 use ring::rand::{SystemRandom, generate};
-use rustix::fs::{FlockOperation, flock};
+use system::{Status, files::FileExt, locks};
 
 use crate::{
     backing::{self, Access, Wait},
@@ -84,9 +83,9 @@ impl InUse {
                 .suffix(&format!(".{extension}"))
                 .tempfile_in(&dir)?;
             let (file, path) = file.keep().map_err(|e| e.error)?;
-            flock(&file, FlockOperation::LockExclusive)?;
+            locks::lock(&file, Access::Exclusive)?;
             // A prune may have removed the file before it was locked.
-            if file.metadata()?.nlink() > 0 {
+            if Status::of_file(&file)?.links > 0 {
                 return Ok(Self {
                     path,
                     file,
@@ -230,7 +229,7 @@ impl UsesReader {
                     usize::try_from(file.metadata()?.len().saturating_sub(*offset)).expect("fits");
                 // The last digest can be incomplete while its process writes.
                 let mut bytes = vec![0; len - len % size_of::<ShortDigest>()];
-                std::os::unix::fs::FileExt::read_exact_at(&file, &mut bytes, *offset)?;
+                file.read_exact_at(&mut bytes, *offset)?;
                 *offset += bytes.len() as u64;
                 found.blocks.extend_from_slice(bytes.as_chunks().0);
             }
@@ -251,7 +250,7 @@ fn directory(home: &Path) -> PathBuf {
 /// Returns true if the process of a file has ended.
 fn is_abandoned(file: &File, path: &Path) -> io::Result<bool> {
     if backing::of(path).is_none() {
-        return Ok(flock(file, FlockOperation::NonBlockingLockExclusive).is_ok());
+        return Ok(locks::is_granted(file, Access::Exclusive));
     }
     let lock = path.with_extension(LOCK);
     let is_free = FileLock::take(&lock, Access::Exclusive, Wait::Never)?.is_some();

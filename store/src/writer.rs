@@ -1,7 +1,6 @@
 //! Writer of a store: commits staged changes, orders the writes, and handles failures.
 
 use std::{
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::{
         Arc, Condvar, Mutex, MutexGuard,
@@ -10,6 +9,7 @@ use std::{
 };
 
 use protocol::block::check;
+use system::{OsError, files::FileExt};
 
 use crate::{
     catalog::Catalog,
@@ -123,7 +123,7 @@ impl Writer {
         }
         if free_space(&self.home) < PUT_RESERVE {
             state.unchecked_bytes = 0;
-            return Err(state.full_error(rustix::io::Errno::NOSPC.into()));
+            return Err(state.full_error(OsError::NO_SPACE.into()));
         }
         state.unchecked_bytes = 1;
         Ok(())
@@ -213,7 +213,7 @@ impl Writer {
 
     fn sync_packs(&self, staged: &StagedChanges, unsynced: &Unsynced) -> Result<(), CommitError> {
         if free_space(&self.home) < commit_space(staged) {
-            let cause = rustix::io::Errno::NOSPC.into();
+            let cause = OsError::NO_SPACE.into();
             return Err(CommitError::new("write", &self.home, cause));
         }
         for pack in unsynced.packs.values() {

@@ -1,6 +1,6 @@
 //! Names of the files in a folder of tables.
 
-use snapshot::target::TableFormat;
+use snapshot::{disk::substitutes::substitute, target::TableFormat};
 
 /// File that describes the folder.
 pub const PACKAGE: &str = "datapackage.json";
@@ -20,6 +20,14 @@ pub fn file_name(table: &str, format: TableFormat) -> String {
         }
     }
     format!("{name}.{}", format.name())
+}
+
+/// Returns the name of a table's file where [`file_name`] cannot be stored, or is taken for that of another table.
+#[must_use]
+pub fn spare_file_name(table: &str, format: TableFormat) -> String {
+    // No other name has a `%` without two digits after it.
+    let substitute = substitute(format!("{table}.{}", format.name()).as_bytes());
+    format!("%_{substitute}")
 }
 
 #[cfg(test)]

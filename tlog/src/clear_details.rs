@@ -5,9 +5,8 @@
 
 use std::{
     collections::HashMap,
-    fs::{File, OpenOptions},
+    fs::File,
     io::{self, BufRead, BufReader, Seek, SeekFrom, Write},
-    os::unix::fs::OpenOptionsExt,
     path::Path,
 };
 
@@ -19,6 +18,7 @@ use protocol::log::{
 use serde::{Deserialize, Serialize};
 use snapshot::{catalog::SourceId, export::Coverage};
 use store::Disk;
+use system::access;
 
 /// Name of the detail with the holders that an operation reached, one per line.
 pub const HOLDER: &str = "holder";
@@ -134,9 +134,9 @@ pub(crate) fn append(home: &Path, details: &Details) -> io::Result<()> {
     if text.is_empty() {
         return Ok(());
     }
-    let (path, mut options) = (home.join(FILE), OpenOptions::new());
+    let (path, mut options) = (home.join(FILE), access::file_options(0o600));
     let is_new = !path.exists();
-    let mut file = options.append(true).create(true).mode(0o600).open(&path)?;
+    let mut file = options.append(true).create(true).open(&path)?;
     file.write_all(&text)?;
     Disk::default().sync_data_before(&file, &path)?;
     match is_new {

@@ -40,8 +40,7 @@ pub(crate) fn keep(
     make_dir(&Disk::default(), &directory(home))?;
     let mut new = tempfile::NamedTempFile::new_in(directory(home))?;
     new.write_all(checkpoint.to_string().as_bytes())?;
-    new.persist(file(home, witness))?;
-    Ok(())
+    system::files::persist(new.into_temp_path(), file(home, witness))
 }
 
 /// Ignores a checkpoint that is not an earlier state of this log.

@@ -7,7 +7,6 @@ use std::{
     fs::{self, File},
     io::{self, Write},
     ops::{Range, RangeInclusive},
-    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
 };
 
@@ -15,15 +14,15 @@ use cid::Cid;
 use data_encoding::BASE64;
 use memchr::memmem;
 use protocol::block::Block;
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::retry_on_intr,
-};
 use snapshot::disk::durable_file;
 use store::{
     Disk,
     backing::{self, Lease},
     log::BUNDLE_WIDTH,
+};
+use system::{
+    access,
+    locks::{self, Access},
 };
 
 use crate::{
@@ -37,19 +36,18 @@ const LAG_MAX: u64 = 32;
 /// Stores a block for a later entry of a log that has `size` entries. Durable no later than the entry.
 pub(crate) fn append(home: &Path, size: u64, block: &Block) -> io::Result<()> {
     make_dir(&Disk::default(), &details_dir(home))?;
-    let directory = lock(home)?;
+    let _lock = lock(home)?;
     let path = file(home, size / BUNDLE_WIDTH);
     let is_new = !path.exists();
-    let mut file = File::options()
+    let mut file = access::file_options(0o600)
         .append(true)
         .create(true)
-        .mode(0o600)
         .open(&path)?;
     // Begin with the newline: a crash may have left half a line.
     file.write_all(format!("\n{} {}", block.cid(), BASE64.encode(block.bytes())).as_bytes())?;
     Disk::default().sync_data_before(&file, &path)?;
     if is_new {
-        backing::sync_before(&directory, &path)
+        backing::sync_directory_before(&details_dir(home))
     } else {
         Ok(())
     }
@@ -113,8 +111,8 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 fn lock(home: &Path) -> io::Result<File> {
-    let directory = File::open(details_dir(home))?;
-    retry_on_intr(|| flock(&directory, FlockOperation::LockExclusive))?;
+    let directory = locks::open_directory(details_dir(home))?;
+    locks::lock(&directory, Access::Exclusive)?;
     Ok(directory)
 }
 

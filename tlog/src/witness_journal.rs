@@ -16,13 +16,13 @@ use protocol::log::{
     policy::Policy,
     tree,
 };
-use rustix::fs::{FlockOperation, flock};
 use store::{
     Disk,
     backing::{self, Lease},
     log::LogReader,
     private_file,
 };
+use system::locks::{self, Access};
 
 use super::{
     LogError,
@@ -48,12 +48,12 @@ pub fn append(dir: &Path, note: &[u8]) -> Result<(), LogError> {
     let failed = |cause| LogError::io("write", &path, cause);
     let _lease = Lease::wait(&path.with_extension("lock")).map_err(failed)?;
     let mut file = private_file()
+        .read(true)
         .create(true)
         .append(true)
         .open(&path)
         .map_err(failed)?;
-    rustix::io::retry_on_intr(|| flock(&file, FlockOperation::LockExclusive))
-        .map_err(|cause| failed(cause.into()))?;
+    locks::lock(&file, Access::Exclusive).map_err(failed)?;
     let mut is_first = true;
     for kept in read_end(dir, REPETITION_LEN)? {
         let kept = kept?;

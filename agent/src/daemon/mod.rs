@@ -1,8 +1,6 @@
 //! Agent of a home: runs the node and the control socket, and holds the lock that makes it the only one.
 
 use std::{
-    io,
-    os::unix::net::UnixStream,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -32,6 +30,7 @@ use snapshot::{
     home::Home,
 };
 use store::Store;
+use system::sockets;
 use tlog::{
     LogError, OwnLog, confirm_before_start,
     follower::{self, FollowerThread},
@@ -259,7 +258,7 @@ impl Daemon {
     ///
     /// # Errors
     /// The node stopped by itself, or the log cannot be written.
-    pub fn run(self, stop: UnixStream) -> Result<(), DaemonError> {
+    pub fn run(self, stop: sockets::Stream) -> Result<(), DaemonError> {
         let Self {
             copies,
             holder_threads,
@@ -275,7 +274,7 @@ impl Daemon {
             ..
         } = self;
         let result = runtime.block_on(async {
-            let stop = watch(stop).map_err(StartError::Threads)?;
+            let stop = sockets::into_async(stop).map_err(StartError::Threads)?;
             tokio::select! {
                 () = socket.serve(service.clone()) => Err(DaemonError::Ended),
                 () = serve(http.as_ref()) => Err(DaemonError::Ended),
@@ -379,9 +378,4 @@ async fn serve(http: Option<&Server>) {
         Some(http) => http.serve().await,
         None => std::future::pending().await,
     }
-}
-
-fn watch(stop: UnixStream) -> io::Result<tokio::net::UnixStream> {
-    stop.set_nonblocking(true)?;
-    tokio::net::UnixStream::from_std(stop)
 }

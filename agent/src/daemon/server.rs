@@ -2,9 +2,7 @@
 
 use std::{
     collections::VecDeque,
-    fs::Permissions,
     io,
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -25,17 +23,11 @@ use network::{
     shared_blocks::{Loan, SharedBlocks},
 };
 use snapshot::{blocks::arrivals::Arrivals, progress::Progress};
-use store::{
-    Store, WaitLimit,
-    local_socket::{SocketPath, is_trusted},
-};
+use store::{Store, WaitLimit};
+use system::sockets::{self, AsyncListener, AsyncStream, ReadHalf, WriteHalf};
 use tlog::follower::{FollowerCommand, FollowerSender};
 use tokio::{
     io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
-    net::{
-        UnixListener, UnixStream,
-        unix::{OwnedReadHalf, OwnedWriteHalf},
-    },
     runtime,
     sync::{Semaphore, oneshot},
     task::{AbortHandle, spawn_blocking},
@@ -45,7 +37,7 @@ use tokio::{
 /// Listening socket. Its file is removed when dropped.
 #[derive(Debug)]
 pub(crate) struct Socket {
-    listener: UnixListener,
+    listener: AsyncListener,
     path: PathBuf,
 }
 
@@ -67,9 +59,7 @@ impl Socket {
             Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
             _ => {}
         }
-        let address = SocketPath::new(home, SOCKET)?;
-        let listener = UnixListener::bind(&address)?;
-        std::fs::set_permissions(&address, Permissions::from_mode(0o600))?;
+        let listener = sockets::Address::new(home, SOCKET)?.bind()?.into_async()?;
         Ok(Self { listener, path })
     }
 
@@ -80,14 +70,14 @@ impl Socket {
         let mut reading: VecDeque<AbortHandle> = VecDeque::new();
         loop {
             let stream = match self.listener.accept().await {
-                Ok((stream, _)) => stream,
+                Ok(stream) => stream,
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept a command");
                     tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                     continue;
                 }
             };
-            if !is_trusted(&stream) {
+            if !sockets::is_trusted(&stream) {
                 tracing::warn!("another user tried to control the agent");
                 continue;
             }
@@ -136,11 +126,11 @@ struct Wanted {
 /// Connection whose request has arrived.
 struct Call {
     request: Vec<u8>,
-    read: OwnedReadHalf,
-    write: OwnedWriteHalf,
+    read: ReadHalf,
+    write: WriteHalf,
 }
 
-async fn read_request(stream: UnixStream) -> io::Result<Call> {
+async fn read_request(stream: AsyncStream) -> io::Result<Call> {
     let (read, write) = stream.into_split();
     let mut request = Vec::new();
     let mut bounded = BufReader::new(read.take(REQUEST_SIZE_MAX));
@@ -202,7 +192,7 @@ async fn answer(mut call: Call, service: &Service) -> io::Result<()> {
     say(&mut call.write, &reply).await
 }
 
-async fn say(to: &mut OwnedWriteHalf, reply: &Reply) -> io::Result<()> {
+async fn say(to: &mut WriteHalf, reply: &Reply) -> io::Result<()> {
     let mut line = serde_json::to_vec(reply).expect("plain structures serialize");
     line.push(b'\n');
     timeout(LINE_TIMEOUT, to.write_all(&line)).await?
@@ -234,7 +224,7 @@ impl Service {
         peer: PeerId,
         addresses: &[Multiaddr],
         request: &hold::Request,
-        write: &mut OwnedWriteHalf,
+        write: &mut WriteHalf,
     ) -> io::Result<Reply> {
         let request = request.encode();
         let mut asking = std::pin::pin!(self.node.ask_holder(peer, addresses, &request));
@@ -285,8 +275,8 @@ impl Service {
     async fn pull(
         &self,
         wanted: Wanted,
-        read: &mut OwnedReadHalf,
-        write: &mut OwnedWriteHalf,
+        read: &mut ReadHalf,
+        write: &mut WriteHalf,
     ) -> io::Result<Reply> {
         let root: Cid = match wanted.root.parse() {
             Ok(root) => root,
@@ -373,7 +363,7 @@ fn blocking_pull(
 }
 
 /// Waits until the client disconnects. Clients send nothing after their request.
-async fn gone(read: &mut OwnedReadHalf) {
+async fn gone(read: &mut ReadHalf) {
     let mut byte = [0];
     while matches!(read.read(&mut byte).await, Ok(1..)) {}
 }

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use system::sockets;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
@@ -99,14 +100,8 @@ impl WriteTimeoutStream {
 /// Limits the unsent data in the kernel. Otherwise the kernel could buffer megabytes, and the server would
 /// not notice for minutes that a slow client is still reading. Data in flight is not limited, so connections
 /// with high latency stay fast.
-#[cfg(target_os = "linux")]
 fn limit_unsent(stream: &TcpStream) -> io::Result<()> {
-    socket2::SockRef::from(stream).set_tcp_notsent_lowat(UNSENT_SIZE_MAX)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn limit_unsent(_: &TcpStream) -> io::Result<()> {
-    Ok(())
+    sockets::tuning::limit_unsent(stream, UNSENT_SIZE_MAX)
 }
 
 impl AsyncRead for WriteTimeoutStream {

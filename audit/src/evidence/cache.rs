@@ -2,10 +2,11 @@
 //!
 //! The file begins with a tag from the key that signs the results. Its loss costs one pass over the log.
 
-use std::{fs, os::unix::fs::DirBuilderExt};
+use std::fs;
 
 use protocol::block::sha256;
 use snapshot::{disk::durable_file, home::Home};
+use system::access;
 use zeroize::Zeroizing;
 
 use super::log::LogFacts;
@@ -33,11 +34,7 @@ pub(super) fn load(home: &Home) -> Option<LogFacts> {
 pub(super) fn save(home: &Home, facts: &LogFacts) -> Option<()> {
     let json = serde_json::to_vec(facts).ok()?;
     let directory = home.path().join(DIRECTORY);
-    fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(&directory)
-        .ok()?;
+    access::create_private_directories(&directory).ok()?;
     durable_file::replace(
         &directory.join(FILE),
         &[&tag(home, &json)?[..], &json].concat(),

@@ -50,12 +50,13 @@ mod status;
 mod subject;
 mod subscribe;
 mod sync;
+mod systems;
 mod verify;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use operations::Error;
 
-pub(crate) use self::state_use::state_use;
+pub(crate) use self::{state_use::state_use, systems::require_command};
 use crate::context::{Context, GlobalOptions};
 
 /// Deliver to each tenant of a service its own data: encrypted, verifiable and portable.

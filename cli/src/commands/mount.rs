@@ -1,8 +1,9 @@
 //! `souverain mount`: shows all snapshots in a directory.
 
-use std::{env, os::unix::process::CommandExt, process::Command};
+use std::{env, process::Command};
 
 use operations::{Error, mount, text::Printable};
+use system::processes;
 
 use crate::context::Context;
 
@@ -33,16 +34,11 @@ impl Args {
 /// of each thread apart, which takes up to half as much again.
 fn restart_with_one_arena() {
     const ARENAS: &str = "MALLOC_ARENA_MAX";
-    let mut arguments = env::args_os();
-    if cfg!(target_env = "gnu")
+    if processes::USES_GLIBC
         && env::var_os(ARENAS).is_none()
-        && let (Ok(program), Some(name)) = (env::current_exe(), arguments.next())
+        && let Ok(program) = env::current_exe()
     {
         // If this fails, the mount only needs more memory.
-        let _ = Command::new(program)
-            .arg0(name)
-            .args(arguments)
-            .env(ARENAS, "1")
-            .exec();
+        processes::restart_as(Command::new(program).env(ARENAS, "1"));
     }
 }

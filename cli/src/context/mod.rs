@@ -7,6 +7,7 @@ mod state;
 use std::{env, ops::Deref, path::PathBuf, time::Duration};
 
 use operations::{Error, Session, session::SessionOptions};
+use system::users;
 
 use crate::output::Ui;
 
@@ -59,15 +60,8 @@ impl Deref for Context {
     }
 }
 
-/// Returns the directory of `SOUVERAIN_HOME`, else `$XDG_DATA_HOME/souverain`.
+/// Returns the directory of `SOUVERAIN_HOME`, else `souverain` in the user's folder for data.
 fn default_home() -> Option<PathBuf> {
-    let absolute = |name| {
-        env::var_os(name)
-            .map(PathBuf::from)
-            .filter(|p| p.is_absolute())
-    };
     let named = env::var_os("SOUVERAIN_HOME").filter(|home| !home.is_empty());
-    (named.map(PathBuf::from))
-        .or_else(|| absolute("XDG_DATA_HOME").map(|data| data.join("souverain")))
-        .or_else(|| absolute("HOME").map(|home| home.join(".local/share/souverain")))
+    (named.map(PathBuf::from)).or_else(|| Some(users::data_folder()?.join("souverain")))
 }

@@ -2,7 +2,6 @@
 
 use std::{
     io,
-    os::unix::net::UnixStream,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -11,33 +10,10 @@ use std::{
     time::Duration,
 };
 
-use signal_hook::{
-    consts::{SIGHUP, SIGINT, SIGTERM},
-    flag, low_level,
-};
-
 /// Time that a command has to stop after its supervisor has gone.
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Makes the first SIGINT, SIGTERM or SIGHUP set both flags. `stop` can also be set for other reasons.
-pub(crate) fn install(interrupted: &Arc<AtomicBool>, stop: &Arc<AtomicBool>) -> io::Result<()> {
-    for signal in [SIGINT, SIGTERM, SIGHUP] {
-        // The order matters: at the first signal, the flag must still be unset when this handler checks it.
-        flag::register_conditional_default(signal, interrupted.clone())?;
-        flag::register(signal, interrupted.clone())?;
-        flag::register(signal, stop.clone())?;
-    }
-    Ok(())
-}
-
-/// Returns a stream that becomes readable at the first signal.
-pub(crate) fn pipe() -> io::Result<UnixStream> {
-    let (read, write) = UnixStream::pair()?;
-    for signal in [SIGINT, SIGTERM, SIGHUP] {
-        low_level::pipe::register(signal, write.try_clone()?)?;
-    }
-    Ok(read)
-}
+pub(crate) use system::signals::{set_flags as install, stream as pipe};
 
 /// Treats the end of standard input like a first signal. Sends the second one if the command does not stop in time.
 pub(crate) fn stop_at_end_of_input(interrupted: &Arc<AtomicBool>, stop: &Arc<AtomicBool>) {
@@ -49,6 +25,6 @@ pub(crate) fn stop_at_end_of_input(interrupted: &Arc<AtomicBool>, stop: &Arc<Ato
             flag.store(true, Ordering::SeqCst);
         }
         thread::sleep(STOP_TIMEOUT);
-        low_level::raise(SIGTERM)
+        system::signals::raise()
     });
 }

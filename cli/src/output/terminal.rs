@@ -1,7 +1,6 @@
 //! Asks the user questions on the terminal.
 
 use std::{
-    fs::OpenOptions,
     io::{BufRead, BufReader, Read, Write},
     sync::Arc,
 };
@@ -11,6 +10,7 @@ use snapshot::keys::Prompt;
 use zeroize::Zeroizing;
 
 use operations::text::Printable;
+use system::terminal;
 
 use super::Ui;
 
@@ -46,14 +46,10 @@ impl Prompt for TerminalPrompt {
 
     fn text(&self, description: &str) -> Option<String> {
         self.ui.bars().suspend(|| {
-            let mut terminal = OpenOptions::new()
-                .read(true)
-                .write(true)
-                .open("/dev/tty")
-                .ok()?;
-            write!(terminal, "{}: ", Printable(description)).ok()?;
+            let (keyboard, mut screen) = terminal::open().ok()?;
+            write!(screen, "{}: ", Printable(description)).ok()?;
             let mut answer = String::new();
-            BufReader::new(terminal.take(ANSWER_LEN_MAX))
+            BufReader::new(keyboard.take(ANSWER_LEN_MAX))
                 .read_line(&mut answer)
                 .ok()?;
             Some(answer.trim_end_matches(['\r', '\n']).to_owned())

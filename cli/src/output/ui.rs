@@ -14,6 +14,7 @@ use operations::{
 };
 use serde::Serialize;
 use snapshot::{keys::Prompt, progress::Progress};
+use system::names;
 use zeroize::Zeroizing;
 
 use super::{ProgressBar, options::OutputOptions, terminal_prompt};
@@ -168,7 +169,7 @@ impl Ui {
         } else {
             writeln!(out, "{text}")?;
         }
-        if let Cow::Owned(shown) = self.hide_cache(&out[start..]) {
+        if let Cow::Owned(shown) = self.with_shown_paths(&out[start..]) {
             out.truncate(start);
             out.extend(shown);
         }
@@ -179,7 +180,7 @@ impl Ui {
     pub(crate) fn print_object<T: Serialize>(&self, kind: &str, body: &T) -> Result<(), Error> {
         let mut line = Vec::new();
         write_object(&mut line, kind, body)?;
-        self.print_raw(&self.hide_cache(&line))
+        self.print_raw(&self.with_shown_paths(&line))
     }
 
     /// Prints bytes to standard output as they are.
@@ -203,7 +204,7 @@ impl Ui {
     /// Writes to standard error without damaging the progress bars.
     pub(crate) fn write_stderr(&self, bytes: &[u8]) -> io::Result<()> {
         self.bars
-            .suspend(|| io::stderr().lock().write_all(&self.hide_cache(bytes)))
+            .suspend(|| io::stderr().lock().write_all(&self.with_shown_paths(bytes)))
     }
 
     pub(crate) fn color_on_stderr(&self) -> bool {
@@ -222,10 +223,10 @@ impl Ui {
         self.colored("1;36", text)
     }
 
-    /// Replaces the directory that caches a shared state, which ends with this process.
-    fn hide_cache<'a>(&self, text: &'a [u8]) -> Cow<'a, [u8]> {
+    /// Replaces the directory that caches a shared state, which ends with this process, and the prefixes of paths on Windows.
+    fn with_shown_paths<'a>(&self, text: &'a [u8]) -> Cow<'a, [u8]> {
         if !shared_state::is_used() {
-            return text.into();
+            return names::with_plain_paths(text);
         }
         let command =
             |options: &str| format!("souverain {options}--home {}", shared_state::PORTABLE_ROOT);

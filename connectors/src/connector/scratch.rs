@@ -3,11 +3,11 @@
 use std::{
     ffi::{OsStr, OsString},
     fmt::Debug,
-    fs::{self, DirBuilder, Permissions},
-    io,
-    os::unix::fs::{DirBuilderExt, PermissionsExt, chown},
+    fs, io,
     path::{Path, PathBuf},
 };
+
+use system::{access, users};
 
 #[derive(Clone, Copy, Debug)]
 pub struct ScratchOptions<'a> {
@@ -115,9 +115,9 @@ pub(crate) fn create_directory(
     user: &str,
     no_user: ScratchError,
 ) -> Result<Option<(u32, u32)>, ScratchError> {
-    let created = DirBuilder::new().mode(0o700).create(path);
+    let created = access::create_private_directory(path);
     created.map_err(ScratchError::at(path))?;
-    if !rustix::process::geteuid().is_root() {
+    if !users::is_root() {
         return Ok(None);
     }
     let users = fs::read_to_string("/etc/passwd").unwrap_or_default();
@@ -128,8 +128,8 @@ pub(crate) fn create_directory(
         Some((ids.next()?.ok()?, ids.next()?.ok()?))
     };
     let (uid, gid) = ids(user).or_else(|| ids("nobody")).ok_or(no_user)?;
-    chown(path, Some(uid), Some(gid)).map_err(ScratchError::at(path))?;
+    access::set_owner(path, uid, gid).map_err(ScratchError::at(path))?;
     let outer = path.parent().expect("it is in the scratch directory");
-    fs::set_permissions(outer, Permissions::from_mode(0o711)).map_err(ScratchError::at(outer))?;
+    access::set_mode(outer, 0o711).map_err(ScratchError::at(outer))?;
     Ok(Some((uid, gid)))
 }

@@ -8,13 +8,14 @@ mod stored;
 
 pub use stored::judge_header;
 
-use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
+use std::ffi::OsStr;
 
 use protocol::manifest::Engine;
 use snapshot::{
     source::{Source, SourceError},
     target::{TableFormat, Target, TargetError},
 };
+use system::names;
 use tables::{convert::Converter, rows::RowSyntax};
 
 use crate::{
@@ -28,7 +29,7 @@ const PREFIX: &str = "csv:";
 /// Returns true if the name of a source is that of a CSV file.
 #[must_use]
 pub fn is_source(given: &OsStr) -> bool {
-    given.as_bytes().starts_with(PREFIX.as_bytes())
+    given.as_encoded_bytes().starts_with(PREFIX.as_bytes())
 }
 
 pub(crate) struct Csv;
@@ -50,8 +51,8 @@ impl Connector for Csv {
         index: u32,
         options: &SourceOptions,
     ) -> Result<Box<dyn Source>, SourceError> {
-        let path = given.as_bytes().strip_prefix(PREFIX.as_bytes());
-        let path = Path::new(OsStr::from_bytes(path.unwrap_or_default()));
+        let path = given.as_encoded_bytes().strip_prefix(PREFIX.as_bytes());
+        let path = names::path(path.unwrap_or_default());
         Ok(Box::new(source::CsvSource::open(path, index, options)?))
     }
 

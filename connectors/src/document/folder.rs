@@ -13,7 +13,7 @@ use snapshot::{
     writing::SnapshotWriter,
 };
 use tables::{
-    file_names::file_name,
+    file_names::{file_name, spare_file_name},
     rows::{RowSyntax, TableDescription},
 };
 
@@ -176,7 +176,16 @@ impl FolderSource {
         position: usize,
         output: &SnapshotWriter,
     ) -> Result<(), SourceError> {
-        let (path, expected) = (self.path.join(file_name(&table.name, format)), table.rows);
+        let usual = file_name(&table.name, format);
+        let spare = self.path.join(spare_file_name(&table.name, format));
+        // On Windows, the usual name could be a device, or a path that leaves the folder.
+        let is_spare = spare.exists() || !system::names::is_storable(usual.as_bytes());
+        let path = if is_spare {
+            spare
+        } else {
+            self.path.join(usual)
+        };
+        let expected = table.rows;
         let mut hasher = blake3::Hasher::new();
         (hasher.update_reader(open(&path)?)).map_err(unreadable(&path))?;
         let is_edited = hasher.finalize().to_string() != table.hash;

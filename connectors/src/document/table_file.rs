@@ -2,13 +2,13 @@
 
 use std::{
     io::{BufReader, Read},
-    os::unix::fs::FileExt,
     path::Path,
 };
 
 use parquet::errors::ParquetError;
 use serde::de::IgnoredAny;
 use snapshot::{source::SourceError, writing::StreamWriter};
+use system::files::FileExt;
 use tables::{
     csv::{CsvError, ExactReader},
     rows::{

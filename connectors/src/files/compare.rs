@@ -4,9 +4,10 @@ use std::{
     collections::BTreeSet,
     fs::{self, File, FileType, Metadata},
     io::{self, Read},
-    os::unix::fs::{MetadataExt, PermissionsExt},
     path::{Path, PathBuf},
 };
+
+use system::Status;
 
 const BUFFER_SIZE: usize = 256 << 10;
 
@@ -65,10 +66,11 @@ impl Comparison<'_> {
             self.differs(path, Aspect::Type);
             return Ok(());
         }
-        if !file_type.is_symlink() && of_a.permissions().mode() != of_b.permissions().mode() {
+        let [status_a, status_b] = [&of_a, &of_b].map(Status::from);
+        if !file_type.is_symlink() && status_a.mode != status_b.mode {
             self.differs(path, Aspect::Mode);
         }
-        if (of_a.mtime(), of_a.mtime_nsec()) != (of_b.mtime(), of_b.mtime_nsec()) {
+        if status_a.modified != status_b.modified {
             self.differs(path, Aspect::Modified);
         }
         self.content(path, file_type, (&a, &of_a), (&b, &of_b))

@@ -1,9 +1,10 @@
 //! Lists of the paths to export, as `find` or a person writes them.
 
-use std::{collections::BTreeSet, ffi::OsStr, fs, io, os::unix::ffi::OsStrExt, path::Path};
+use std::{collections::BTreeSet, fs, io, path::Path};
 
 use protocol::text;
 use snapshot::source::SourceError;
+use system::names;
 
 use super::selection::is_windows_path;
 
@@ -150,7 +151,7 @@ fn obstacle(root: &Path, path: &[u8]) -> Option<&'static str> {
                 "is in the list of files, but is left out because it is below a symbolic link",
             );
         }
-        current.push(OsStr::from_bytes(name));
+        current.push(names::os_str(name));
         is_link = match fs::symlink_metadata(&current) {
             Ok(found) => found.is_symlink(),
             // The walk reports this.
@@ -181,6 +182,8 @@ fn unquoted(path: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use std::{ffi::OsStr, os::unix::ffi::OsStrExt};
+
     use super::*;
 
     #[test]

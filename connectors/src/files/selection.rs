@@ -2,23 +2,14 @@
 
 use std::{
     collections::BTreeSet,
-    ffi::OsStr,
-    fs,
-    os::{
-        fd::OwnedFd,
-        unix::{
-            ffi::OsStrExt,
-            fs::{FileExt, MetadataExt},
-        },
-    },
     path::{self, Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use protocol::selection::Selection;
-use rustix::fs::{Mode, OFlags, openat};
 use snapshot::source::SourceError;
+use system::{Directory, Status, files::FileExt, names};
 
 pub use super::path_list::PathList;
 use crate::sqlite::locks::GuardedFile;
@@ -132,7 +123,7 @@ impl Patterns {
     }
 
     fn matches(&self, path: &[u8], is_directory: bool) -> bool {
-        let path = Path::new(OsStr::from_bytes(path));
+        let path = names::path(path);
         let Some(matcher) = &self.matcher else {
             return false;
         };
@@ -277,22 +268,21 @@ impl FileRules {
         // Compare the names first: looking at a holder whose server is down could block the export.
         let mut holders = self.holders.iter();
         holders.any(|holder| {
-            holder.file_name() == Some(OsStr::from_bytes(name))
-                && fs::metadata(holder).is_ok_and(|found| (found.dev(), found.ino()) == id)
+            holder.file_name() == Some(names::os_str(name))
+                && Status::of(holder).is_ok_and(|found| found.id() == id)
         })
     }
 
     /// Removes the names in a cache, except for its tag.
-    pub(super) fn retain_names(&self, directory: &OwnedFd, names: &mut Vec<Box<[u8]>>) {
+    pub(super) fn retain_names(&self, directory: &Directory, names: &mut Vec<Box<[u8]>>) {
         if self.exclude_caches && is_cache(directory) {
             names.retain(|name| **name == *CACHE_TAG.as_bytes());
         }
     }
 }
 
-fn is_cache(directory: &OwnedFd) -> bool {
-    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    let Ok(tag) = openat(directory, CACHE_TAG, flags, Mode::empty()) else {
+fn is_cache(directory: &Directory) -> bool {
+    let Ok(tag) = directory.open_file(CACHE_TAG.as_bytes()) else {
         return false;
     };
     let mut start = [0; CACHE_SIGNATURE.len()];
@@ -301,6 +291,8 @@ fn is_cache(directory: &OwnedFd) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

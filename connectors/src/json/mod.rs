@@ -11,13 +11,14 @@ pub(crate) mod syntax;
 
 pub use reader::{JsonError, Layout, Reader};
 
-use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
+use std::ffi::OsStr;
 
 use protocol::manifest::Engine;
 use snapshot::{
     source::{Source, SourceError},
     target::{TableFormat, Target, TargetError},
 };
+use system::names;
 use tables::{convert::Converter, rows::RowSyntax};
 
 use crate::{
@@ -59,8 +60,8 @@ impl Connector for Json {
         _: &SourceOptions,
     ) -> Result<Box<dyn Source>, SourceError> {
         let prefix = self.about().prefix.unwrap_or_default();
-        let path = given.as_bytes().strip_prefix(prefix.as_bytes());
-        let path = Path::new(OsStr::from_bytes(path.unwrap_or_default()));
+        let path = given.as_encoded_bytes().strip_prefix(prefix.as_bytes());
+        let path = names::path(path.unwrap_or_default());
         Ok(Box::new(source::JsonSource::open(path, index, self.0)?))
     }
 

@@ -4,18 +4,13 @@
 
 use std::{
     ffi::{OsStr, OsString},
-    fs::{self, DirBuilder, Permissions},
-    io,
-    os::unix::{
-        ffi::OsStrExt,
-        fs::{DirBuilderExt, PermissionsExt},
-        net::UnixStream,
-    },
+    fs, io,
     path::{Path, PathBuf},
 };
 
 use data_encoding::HEXLOWER;
 use protocol::block::sha256;
+use system::{access, sockets};
 
 use super::{
     address::{Endpoint, encoded},
@@ -52,6 +47,7 @@ const OF_MARIADB: [&str; 1] = ["--loose-debug-no-sync"];
 const SYSTEM_DATABASES: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];
 /// Shell script that runs the client which `load.sh` chooses too.
 const CLIENT: &str = r#"exec "$(command -v mysql || echo mariadb)" "$@""#;
+const SOCKET: &str = "socket";
 const INSTALLER: &str = "mariadb-install-db";
 
 #[derive(Debug)]
@@ -119,7 +115,7 @@ impl Instance {
     }
 
     fn socket(&self) -> PathBuf {
-        self.directory.join("socket")
+        self.directory.join(SOCKET)
     }
 
     fn administer(&self, sql: &str) -> Program {
@@ -128,7 +124,10 @@ impl Instance {
 
     /// Returns the account of a database. Its name is random, so that no other server accepts it.
     fn account(&self, database: &str) -> String {
-        let seed = [self.directory.as_os_str().as_bytes(), database.as_bytes()];
+        let seed = [
+            self.directory.as_os_str().as_encoded_bytes(),
+            database.as_bytes(),
+        ];
         format!("drill_{}", HEXLOWER.encode(&sha256(&seed.concat())[..8]))
     }
 
@@ -168,7 +167,10 @@ impl ScratchServer for Instance {
     }
 
     fn is_ready(&self) -> bool {
-        self.directory.join("pid").exists() && UnixStream::connect(self.socket()).is_ok()
+        self.directory.join("pid").exists()
+            && sockets::Address::new(&self.directory, SOCKET)
+                .and_then(|socket| socket.connect())
+                .is_ok()
     }
 
     fn configure(&self) -> Program {
@@ -261,12 +263,9 @@ fn option(name: &str, value: impl AsRef<OsStr>) -> OsString {
 /// Writes a file and its directory with modes that no umask widens. The clients ignore an option file that all users can write.
 fn write_private(file: &Path, text: &str) -> io::Result<()> {
     let directory = file.parent().expect("it is in the scratch directory");
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(directory)?;
+    access::create_private_directories(directory)?;
     fs::write(file, text)?;
-    fs::set_permissions(file, Permissions::from_mode(0o600))
+    access::set_mode(file, 0o600)
 }
 
 fn is_mariadb(version: Option<&str>) -> bool {

@@ -1,5 +1,6 @@
 //! Restores databases to a directory: `schema.sql`, and one workbook, or a file for each table and `datapackage.json`.
 
+use std::collections::BTreeMap;
 use std::{
     fs,
     io::{self, Write},
@@ -11,7 +12,7 @@ use snapshot::target::{
     Conclusion, Content, Deletion, Existing, ImportOptions, SpaceNeeded, StreamReport, TableFormat,
     Target, TargetError,
 };
-use tables::file_names::{PACKAGE, file_name};
+use tables::file_names::{PACKAGE, file_name, spare_file_name};
 
 use super::{
     hashing::Hashing,
@@ -43,6 +44,27 @@ struct StartedImport {
     workbook: Option<String>,
     package: Package,
     is_merge: bool,
+    /// Names of the files of tables, as far as they were chosen.
+    names: BTreeMap<String, String>,
+}
+
+impl StartedImport {
+    /// Returns the name of the file for a table, or for the workbook of a source.
+    fn name_for(&mut self, table: &str, format: TableFormat) -> String {
+        let chosen = self.names.entry(table.to_owned()).or_insert_with(|| {
+            let usual = Some(file_name(table, format)).filter(|name| self.files.accepts(name));
+            usual.unwrap_or_else(|| spare_file_name(table, format))
+        });
+        chosen.clone()
+    }
+
+    fn renamed(&self, format: TableFormat) -> impl Iterator<Item = String> {
+        let names = self.names.iter();
+        let renamed = names.filter(move |(table, name)| **name != file_name(table, format));
+        renamed.map(|(table, name)| {
+            format!("{table} is in the file {name}: the file system cannot hold its usual name")
+        })
+    }
 }
 
 impl FolderTarget {
@@ -99,14 +121,17 @@ impl Target for FolderTarget {
     }
 
     fn begin(&mut self, source: &SourceMeta, options: ImportOptions) -> Result<(), TargetError> {
-        self.import = Some(StartedImport {
+        let import = self.import.insert(StartedImport {
             source: TableSource::new(source, self.format, options)?,
             files: NewFiles::begin(&self.path, options.existing)?,
-            workbook: (self.format == TableFormat::Xlsx)
-                .then(|| file_name(&source.name, self.format)),
+            workbook: None,
             package: Package::new(&self.origin, source, self.format),
             is_merge: options.existing == Existing::Merge,
+            names: BTreeMap::new(),
         });
+        if self.format == TableFormat::Xlsx {
+            import.workbook = Some(import.name_for(&source.name, self.format));
+        }
         Ok(())
     }
 
@@ -126,7 +151,10 @@ impl Target for FolderTarget {
             return Ok(StreamReport::default());
         }
         import.package.begin_table(&meta.name);
-        let name = file_name(&meta.name, self.format);
+        let name = match &import.workbook {
+            Some(workbook) => workbook.clone(),
+            None => import.name_for(&meta.name, self.format),
+        };
         let file = match &import.workbook {
             Some(workbook) => import.files.append(workbook)?,
             None if import.source.needs_again(meta) => import.files.rewrite(&name)?,
@@ -169,16 +197,19 @@ impl Target for FolderTarget {
         let Some(import) = &mut self.import else {
             return Ok(Conclusion::default());
         };
-        let Some(workbook) = &import.workbook else {
+        let mut conclusion = if let Some(workbook) = &import.workbook {
+            let mut file = import.files.append(workbook)?;
+            let path = file.path.clone();
+            import.source.finish(&mut file, &path)?
+        } else {
             let text = import.package.text(import.is_merge.then_some(&self.path));
             let mut file = import.files.create(PACKAGE)?;
             let written = file.write_all(text.as_bytes());
             written.map_err(TargetError::unwritable(&file.path))?;
-            return import.source.finish(&mut io::sink(), &self.path);
+            import.source.finish(&mut io::sink(), &self.path)?
         };
-        let mut file = import.files.append(workbook)?;
-        let path = file.path.clone();
-        import.source.finish(&mut file, &path)
+        conclusion.cautions.extend(import.renamed(self.format));
+        Ok(conclusion)
     }
 
     fn commit(self: Box<Self>) -> Result<(), TargetError> {

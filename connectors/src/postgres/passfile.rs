@@ -1,9 +1,10 @@
 //! Password files in the format of libpq: `host:port:database:user:password`, with `*` for any value, and `\`
 //! before `:` and `\`.
 
-use std::{fs::File, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs::File, path::Path};
 
 use secrecy::SecretString;
+use system::Status;
 use zeroize::Zeroizing;
 
 /// Maximum size of a password file in bytes.
@@ -25,7 +26,7 @@ pub(crate) fn find(path: &Path, login: Login<'_>) -> Option<SecretString> {
     if !meta.is_file() {
         return None;
     }
-    if meta.permissions().mode() & 0o077 != 0 {
+    if Status::from(&meta).mode & 0o077 != 0 {
         tracing::warn!(
             path = %path.display(),
             "ignoring the password file, because other users can access it; set its mode to 0600"
@@ -77,6 +78,8 @@ fn field(text: &str) -> (Zeroizing<String>, Option<&str>) {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use secrecy::ExposeSecret;
 
     use super::*;

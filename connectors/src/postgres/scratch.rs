@@ -3,7 +3,6 @@
 use std::{
     ffi::{OsStr, OsString},
     fs,
-    os::unix::ffi::OsStrExt,
     path::PathBuf,
 };
 
@@ -48,7 +47,7 @@ impl Cluster {
             .ok_or(missing("cannot find the programs of a PostgreSQL server"))?;
         let no_user = "cannot start PostgreSQL as root: there is no user `postgres` or `nobody`";
         let directory = options.parent.join("pg");
-        let random = HEXLOWER.encode(&sha256(directory.as_os_str().as_bytes())[..8]);
+        let random = HEXLOWER.encode(&sha256(directory.as_os_str().as_encoded_bytes())[..8]);
         Ok(Self {
             programs,
             user: create_directory(&directory, "postgres", missing(no_user))?,
@@ -77,7 +76,7 @@ impl Cluster {
     }
 
     fn url(&self, role: &str, database: &str) -> String {
-        let host = percent_encoded(self.directory.as_os_str().as_bytes());
+        let host = percent_encoded(self.directory.as_os_str().as_encoded_bytes());
         format!(
             "postgres://{role}@{host}:{PORT}/{database}?{}",
             without_environment()

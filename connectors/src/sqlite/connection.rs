@@ -12,10 +12,7 @@ use std::{
 };
 
 use rusqlite::{Connection, OpenFlags, config::DbConfig, ffi};
-use rustix::{
-    fs::{Mode, OFlags},
-    process::{Flock, FlockType, fcntl_getlk},
-};
+use system::{files, locks};
 
 use super::{
     LOCK_WAIT,
@@ -99,7 +96,7 @@ impl FileConnection {
             return Ok(());
         };
         for _ in 0..LOOKS_MAX {
-            if !is_locked_by_others(&main) || is_locked_by_others(&shm) {
+            if !locks::has_record_lock(&main) || locks::has_record_lock(&shm) {
                 return Ok(());
             }
             thread::sleep(POLL_INTERVAL);
@@ -132,14 +129,7 @@ impl Deref for FileConnection {
 }
 
 fn open(path: &Path) -> Option<GuardedFile> {
-    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    let fd = rustix::fs::open(path, flags, Mode::empty()).ok()?;
-    Some(fd.into())
-}
-
-fn is_locked_by_others(file: &fs::File) -> bool {
-    let whole_file = Flock::from(FlockType::WriteLock);
-    fcntl_getlk(file, &whole_file).is_ok_and(|conflict| conflict.is_some())
+    Some(files::careful_reading().open(path).ok()?.into())
 }
 
 fn used_under_another_name() -> rusqlite::Error {

@@ -9,6 +9,7 @@ use snapshot::{
     source::{Source, SourceError},
     target::{Placement, Target, TargetError},
 };
+use system::files;
 use tables::{
     convert::Converter,
     database::{Database, Intent, Location, Writer},
@@ -146,7 +147,7 @@ impl Dbms for Sqlite {
     }
 
     fn query(&self, location: &OsStr, sql: &str) -> Program {
-        let options = ["-batch", "-bail", "-readonly", "-init", "/dev/null"];
+        let options = ["-batch", "-bail", "-readonly", "-init", files::NOTHING];
         let program = Program::new("sqlite3").args(options).args([path(location)]);
         // With the space, SQL that begins with a comment is no option.
         program.args([format!(" {sql}")])

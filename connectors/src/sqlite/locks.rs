@@ -6,16 +6,17 @@
 
 use std::{
     ffi::OsString,
-    fs::{self, File, Metadata},
+    fs::{self, File},
     io,
     ops::Deref,
-    os::{fd::OwnedFd, unix::fs::MetadataExt},
     path::{Path, PathBuf},
     sync::{
         Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
 };
+
+use system::{FileId, Status};
 
 /// Suffix of the shared memory of a database in WAL mode.
 pub(super) const SHM: &str = "-shm";
@@ -27,9 +28,9 @@ static OPEN: Mutex<Vec<OpenDatabase>> = Mutex::new(Vec::new());
 #[derive(Debug)]
 pub(crate) struct GuardedFile(Option<File>);
 
-impl From<OwnedFd> for GuardedFile {
-    fn from(fd: OwnedFd) -> Self {
-        Self(Some(fd.into()))
+impl From<File> for GuardedFile {
+    fn from(file: File) -> Self {
+        Self(Some(file))
     }
 }
 
@@ -62,7 +63,7 @@ impl Registration {
         static COUNT: AtomicU64 = AtomicU64::new(0);
         let path = fs::canonicalize(path)?;
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let id = FileId::of(&fs::metadata(&path)?);
+        let id = Status::of(&path)?.id();
         open_databases().push(OpenDatabase {
             number,
             id,
@@ -115,23 +116,8 @@ struct OpenDatabase {
 impl OpenDatabase {
     fn locks(&self, id: FileId) -> bool {
         // SQLite can create the shared memory at any time.
-        let shm = || fs::metadata(side_file(&self.path, SHM));
-        id == self.id || shm().is_ok_and(|shm| FileId::of(&shm) == id)
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct FileId {
-    device: u64,
-    inode: u64,
-}
-
-impl FileId {
-    fn of(metadata: &Metadata) -> Self {
-        Self {
-            device: metadata.dev(),
-            inode: metadata.ino(),
-        }
+        let shm = || Status::of(side_file(&self.path, SHM));
+        id == self.id || shm().is_ok_and(|shm| shm.id() == id)
     }
 }
 
@@ -144,7 +130,7 @@ fn close_or_keep(open: &mut [OpenDatabase], file: File) {
     if open.is_empty() {
         return;
     }
-    let id = file.metadata().map(|metadata| FileId::of(&metadata));
+    let id = Status::of_file(&file).map(|found| found.id());
     let may_lock =
         |database: &&mut OpenDatabase| id.as_ref().map_or(true, |id| database.locks(*id));
     if let Some(database) = open.iter_mut().find(may_lock) {

@@ -20,9 +20,10 @@ pub(crate) mod syntax;
 pub mod table;
 mod types;
 
-use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path, time::Duration};
+use std::{ffi::OsStr, path::Path, time::Duration};
 
 use rusqlite::{Connection, ErrorCode, ffi};
+use system::names;
 
 pub(crate) use self::connector::Sqlite;
 use crate::fault::Fault;
@@ -31,9 +32,9 @@ const PREFIX: &str = "sqlite:";
 
 /// Returns the database path of a URL or path.
 pub(crate) fn path(given: &OsStr) -> &Path {
-    let bytes = given.as_bytes();
+    let bytes = given.as_encoded_bytes();
     let path = bytes.strip_prefix(PREFIX.as_bytes()).unwrap_or(bytes);
-    Path::new(OsStr::from_bytes(path))
+    names::path(path)
 }
 
 /// Maximum size of a statement in `sqlite3` in bytes, and therefore of a row's line.
@@ -77,6 +78,9 @@ pub(crate) fn hint(error: &rusqlite::Error) -> Option<String> {
         (ErrorCode::OutOfMemory, _) => tables::rows::memory::HINT,
         (ErrorCode::FileLockingProtocolFailed, _) => {
             "pass the path by which the application opens the database, not a hard link or a mount of the file alone"
+        }
+        (ErrorCode::ReadOnly, _) if !system::files::ARE_REPLACED_WHILE_OPEN => {
+            "close the database in the program that has it open, or run as a user who may write to it"
         }
         (ErrorCode::ReadOnly, _) => "run as a user who may write to the database and its directory",
         (ErrorCode::NotADatabase, _) => {

@@ -1,12 +1,13 @@
 //! Reads a CSV or JSON file as a database with one table.
 
-use std::{ffi::OsStr, ops::ControlFlow, os::unix::ffi::OsStrExt, path::PathBuf, thread};
+use std::{ops::ControlFlow, path::PathBuf, thread};
 
 use protocol::{chunker::Chunker, content::ContentKey, manifest::SourceMeta};
 use snapshot::{
     source::{Source, SourceError},
     writing::{Body, SnapshotWriter},
 };
+use system::names;
 use tables::{
     database::{Database, Description, LineVisitor, Scan},
     rows::{RowSyntax, TableDescription, memory},
@@ -63,7 +64,7 @@ impl Database for FileDatabase {
     fn files(&self) -> Vec<PathBuf> {
         // The identity is the format, a zero byte, and the canonical path.
         let path = self.description.identity.split(|byte| *byte == 0).skip(1);
-        path.map(|path| OsStr::from_bytes(path).into()).collect()
+        path.map(|path| names::os_str(path).into()).collect()
     }
 
     fn read_rows(&mut self, _: Scan<'_>, visit: &mut LineVisitor<'_>) -> Result<(), SourceError> {

@@ -13,25 +13,19 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    io::Errno,
-};
 use rustls::ClientConnection;
 use socket2::{SockAddr, Socket, TcpKeepalive, Type};
+use system::sockets::waiting::{self, Interest};
 use tables::rows::memory;
 
 use super::pace::Pace;
 
 const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
     .with_time(Duration::from_secs(60))
-    .with_interval(Duration::from_secs(15))
-    .with_retries(4);
+    .with_interval(Duration::from_secs(15));
+const KEEPALIVE_RETRIES: u32 = 4;
 /// Interval for checking the deadline and the stop flags.
-const POLL_INTERVAL: Timespec = Timespec {
-    tv_sec: 0,
-    tv_nsec: 50_000_000,
-};
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const BUFFER_SIZE: usize = 64 << 10;
 /// Maximum size of a message before the login has succeeded.
 const LOGIN_MESSAGE_SIZE_MAX: usize = 64 << 10;
@@ -94,7 +88,9 @@ impl Transport {
         socket.set_nonblocking(true)?;
         if !address.is_unix() {
             socket.set_tcp_nodelay(true)?;
-            socket.set_tcp_keepalive(&KEEPALIVE)?;
+            // Early versions of Windows 10 have a fixed number of retries.
+            (socket.set_tcp_keepalive(&KEEPALIVE.with_retries(KEEPALIVE_RETRIES)))
+                .or_else(|_| socket.set_tcp_keepalive(&KEEPALIVE))?;
         }
         let transport = Self {
             framing,
@@ -109,8 +105,8 @@ impl Transport {
             stop: stop.clone(),
         };
         match transport.socket().connect(address) {
-            Err(error) if Errno::from_io_error(&error) == Some(Errno::INPROGRESS) => {
-                transport.wait(PollFlags::OUT)?;
+            Err(error) if waiting::is_connecting(&error) => {
+                transport.wait(Interest::Write)?;
             }
             connected => connected?,
         }
@@ -149,7 +145,7 @@ impl Transport {
                 return Ok(());
             }
             if !self.try_decrypt()? {
-                self.wait(PollFlags::IN)?;
+                self.wait(Interest::Read)?;
             }
         }
     }
@@ -167,7 +163,7 @@ impl Transport {
             match sent {
                 Ok(len) => bytes = &bytes[len..],
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                    self.wait(PollFlags::IN | PollFlags::OUT)?;
+                    self.wait(Interest::Either)?;
                     self.try_receive()?;
                 }
                 Err(error) => return Err(error),
@@ -232,7 +228,7 @@ impl Transport {
         while !self.try_receive()? {
             match self.pace.pause() {
                 Some(pause) if !self.stop.is_set() => std::thread::sleep(pause),
-                _ => self.wait(PollFlags::IN)?,
+                _ => self.wait(Interest::Read)?,
             }
         }
         Ok(())
@@ -303,7 +299,7 @@ impl Transport {
         Ok(())
     }
 
-    fn wait(&self, events: PollFlags) -> io::Result<()> {
+    fn wait(&self, interest: Interest) -> io::Result<()> {
         let deadline = self
             .deadline
             .or_else(|| self.silence_max.map(|limit| Instant::now() + limit));
@@ -314,12 +310,8 @@ impl Transport {
             if deadline.is_some_and(|end| Instant::now() >= end) {
                 return Err(ErrorKind::TimedOut.into());
             }
-            match poll(
-                &mut [PollFd::new(self.socket(), events)],
-                Some(&POLL_INTERVAL),
-            ) {
-                Ok(0) | Err(Errno::INTR) => {}
-                polled => return Ok(polled.map(drop)?),
+            if waiting::is_ready(self.socket(), interest, POLL_INTERVAL)? {
+                return Ok(());
             }
         }
     }

@@ -8,11 +8,7 @@ mod exchange;
 mod forks;
 mod upheld;
 
-use std::{
-    fs,
-    os::unix::fs::MetadataExt,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use protocol::log::{
     checkpoint::{SignedCheckpoint, UnverifiedCheckpoint},
@@ -22,6 +18,7 @@ use store::{
     file_lock::FileLock,
     log::{BUNDLE_WIDTH, LogReader},
 };
+use system::Status;
 
 pub(crate) use self::exchange::Take;
 use crate::{DeliveryError, files, format::round::Part};
@@ -146,8 +143,12 @@ impl Replica {
                 cosignatures::NEWEST,
             ]
             .map(|name| {
-                let file = fs::metadata(self.directory.join(name)).ok()?;
-                Some((file.ino(), file.ctime(), file.ctime_nsec()))
+                let file = Status::of(self.directory.join(name)).ok()?;
+                Some((
+                    file.inode,
+                    file.changed.seconds,
+                    i64::from(file.changed.nanos),
+                ))
             }),
         )
     }

@@ -20,9 +20,9 @@ pub(super) fn set_aside(home: &Path) -> Result<(), DeliveryError> {
         return Ok(());
     };
     let aside = files::path(home, "snap.later");
-    fs::rename(&newest, &aside).map_err(DeliveryError::io("rename", &newest))?;
+    system::files::rename(&newest, &aside).map_err(DeliveryError::io("rename", &newest))?;
     if open().is_err() {
-        fs::rename(&aside, &newest).map_err(DeliveryError::io("rename", &aside))?;
+        system::files::rename(&aside, &newest).map_err(DeliveryError::io("rename", &aside))?;
     }
     Ok(())
 }

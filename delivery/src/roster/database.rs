@@ -1,8 +1,7 @@
 //! The SQLite file of a roster: creates it, shares its connection, and replaces it if it is lost or damaged.
 
 use std::{
-    fs, io,
-    os::unix::fs::MetadataExt,
+    io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError, Weak, atomic::AtomicBool},
     time::Duration,
@@ -10,9 +9,9 @@ use std::{
 
 use ::sql::Error;
 use rusqlite::{Connection, ErrorCode, OpenFlags, params_from_iter, types::Value};
-use rustix::io::Errno;
 use snapshot::clock::now_ms;
 use store::private_file;
+use system::{OsError, Status, disks};
 
 use super::{
     Result,
@@ -280,7 +279,7 @@ fn copy(source: &mut Connection, target: &mut Connection) -> ::sql::Result<()> {
 fn replace(path: &Path) -> Result<()> {
     let cannot = DeliveryError::io("create", path);
     if path.try_exists().map_err(&cannot)? {
-        fs::rename(path, path.with_extension("damaged")).map_err(&cannot)?;
+        system::files::rename(path, path.with_extension("damaged")).map_err(&cannot)?;
     }
     files::remove(&path.with_extension("sqlite-wal"))?;
     files::remove(&path.with_extension("sqlite-shm"))?;
@@ -289,7 +288,7 @@ fn replace(path: &Path) -> Result<()> {
 }
 
 fn file_id(path: &Path) -> Option<FileId> {
-    path.metadata().ok().map(|file| (file.dev(), file.ino()))
+    Status::of(path).ok().map(|file| file.id())
 }
 
 fn is_damage(error: &Error) -> bool {
@@ -309,11 +308,11 @@ fn is_damage(error: &Error) -> bool {
 pub(super) fn failure(path: &Path, error: Error) -> DeliveryError {
     // SQLite uses other error codes if there is no space for its shared memory.
     let has_no_space =
-        || rustix::fs::statvfs(path.with_file_name("")).is_ok_and(|disk| disk.f_bavail == 0);
+        || disks::space(path.with_file_name("")).is_ok_and(|disk| disk.available == 0);
     let cause = match error.sqlite_code() {
-        Some(ErrorCode::DiskFull) => Errno::NOSPC.into(),
+        Some(ErrorCode::DiskFull) => OsError::NO_SPACE.into(),
         Some(ErrorCode::SystemIoFailure | ErrorCode::CannotOpen) if has_no_space() => {
-            Errno::NOSPC.into()
+            OsError::NO_SPACE.into()
         }
         _ => io::Error::other(error.to_string()),
     };

@@ -4,7 +4,6 @@ use std::{
     collections::{BTreeMap, VecDeque},
     error::Error,
     io, iter,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     thread,
 };
@@ -16,9 +15,9 @@ use protocol::log::{
     keys::Validity,
     tree,
 };
-use rustix::io::Errno;
 use snapshot::home::lacks_recipients;
 use store::log::{BUNDLE_WIDTH, Head, LogReader};
+use system::{OsError, Status};
 use tlog::LogError;
 
 use super::{Cause, PERIODS, Result, Subscriber};
@@ -84,9 +83,8 @@ pub(super) fn stamp(home: &Path) -> Option<Vec<u8>> {
         tlog::hosted::pause_file(home),
         log,
     ] {
-        let values = file.metadata().map_or([0; 3], |file| {
-            let time = (file.ctime() << 30) ^ file.ctime_nsec();
-            [file.ino(), file.len(), time.cast_unsigned()]
+        let values = Status::of(file).map_or([0; 3], |file| {
+            [file.inode, file.size, file.changed.packed()]
         });
         stamp.extend(values.map(u64::to_le_bytes).as_flattened());
     }
@@ -269,6 +267,6 @@ fn push_bounded<T>(queue: &mut VecDeque<T>, item: T, len_max: usize) {
 
 fn lacks_descriptors(error: &DeliveryError) -> bool {
     iter::successors(error.source(), |&error| error.source())
-        .filter_map(|error| Errno::from_io_error(error.downcast_ref::<io::Error>()?))
-        .any(|errno| errno == Errno::MFILE || errno == Errno::NFILE)
+        .filter_map(|error| OsError::of(error.downcast_ref::<io::Error>()?))
+        .any(OsError::lacks_descriptors)
 }

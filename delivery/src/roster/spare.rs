@@ -1,6 +1,6 @@
 //! Writes a lost account again, from the spare copy in the roster.
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use super::{Result, Roster, sealing::Slot};
 use crate::{DeliveryError, account_state::State, files, homes};
@@ -31,7 +31,7 @@ impl Roster {
         let path = State::path(home);
         if path.exists() {
             let aside = path.with_extension("damaged");
-            fs::rename(&path, aside).map_err(DeliveryError::io("rename", &path))?;
+            system::files::rename(&path, aside).map_err(DeliveryError::io("rename", &path))?;
         }
         files::write_state(&path, &state)?;
         roster.catch_up(home)

@@ -1,8 +1,6 @@
 //! Statements within a transaction of either engine, and the conversion of their values.
 
 use std::{
-    ffi::OsStr,
-    os::unix::ffi::{OsStrExt, OsStringExt},
     path::{Path, PathBuf},
     str::FromStr,
 };
@@ -10,6 +8,7 @@ use std::{
 use ::sql::{Connection, Error, FromValue, Result, ToValue, Value};
 use rusqlite::params_from_iter;
 use store::backing;
+use system::names;
 
 use super::{postgres, sealing::Keys};
 
@@ -153,12 +152,14 @@ pub(super) fn number(value: u64) -> i64 {
 }
 
 pub(super) fn bytes(path: &Path) -> Vec<u8> {
-    backing::portable_path(path).into_os_string().into_vec()
+    backing::portable_path(path)
+        .into_os_string()
+        .into_encoded_bytes()
 }
 
 pub(super) fn path(row: &Row<'_>, column: usize) -> Result<PathBuf> {
     let stored: Vec<u8> = row.get(column)?;
-    Ok(backing::local_path(OsStr::from_bytes(&stored).as_ref()))
+    Ok(backing::local_path(names::os_str(&stored).as_ref()))
 }
 
 pub(super) fn parsed<T: FromStr>(row: &Row<'_>, column: usize) -> Result<T> {

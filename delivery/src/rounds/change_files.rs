@@ -6,11 +6,11 @@
 use std::{
     fs::{self, File},
     io,
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
 use store::{Disk, backing, private_file};
+use system::files::FileExt;
 use tlog::statement::stored::digest;
 
 use crate::{

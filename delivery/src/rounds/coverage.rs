@@ -2,12 +2,12 @@
 
 use std::{
     io,
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
 use protocol::log::policy::Policy;
 use store::{log::LogReader, private_file};
+use system::files::FileExt;
 use tlog::WitnessedTimes;
 
 use super::reading;

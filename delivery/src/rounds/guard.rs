@@ -3,7 +3,7 @@
 //! Each node returns both logs at once, so the log waits as long as a restored tenant does, unless the holders show that it is
 //! complete. Each directory of tenants has a spare copy, for a restore of the server's home alone.
 
-use std::{fs, path::PathBuf};
+use std::path::PathBuf;
 
 use protocol::log::checkpoint::UnverifiedCheckpoint;
 use tlog::{OwnLog, OwnPolicy, hosted, now_ms};
@@ -91,7 +91,7 @@ impl RoundLog {
         let former = files::path(self.server(), "former-rounds").join(name);
         if !former.exists() {
             files::make_parents(&former)
-                .and_then(|()| fs::rename(self.path(), &former))
+                .and_then(|()| system::files::rename(self.path(), &former))
                 .map_err(DeliveryError::io("move", self.path()))?;
         }
         drop(lock);

@@ -4,12 +4,12 @@ use std::{
     collections::{BTreeMap, HashMap},
     fs::File,
     io::Write,
-    os::unix::fs::FileExt,
     path::Path,
 };
 
 use holders::copies::state::{StateFile, StateSource};
 use jiff::Timestamp;
+use system::files::FileExt;
 
 use super::{
     format::{Content, Digest, Part, PartName},

@@ -3,12 +3,12 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs::Metadata,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
 use holders::copies::{Settings, state::can_hold};
 use snapshot::home::is_home;
+use system::Status;
 
 use super::{
     contents::PLANS,
@@ -76,8 +76,8 @@ pub(super) fn home_stamp(home: &Path) -> Digest {
 }
 
 pub(super) fn file_stamp(file: &Metadata) -> u64 {
-    let time = (file.ctime() << 30) ^ file.ctime_nsec();
-    time.cast_unsigned() ^ file.ino().rotate_left(44) ^ file.len().rotate_left(20)
+    let file = Status::from(file);
+    file.changed.packed() ^ file.inode.rotate_left(44) ^ file.size.rotate_left(20)
 }
 
 impl Survey {

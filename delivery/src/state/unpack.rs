@@ -2,9 +2,8 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, DirBuilder},
+    fs,
     io::{self, ErrorKind},
-    os::unix::fs::{DirBuilderExt, FileExt},
     path::{Path, PathBuf},
     slice,
     sync::atomic::Ordering,
@@ -16,6 +15,7 @@ use protocol::{keys::ClassIdentity, seal::Opener};
 use serde::de::DeserializeOwned;
 use snapshot::{keys::Identities, progress::Progress};
 use store::private_file;
+use system::{access, files::FileExt};
 use tlog::hosted;
 
 use super::{
@@ -220,10 +220,7 @@ fn apply(record: Record, home: &Path, held: &mut Held) -> io::Result<()> {
 fn write(path: &Path, offset: u64, bytes: &[u8]) -> io::Result<()> {
     let open = || private_file().create(true).truncate(false).open(path);
     let file = open().or_else(|_| {
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(path.parent().unwrap_or(path))?;
+        access::create_private_directories(path.parent().unwrap_or(path))?;
         open()
     })?;
     file.write_all_at(bytes, offset)?;

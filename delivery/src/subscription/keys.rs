@@ -62,7 +62,7 @@ impl Subscription {
             ),
             Mismatch::Refused(Refusal::Malformed) => (
                 format!("{old}: the server runs an earlier version"),
-                "ask the operator for a new ticket, and run `souverain subscribe - < ticket`".to_owned(),
+                "ask the operator for a new ticket, and run `souverain subscribe TICKET_FILE`".to_owned(),
             ),
             Mismatch::Refused(refusal @ Refusal::Recipients) => (
                 format!("{old}: {refusal}"),

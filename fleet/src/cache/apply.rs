@@ -3,12 +3,12 @@
 use std::{
     fs::{self, File},
     io,
-    os::unix::fs::FileExt,
     path::Path,
     time::{Duration, SystemTime},
 };
 
 use store::private_file;
+use system::files::FileExt;
 
 use super::{
     content::{CHUNK_SIZE, Spool, Stamp, Update},

@@ -5,11 +5,11 @@
 use std::{
     fs::Metadata,
     io::{self, Read, Seek, SeekFrom, Write},
-    os::unix::fs::MetadataExt,
     time::{Duration, SystemTime},
 };
 
 use blake3::Hash;
+use system::{Status, Time};
 use tempfile::SpooledTempFile;
 
 /// A row with this many bytes just fits into a page of PostgreSQL, which would otherwise cut it into five.
@@ -131,16 +131,14 @@ impl Stamp {
         if metadata.is_dir() {
             return Self::default();
         }
-        let time = |seconds: i64, nanoseconds: i64| {
-            Duration::from_secs(seconds.unsigned_abs())
-                + Duration::from_nanos(nanoseconds.unsigned_abs())
-        };
+        let time = |time: Time| Duration::new(time.seconds.unsigned_abs(), time.nanos);
+        let found = Status::from(metadata);
         Self {
             is_file: true,
-            inode: metadata.ino(),
+            inode: found.inode,
             size: metadata.len(),
-            changed: time(metadata.ctime(), metadata.ctime_nsec()),
-            modified: time(metadata.mtime(), metadata.mtime_nsec()),
+            changed: time(found.changed),
+            modified: time(found.modified),
         }
     }
 

@@ -1,14 +1,13 @@
 //! Finds the local changes of a home.
 
 use std::{
-    fs::{self, File},
+    fs,
     io::{self, Cursor, ErrorKind, Read, Seek, SeekFrom},
-    os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::Path,
     time::SystemTime,
 };
 
-use rustix::fs::OFlags;
+use system::{Status, files};
 
 use super::{
     content::{CHUNK_SIZE, Content, Header, Spool, Stamp, Update, read_at},
@@ -87,7 +86,7 @@ pub(super) fn disk_usage(directory: &Path) -> u64 {
         } else {
             0
         };
-        Some(metadata.blocks() * 512 + below)
+        Some(Status::from(&metadata).allocated + below)
     };
     fs::read_dir(directory)
         .into_iter()
@@ -147,11 +146,7 @@ fn compare(home: &mut CachedHome, listing: &Stamps, now: SystemTime) -> io::Resu
 
 fn read(home: &CachedHome, name: &str, stamp: Stamp, spool: &mut Spool) -> io::Result<Update> {
     if stamp.is_file {
-        let flags = OFlags::NOFOLLOW | OFlags::NONBLOCK;
-        let mut file = File::options()
-            .read(true)
-            .custom_flags(flags.bits().cast_signed())
-            .open(home.directory.join(name))?;
+        let mut file = files::careful_reading().open(home.directory.join(name))?;
         let modified = file.metadata()?.modified()?;
         return read_file(home, name, &mut file, modified, spool);
     }

@@ -3,13 +3,12 @@
 use std::{
     fs,
     io::{self, ErrorKind, Write},
-    os::unix::fs::symlink,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use rustix::fs::{CWD, RenameFlags, renameat_with};
 use store::backing::SERVER;
+use system::files;
 
 use super::{
     apply,
@@ -191,9 +190,9 @@ impl Slot {
     /// Replaces the directory by a link to itself, which no program can take for an empty home.
     pub(super) fn evict(&mut self) -> io::Result<()> {
         let name = self.directory.file_name().unwrap_or_default();
-        if symlink(name, &self.directory).is_err() {
+        if files::symlink(name, &self.directory).is_err() {
             let draft = self.draft();
-            symlink(name, &draft)?;
+            files::symlink(name, &draft)?;
             self.put_in_place(&draft)?;
         }
         self.home = None;
@@ -323,7 +322,7 @@ impl Slot {
 
     /// Exchanges the two, so that a listing of all tenants never misses this one.
     fn put_in_place(&self, draft: &Path) -> io::Result<()> {
-        if renameat_with(CWD, draft, CWD, &self.directory, RenameFlags::EXCHANGE).is_ok() {
+        if files::exchange(draft, &self.directory).is_ok() {
             let _ = fs::remove_dir_all(draft);
             return Ok(());
         }

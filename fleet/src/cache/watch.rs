@@ -4,15 +4,14 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
-    mem::{self, MaybeUninit},
-    os::{fd::OwnedFd, unix::fs::MetadataExt},
+    mem,
     path::Path,
     sync::{LazyLock, Mutex},
 };
 
-use rustix::{
-    fs::inotify::{self, CreateFlags, Event, ReadFlags, WatchFlags},
-    io::Errno,
+use system::{
+    Status,
+    watch::{Event, Scope, Watcher},
 };
 
 use super::names;
@@ -21,13 +20,13 @@ use crate::lock;
 /// All homes share one queue, because a user may have only a few.
 static QUEUE: LazyLock<Option<Queue>> = LazyLock::new(|| {
     Some(Queue {
-        events: inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).ok()?,
+        events: Watcher::new().ok()?,
         directories: Mutex::default(),
     })
 });
 
 struct Queue {
-    events: OwnedFd,
+    events: Watcher,
     /// The directories of which all changes are known, by the numbers of their watches.
     directories: Mutex<HashMap<i32, Directory>>,
 }
@@ -86,22 +85,15 @@ impl Drop for Watch {
         let mut directories = lock(&queue.directories);
         for number in &self.numbers {
             directories.remove(number);
-            // The watch of a deleted directory has ended already.
-            let _ = inotify::remove_watch(&queue.events, *number);
+            queue.events.remove(*number);
         }
     }
 }
 
 impl Queue {
     fn add(&self, home: &Path, prefix: &str) -> Option<i32> {
-        let flags = WatchFlags::CREATE
-            | WatchFlags::MODIFY
-            | WatchFlags::DELETE
-            | WatchFlags::MOVE
-            | WatchFlags::MOVE_SELF
-            | WatchFlags::MASK_CREATE;
         let mut directories = lock(&self.directories);
-        let number = inotify::add_watch(&self.events, home.join(prefix), flags).ok()?;
+        let number = self.events.add(&home.join(prefix), Scope::Contents).ok()?;
         let directory = Directory {
             prefix: prefix.to_owned(),
             changed: BTreeSet::new(),
@@ -111,33 +103,32 @@ impl Queue {
     }
 
     fn drain(&self, directories: &mut HashMap<i32, Directory>) {
-        let mut buffer = [MaybeUninit::uninit(); 8192];
-        let mut reader = inotify::Reader::new(&self.events, &mut buffer);
-        loop {
-            match reader.next() {
-                Ok(event) if !event.events().contains(ReadFlags::QUEUE_OVERFLOW) => {
-                    if directories
-                        .get_mut(&event.wd())
-                        .is_some_and(|one| !one.record(&event))
-                    {
-                        directories.remove(&event.wd());
-                    }
+        self.events.drain(|event| match event {
+            Event::Change {
+                watch,
+                name,
+                is_directory,
+            } => {
+                if directories
+                    .get_mut(&watch)
+                    .is_some_and(|one| !one.record(name, is_directory))
+                {
+                    directories.remove(&watch);
                 }
-                Err(Errno::WOULDBLOCK) => return,
-                _ => return directories.clear(),
             }
-        }
+            Event::Gap => directories.clear(),
+        });
     }
 }
 
 impl Directory {
     /// Returns false if the event concerns a whole directory.
-    fn record(&mut self, event: &Event<'_>) -> bool {
-        let Some(last) = event.file_name().and_then(|name| name.to_str().ok()) else {
+    fn record(&mut self, name: Option<&[u8]>, is_directory: bool) -> bool {
+        let Some(last) = name.and_then(|name| str::from_utf8(name).ok()) else {
             return false;
         };
         let name = self.prefix.clone() + last;
-        let is_directory = event.events().contains(ReadFlags::ISDIR);
+
         if names::is_local(&name, is_directory) {
             return true;
         }
@@ -147,5 +138,5 @@ impl Directory {
 }
 
 fn inode(path: &Path) -> Option<u64> {
-    path.metadata().ok().map(|metadata| metadata.ino())
+    Status::of(path).ok().map(|found| found.inode)
 }

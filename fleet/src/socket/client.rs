@@ -4,17 +4,14 @@ use std::{
     collections::BTreeMap,
     io::{self, BufReader, Read},
     ops::Range,
-    os::unix::net::UnixStream,
     path::Path,
     sync::{Arc, Mutex},
     time::Duration,
 };
 
 use serde::de::DeserializeOwned;
-use store::{
-    backing::{self, Access, Backing, ObjectId, Wait},
-    local_socket::SocketPath,
-};
+use store::backing::{self, Access, Backing, ObjectId, Wait};
+use system::sockets;
 
 use super::{
     NAME,
@@ -38,7 +35,7 @@ pub fn join_parent() -> Result<bool, FleetError> {
     };
     let pass: Pass = serde_json::from_str(&text)
         .map_err(|_| io::Error::other(format!("{CHILD_VARIABLE} is not from a server")))?;
-    let socket = SocketPath::new(&pass.root, NAME)?;
+    let socket = sockets::Address::new(&pass.root, NAME)?;
     let mut hello = Hello { pass, child: None };
     let mut lifeline = connect(&socket, &hello)?;
     let (welcome, _) = receive::<Welcome>(&mut lifeline)?;
@@ -63,11 +60,11 @@ pub fn join_parent() -> Result<bool, FleetError> {
 }
 
 struct Client {
-    socket: SocketPath,
+    socket: sockets::Address,
     hello: Hello,
     generation: String,
     /// A call can wait for a lease, so each thread needs a connection of its own.
-    idle: Mutex<Vec<BufReader<UnixStream>>>,
+    idle: Mutex<Vec<BufReader<sockets::Stream>>>,
     /// Nested visits share a guard, which saves most calls.
     visits: Mutex<Vec<SharedVisit>>,
 }
@@ -228,9 +225,10 @@ impl Backing for Client {
     }
 }
 
-fn connect(socket: &SocketPath, hello: &Hello) -> io::Result<BufReader<UnixStream>> {
+fn connect(socket: &sockets::Address, hello: &Hello) -> io::Result<BufReader<sockets::Stream>> {
     // A missing socket must not look like a missing file.
-    let stream = UnixStream::connect(socket)
+    let stream = socket
+        .connect()
         .map_err(|error| backing::unavailable(format!("cannot reach the cache: {error}")))?;
     send(&stream, hello, &[])?;
     Ok(BufReader::new(stream))

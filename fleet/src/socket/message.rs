@@ -3,12 +3,12 @@
 use std::{
     io::{self, ErrorKind, Read, Write},
     ops::Range,
-    os::unix::net::UnixStream,
     path::PathBuf,
     time::Duration,
 };
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use system::sockets;
 
 use crate::{admission::Pass, error::describe};
 
@@ -98,7 +98,7 @@ impl From<Refusal> for io::Error {
 }
 
 pub(super) fn send(
-    mut stream: &UnixStream,
+    mut stream: &sockets::Stream,
     value: &impl Serialize,
     bytes: &[u8],
 ) -> io::Result<()> {

@@ -3,23 +3,16 @@
 use std::{
     collections::{BTreeSet, HashMap},
     io::{self, BufReader, ErrorKind, Read},
-    os::unix::net::{UnixListener, UnixStream},
     path::Path,
     sync::{Arc, Mutex},
     thread,
     time::Duration,
 };
 
-use rustix::{
-    io::Errno,
-    net::{RecvFlags, recv},
-};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
-use store::{
-    backing::{Access, Backing, ObjectId, Wait},
-    local_socket::{SocketPath, is_trusted},
-};
+use store::backing::{Access, Backing, ObjectId, Wait};
+use system::sockets;
 
 use super::{
     NAME,
@@ -31,7 +24,7 @@ use crate::{keeper::Keeper, keys::random_id, lock};
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) fn listen(backing: Arc<Keeper>, state: SecretString) -> io::Result<()> {
-    let listener = UnixListener::bind(SocketPath::new(backing.root(), NAME)?)?;
+    let listener = sockets::Address::new(backing.root(), NAME)?.bind()?;
     let server = Arc::new(Server {
         backing,
         state,
@@ -39,7 +32,8 @@ pub(crate) fn listen(backing: Arc<Keeper>, state: SecretString) -> io::Result<()
     });
     let builder = || thread::Builder::new().name("cache".to_owned());
     builder().spawn(move || {
-        for stream in listener.incoming() {
+        loop {
+            let stream = listener.accept();
             let server = server.clone();
             if stream
                 .and_then(|stream| builder().spawn(move || server.serve(&stream)))
@@ -60,10 +54,10 @@ struct Server {
 }
 
 impl Server {
-    fn serve(&self, stream: &UnixStream) -> io::Result<()> {
+    fn serve(&self, stream: &sockets::Stream) -> io::Result<()> {
         let mut reader = BufReader::new(stream);
         let (Hello { pass, child }, _) = receive(&mut reader)?;
-        if !is_trusted(stream) || !self.backing.admission.accepts(&pass) {
+        if !sockets::is_trusted(stream) || !self.backing.admission.accepts(&pass) {
             return Ok(());
         }
         let Some(child) = child else {
@@ -84,7 +78,7 @@ impl Server {
     }
 
     /// Waits for the end of a child, and releases its guards. Its files stay as a kill has left them.
-    fn watch(&self, mut lifeline: &UnixStream, is_limited: bool) {
+    fn watch(&self, mut lifeline: &sockets::Stream, is_limited: bool) {
         let child = random_id();
         lock(&self.guards).insert(child, BTreeSet::new());
         let welcome = Welcome {
@@ -105,7 +99,7 @@ impl Server {
     fn answer(
         &self,
         child: i64,
-        stream: &UnixStream,
+        stream: &sockets::Stream,
         request: Request,
         bytes: &mut Vec<u8>,
     ) -> io::Result<Value> {
@@ -185,14 +179,8 @@ impl Server {
 }
 
 /// Returns true if the child still waits for its answer.
-fn is_open(stream: &UnixStream) -> bool {
-    recv(
-        stream,
-        &mut [0_u8; 1],
-        RecvFlags::PEEK | RecvFlags::DONTWAIT,
-    )
-    .err()
-        == Some(Errno::WOULDBLOCK)
+fn is_open(stream: &sockets::Stream) -> bool {
+    !sockets::waiting::is_readable(stream, Duration::ZERO)
 }
 
 /// The keeper refuses every path with `..`, so a prefix is enough.

@@ -5,7 +5,6 @@ use std::{error::Error, thread, time::Duration};
 use cid::Cid;
 use jiff::SignedDuration;
 use protocol::log::entry::{Action, Outcome, SUBJECTS_MAX};
-use rustix::fs::FlockOperation;
 use snapshot::{catalog, clock};
 use store::{
     Store,
@@ -60,11 +59,11 @@ impl<'a> Copier<'a> {
             LockFile::open(&directory, WAITING)?,
         );
         let mut on_wait = Some(on_wait);
-        while !lock.try_lock(FlockOperation::NonBlockingLockExclusive)? {
+        while !lock.try_lock(Access::Exclusive)? {
             if let Some(notify) = on_wait.take() {
                 notify();
             }
-            waiting.try_lock(FlockOperation::NonBlockingLockShared)?;
+            waiting.try_lock(Access::Shared)?;
             caller.stop_if_interrupted()?;
             thread::sleep(LOCK_POLL_INTERVAL);
         }

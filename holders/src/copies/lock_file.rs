@@ -5,10 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
-};
+use system::locks::{self, Access};
 
 use super::CopyError;
 
@@ -35,23 +32,14 @@ impl LockFile {
     }
 
     /// Returns false if another lock is in the way.
-    pub(super) fn try_lock(&self, operation: FlockOperation) -> Result<bool, CopyError> {
-        match flock(&self.file, operation) {
-            Ok(()) => Ok(true),
-            Err(Errno::WOULDBLOCK) => Ok(false),
-            Err(errno) => Err(CopyError::io("lock", &self.path)(errno.into())),
-        }
+    pub(super) fn try_lock(&self, access: Access) -> Result<bool, CopyError> {
+        locks::try_lock(&self.file, access).map_err(CopyError::io("lock", &self.path))
     }
 
     /// Returns true if somebody waits for the holder with this directory.
     pub(super) fn is_awaited(directory: &Path) -> bool {
         let path = directory.join(WAITING);
         let waiting = File::open(&path).map(|file| Self { file, path });
-        waiting.is_ok_and(|waiting| {
-            matches!(
-                waiting.try_lock(FlockOperation::NonBlockingLockExclusive),
-                Ok(false)
-            )
-        })
+        waiting.is_ok_and(|waiting| matches!(waiting.try_lock(Access::Exclusive), Ok(false)))
     }
 }

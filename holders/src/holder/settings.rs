@@ -2,20 +2,22 @@
 
 use std::{
     ffi::OsString,
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io,
-    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     sync::LazyLock,
 };
 
 use jiff::{Span, Timestamp, tz::TimeZone};
-use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use snapshot::{disk::durable_file, home::Home, name::Name};
 use store::{
     Disk,
     backing::{self, Lease, Visit},
+};
+use system::{
+    access,
+    locks::{self, Access},
 };
 
 use super::{Address, CopyError, Environment};
@@ -124,7 +126,7 @@ impl Settings {
             if removed.exists() {
                 fs::remove_dir_all(&removed)?;
             }
-            fs::rename(&directory, &removed)?;
+            system::files::rename(&directory, &removed)?;
             fs::remove_dir_all(&removed)?;
             backing::commit(home)
         };
@@ -236,7 +238,7 @@ pub(crate) fn create_directory(path: &Path) -> Result<(), CopyError> {
         // The last ancestor of a relative path is empty, and cannot be opened.
         let path = &std::path::absolute(path)?;
         let missing = path.ancestors().take_while(|one| !one.exists()).count();
-        DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+        access::create_private_directories(path)?;
         let mut parents = path.ancestors().skip(1).take(missing);
         parents.try_for_each(|parent| Disk::default().sync_dir_before(parent))
     };
@@ -280,8 +282,8 @@ pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> Result<(), Copy
 pub(crate) fn lock_directory(path: &Path) -> Result<(Lease, File), CopyError> {
     let _visit = visit(path)?;
     let lock = || {
-        let file = File::open(path)?;
-        rustix::io::retry_on_intr(|| flock(&file, FlockOperation::LockExclusive))?;
+        let file = locks::open_directory(path)?;
+        locks::lock(&file, Access::Exclusive)?;
         Ok((Lease::wait(&path.join("directory.lock"))?, file))
     };
     lock().map_err(CopyError::io("lock", path))

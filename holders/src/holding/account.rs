@@ -24,6 +24,7 @@ use snapshot::{
     prune::{PruneError, PruneOptions, prune},
 };
 use store::{Store, StoreError, WaitLimit, file_lock::try_lock};
+use system::disks;
 use tlog::{open_followed, pick_newest_of};
 
 use super::{Ledger, PeerError, genesis, random};
@@ -203,8 +204,8 @@ impl Account {
     /// Returns true if less than 1 MiB is free on the disk of the account.
     #[must_use]
     pub fn is_disk_full(&self) -> bool {
-        let disk = rustix::fs::statvfs(&self.directory);
-        disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < 1 << 20)
+        let disk = disks::space(&self.directory);
+        disk.is_ok_and(|disk| disk.available < 1 << 20)
     }
 
     /// Accepts releases again after an attempt.

@@ -3,9 +3,8 @@
 //! A reader checks each file. So the cache needs no locks and no flushes, and a kill or a full disk only costs a download.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io::{self, Read, Write},
-    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
 };
@@ -13,6 +12,7 @@ use std::{
 use bytes::Bytes;
 use cid::Cid;
 use protocol::block::{FOREIGN_BLOCK_SIZE_MAX, raw_cid, sha256};
+use system::{access, disks};
 
 use super::Digest;
 
@@ -35,10 +35,7 @@ pub struct DiskCache {
 impl DiskCache {
     /// Opens or creates a cache, and deletes its oldest blocks. It leaves `reserved` more bytes free, for a restore.
     pub fn open(directory: &Path, reserved: u64) -> io::Result<Self> {
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(directory)?;
+        access::create_private_directories(directory)?;
         let files = fs::read_dir(directory)?.flatten().filter_map(|entry| {
             entry
                 .file_name()
@@ -61,8 +58,8 @@ impl DiskCache {
                 size += len;
             }
         }
-        let disk = rustix::fs::statvfs(directory)?;
-        let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+        let disk = disks::space(directory)?;
+        let free = disk.available;
         let room = free.saturating_sub(FREE_MIN.saturating_add(reserved));
         Ok(Self {
             directory: directory.to_owned(),

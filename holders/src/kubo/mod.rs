@@ -13,6 +13,11 @@ mod inspect;
 mod publish;
 mod reply;
 mod rpc;
+#[cfg(unix)]
+mod socket;
+#[cfg(not(unix))]
+#[path = "without_socket.rs"]
+mod socket;
 mod version;
 
 use std::sync::{Arc, atomic::AtomicBool};

@@ -98,7 +98,7 @@ impl Rpc {
     ) -> Result<Self, KuboError> {
         let mut client = web::client();
         if let Some(path) = &endpoint.socket {
-            client = client.unix_socket(path.clone());
+            client = super::socket::connect_to(client, path)?;
         }
         Ok(Self {
             client: client

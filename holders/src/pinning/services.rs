@@ -5,9 +5,8 @@
 use network::web::is_local;
 use std::{
     fmt,
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io::{self, Read, Write},
-    os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::{Path, PathBuf},
     str::FromStr,
 };
@@ -19,6 +18,7 @@ use snapshot::{
     location::redact,
 };
 use store::backing;
+use system::access;
 
 const DIRECTORY: &str = "pin-services";
 const SUFFIX: &str = ".json";
@@ -127,11 +127,7 @@ pub fn add(
         return Err(ServiceError::TooMany);
     }
     let directory = home.join(DIRECTORY);
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(&directory)
-        .map_err(ServiceError::io("make", &directory))?;
+    access::create_private_directories(&directory).map_err(ServiceError::io("make", &directory))?;
     let record = Record {
         v: 1,
         endpoint: endpoint.to_string(),
@@ -142,13 +138,13 @@ pub fn add(
     let written = serde_json::to_vec(&record)
         .map_err(io::Error::from)
         .and_then(|json| {
-            let mut file = tempfile::Builder::new()
-                .permissions(PermissionsExt::from_mode(0o600))
-                .tempfile_in(&directory)?;
+            let mut file =
+                access::private_temporary_file(&mut tempfile::Builder::new(), &directory)?;
             file.write_all(&json)?;
             backing::sync_before(file.as_file(), &path)?;
             file.persist_noclobber(&path).map_err(|error| error.error)?;
-            backing::sync(&File::open(&directory)?, &path)
+            backing::sync_directory_before(&directory)?;
+            backing::commit(&path)
         });
     match written {
         Ok(()) => Ok(Service {
@@ -254,6 +250,8 @@ fn parse(text: &str) -> Result<Url, ServiceError> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     #[test]

@@ -21,6 +21,7 @@ use snapshot::{
     progress::Progress,
 };
 use store::log::{LogReader, LogWriter};
+use system::files;
 use tlog::{
     LogError, OwnLog, Recorded, entries_with, key_history, now_ms, open_own,
     paths::own_dir,
@@ -115,8 +116,8 @@ pub fn continue_log(
     if let Some(confirmed) = confirmed {
         let (own, parent) = (own_dir(home.path()), home.path().join("log"));
         create_directory(&parent)?;
-        fs::rename(&confirmed.longest, &own)
-            .and_then(|()| fs::File::open(parent)?.sync_all())
+        system::files::rename(&confirmed.longest, &own)
+            .and_then(|()| files::sync_directory(parent))
             .map_err(RecoveryError::io("create", &own))?;
     }
     let reader = open_own(home.path())?.ok_or(RecoveryError::NoLog)?;

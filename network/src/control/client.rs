@@ -2,7 +2,6 @@
 
 use std::{
     io::{self, BufRead, BufReader, Read, Write},
-    os::unix::net::UnixStream,
     path::Path,
     sync::atomic::Ordering,
     time::Duration,
@@ -10,7 +9,7 @@ use std::{
 
 use cid::Cid;
 use snapshot::progress::Progress;
-use store::local_socket::{SocketPath, is_trusted};
+use system::sockets;
 
 use super::{FailureKind, LINE_TIMEOUT, REPLY_SIZE_MAX, Reply, Request, SOCKET};
 use crate::{
@@ -27,7 +26,7 @@ const REFRESH_TIMEOUT: Duration = Duration::from_secs(600);
 /// Connection to the running agent of a home.
 #[derive(Debug)]
 pub struct Client {
-    stream: BufReader<UnixStream>,
+    stream: BufReader<sockets::Stream>,
 }
 
 /// Error when the agent is asked.
@@ -58,9 +57,9 @@ impl Client {
     /// Connects to the agent of a home. Returns `None` if none is running.
     #[must_use]
     pub fn connect(home: &Path) -> Option<Self> {
-        let stream = UnixStream::connect(SocketPath::new(home, SOCKET).ok()?).ok()?;
+        let stream = sockets::Address::new(home, SOCKET).ok()?.connect().ok()?;
         stream.set_write_timeout(Some(LINE_TIMEOUT)).ok()?;
-        is_trusted(&stream).then(|| Self {
+        sockets::is_trusted(&stream).then(|| Self {
             stream: BufReader::new(stream),
         })
     }

@@ -1,6 +1,6 @@
 //! Tests a copy of the identity, and records the test.
 
-use std::{fs, os::unix::fs::MetadataExt, path::PathBuf, slice};
+use std::{fs, path::PathBuf, slice};
 
 use protocol::{keys::ClassIdentity, log::entry::Action};
 use serde::Serialize;
@@ -8,6 +8,7 @@ use snapshot::{
     home::Home,
     keys::{Identities, RecipientSet},
 };
+use system::Status;
 use zeroize::Zeroizing;
 
 use super::open_home;
@@ -72,7 +73,7 @@ impl Options {
         }
         session.log_entry.add_readers(opened.iter().copied());
         session.log_entry.record_before_publishing()?;
-        if self.file.metadata()?.dev() == home.path().metadata()?.dev() {
+        if Status::of(&self.file)?.device == Status::of(home.path())?.device {
             session.warn(
                 "same-file-system",
                 "the copy is on the same file system as the home; keep one on another medium",
@@ -83,7 +84,7 @@ impl Options {
     }
 
     fn refuse_original(&self, home: &Home) -> Result<(), Error> {
-        let inode = |path: &PathBuf| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+        let inode = |path: &PathBuf| Status::of(path).ok().map(|file| file.id());
         let is_link = home
             .identity_path()
             .is_some_and(|original| inode(&original) == inode(&self.file));

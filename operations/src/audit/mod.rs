@@ -188,9 +188,7 @@ fn inputs<'a>(
     home: &'a Home,
     is_default_home: bool,
 ) -> Result<Inputs<'a>, Error> {
-    let user = env::var_os("HOME")
-        .map(PathBuf::from)
-        .filter(|path| path.is_absolute());
+    let user = system::users::home_folder();
     let directories = user.iter().flat_map(|user| {
         KEY_DIRECTORIES.map(|name| user.join(name).components().collect::<PathBuf>())
     });

@@ -2,10 +2,8 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
-    ffi::OsStr,
     fs::{self, File},
     io,
-    os::unix::{ffi::OsStrExt, fs::FileTypeExt, fs::MetadataExt},
     path::{Component, Path},
 };
 
@@ -23,6 +21,7 @@ use snapshot::{
     open::OpenSnapshot,
     progress::Progress,
 };
+use system::{FileKind, Status, names};
 
 use super::{Comparison, Completeness, DrillError, restore::Restored};
 use crate::migrate::read_back;
@@ -176,7 +175,7 @@ fn has_only_moved_rows(results: &[(&Stream, &Migrated)]) -> bool {
 
 /// Returns true if a tree has an entry with this kind, size and content.
 fn exists(root: &Path, entry: &PathEntry) -> io::Result<bool> {
-    let relative = Path::new(OsStr::from_bytes(&entry.path));
+    let relative = names::path(&entry.path);
     let is_below = |part| matches!(part, Component::CurDir | Component::Normal(_));
     if !relative.components().all(is_below) {
         return Ok(false);
@@ -186,8 +185,8 @@ fn exists(root: &Path, entry: &PathEntry) -> io::Result<bool> {
     Ok(match entry.kind {
         PathKind::Directory => found.is_dir(),
         PathKind::Symlink => found.is_symlink(),
-        PathKind::Fifo => found.file_type().is_fifo(),
-        PathKind::HardLink => found.nlink() > 1,
+        PathKind::Fifo => Status::from(&found).kind() == FileKind::Fifo,
+        PathKind::HardLink => Status::of_entry(&path)?.links > 1,
         PathKind::File if !found.is_file() || found.len() != entry.size => false,
         // The index has no hash of the whole content of a file with holes.
         PathKind::File if entry.tar_len < entry.size => true,

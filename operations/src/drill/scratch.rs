@@ -2,16 +2,18 @@
 
 use std::{
     ffi::{OsStr, OsString},
-    fs::{self, DirBuilder},
-    io,
-    os::unix::fs::DirBuilderExt,
+    fs,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     thread,
 };
 
-use rustix::thread::UnshareFlags;
 use snapshot::disk::staging::StagingDirectory;
+use system::{
+    access,
+    confinement::{self, leave_network},
+    users,
+};
 
 use super::{DrillError, Restriction, error::at};
 
@@ -55,7 +57,7 @@ impl Scratch {
     /// Creates a directory.
     pub(super) fn directory(&self, name: &str) -> Result<PathBuf, DrillError> {
         let path = self.path(name);
-        let created = DirBuilder::new().recursive(true).mode(0o700).create(&path);
+        let created = access::create_private_directories(&path);
         created.map_err(at(&path)).map(|()| path)
     }
 
@@ -66,7 +68,7 @@ impl Scratch {
     ) -> Result<T, DrillError> {
         let restricted = || {
             if self.restriction == Restriction::Namespace {
-                leave_network().map_err(at(Path::new("/proc/self/ns/net")))?;
+                leave_network().map_err(at(Path::new(confinement::NETWORK_NAMESPACE)))?;
             }
             work()
         };
@@ -111,14 +113,8 @@ fn permitted_restriction() -> Restriction {
         return Restriction::Namespace;
     }
     // Root could not start PostgreSQL as another user in such a namespace.
-    match !rustix::process::geteuid().is_root() && can_run(&UNSHARE) {
+    match !users::is_root() && can_run(&UNSHARE) {
         true => Restriction::ToolsNamespace,
         false => Restriction::Program,
     }
-}
-
-/// Moves the calling thread to a new network namespace, in which no interface is up.
-fn leave_network() -> io::Result<()> {
-    #[expect(deprecated, reason = "only the flag for files makes this call unsafe")]
-    Ok(rustix::thread::unshare(UnshareFlags::NEWNET)?)
 }

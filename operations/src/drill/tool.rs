@@ -4,7 +4,6 @@ use std::{
     ffi::OsStr,
     fs::File,
     io::{self, BufRead, BufReader, Read, Seek, SeekFrom},
-    os::unix::process::CommandExt,
     path::Path,
     process::{Child, Command, Stdio},
     sync::atomic::Ordering,
@@ -14,6 +13,7 @@ use std::{
 
 use connectors::connector::Program;
 use snapshot::progress::Progress;
+use system::processes::CommandExt;
 
 use super::{DrillError, error::at, scratch::Scratch};
 
@@ -69,7 +69,7 @@ impl<'a> Tool<'a> {
             tool.command.current_dir(directory).env("TMPDIR", directory);
         }
         if let Some((uid, gid)) = program.user {
-            tool.command.uid(uid).gid(gid);
+            tool.command.as_user(uid, gid);
         }
         tool
     }
@@ -92,7 +92,7 @@ impl<'a> Tool<'a> {
             }
         }
         command.env("TMPDIR", scratch.path(""));
-        command.current_dir(scratch.path("")).process_group(0);
+        command.current_dir(scratch.path("")).in_own_group();
         Self {
             name,
             scratch,

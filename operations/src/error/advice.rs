@@ -110,6 +110,9 @@ impl Explain for io::Error {
             io::ErrorKind::NotADirectory => {
                 failed("a parent directory in this path is a file; choose another path")
             }
+            _ if system::files::is_in_use(self) => failed(
+                "close the file in the program that has it open, such as Excel, and try again",
+            ),
             _ if Shortage::of(self) == Some(Shortage::Descriptors) => {
                 failed(Shortage::MORE_DESCRIPTORS)
             }

@@ -2,7 +2,7 @@
 
 use std::{error::Error, io};
 
-use rustix::io::Errno;
+use system::OsError;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shortage {
@@ -14,9 +14,9 @@ impl Shortage {
     pub(crate) const MORE_DESCRIPTORS: &str = "raise the limit of open files: ulimit -n in a shell, or LimitNOFILE in a service of systemd";
 
     pub(super) fn of(error: &(dyn Error + 'static)) -> Option<Self> {
-        match Errno::from_io_error(error.downcast_ref::<io::Error>()?)? {
-            Errno::NOSPC | Errno::DQUOT => Some(Self::Space),
-            Errno::MFILE | Errno::NFILE => Some(Self::Descriptors),
+        match OsError::of(error.downcast_ref::<io::Error>()?)? {
+            OsError::NO_SPACE | OsError::OVER_QUOTA => Some(Self::Space),
+            OsError::TOO_MANY_FILES | OsError::TOO_MANY_FILES_IN_SYSTEM => Some(Self::Descriptors),
             _ => None,
         }
     }

@@ -2,13 +2,11 @@
 
 use std::{
     ffi::OsString,
-    fs::{self, File},
-    io,
-    os::{fd::AsFd, unix::fs::MetadataExt},
     path::{Path, PathBuf},
 };
 
 use connectors::{SourceOptions, has_prefix};
+use system::{FileKind, Status, files};
 
 use super::tenant::TenantOptions;
 use crate::{Error, Session, text::Printable};
@@ -47,14 +45,16 @@ impl TenantOptions {
 
 /// Refuses to print into the given map: the shell has emptied it, and the draft would lack its decisions.
 fn check_map_file(session: &Session, path: &Path) -> Result<(), Error> {
-    let Some(map) = fs::metadata(path).ok().filter(fs::Metadata::is_file) else {
+    let Some(map) = Status::of(path)
+        .ok()
+        .filter(|map| map.kind() == FileKind::File)
+    else {
         return Ok(());
     };
-    let output = io::stdout().as_fd().try_clone_to_owned();
-    let output = output.and_then(|output| File::from(output).metadata());
+    let output = files::standard_output().and_then(|output| Status::of_file(&output));
     let name = path.display();
-    if output.is_ok_and(|output| (output.dev(), output.ino()) == (map.dev(), map.ino())) {
-        let error = match map.len() {
+    if output.is_ok_and(|output| output.id() == map.id()) {
+        let error = match map.size {
             0 => format!(
                 "cannot keep the entries of {name}: the shell has emptied it for the output"
             ),
@@ -63,7 +63,7 @@ fn check_map_file(session: &Session, path: &Path) -> Result<(), Error> {
         return Err(Error::usage(error)
             .with_hint("print the draft to another file, or leave out `--map` for a new map"));
     }
-    match map.len() {
+    match map.size {
         0 => session.caution(
             "empty-map",
             format!("{name} is empty, so the draft keeps no entry of it"),

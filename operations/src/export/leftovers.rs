@@ -8,9 +8,8 @@ use std::{
     cell::LazyCell,
     cmp::Reverse,
     collections::{BTreeMap, HashMap},
-    fs::{self, OpenOptions},
+    fs,
     io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
     path::Path,
     sync::{Mutex, PoisonError},
 };
@@ -18,6 +17,7 @@ use std::{
 use privacy::tenant::{Division, StrayGroup, Strays};
 use serde::{Deserialize, Serialize};
 use snapshot::clock::now_ms;
+use system::access;
 
 use super::gaps;
 use crate::Error;
@@ -245,10 +245,9 @@ fn keep_sums(path: &Path, division: &Division<'_>) -> io::Result<()> {
         return Ok(());
     }
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
-    let mut file = OpenOptions::new()
+    let mut file = access::file_options(0o600)
         .append(true)
         .create(true)
-        .mode(0o600)
         .open(path)?;
     let len = file.metadata()?.len();
     let mut bytes = encode(sums);

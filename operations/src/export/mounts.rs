@@ -2,11 +2,11 @@
 
 use std::{
     fs,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize};
+use system::Status;
 
 const SAMPLE_LEN: usize = 256;
 /// Maximum number of entries from one directory, so that the sample also has deep ones.
@@ -65,11 +65,11 @@ impl MountSample {
 
 impl Inode {
     fn at(path: &Path) -> Option<Self> {
-        let found = path.metadata().ok()?;
+        let found = Status::of(path).ok()?;
         Some(Self {
-            number: found.ino(),
-            changed_s: found.ctime(),
-            changed_ns: found.ctime_nsec(),
+            number: found.inode,
+            changed_s: found.changed.seconds,
+            changed_ns: found.changed.nanos.into(),
         })
     }
 }

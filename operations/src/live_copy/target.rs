@@ -166,6 +166,24 @@ impl<'a> Target<'a> {
         self.copy.format.is_some()
     }
 
+    /// Fails in a home that was copied from another system, where the path would lead to a place that nobody chose.
+    pub(super) fn refuse_path_of_other_system(self) -> Result<(), Error> {
+        let name = self.copy.target.as_str();
+        let path = match name.split_once(':') {
+            Some((_, path)) if !self.is_folder() => path,
+            _ => name,
+        };
+        if connectors::is_remote(name.as_ref()) || !system::names::is_of_other_system(path) {
+            return Ok(());
+        }
+        Err(
+            Error::failed("its path is one of another operating system").with_hint(format!(
+                "run `souverain subscribe --not-into {} --into NEW_TARGET`",
+                Printable(&shell_quoted(name))
+            )),
+        )
+    }
+
     /// Returns the command that changes the settings of the copy, for hints.
     pub(super) fn command(self) -> String {
         format!(

@@ -251,6 +251,7 @@ fn write(
     previous: Option<&Delivery>,
     outcome: Outcome,
 ) -> Result<Report, Error> {
+    target.refuse_path_of_other_system()?;
     let deliveries = target.deliveries;
     let opened = deliveries.open(new)?;
     let stamp = deliveries.stamp(new, &opened);

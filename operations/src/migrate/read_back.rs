@@ -28,6 +28,7 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{Body, ChunkLayout, SnapshotWriter},
 };
+use system::System;
 
 use super::MigrateError;
 
@@ -54,8 +55,10 @@ pub(crate) fn read_back(
         let expected = expected.collect::<Result<Vec<_>, _>>()?;
         let mut found = HashMap::new();
         for target in candidate_paths(part) {
-            found = match connectors::is_bucket(&target) {
-                true => objects(blocks, snapshot, part, buckets, progress)?,
+            let lacks_modes =
+                System::CURRENT == System::Windows && connectors::is_tree(&part.source.engine);
+            found = match connectors::is_bucket(&target) || lacks_modes {
+                true => files_alone(blocks, snapshot, part, buckets, progress)?,
                 false => contents(snapshot, part, &target, progress)?,
             };
             if all_same(part, &expected, &found) {
@@ -190,19 +193,27 @@ fn contents(
     Ok(found.into_iter().map(content).collect())
 }
 
-/// Reads back a file tree that was restored to a bucket.
-fn objects(
+/// Reads back a file tree that was restored to a place without owners and permissions: a bucket, or a directory on Windows.
+fn files_alone(
     blocks: &dyn Blocks,
     snapshot: &OpenSnapshot,
     part: &PlannedSource<'_>,
     buckets: &Buckets,
     progress: &Progress,
 ) -> Result<HashMap<Key, Content>, MigrateError> {
-    let (tree, mut found) = (BucketTree::open(&part.target, buckets)?, HashMap::new());
+    let bucket =
+        connectors::is_bucket(&part.target).then(|| BucketTree::open(&part.target, buckets));
+    let bucket = bucket.transpose()?;
+    let mut found = HashMap::new();
     let content_key = snapshot.manifest.content_key();
     for stream in &part.streams {
         let stored = StoredTree::new(blocks, snapshot, stream, progress);
-        let (bytes, hash) = connectors::tree::read_back(&stored, &tree, &content_key)?;
+        let (bytes, hash) = match &bucket {
+            Some(tree) => connectors::tree::read_back(&stored, tree, &content_key)?,
+            None => {
+                connectors::tree::read_back_contents(&stored, part.target.as_ref(), &content_key)?
+            }
+        };
         let (rows, hash) = (None, hash.to_string());
         let key = key(&part.source.engine, stream.meta.kind, &stream.meta.name);
         found.insert(key, Content { bytes, rows, hash });

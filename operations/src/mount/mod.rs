@@ -1,5 +1,9 @@
 //! Shows all snapshots of a home or a place as a read-only file system.
 
+#[cfg(target_os = "linux")]
+mod fuse;
+#[cfg(not(target_os = "linux"))]
+#[path = "without_fuse.rs"]
 mod fuse;
 
 use std::path::PathBuf;

@@ -1,15 +1,14 @@
 //! Adds and changes plans. The rest of the file stays as it is, with its comments.
 
 use std::{
-    fs::{self, DirBuilder},
-    io,
-    os::unix::fs::DirBuilderExt,
+    fs, io,
     path::{Path, PathBuf},
 };
 
 use privacy::map::Map;
 use snapshot::{disk::durable_file, name::Name};
 use store::{backing, file_lock::FileLock};
+use system::access;
 use toml_edit::{Document, DocumentMut, Item, TableLike};
 
 use super::{
@@ -193,10 +192,7 @@ impl Planned {
             && Map::read(map).is_ok_and(|map| map.has_owners())
         {
             let home = self.path.with_file_name("");
-            DirBuilder::new()
-                .recursive(true)
-                .mode(0o700)
-                .create(home.join("plans"))?;
+            access::create_private_directories(home.join("plans"))?;
             state::keep(
                 &home,
                 &self.plan.name,

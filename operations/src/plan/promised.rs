@@ -1,15 +1,14 @@
 //! Remembers which tenants have the promise of a plan, and ends it.
 
 use std::{
-    ffi::OsString,
     fs, io,
-    os::unix::ffi::{OsStrExt, OsStringExt},
     path::{self, Path},
 };
 
 use delivery::{Account, homes, roster::Roster, rounds};
 use snapshot::home::Home;
 use store::backing;
+use system::names;
 
 use super::state;
 use crate::Error;
@@ -28,9 +27,7 @@ pub(super) fn end_promises(home: &Path, plan: &str, session: [u8; 16]) -> Result
         read => read.map_err(|cause| Error::cannot_read(&file, &cause))?,
     };
     let mut outcome = Ok(());
-    for hosted in homes::list(&backing::local_path(Path::new(&OsString::from_vec(
-        directory,
-    ))))? {
+    for hosted in homes::list(&backing::local_path(names::path(&directory)))? {
         let end = || {
             let _visit = backing::visit(&hosted.path)?;
             delivery::state::ask_for_hosted(&hosted.path, session);
@@ -75,5 +72,10 @@ pub(super) fn require_homes(home: &Path, plan: &str) -> Result<(), Error> {
 /// Keeps the directory for [`end_promises`], because only the command line of a run may name it.
 pub(crate) fn remember(home: &Path, plan: &str, directory: &Path) -> Result<(), Error> {
     let directory = backing::portable_path(&path::absolute(directory)?);
-    state::keep(home, plan, PROMISED, directory.as_os_str().as_bytes())
+    state::keep(
+        home,
+        plan,
+        PROMISED,
+        directory.as_os_str().as_encoded_bytes(),
+    )
 }

@@ -11,9 +11,8 @@
 //! Servers do not share the content of a lock, so a shared state has the start of a run in `NAME.began`.
 
 use std::{
-    fs::{self, DirBuilder},
+    fs,
     io::{self, Write},
-    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
@@ -25,6 +24,7 @@ use store::{
     file_lock::{FileLock, try_lock},
     private_file,
 };
+use system::access;
 
 use crate::{Error, Session, error::without_cache};
 
@@ -263,10 +263,7 @@ pub(crate) fn lock_continuous(
 
 fn create_directory(home: &Path) -> io::Result<()> {
     // With `recursive`, the directory may exist.
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(home.join("plans"))
+    access::create_private_directories(home.join("plans"))
 }
 
 /// Replaces a file of a plan, unless it has this content. Durable on return.

@@ -1,6 +1,6 @@
 //! Restores one snapshot while it is read from a holder.
 
-use std::{env, fs, path::PathBuf, rc::Rc};
+use std::{fs, path::PathBuf, rc::Rc};
 
 use cid::Cid;
 use snapshot::blocks::Blocks;
@@ -68,12 +68,7 @@ impl Options {
 
     /// Returns the directory for the blocks of a snapshot. Its name lets the next run find it, also with another holder.
     fn cache_for(&self, root: &Cid) -> Option<PathBuf> {
-        let absolute = |name| {
-            env::var_os(name)
-                .map(PathBuf::from)
-                .filter(|path| path.is_absolute())
-        };
-        let default = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
+        let default = system::users::cache_folder();
         let cache = self
             .cache
             .clone()

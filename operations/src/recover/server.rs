@@ -1,9 +1,8 @@
 //! `souverain recover --new-home --tenants DIR`: brings a lost server back from its state at a holder.
 
 use std::{
-    fs::{self, DirBuilder, File, Permissions},
+    fs,
     io::{self, ErrorKind},
-    os::unix::fs::{DirBuilderExt, PermissionsExt},
     path::Path,
 };
 
@@ -19,6 +18,7 @@ use snapshot::{
     home::{Home, write_private},
     keys::RecipientSet,
 };
+use system::{access, disks};
 
 use super::{
     Event, OnEvent, Options,
@@ -135,12 +135,8 @@ impl Options {
         tenants: &Path,
     ) -> Result<Unpacked, Error> {
         let failed = |cause: io::Error| Error::failed("cannot write the homes").with_cause(&cause);
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(home)
-            .map_err(failed)?;
-        fs::set_permissions(home, Permissions::from_mode(0o700)).map_err(failed)?;
+        access::create_private_directories(home).map_err(failed)?;
+        access::set_mode(home, 0o700).map_err(failed)?;
         let _lock = session.lock_home(home)?;
         require_free(home, tenants)?;
         for directory in [home, tenants] {
@@ -160,8 +156,8 @@ impl Options {
             write_private(&home.join("identity.txt"), identity.as_bytes())?;
         }
         for directory in [home, tenants] {
-            File::open(directory)
-                .and_then(|directory| Ok(rustix::fs::syncfs(directory)?))
+            disks::Tree::open(directory)
+                .and_then(|tree| tree.flush())
                 .map_err(failed)?;
         }
         unpacked.complete()?;

@@ -1,7 +1,7 @@
 //! `--replace`: describes the data that a restore deletes, and protects the files that are still needed.
 
 use std::{
-    env, fmt, fs,
+    fmt, fs,
     path::{Path, PathBuf},
 };
 
@@ -37,7 +37,7 @@ pub(super) fn refuse_deletion_of_inputs(
     deletions: &[Deletion],
     inputs: &[PathBuf],
 ) -> Result<(), Error> {
-    let user_home = env::var_os("HOME").and_then(|home| fs::canonicalize(home).ok());
+    let user_home = system::users::home_folder().and_then(|home| fs::canonicalize(home).ok());
     // A restore must also work without a home, or with a damaged one.
     let holders = session
         .home()

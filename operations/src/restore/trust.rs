@@ -6,6 +6,7 @@ use snapshot::{
     open::OpenSnapshot,
     target::{Deletion, Existing, ImportOptions, Target, TargetError},
 };
+use system::users;
 
 use super::gaps::refuse_only_copies;
 use crate::{Error, Session, own_sql};
@@ -53,8 +54,8 @@ impl TrustOptions {
             checked => {
                 let (mut options, deletions) = checked?;
                 // Files with the setuid bit, which only root restores, could run programs of the exporter as root.
-                let gives_privileges = rustix::process::geteuid().is_root()
-                    && planned.iter().any(|part| part.placement().is_tree);
+                let gives_privileges =
+                    users::is_root() && planned.iter().any(|part| part.placement().is_tree);
                 options.is_trusted = self.trust_snapshot
                     || (gives_privileges && session.is_own(&snapshot.root, snapshot)?);
                 return Ok((options, deletions));

@@ -3,12 +3,12 @@
 //! Each round reads the plan again, and has a session of its own. Between two rounds, other runs can take the lock of the plan.
 
 use std::{
-    os::unix::fs::MetadataExt,
     thread,
     time::{Duration, Instant},
 };
 
 use snapshot::home::Home;
+use system::Status;
 
 use super::{
     OnEvent, Options, Run,
@@ -242,8 +242,12 @@ impl Rounds<'_> {
     }
 
     fn plans_stamp(&self) -> Option<FileStamp> {
-        let file = plans_file::path(self.home.path()).metadata().ok()?;
-        Some((file.ino(), file.ctime(), file.ctime_nsec()))
+        let file = Status::of(plans_file::path(self.home.path())).ok()?;
+        Some((
+            file.inode,
+            file.changed.seconds,
+            i64::from(file.changed.nanos),
+        ))
     }
 }
 

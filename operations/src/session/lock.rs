@@ -8,14 +8,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
-};
 use store::{
     backing::{Access, Wait},
     file_lock::{FileLock, try_lock},
 };
+use system::locks;
 
 use super::Session;
 use crate::{Error, ErrorCode};
@@ -42,7 +39,7 @@ impl Session {
 
     /// Keeps `home move` from moving a home until this command ends. Waits for a running move.
     pub(super) fn use_home(&self, home: &Path) -> Result<(), Error> {
-        let lock = || try_lock_directory(home, FlockOperation::NonBlockingLockShared);
+        let lock = || try_lock_directory(home, Access::Shared);
         // Opening the home reports a missing directory, and a file system without locks only prevents moves.
         if self.used_home.borrow().is_none() && lock().is_ok() {
             let directory = self.wait_for(home, "`souverain home move`", lock)?;
@@ -55,7 +52,7 @@ impl Session {
     pub(crate) fn lock_home(&self, home: &Path) -> Result<File, Error> {
         // Otherwise this session would wait for itself.
         self.used_home.take();
-        let lock = || try_lock_directory(home, FlockOperation::NonBlockingLockExclusive);
+        let lock = || try_lock_directory(home, Access::Exclusive);
         self.wait_for(home, "another command that uses this home", lock)
     }
 
@@ -90,12 +87,7 @@ impl Session {
     }
 }
 
-fn try_lock_directory(path: &Path, operation: FlockOperation) -> io::Result<Option<File>> {
-    // The dot refuses a named pipe, which would block.
-    let directory = File::open(path.join("."))?;
-    match flock(&directory, operation) {
-        Ok(()) => Ok(Some(directory)),
-        Err(Errno::WOULDBLOCK) => Ok(None),
-        Err(errno) => Err(errno.into()),
-    }
+fn try_lock_directory(path: &Path, access: Access) -> io::Result<Option<File>> {
+    let directory = locks::open_directory(path)?;
+    Ok(locks::try_lock(&directory, access)?.then_some(directory))
 }

@@ -4,15 +4,17 @@
 //! A file without a lock belongs to a killed export.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io::{self, Read, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt},
     path::{Path, PathBuf},
 };
 
 use protocol::log::entry::Action;
-use rustix::fs::{FlockOperation, flock};
 use store::file_lock::try_lock;
+use system::{
+    Status, access,
+    locks::{self, Access},
+};
 use tlog::LogError;
 use uuid::Uuid;
 
@@ -35,13 +37,13 @@ impl RunningExport {
         let create = || -> io::Result<Self> {
             let directory = directory(home);
             if !directory.is_dir() {
-                DirBuilder::new().mode(0o700).create(&directory)?;
+                access::create_private_directory(&directory)?;
             }
             // Rename the file after it is locked: `take_killed` ignores other names.
             let path = directory.join(format!("{session}{ending}"));
             let new = path.with_extension("new");
             let (file, _) = try_lock(&new)?;
-            fs::rename(&new, &path)?;
+            system::files::rename(&new, &path)?;
             Ok(Self { path, file })
         };
         let created = create();
@@ -80,9 +82,9 @@ pub(super) fn take_killed(
         let Ok(file) = File::open(entry.path()) else {
             continue;
         };
-        let is_free = flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok();
+        let is_free = locks::is_granted(&file, Access::Exclusive);
         // The export may have ended, and deleted the file, after it was opened here.
-        if !is_free || file.metadata().is_ok_and(|metadata| metadata.nlink() == 0) {
+        if !is_free || Status::of_file(&file).is_ok_and(|found| found.links == 0) {
             continue;
         }
         let mut sources = Vec::new();

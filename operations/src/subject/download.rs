@@ -12,7 +12,6 @@ use std::{
 use age::{secrecy::ExposeSecret, x25519};
 use jiff::tz::TimeZone;
 use privacy::subject::{Language, PersonalData, TenantName};
-use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use snapshot::{clock, disk::durable_file, home::Home};
 use store::{
@@ -20,6 +19,7 @@ use store::{
     backing::{self, Access, Lease, Wait},
     private_file,
 };
+use system::locks;
 use uuid::Uuid;
 use zeroize::Zeroizing;
 use zip::{CompressionMethod, DateTime, ZipWriter, write::SimpleFileOptions};
@@ -182,7 +182,8 @@ impl<'a> Writer<'a> {
         let finish = || {
             let directory = self.home.path().join(DIRECTORY);
             backing::sync_before(&encrypted.finish()?.into_inner()?, &directory)?;
-            backing::sync(&File::open(&directory)?, &directory)
+            backing::sync_directory_before(&directory)?;
+            backing::commit(&directory)
         };
         finish().map_err(cannot_write)
     }
@@ -270,12 +271,8 @@ fn lock(directory: &Path, access: Access) -> io::Result<(Option<Lease>, File)> {
     if backing::of(directory).is_some() {
         Disk::default().create_dir(directory)?;
     }
-    let file = File::open(directory)?;
-    let operation = match access {
-        Access::Shared => FlockOperation::LockShared,
-        Access::Exclusive => FlockOperation::LockExclusive,
-    };
-    flock(&file, operation)?;
+    let file = locks::open_directory(directory)?;
+    locks::lock(&file, access)?;
     Ok((
         backing::lease(&directory.join("lock"), access, Wait::Forever)?,
         file,

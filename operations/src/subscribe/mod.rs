@@ -3,9 +3,8 @@
 mod from_mirror;
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io::Read,
-    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
@@ -22,6 +21,7 @@ use serde::Serialize;
 use serde_json::json;
 use snapshot::home::{Home, write_private};
 use store::file_lock::FileLock;
+use system::access;
 use zeroize::Zeroizing;
 
 pub use self::from_mirror::{MirrorOptions, from_mirror};
@@ -227,6 +227,13 @@ pub fn confirm(session: &Session, name: Option<&str>, other: Fingerprint) -> Res
     })
 }
 
+/// Returns the subscription with a name or a fingerprint, and the number of the others. `name` can be left out if the home has only one.
+pub fn describe(session: &Session, name: Option<&str>) -> Result<(Report, usize), Error> {
+    let home = session.open_home()?;
+    let report = Report::of(&find(&home, name)?);
+    Ok((report, matching(&home, None)?.len().saturating_sub(1)))
+}
+
 /// Ends a subscription in this home. Its deliveries and the copy of the operator's log stay.
 pub fn cancel(session: &Session, name: Option<&str>) -> Result<Report, Error> {
     let home = session.open_home()?;
@@ -257,7 +264,7 @@ pub(crate) fn matching(home: &Home, name: Option<&str>) -> Result<Vec<Subscripti
         (true, None) => Err(Error::failed("this home has no subscription")
             .with_code(ErrorCode::NotFound)
             .with_hint(
-                "`souverain subscribe - < ticket` subscribes with a ticket of the operator",
+                "`souverain subscribe TICKET_FILE` subscribes with a ticket of the operator",
             )),
         (true, Some(name)) => Err(Error::failed(format!(
             "this home has no subscription {}",
@@ -305,7 +312,7 @@ fn require_server(subscription: &Subscription) -> Result<(), Error> {
     }
     Err(
         Error::failed("this home has subscribed at a mirror, so no server knows it")
-            .with_hint("ask the operator for a ticket, and run `souverain subscribe - < ticket`"),
+            .with_hint("ask the operator for a ticket, and run `souverain subscribe TICKET_FILE`"),
     )
 }
 
@@ -320,7 +327,7 @@ fn adopt(identity: &Path, home: &Path) -> Result<(), Error> {
     let mut lines = text.lines().map(str::trim);
     let first = lines.find(|line| !line.is_empty() && !line.starts_with('#'));
     if first.is_some_and(|line| line.parse::<ClassIdentity>().is_ok()) {
-        DirBuilder::new().recursive(true).mode(0o700).create(home)?;
+        access::create_private_directories(home)?;
         write_private(&home.join("identity.txt"), text.as_bytes())?;
     }
     Ok(())

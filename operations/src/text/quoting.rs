@@ -2,12 +2,7 @@
 
 /// Quotes a word for `ExecStart=`, where `%` begins a specifier and `$` a variable.
 pub fn unit_quoted(word: &str) -> String {
-    let escaped = word.replace('\\', "\\\\").replace('"', "\\\"");
-    let escaped = escaped.replace('%', "%%").replace('$', "$$");
-    match escaped == word && !word.contains([' ', '\'', ';']) {
-        true => escaped,
-        false => format!("\"{escaped}\""),
-    }
+    system::timers::unit_quoted(word)
 }
 
 /// Quotes a word for `sh`, unless it is plain.

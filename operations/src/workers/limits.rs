@@ -1,8 +1,8 @@
 //! Chooses the number of tenants that a command works on at once, by the cores and the file descriptors.
 
-use std::{fs, num::NonZero, thread};
+use std::{num::NonZero, thread};
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use system::limits;
 
 /// A small tenant spends most of its time waiting for the disk.
 const BUSY_PER_CORE: usize = 3;
@@ -25,15 +25,9 @@ impl Limits {
     /// Raises the soft limit of descriptors as far as the workers need it, and the hard limit allows it.
     pub(super) fn of_process() -> Self {
         let cores = thread::available_parallelism().map_or(1, NonZero::get);
-        let open = fs::read_dir("/dev/fd").map_or(DESCRIPTORS_EACH, Iterator::count);
+        let open = limits::open_descriptors().unwrap_or(DESCRIPTORS_EACH);
         let wanted = (open + Self::new(cores, usize::MAX).total * DESCRIPTORS_EACH) as u64;
-        let limit = getrlimit(Resource::Nofile);
-        let possible = limit.maximum.unwrap_or(wanted).min(wanted);
-        let mut allowed = limit.current.unwrap_or(wanted).min(wanted);
-        let current = Some(possible);
-        if allowed < possible && setrlimit(Resource::Nofile, Rlimit { current, ..limit }).is_ok() {
-            allowed = possible;
-        }
+        let allowed = limits::allow_descriptors(wanted);
         Self::new(cores, (allowed as usize).saturating_sub(open))
     }
 

@@ -1,17 +1,19 @@
 //! The folder `subjects` of a home, with the maps, the requests and the list of erasures.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io,
-    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
-use rustix::fs::{FlockOperation, flock};
 use snapshot::{disk::durable_file, home::Home};
 use store::{
     Disk,
     backing::{self, Lease},
+};
+use system::{
+    access,
+    locks::{self, Access},
 };
 
 use crate::PrivacyError;
@@ -34,13 +36,10 @@ pub(super) fn path_in(home: &Path, name: &str) -> PathBuf {
 pub(super) fn lock(home: &Home) -> Result<Lock, PrivacyError> {
     let folder = path(home, "");
     let lock = || {
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&folder)?;
+        access::create_private_directories(&folder)?;
         Disk::default().sync_dir_before(home.path())?;
-        let file = File::open(&folder)?;
-        flock(&file, FlockOperation::LockExclusive)?;
+        let file = locks::open_directory(&folder)?;
+        locks::lock(&file, Access::Exclusive)?;
         Ok(Lock {
             _lease: Lease::wait(&folder.join("lock"))?,
             _folder: file,

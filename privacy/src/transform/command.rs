@@ -4,16 +4,15 @@
 
 use std::{
     io::{self, Read, Write},
-    os::unix::process::CommandExt,
     process::{self, Child, Stdio},
     sync::atomic::Ordering,
     thread,
     time::{Duration, Instant},
 };
 
-use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use snapshot::progress::Progress;
+use system::processes::{self, CommandExt, Ending};
 use tables::rows::{Value, tab_separated};
 
 use crate::{Problem, Reason};
@@ -93,7 +92,7 @@ impl Command {
             .args(&self.run[1..])
             .env_clear()
             .envs(variables)
-            .process_group(0);
+            .in_own_group();
         let mut child = command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -138,7 +137,7 @@ fn wait(
         }
         thread::sleep(POLL_INTERVAL);
     }
-    kill_process_group(Pid::from_child(child), Signal::KILL)?;
+    processes::end_group(child.id(), Ending::Kill)?;
     child.wait()?;
     Err(io::ErrorKind::TimedOut.into())
 }

@@ -1,15 +1,10 @@
 //! Writes a unit for systemd that runs the server.
 
-use std::{
-    ffi::OsStr,
-    fs::{self, Permissions},
-    io,
-    os::unix::fs::{MetadataExt, PermissionsExt},
-    path::PathBuf,
-};
+use std::{ffi::OsStr, fs, io, path::PathBuf};
 
 use operations::{Error, Session, text::unit_quoted};
 use snapshot::disk::durable_file;
+use system::{Status, access};
 
 use super::options::ServerOptions;
 use crate::service::LastStart;
@@ -72,7 +67,7 @@ impl Planned {
             }
         }
         durable_file::replace(path, text.as_bytes())
-            .and_then(|()| fs::set_permissions(path, Permissions::from_mode(0o644)))
+            .and_then(|()| access::set_mode(path, 0o644))
             .map_err(|cause| {
                 Error::failed(format!("cannot write {}", path.display()))
                     .with_cause(&cause)
@@ -89,8 +84,8 @@ impl Options {
                 .map_err(|cause| Error::cannot_read(path, &cause))
         };
         let home = resolve(&session.home()?)?;
-        let owner = home.metadata()?;
-        if owner.uid() == 0 {
+        let owner = Status::of(&home)?;
+        if owner.user == 0 {
             session.warn(
 "service-as-root",
                 "the service will run as root, who owns the home, but cannot read the private files of other users; a user of its own is safer",
@@ -102,18 +97,17 @@ impl Options {
             .config(session)?
             .tenants
             .or(LastStart::read(&home)?.tenants);
-        if let Some(directory) = tenants.as_ref().filter(|path| {
-            !path
-                .metadata()
-                .is_ok_and(|found| found.uid() == owner.uid())
-        }) {
+        if let Some(directory) = tenants
+            .as_ref()
+            .filter(|path| !Status::of(path).is_ok_and(|found| found.user == owner.user))
+        {
             let directory = directory.display();
             return Err(Error::failed(format!(
                 "{directory} is missing, or has another owner than the home"
             ))
             .with_hint(format!(
                 "run `install -d -m 700 -o {} {directory}`",
-                owner.uid()
+                owner.user
             )));
         }
         let writable = [&home]
@@ -143,8 +137,8 @@ impl Options {
         Ok(format!(
             "{}User={}\nGroup={}\nReadWritePaths={writable}\nExecStart={command}\n",
             include_str!("souverain.service"),
-            owner.uid(),
-            owner.gid()
+            owner.user,
+            owner.group
         ))
     }
 }

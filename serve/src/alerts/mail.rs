@@ -15,6 +15,7 @@ use lettre::{
 use reqwest::Url;
 use secrecy::ExposeSecret;
 use snapshot::keys::secret_file;
+use system::processes;
 
 type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
 
@@ -61,9 +62,9 @@ pub(super) fn hello_name(url: &str) -> Result<ClientId> {
     if !chosen.is_empty() {
         return Ok(ClientId::Domain(chosen.to_owned()));
     }
-    let read = |path| fs::read_to_string(path).unwrap_or_default();
-    let (name, hosts) = (read("/proc/sys/kernel/hostname"), read("/etc/hosts"));
-    if let Some(full) = full_name(name.trim(), &hosts) {
+    let name = processes::host_name();
+    let hosts = fs::read_to_string("/etc/hosts").unwrap_or_default();
+    if let Some(full) = full_name(&name, &hosts) {
         return Ok(ClientId::Domain(full.to_owned()));
     }
     Ok(without_full_name(name.trim(), own_address(&url)?))

@@ -3,7 +3,6 @@
 use std::{
     error::Error,
     io::{Seek, Write},
-    os::unix::process::CommandExt,
     path::Path,
     process::{Command, Stdio},
     thread,
@@ -11,10 +10,13 @@ use std::{
 };
 
 use lettre::{Transport as _, message::header::ContentType};
-use rustix::process::{Pid, Signal, kill_process_group};
 use secrecy::ExposeSecret;
 use serde_json::json;
 use snapshot::keys::secret_file;
+use system::{
+    files,
+    processes::{self, CommandExt, Ending},
+};
 
 use super::{
     Incident,
@@ -135,21 +137,18 @@ pub(super) fn send(transport: &Transport, id: &str, incident: &Incident) -> Resu
 fn execute(words: &[String], line: &str) -> Result<()> {
     let (program, arguments) = words.split_first().ok_or("`run` names no program")?;
     // Unlike a pipe, a file never blocks its writer.
-    let mut input = std::fs::File::from(rustix::fs::memfd_create(
-        "alert",
-        rustix::fs::MemfdFlags::CLOEXEC,
-    )?);
+    let mut input = files::in_memory("alert")?;
     writeln!(input, "{line}").and_then(|()| input.rewind())?;
     let mut child = connectors::state_database::withhold(&mut Command::new(program))
         .args(arguments)
         .stdin(input)
         .stdout(Stdio::null())
-        .process_group(0)
+        .in_own_group()
         .spawn()?;
     let deadline = Instant::now() + TIMEOUT;
     while child.try_wait()?.is_none() {
         if Instant::now() > deadline {
-            kill_process_group(Pid::from_child(&child), Signal::KILL)?;
+            processes::end_group(child.id(), Ending::Kill)?;
         }
         thread::sleep(POLL_INTERVAL);
     }

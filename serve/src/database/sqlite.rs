@@ -8,6 +8,7 @@ use std::{
 
 use connectors::roots::PRIVATE_DATABASE;
 use rusqlite::{Connection, ErrorCode, TransactionBehavior};
+use system::locks::{self, Access};
 
 use super::lock;
 use crate::error::{Refusal, Result, ServeError, at};
@@ -31,9 +32,8 @@ pub(super) struct Sqlite {
 impl Sqlite {
     pub(super) fn open(path: &Path) -> Result<Self> {
         // SQLite does not wait for another process that creates the database.
-        let directory = std::fs::File::open(path.parent().unwrap_or(path)).map_err(at(path))?;
-        rustix::fs::flock(&directory, rustix::fs::FlockOperation::LockExclusive)
-            .map_err(std::io::Error::from)?;
+        let directory = locks::open_directory(path.parent().unwrap_or(path)).map_err(at(path))?;
+        locks::lock(&directory, Access::Exclusive)?;
         let connect = || -> Result<_> {
             let connection = Connection::open(path)?;
             connection.busy_timeout(BUSY_TIMEOUT)?;

@@ -10,11 +10,11 @@ use agent::http::{
 };
 use axum::body::Body;
 use hyper::{Request, body::Incoming};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use rustls::{
     ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
 };
+use system::limits;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpListener,
@@ -132,11 +132,5 @@ async fn answer(
 
 /// Leaves three quarters of the file descriptors to jobs, homes, and connections that are closing.
 fn connections_max() -> usize {
-    let (limit, wanted) = (getrlimit(Resource::Nofile), 4 * CONNECTIONS_MAX);
-    let current = limit
-        .current
-        .map(|current| current.max(wanted.min(limit.maximum.unwrap_or(wanted))));
-    let current = setrlimit(Resource::Nofile, Rlimit { current, ..limit })
-        .map_or(limit.current, |()| current);
-    (current.unwrap_or(wanted).min(wanted) / 4) as usize
+    (limits::allow_descriptors(4 * CONNECTIONS_MAX) / 4) as usize
 }

@@ -6,42 +6,14 @@
 use std::{io, path::PathBuf, thread};
 
 use connectors::CONNECTORS;
-use landlock::{
-    ABI, Access, AccessFs, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetError, RulesetStatus,
-    path_beneath_rules,
-};
+use system::confinement::{self, AllowedPaths};
 
 use crate::error::Result;
-
-/// First version that can allow moves between directories.
-const VERSION: ABI = ABI::V2;
-/// Programs, libraries, certificates, and the files for looking up names.
-const SYSTEM: [&str; 19] = [
-    "/usr",
-    "/bin",
-    "/lib",
-    "/lib64",
-    "/nix/store",
-    "/proc",
-    "/sys",
-    "/dev/urandom",
-    "/etc/group",
-    "/etc/hosts",
-    "/etc/ld.so.cache",
-    "/etc/localtime",
-    "/etc/machine-id",
-    "/etc/nsswitch.conf",
-    "/etc/passwd",
-    "/etc/pki/ca-trust",
-    "/etc/resolv.conf",
-    "/etc/ssl/certs",
-    "/etc/perl",
-];
 
 /// Calls `start` in a thread that can use only `paths` and the files of the system. Its children inherit the limit.
 pub(crate) fn within(paths: &[PathBuf], start: impl FnOnce() -> Result<()> + Send) -> Result<()> {
     let confined = || {
-        restrict(paths).map_err(io::Error::other)?;
+        restrict(paths)?;
         start()
     };
     thread::scope(|scope| {
@@ -55,26 +27,18 @@ pub(crate) fn within(paths: &[PathBuf], start: impl FnOnce() -> Result<()> + Sen
 pub(crate) fn is_supported() -> bool {
     thread::spawn(|| restrict(&[]))
         .join()
-        .is_ok_and(|status| status.is_ok_and(|status| status != RulesetStatus::NotEnforced))
+        .is_ok_and(|status| status.unwrap_or(false))
 }
 
-fn restrict(paths: &[PathBuf]) -> Result<RulesetStatus, RulesetError> {
+fn restrict(paths: &[PathBuf]) -> io::Result<bool> {
     let of_engines = CONNECTORS
         .iter()
         .flat_map(|connector| connector.about().system_paths);
     // Even a reader of SQLite creates files beside the database.
-    let rules = Ruleset::default()
-        .handle_access(AccessFs::from_all(VERSION))?
-        .create()?
-        .add_rules(path_beneath_rules(
-            SYSTEM.iter().chain(of_engines),
-            AccessFs::from_read(VERSION),
-        ))?
-        .add_rules(path_beneath_rules(
-            paths.iter().chain([&"/dev/null".into()]),
-            AccessFs::from_all(VERSION),
-        ))?;
-    Ok(rules.restrict_self()?.ruleset)
+    confinement::restrict_files(&AllowedPaths {
+        readable: of_engines.map(PathBuf::from).collect(),
+        writable: paths.to_vec(),
+    })
 }
 
 #[cfg(test)]

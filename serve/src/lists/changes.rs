@@ -3,18 +3,17 @@
 //! The kernel queues an event of inotify before the change returns, so whoever has made a change sees it in the next request.
 //! Inotify misses a file behind a link, and other machines on a network file system. These count from the next second on.
 
-use std::{fs, mem::MaybeUninit, os::fd::OwnedFd, path::Path};
+use std::{fs, path::Path};
 
-use rustix::{
-    fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags},
-    io::Errno,
+use system::{
+    OsError,
+    watch::{Event, Scope, Watcher},
 };
 
 use crate::{Time, database::Database, error::Result, tenants::Tenants};
 
 /// Directories of a home with files that lists show: the home itself, the account of deliveries, and the last runs.
 const DIRECTORIES: [&str; 3] = ["", "delivery", "plans"];
-const BUFFER_SIZE: usize = 4096;
 
 #[derive(Default)]
 pub(super) struct Changes {
@@ -25,7 +24,7 @@ pub(super) struct Changes {
 }
 
 struct Watch {
-    inotify: OwnedFd,
+    watcher: Watcher,
     /// Number of the watch of the directory of tenants.
     of_tenants: Option<i32>,
     /// False if the system refused to watch a directory.
@@ -58,7 +57,7 @@ impl Changes {
 impl Watch {
     fn new(tenants: &Tenants) -> Option<Self> {
         let mut watch = Self {
-            inotify: inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK).ok()?,
+            watcher: Watcher::new().ok()?,
             of_tenants: None,
             is_complete: false,
         };
@@ -68,22 +67,22 @@ impl Watch {
 
     /// Returns true if there were events. Watches the directories that are new.
     fn take_events(&mut self, tenants: &Tenants) -> bool {
-        let mut buffer = [MaybeUninit::uninit(); BUFFER_SIZE];
-        let mut events = inotify::Reader::new(&self.inotify, &mut buffer);
         let (mut has_events, mut has_directories) = (false, false);
-        let end = loop {
-            let event = match events.next() {
-                Ok(event) => event,
-                Err(end) => break end,
-            };
+        self.watcher.drain(|event| {
             has_events = true;
-            has_directories |= Some(event.wd()) == self.of_tenants
-                || (event.events()).intersects(ReadFlags::ISDIR | ReadFlags::QUEUE_OVERFLOW);
-        };
+            has_directories |= match event {
+                Event::Change {
+                    watch,
+                    is_directory,
+                    ..
+                } => is_directory || Some(watch) == self.of_tenants,
+                Event::Gap => true,
+            };
+        });
         if has_directories {
             self.add_all(tenants);
         }
-        has_events || end != Errno::AGAIN
+        has_events
     }
 
     /// Watches each parent before its children, so that no new directory goes unnoticed.
@@ -105,13 +104,11 @@ impl Watch {
     }
 
     fn add(&mut self, directory: &Path) -> Option<i32> {
-        let changes = WatchFlags::MODIFY
-            | WatchFlags::ATTRIB
-            | WatchFlags::CREATE
-            | WatchFlags::DELETE
-            | WatchFlags::MOVE;
-        let added = inotify::add_watch(&self.inotify, directory, changes);
-        self.is_complete &= matches!(added, Ok(_) | Err(Errno::NOENT | Errno::NOTDIR));
+        let added = self.watcher.add(directory, Scope::ContentsAndAttributes);
+        self.is_complete &= matches!(
+            added,
+            Ok(_) | Err(OsError::NOT_FOUND | OsError::NOT_DIRECTORY)
+        );
         added.ok()
     }
 }

@@ -1,8 +1,9 @@
 //! Metrics from the files of homes.
 
-use std::{collections::HashMap, os::unix::fs::MetadataExt, sync::Arc};
+use std::{collections::HashMap, sync::Arc};
 
 use network::control::{Client, SOCKET};
+use system::Status;
 
 use super::{catalogue, text::Metrics};
 use crate::{
@@ -58,7 +59,7 @@ impl HomeFigures {
         // A home in a shared state has no disk and no agent, and need not be in the cache.
         let on_disk = Some(&tenant.home).filter(|_| tenant.revision.is_none());
         Arc::new(Self {
-            device: on_disk.and_then(|home| Some(home.metadata().ok()?.dev())),
+            device: on_disk.and_then(|home| Some(Status::of(home).ok()?.device)),
             figures: Figures::of(&tenant),
             has_socket: on_disk.is_some_and(|home| home.join(SOCKET).exists()),
             tenant,

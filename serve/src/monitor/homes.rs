@@ -2,13 +2,13 @@
 
 use std::{
     collections::{HashMap, HashSet},
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use network::control::SOCKET;
+use system::Status;
 
 use super::{
     checks::{Check, Checks},
@@ -112,8 +112,8 @@ impl Homes {
         };
         self.sign(service, tenant, are_new);
         metrics::remember_home(service, tenant);
-        if let Ok(found) = tenant.home.metadata() {
-            self.disks.insert(found.dev(), tenant.home.clone());
+        if let Ok(found) = Status::of(&tenant.home) {
+            self.disks.insert(found.device, tenant.home.clone());
         }
         let result = (service.database)
             .write(|tables| runs::synchronize(service, tables, &tenant.name))

@@ -4,7 +4,6 @@ use std::{
     fs::File,
     io::{self, Read},
     ops::Range,
-    os::unix::fs::FileExt,
     sync::{Arc, Mutex},
 };
 
@@ -13,6 +12,7 @@ use delivery::{
     history::Delivery,
 };
 use serde::{Deserialize, Serialize};
+use system::files::FileExt;
 
 use super::zip::Zip;
 use crate::{

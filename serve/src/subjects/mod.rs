@@ -8,7 +8,6 @@ pub(crate) mod register;
 pub(crate) mod target;
 
 use std::{
-    fs::File,
     io::{Seek, Write},
     sync::Arc,
 };
@@ -19,8 +18,8 @@ use operations::subject::{
     relayed::{Download, Options, Task},
     requests::{AddOptions, Change, Kind},
 };
-use rustix::fs::{MemfdFlags, memfd_create};
 use serde_json::json;
+use system::files;
 use uuid::Uuid;
 
 use self::{
@@ -130,8 +129,7 @@ pub(crate) fn start(service: &Service, job: &Job, token: &Token) -> Result<()> {
     (options.tenant, options.all_tenants) = (target.filter.clone(), target.all_tenants);
     options.databases.clone_from(&target.databases);
     // Unlike a file in the directory of the job, this one never reaches the disk.
-    let mut input =
-        File::from(memfd_create("request", MemfdFlags::CLOEXEC).map_err(std::io::Error::from)?);
+    let mut input = files::in_memory("request")?;
     input.write_all(
         json!({ "command": "subject", "options": options })
             .to_string()

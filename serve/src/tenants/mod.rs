@@ -9,7 +9,6 @@ mod settings;
 use std::{
     collections::{BTreeMap, HashMap},
     fs,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
 };
@@ -24,6 +23,7 @@ use store::{
     file_lock::FileLock,
     private_file,
 };
+use system::Status;
 
 use self::digests::{Digests, Extract};
 pub(crate) use self::settings::refuse_password;
@@ -68,13 +68,20 @@ pub struct Tenant {
 }
 
 /// Value that changes with a file.
-pub(crate) type Stamp = Option<(u64, u64, i64, i64)>;
+pub(crate) type Stamp = Option<(u64, u64, i64, u32)>;
 
 pub(crate) fn stamps(home: &Path, files: &[&str]) -> Vec<Stamp> {
-    let stamp = |found: fs::Metadata| (found.ino(), found.len(), found.ctime(), found.ctime_nsec());
+    let stamp = |found: Status| {
+        (
+            found.inode,
+            found.size,
+            found.changed.seconds,
+            found.changed.nanos,
+        )
+    };
     files
         .iter()
-        .map(|file| home.join(file).metadata().ok().map(stamp))
+        .map(|file| Status::of(home.join(file)).ok().map(stamp))
         .collect()
 }
 

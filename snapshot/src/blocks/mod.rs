@@ -8,7 +8,6 @@ use std::{
     fmt::Debug,
     fs::File,
     io::{self, BufReader, Read, Seek, SeekFrom},
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::atomic::AtomicBool,
 };
@@ -19,6 +18,7 @@ use protocol::{
     car::{CarError, Reader},
 };
 use store::{Store, StoreError};
+use system::files::FileExt;
 
 use crate::blocks::{
     arrivals::Arrivals,

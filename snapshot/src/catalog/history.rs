@@ -1,6 +1,6 @@
 //! Records when a snapshot was last verified, and when and where it was last copied.
 
-use std::{os::unix::ffi::OsStrExt, path::Path};
+use std::path::Path;
 
 use cid::Cid;
 use serde::{Deserialize, Serialize};
@@ -74,7 +74,7 @@ pub fn set_copies_in(store: &Store, file: &Path, roots: &[String]) -> Result<(),
 }
 
 fn file_key(file: &Path) -> Vec<u8> {
-    [FILE_KEY, file.as_os_str().as_bytes()].concat()
+    [FILE_KEY, file.as_os_str().as_encoded_bytes()].concat()
 }
 
 /// Stages the verification of a snapshot for a copy with other recipients, which has the same segments. An own verification of

@@ -1,8 +1,9 @@
 //! Patterns for the names of files.
 
-use std::{ffi::OsStr, fmt, os::unix::ffi::OsStrExt, path::Path, str::FromStr};
+use std::{ffi::OsStr, fmt, str::FromStr};
 
 use globset::{GlobBuilder, GlobMatcher};
+use system::names;
 
 use crate::disk::names::{glob_text, name_text, unescape};
 
@@ -53,7 +54,7 @@ impl PathPattern {
     /// # Errors
     /// The pattern is empty.
     pub fn new(given: &OsStr) -> Result<Self, PatternError> {
-        let given = given.as_bytes();
+        let given = given.as_encoded_bytes();
         let given = given.strip_prefix(b"./").unwrap_or(given);
         let last = given.iter().rposition(|&byte| byte != b'/');
         let given = given[..=last.ok_or(PatternError)?].to_vec();
@@ -80,7 +81,7 @@ impl PathPattern {
     #[must_use]
     pub fn matches(&self, name: &[u8]) -> bool {
         let is_match = |glob: &GlobMatcher| match self.is_utf8 {
-            true => glob.is_match(Path::new(OsStr::from_bytes(name))),
+            true => glob.is_match(names::path(name)),
             false => glob.is_match(&*glob_text(name)),
         };
         let glob = self.glob.as_ref().filter(|_| !name.is_empty());

@@ -1,32 +1,25 @@
 //! Opens directories below a root, one component at a time, so that no symlink is followed.
 
-use std::{
-    io,
-    os::fd::{AsFd, OwnedFd},
-    path::Path,
-    rc::Rc,
-};
+use std::{io, path::Path, rc::Rc};
 
-use rustix::fs::{self, AtFlags, Mode, OFlags, Stat};
+use system::{Directory, Status};
 
 /// A root directory, with a cache of the directory that was opened last.
 #[derive(Debug)]
 pub struct Root {
-    fd: Rc<OwnedFd>,
-    last: Option<(Vec<u8>, Rc<OwnedFd>)>,
+    fd: Rc<Directory>,
+    last: Option<(Vec<u8>, Rc<Directory>)>,
 }
 
 impl Root {
     /// Opens a directory; `path` itself may be, or go through, a symlink.
     pub fn open(path: &Path) -> io::Result<Self> {
-        let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
-        let fd = Rc::new(fs::open(path, flags, Mode::empty())?);
+        let fd = Rc::new(Directory::open(path)?);
         Ok(Self { fd, last: None })
     }
 
-    /// Opens the directory at `path` below the root. The descriptor is only valid as a base for other calls
-    /// (`O_PATH`).
-    pub fn dir(&mut self, path: &[u8]) -> io::Result<Rc<OwnedFd>> {
+    /// Opens the directory at `path` below the root. It serves only as the base of other calls.
+    pub fn dir(&mut self, path: &[u8]) -> io::Result<Rc<Directory>> {
         if path.is_empty() {
             return Ok(self.fd.clone());
         }
@@ -34,16 +27,16 @@ impl Root {
         if below.is_empty() {
             return Ok(fd);
         }
-        let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+
         for name in below.split(|&b| b == b'/') {
-            fd = Rc::new(fs::openat(&*fd, name, flags, Mode::empty())?);
+            fd = Rc::new(fd.enter(name)?);
         }
         self.last = Some((path.to_vec(), fd.clone()));
         Ok(fd)
     }
 
     /// Returns the cached directory if it contains `path`, or else the root, with the rest of the path.
-    fn nearest<'p>(&self, path: &'p [u8]) -> (Rc<OwnedFd>, &'p [u8]) {
+    fn nearest<'p>(&self, path: &'p [u8]) -> (Rc<Directory>, &'p [u8]) {
         if let Some((last, fd)) = &self.last
             && let Some(below) = path.strip_prefix(last.as_slice())
         {
@@ -57,43 +50,23 @@ impl Root {
     }
 
     /// Opens the directory that contains `path`, and returns it with the last component of `path`.
-    pub fn parent<'p>(&mut self, path: &'p [u8]) -> io::Result<(Rc<OwnedFd>, &'p [u8])> {
+    pub fn parent<'p>(&mut self, path: &'p [u8]) -> io::Result<(Rc<Directory>, &'p [u8])> {
         let (parent, name) = split(path);
         let name = if name.is_empty() { b"." } else { name };
         Ok((self.dir(parent)?, name))
     }
 
     /// Returns the metadata of `path`. Symlinks are not followed.
-    pub fn stat(&mut self, path: &[u8]) -> io::Result<Stat> {
+    pub fn stat(&mut self, path: &[u8]) -> io::Result<Status> {
         let (dir, name) = self.parent(path)?;
-        Ok(fs::statat(&*dir, name, AtFlags::SYMLINK_NOFOLLOW)?)
+        Ok(dir.status(name)?)
     }
 
     /// Lists the names in the directory at `path`, sorted by their bytes.
     pub fn names(&mut self, path: &[u8]) -> io::Result<Vec<Box<[u8]>>> {
         let (dir, name) = self.parent(path)?;
-        names(&open_list(&dir, name)?)
+        Ok(dir.enter_to_list(name)?.names()?)
     }
-}
-
-/// Opens a directory for listing its entries.
-pub fn open_list(dir: impl AsFd, name: &[u8]) -> io::Result<OwnedFd> {
-    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    Ok(fs::openat(dir, name, flags, Mode::empty())?)
-}
-
-/// Lists the names in an open directory, sorted by their bytes.
-pub fn names(dir: &OwnedFd) -> io::Result<Vec<Box<[u8]>>> {
-    let mut names = Vec::new();
-    for entry in fs::Dir::read_from(dir)? {
-        let entry = entry?;
-        match entry.file_name().to_bytes() {
-            b"." | b".." => {}
-            name => names.push(name.into()),
-        }
-    }
-    names.sort_unstable();
-    Ok(names)
 }
 
 /// Splits a path below a root into its directory and its last component.

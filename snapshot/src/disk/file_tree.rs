@@ -1,20 +1,11 @@
 //! Walks and deletes directory trees. Neither follows symlinks or enters another file system.
 
 use std::{
-    ffi::OsStr,
     io,
-    os::{
-        fd::{AsFd, AsRawFd, OwnedFd},
-        unix::{ffi::OsStrExt, fs::MetadataExt},
-    },
     path::{Path, PathBuf},
 };
 
-use rustix::fs::{
-    self, Access, AtFlags, FileType, Mode, OFlags, Statx, StatxAttributes, StatxFlags,
-};
-
-use crate::disk::dirs::{names, open_list};
+use system::{Directory, FileKind, OsError, Placement, names, users};
 
 /// Reason to visit an entry. Directories are visited before and after their contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,49 +17,45 @@ pub(crate) enum Step {
 
 /// An entry of a tree, and the open directory that holds it.
 pub(crate) struct Entry<'a> {
-    parent: &'a OwnedFd,
+    parent: &'a Directory,
     parent_path: &'a Path,
     name: &'a [u8],
-    stat: &'a Statx,
+    stat: &'a Placement,
 }
 
 impl Entry<'_> {
     pub(crate) fn path(&self) -> PathBuf {
-        self.parent_path.join(OsStr::from_bytes(self.name))
+        self.parent_path.join(names::os_str(self.name))
     }
 
     /// Size of a file in bytes.
     pub(crate) fn size(&self) -> u64 {
-        self.stat.stx_size
+        self.stat.status.size
     }
 
     /// Lets the owner list a directory and what is in it, if permissions forbid that.
     pub(crate) fn allow_reading(&self) -> io::Result<()> {
-        let mode = self.stat.stx_mode.into();
-        if Mode::from_raw_mode(mode).contains(Mode::RUSR | Mode::XUSR) {
+        if self.stat.status.mode & 0o500 == 0o500 {
             return Ok(());
         }
-        allow_removal(self.parent, self.name, mode)
+        allow_removal(self.stat, || self.parent.enter(self.name))
     }
 
     /// Returns true if not even root can delete the entry.
     pub(crate) fn is_immutable(&self) -> bool {
-        has_fixed_name(self.stat)
+        self.stat.has_fixed_name()
     }
 
     /// Returns true for a device node, which no snapshot can restore.
     pub(crate) fn is_device(&self) -> bool {
-        let kind = FileType::from_raw_mode(self.stat.stx_mode.into());
-        matches!(kind, FileType::CharacterDevice | FileType::BlockDevice)
+        self.stat.status.kind() == FileKind::Device
     }
 
     /// Returns false if this user can neither delete files in a directory nor change its permissions.
     pub(crate) fn can_be_emptied(&self) -> bool {
-        let user = rustix::process::geteuid();
-        let access = Access::WRITE_OK | Access::EXEC_OK;
-        user.is_root()
-            || self.stat.stx_uid == user.as_raw()
-            || fs::accessat(self.parent, self.name, access, AtFlags::EACCESS).is_ok()
+        users::is_root()
+            || self.stat.status.is_own()
+            || self.parent.allows_changes(self.name).is_ok()
     }
 }
 
@@ -113,57 +100,58 @@ pub fn remove(path: &Path) -> io::Result<()> {
     if !metadata.is_dir() {
         return std::fs::remove_file(path);
     }
-    allow_removal(fs::CWD, path.as_os_str().as_bytes(), metadata.mode())?;
+    if let Some((parent, name)) = std::path::absolute(path)?.parent().zip(path.file_name()) {
+        let open = || Directory::open(parent)?.enter(name.as_encoded_bytes());
+        allow_removal(&Placement::of(path)?, open)?;
+    }
     walk(path, &mut |step, entry| {
         let Entry { parent, name, .. } = *entry;
         match step {
-            Step::File => Ok(fs::unlinkat(parent, name, AtFlags::empty())?),
-            Step::Enter => allow_removal(parent, name, entry.stat.stx_mode.into()),
-            Step::Leave => Ok(fs::unlinkat(parent, name, AtFlags::REMOVEDIR)?),
+            Step::File => Ok(parent.remove_file(name)?),
+            Step::Enter => allow_removal(entry.stat, || parent.enter(name)),
+            Step::Leave => Ok(parent.remove_directory(name)?),
         }
     })?;
     std::fs::remove_dir(path)
 }
 
 /// Lets the owner list a directory and change what is in it.
-fn allow_removal(parent: impl AsFd, name: &[u8], mode: u32) -> io::Result<()> {
-    if Mode::from_raw_mode(mode).contains(Mode::RWXU) {
+fn allow_removal(
+    found: &Placement,
+    open: impl FnOnce() -> Result<Directory, OsError>,
+) -> io::Result<()> {
+    if found.status.mode & 0o700 == 0o700 {
         return Ok(());
     }
     // A plain chmod would follow a symlink that replaced the directory meanwhile.
-    let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let directory = fs::openat(parent, name, flags, Mode::empty())?;
-    let path = format!("/proc/self/fd/{}", directory.as_raw_fd());
-    Ok(fs::chmod(path, Mode::RWXU)?)
+    Ok(open()?.set_own_mode(0o700)?)
 }
 
 /// A walk under way. Only one directory is open at a time, so that a deep tree exhausts neither descriptors nor
 /// the stack.
 struct Walk {
-    directory: OwnedFd,
+    directory: Directory,
     path: PathBuf,
-    device: (u32, u32),
+    device: u64,
     /// The directories from the root to the open one.
     levels: Vec<Level>,
 }
 
 struct Level {
     name: Box<[u8]>,
-    stat: Statx,
+    stat: Placement,
     unvisited: Vec<Box<[u8]>>,
 }
 
 impl Walk {
     fn begin(root: &Path) -> Result<Self, WalkError> {
-        let name = root.as_os_str().as_bytes();
-        let failed = |cause| failed(root, cause);
-        let stat = stat(fs::CWD, name).map_err(failed)?;
-        let device = (stat.stx_dev_major, stat.stx_dev_minor);
+        let stat = Placement::of(root).map_err(|cause| failed(root, cause))?;
+        let device = stat.status.device;
         if begins_file_system(&stat, device) {
             return Err(WalkError::Mounted(root.to_owned()));
         }
-        let directory = open_list(fs::CWD, name).map_err(failed)?;
-        let unvisited = names(&directory).map_err(failed)?;
+        let directory = Directory::open_to_list(root).map_err(|cause| failed(root, cause))?;
+        let unvisited = directory.names().map_err(|cause| failed(root, cause))?;
         let name = Box::default();
         Ok(Self {
             directory,
@@ -188,8 +176,8 @@ impl Walk {
                 }
                 continue;
             };
-            let stat = match stat(&self.directory, &name) {
-                Err(cause) if cause.kind() == io::ErrorKind::NotFound => continue,
+            let stat = match self.directory.placement(&name) {
+                Err(OsError::NOT_FOUND) => continue,
                 stat => stat.map_err(|cause| failed(&self.path, cause))?,
             };
             let entry = self.entry(&name, &stat);
@@ -206,7 +194,7 @@ impl Walk {
         Ok(())
     }
 
-    fn entry<'a>(&'a self, name: &'a [u8], stat: &'a Statx) -> Entry<'a> {
+    fn entry<'a>(&'a self, name: &'a [u8], stat: &'a Placement) -> Entry<'a> {
         Entry {
             parent: &self.directory,
             parent_path: &self.path,
@@ -215,11 +203,14 @@ impl Walk {
         }
     }
 
-    fn enter(&mut self, name: Box<[u8]>, stat: Statx) -> Result<(), WalkError> {
-        self.path.push(OsStr::from_bytes(&name));
-        let opened = open_list(&self.directory, &name);
+    fn enter(&mut self, name: Box<[u8]>, stat: Placement) -> Result<(), WalkError> {
+        self.path.push(names::os_str(&name));
+        let opened = self.directory.enter_to_list(&name);
         self.directory = opened.map_err(|cause| failed(&self.path, cause))?;
-        let unvisited = names(&self.directory).map_err(|cause| failed(&self.path, cause))?;
+        let unvisited = self
+            .directory
+            .names()
+            .map_err(|cause| failed(&self.path, cause))?;
         self.levels.push(Level {
             name,
             stat,
@@ -234,14 +225,15 @@ impl Walk {
         let Some(above) = self.levels.last() else {
             return Ok(None);
         };
-        let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
-        let parent = fs::openat(&self.directory, "..", flags, Mode::empty());
-        let parent = parent.map_err(|errno| failed(&self.path, errno.into()))?;
+        let parent = self
+            .directory
+            .parent()
+            .map_err(|cause| failed(&self.path, cause))?;
         // Another process may have moved the directory that was open.
-        let inode = fs::fstat(&parent)
-            .map_err(|errno| failed(&self.path, errno.into()))?
-            .st_ino;
-        if inode != above.stat.stx_ino {
+        let found = parent
+            .own_status()
+            .map_err(|cause| failed(&self.path, cause))?;
+        if found.inode != above.stat.status.inode {
             let moved = io::Error::other("the directory was moved meanwhile");
             return Err(failed(&self.path, moved));
         }
@@ -251,37 +243,28 @@ impl Walk {
     }
 }
 
-fn failed(path: &Path, cause: io::Error) -> WalkError {
-    let path = path.to_owned();
-    WalkError::Io { path, cause }
-}
-
-fn stat(parent: impl AsFd, name: &[u8]) -> io::Result<Statx> {
-    let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::NO_AUTOMOUNT;
-    Ok(fs::statx(parent, name, flags, StatxFlags::BASIC_STATS)?)
+fn failed(path: &Path, cause: impl Into<io::Error>) -> WalkError {
+    WalkError::Io {
+        path: path.to_owned(),
+        cause: cause.into(),
+    }
 }
 
 /// Returns true if not even root can delete or rename the file or directory at a path.
 pub(crate) fn is_immutable(path: &Path) -> io::Result<bool> {
-    Ok(has_fixed_name(&stat(fs::CWD, path.as_os_str().as_bytes())?))
+    Ok(Placement::of(path)?.has_fixed_name())
 }
 
-fn has_fixed_name(stat: &Statx) -> bool {
-    let flags = StatxAttributes::IMMUTABLE | StatxAttributes::APPEND;
-    stat.stx_attributes.intersects(flags)
-}
-
-fn is_directory(stat: &Statx) -> bool {
-    FileType::from_raw_mode(stat.stx_mode.into()) == FileType::Directory
+fn is_directory(stat: &Placement) -> bool {
+    stat.status.kind() == FileKind::Directory
 }
 
 /// Returns true if something is mounted there, or if the device differs.
 ///
 /// The device alone does not show a bind mount. Only directories are compared by device: overlayfs reports the
 /// devices of its layers for files.
-fn begins_file_system(stat: &Statx, device: (u32, u32)) -> bool {
-    stat.stx_attributes.contains(StatxAttributes::MOUNT_ROOT)
-        || (is_directory(stat) && (stat.stx_dev_major, stat.stx_dev_minor) != device)
+fn begins_file_system(stat: &Placement, device: u64) -> bool {
+    stat.is_mount_root == Some(true) || (is_directory(stat) && stat.status.device != device)
 }
 
 #[cfg(test)]
@@ -299,10 +282,10 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let root = directory.path().join("root");
         create_dir(&root).expect("creates");
-        let mut below = open_list(fs::CWD, root.as_os_str().as_bytes()).expect("opens");
+        let mut below = Directory::open_to_list(&root).expect("opens");
         for _ in 0..DEPTH {
-            fs::mkdirat(&below, "d", Mode::RWXU).expect("creates");
-            below = open_list(&below, b"d").expect("opens");
+            below.create_directory(b"d", 0o700).expect("creates");
+            below = below.enter_to_list(b"d").expect("opens");
         }
         let mut entered = 0;
         let count = &mut |step: Step, _: &Entry<'_>| {

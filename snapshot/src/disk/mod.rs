@@ -7,7 +7,7 @@ pub mod file_tree;
 pub(crate) mod home_files;
 pub mod names;
 pub mod parents;
-pub mod permissions;
 pub mod protected;
 pub mod staging;
 mod staging_marker;
+pub mod substitutes;

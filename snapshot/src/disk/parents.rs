@@ -5,7 +5,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use rustix::fs::Access;
+use system::access;
 
 /// Returns the canonical path that a file has, or will have once it and its parents are created.
 pub fn resolve(path: &Path) -> io::Result<PathBuf> {
@@ -30,10 +30,7 @@ impl CreatedParents {
         let missing = |path: &&Path| matches!(path.try_exists(), Ok(false));
         let existing = directory.ancestors().find(|path| !missing(path));
         let existing = fs::canonicalize(existing.unwrap_or(directory))?;
-        Ok(rustix::fs::access(
-            &existing,
-            Access::WRITE_OK | Access::EXEC_OK,
-        )?)
+        access::allows_changes(&existing)
     }
 
     /// Creates a directory and its missing parents, and returns its canonical path.

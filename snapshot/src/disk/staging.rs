@@ -6,15 +6,18 @@
 //! then only warn about the directory.
 
 use std::{
-    fs::{self, File, Permissions},
+    fs::{self, File},
     io::{self, Write},
-    os::unix::fs::{FileExt, PermissionsExt},
     path::{Path, PathBuf},
     thread,
     time::Duration,
 };
 
-use rustix::fs::{FlockOperation, flock};
+use system::{
+    access,
+    files::FileExt,
+    locks::{self, Access},
+};
 
 use crate::disk::{
     file_tree::{self, Step},
@@ -40,14 +43,12 @@ impl StagingDirectory {
     /// part of its name.
     pub fn create(parent: &Path, purpose: &str) -> io::Result<Self> {
         delete_stale(parent);
-        let directory = tempfile::Builder::new()
-            .prefix(&format!("{PREFIX}{purpose}-"))
-            .permissions(Permissions::from_mode(0o700))
-            .tempdir_in(parent)?;
+        let directory =
+            access::private_temporary_directory(&format!("{PREFIX}{purpose}-"), parent)?;
         let mut marker = File::create_new(directory.path().join(MARKER))?;
         // Lock the marker before writing its text. On file systems without locks, such as some network file
         // systems, the marker stays empty, and the directory never counts as stale.
-        if flock(&marker, FlockOperation::LockExclusive).is_ok() {
+        if locks::lock(&marker, Access::Exclusive).is_ok() {
             marker.write_all(MARKER_TEXT)?;
         }
         Ok(Self {
@@ -111,7 +112,7 @@ pub fn lock_around(file: &Path) -> Vec<StagingLock> {
     };
     let markers = file.ancestors().filter_map(open_marker);
     // Shared, because several processes may read the same file.
-    let is_locked = |marker: &File| flock(marker, FlockOperation::NonBlockingLockShared).is_ok();
+    let is_locked = |marker: &File| locks::is_granted(marker, Access::Shared);
     markers.filter(is_locked).map(StagingLock).collect()
 }
 

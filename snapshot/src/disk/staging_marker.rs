@@ -1,14 +1,11 @@
 //! Marker files of staging directories, which show if a process still uses the directory.
 
-use std::{
-    fs::File,
-    os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt},
-    path::Path,
-};
+use std::{fs::File, path::Path};
 
-use rustix::{
-    fs::{FlockOperation, OFlags, flock},
-    io::Errno,
+use system::{
+    Status,
+    files::{self, FileExt},
+    locks::{self, Access},
 };
 
 /// Prefix of the names of all staging directories.
@@ -22,8 +19,8 @@ pub(super) const KEEP_TEXT: &[u8] = b"souverain staging directory 1: holds files
 
 /// Returns true if `directory` is the staging directory of a running process.
 pub(super) fn is_in_use(directory: &Path) -> bool {
-    let lock = |marker: File| flock(marker, FlockOperation::NonBlockingLockShared);
-    open_marker(directory).map(lock) == Some(Err(Errno::WOULDBLOCK))
+    open_marker(directory)
+        .is_some_and(|marker| matches!(locks::try_lock(&marker, Access::Shared), Ok(false)))
 }
 
 /// Locks the marker of a staging directory, if no process uses the directory and the marker has this text.
@@ -35,9 +32,7 @@ pub(super) fn lock_marked(directory: &Path, text: &[u8]) -> Option<File> {
         len.is_ok_and(|len| &found[..len] == text)
     };
     // Check the text again after locking: another process may have changed it in the meantime.
-    let is_free = is_marked()
-        && flock(&marker, FlockOperation::NonBlockingLockExclusive).is_ok()
-        && is_marked();
+    let is_free = is_marked() && locks::is_granted(&marker, Access::Exclusive) && is_marked();
     is_free.then_some(marker)
 }
 
@@ -48,12 +43,11 @@ pub(super) fn open_marker(directory: &Path) -> Option<File> {
         return None;
     }
     let metadata = directory.symlink_metadata().ok()?;
-    if !metadata.is_dir() || metadata.uid() != rustix::process::geteuid().as_raw() {
+    if !metadata.is_dir() || !Status::from(&metadata).is_own() {
         return None;
     }
-    let flags = OFlags::NOFOLLOW | OFlags::NONBLOCK;
-    let mut options = File::options();
-    options.read(true).write(true);
-    options.custom_flags(i32::try_from(flags.bits()).ok()?);
-    options.open(directory.join(MARKER)).ok()
+    files::careful_reading()
+        .write(true)
+        .open(directory.join(MARKER))
+        .ok()
 }

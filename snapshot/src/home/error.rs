@@ -6,6 +6,7 @@ use std::{
 };
 
 use store::StoreError;
+use system::access;
 
 use crate::keys::RecipientError;
 
@@ -93,7 +94,7 @@ impl HomeError {
             Self::Occupied { .. } => "choose an empty or a new directory".into(),
             Self::UnknownVersion { .. } => format!("use a later version of souverain; if the file is damaged, {RECOVER}"),
             Self::Permissions { path, wanted, .. } => {
-                format!("run `chmod {wanted:o} {}`", path.display())
+                format!("run `{}`", access::command_to_protect(path, *wanted))
             }
             Self::NoPermissions { .. } => {
                 "choose a Linux file system, such as ext4, for the home; this disk can hold copies: see `souverain copy add`".into()

@@ -3,11 +3,11 @@
 use std::{
     fs::Metadata,
     io::{self, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt},
     path::Path,
 };
 
 use store::backing::{self, Lease, Visit};
+use system::{Status, access, users};
 use zeroize::Zeroizing;
 
 use super::error::{HomeError, io_error};
@@ -36,11 +36,11 @@ pub(super) fn write_once(
     let content = content()?;
     let directory = path.parent().expect("files are in the home");
     let failed = |cause| io_error("write", path, cause);
-    let mut file = tempfile::Builder::new()
-        .prefix(TEMPORARY_PREFIX)
-        .permissions(PermissionsExt::from_mode(0o600))
-        .tempfile_in(directory)
-        .map_err(failed)?;
+    let mut file = access::private_temporary_file(
+        tempfile::Builder::new().prefix(TEMPORARY_PREFIX),
+        directory,
+    )
+    .map_err(failed)?;
     file.write_all(&content).map_err(failed)?;
     backing::sync_before(file.as_file(), path).map_err(failed)?;
     match durable_file::persist_new(file.into_temp_path(), path) {
@@ -62,10 +62,7 @@ pub fn write_private(path: &Path, content: &[u8]) -> Result<(), HomeError> {
 pub fn stage_private(path: &Path, content: &[u8]) -> Result<(), HomeError> {
     let directory = path.parent().unwrap_or(path);
     if !directory.exists() {
-        std::fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(directory)
+        access::create_private_directories(directory)
             .map_err(|cause| io_error("create", directory, cause))?;
         // Sync the parents of new directories as well.
         for made in directory.ancestors().skip(1).take(2) {
@@ -90,9 +87,7 @@ pub(super) fn sync_directory(path: &Path) -> Result<(), HomeError> {
     } else {
         path
     };
-    std::fs::File::open(path)
-        .and_then(|directory| backing::sync_before(&directory, path))
-        .map_err(|cause| io_error("sync", path, cause))
+    backing::sync_directory_before(path).map_err(|cause| io_error("sync", path, cause))
 }
 
 /// Reads a small file, after checking that only its owner has access.
@@ -134,8 +129,8 @@ pub(super) fn read_bounded(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
 
 /// Checks that a file or directory belongs to the user that this program runs as.
 pub(super) fn check_owner(path: &Path, metadata: &Metadata) -> Result<(), HomeError> {
-    let owner = metadata.uid();
-    if owner == rustix::process::geteuid().as_raw() {
+    let owner = Status::from(metadata).user;
+    if owner == users::id() {
         return Ok(());
     }
     Err(HomeError::Owner {
@@ -146,8 +141,7 @@ pub(super) fn check_owner(path: &Path, metadata: &Metadata) -> Result<(), HomeEr
 
 /// Takes all rights to a directory from other users. Some file systems ignore that, and must not get the keys.
 pub(super) fn make_private(path: &Path) -> Result<(), HomeError> {
-    std::fs::set_permissions(path, PermissionsExt::from_mode(0o700))
-        .map_err(|cause| io_error("protect", path, cause))?;
+    access::set_mode(path, 0o700).map_err(|cause| io_error("protect", path, cause))?;
     match check_private(path, 0o700) {
         Err(HomeError::Permissions { path, .. }) => Err(HomeError::NoPermissions { path }),
         checked => checked,
@@ -158,7 +152,7 @@ pub(super) fn make_private(path: &Path) -> Result<(), HomeError> {
 pub(super) fn check_private(path: &Path, wanted: u32) -> Result<(), HomeError> {
     let metadata = std::fs::metadata(path).map_err(|cause| io_error("read", path, cause))?;
     check_owner(path, &metadata)?;
-    let mode = metadata.permissions().mode() & 0o7777;
+    let mode = access::mode(path).map_err(|cause| io_error("read", path, cause))?;
     if mode & 0o077 == 0 {
         return Ok(());
     }

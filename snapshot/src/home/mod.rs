@@ -20,7 +20,6 @@ mod tests;
 
 use std::{
     fmt, io,
-    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
@@ -31,6 +30,7 @@ use protocol::{
 };
 use secrecy::ExposeSecret;
 use store::{backing::Visit, refuse_links};
+use system::access;
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
 pub use self::{
@@ -276,11 +276,7 @@ fn given_recipients(options: &InitOptions) -> Result<Option<RecipientSet>, HomeE
 /// Creates the directory, or accepts one that is empty or contains an incomplete home.
 fn make_directory(path: &Path) -> Result<(), HomeError> {
     let failed = |verb| move |cause| io_error(verb, path, cause);
-    std::fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(path)
-        .map_err(failed("create"))?;
+    access::create_private_directories(path).map_err(failed("create"))?;
     check_owner(path, &std::fs::metadata(path).map_err(failed("read"))?)?;
     if path.join(VERSION).exists() {
         return Err(HomeError::Initialised {

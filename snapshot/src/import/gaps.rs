@@ -3,7 +3,6 @@
 use std::{
     ffi::OsStr,
     fs, io,
-    os::unix::ffi::OsStrExt,
     path::{Path, PathBuf},
 };
 
@@ -86,7 +85,8 @@ fn entries_named(directory: &Path, name: &str) -> Vec<PathBuf> {
         return vec![directory.join(name)];
     }
     let bytes = unescape(name.as_bytes());
-    let is_named = |found: &OsStr| found.as_bytes() == bytes || found.to_string_lossy() == name;
+    let is_named =
+        |found: &OsStr| found.as_encoded_bytes() == bytes || found.to_string_lossy() == name;
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let entries = entries.filter(|entry| is_named(&entry.file_name()));
     entries.map(|entry| entry.path()).collect()

@@ -9,6 +9,7 @@ use std::{
 use protocol::manifest::{Engine, SourceMeta, Stream, StreamKind};
 
 use super::{error::ImportError, targets::Targets};
+use crate::disk::substitutes::{folded, substitute};
 use crate::{
     blocks::Blocks,
     contents::{self, ContentsError, PathPattern, PlannedSource, SelectedFiles},
@@ -343,7 +344,14 @@ fn file_names<'a>(
         // A tree may already have the file name of a database.
         std::iter::once(format!("{name}{suffix}"))
             .chain(numbered)
-            .find(|file| taken.insert(file.clone()))
+            .map(|file| match system::names::is_storable(file.as_bytes()) {
+                true => file,
+                false => substitute(file.as_bytes()),
+            })
+            .find(|file| match system::names::OFTEN_IGNORE_CASE {
+                true => taken.insert(folded(file.as_bytes())),
+                false => taken.insert(file.clone()),
+            })
             .expect("there are more numbers than sources")
     };
     sources.map(file_name).collect()
@@ -382,7 +390,5 @@ pub(super) fn refuse_shared_directory(
 /// Returns true if the source can be restored below a directory, under its own name.
 fn fits_directory(source: &SourceMeta) -> bool {
     let name = source.name.as_str();
-    Path::new(name).components().count() == 1
-        && !name.contains(['/', '\0'])
-        && !matches!(name, "." | "..")
+    !name.contains(['/', '\0']) && !matches!(name, "" | "." | "..")
 }

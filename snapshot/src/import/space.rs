@@ -2,12 +2,10 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
-use rustix::{fs::statfs, fs::statvfs, process::geteuid};
+use system::{Status, disks, users};
 
 use super::PlannedSource;
 use crate::{
@@ -17,7 +15,7 @@ use crate::{
 
 /// Types of the file systems that store data uncompressed: ext4, XFS and tmpfs. On others, more data can fit than there is
 /// free space.
-const UNCOMPRESSED: [i64; 3] = [0xEF53, 0x5846_5342, 0x0102_1994];
+const UNCOMPRESSED: [u32; 3] = [0xEF53, 0x5846_5342, 0x0102_1994];
 
 /// Data to write to one file system.
 #[derive(Debug, Default)]
@@ -49,8 +47,8 @@ pub fn check_space(
         let Some(needed) = target.space_needed(&streams, options) else {
             continue;
         };
-        if let Some(found) = existing(&needed.path).and_then(|found| fs::metadata(found).ok()) {
-            let demand = demands.entry(found.dev()).or_default();
+        if let Some(found) = existing(&needed.path).and_then(|found| Status::of(found).ok()) {
+            let demand = demands.entry(found.device).or_default();
             demand.targets.push(needed.path);
             demand.bytes = demand.bytes.saturating_add(needed.bytes);
         }
@@ -84,17 +82,17 @@ impl Demand {
 /// Returns the free space at a path in bytes, or `None` if it does not limit the size of the data.
 fn free_space(path: &Path) -> Option<u64> {
     let found = existing(path)?;
-    let (kind, space) = (statfs(&found).ok()?.f_type, statvfs(&found).ok()?);
+    let (kind, space) = (disks::kind(&found)?, disks::space(&found).ok()?);
     // A tmpfs without a limit has no blocks.
-    if !UNCOMPRESSED.contains(&kind) || space.f_blocks == 0 {
+    if !UNCOMPRESSED.contains(&kind) || space.total == 0 {
         return None;
     }
     // Root can also use reserved blocks.
-    let blocks = match geteuid().is_root() {
-        true => space.f_bfree,
-        false => space.f_bavail,
-    };
-    Some(blocks.saturating_mul(space.f_frsize))
+    Some(if users::is_root() {
+        space.free
+    } else {
+        space.available
+    })
 }
 
 /// Returns the path, or the closest directory above it that exists.

@@ -3,10 +3,10 @@
 use std::{
     ffi::{OsStr, OsString},
     fmt,
-    os::unix::ffi::OsStrExt,
 };
 
 use protocol::manifest::SourceMeta;
+use system::names;
 
 use super::error::ImportError;
 use crate::location;
@@ -99,10 +99,10 @@ impl fmt::Debug for Targets {
 
 /// Splits `SOURCE=TARGET`. Returns `None` if the `=` belongs to a path, a URL, or settings such as `host=db password=x`.
 fn split(text: &OsStr) -> Option<(&str, &OsStr)> {
-    let bytes = text.as_bytes();
+    let bytes = text.as_encoded_bytes();
     let equals = memchr::memchr(b'=', bytes)?;
     let name = std::str::from_utf8(&bytes[..equals]).ok()?;
-    let target = OsStr::from_bytes(&bytes[equals + 1..]);
+    let target = names::os_str(&bytes[equals + 1..]);
     let is_url = target.to_str().and_then(location::scheme).is_some();
     let is_path = bytes[equals + 1..].starts_with(b"/") || bytes[equals + 1..].starts_with(b"./");
     let text = text.to_string_lossy();

@@ -3,12 +3,12 @@
 use std::{
     fs::File,
     io::{self, Read},
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
 use protocol::text;
 use secrecy::SecretString;
+use system::access;
 use zeroize::Zeroizing;
 
 /// Maximum length of a secret in bytes.
@@ -37,7 +37,9 @@ impl SecretFileError {
     #[must_use]
     pub fn hint(&self) -> String {
         match self {
-            Self::Permissions { path, .. } => format!("run `chmod 600 {}`", path.display()),
+            Self::Permissions { path, .. } => {
+                format!("run `{}`", access::command_to_protect(path, 0o600))
+            }
             Self::Io { .. } | Self::Malformed { .. } => {
                 "pass a file whose first line is the secret".to_owned()
             }
@@ -52,7 +54,7 @@ pub fn read(path: &Path) -> Result<SecretString, SecretFileError> {
         cause,
     };
     let file = File::open(path).map_err(failed)?;
-    let mode = file.metadata().map_err(failed)?.permissions().mode() & 0o7777;
+    let mode = access::mode_of_file(&file).map_err(failed)?;
     if mode & 0o077 != 0 {
         let path = path.to_owned();
         return Err(SecretFileError::Permissions { path, mode });
@@ -81,6 +83,8 @@ pub fn is_secret(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use std::fs;
 
     use secrecy::ExposeSecret;

@@ -2,6 +2,8 @@
 
 use std::{io, path::Path, sync::Arc, time::Duration};
 
+use system::locks::Access;
+
 use super::{TENANTS, installed, of};
 
 /// Keeps a home in the cache while any clone lives.
@@ -16,12 +18,6 @@ pub struct Visit {
 #[must_use]
 pub struct Lease {
     _guard: Option<Guard>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Access {
-    Shared,
-    Exclusive,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

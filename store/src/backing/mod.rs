@@ -21,8 +21,9 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-pub use guards::{Access, Lease, Visit, Wait, lease, visit};
+pub use guards::{Lease, Visit, Wait, lease, visit};
 pub use objects::ObjectId;
+pub use system::locks::Access;
 
 /// Name of the server's home in the cache.
 pub const SERVER: &str = "server";
@@ -110,6 +111,11 @@ pub fn sync(file: &File, path: &Path) -> io::Result<()> {
 /// Makes a file durable no later than the next [`sync`] in its home, as before a rename.
 pub fn sync_before(file: &File, path: &Path) -> io::Result<()> {
     of(path).map_or_else(|| file.sync_all(), |_| Ok(()))
+}
+
+/// Works like [`sync_before`] for the names in a directory.
+pub fn sync_directory_before(path: &Path) -> io::Result<()> {
+    of(path).map_or_else(|| system::files::sync_directory(path), |_| Ok(()))
 }
 
 /// Calls [`Backing::refresh`], if this process has a backing.

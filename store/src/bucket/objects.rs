@@ -104,8 +104,7 @@ pub(super) fn write_whole(path: &Path, content: &[u8]) -> io::Result<()> {
     Disk::default().create_dir(directory)?;
     let mut file = tempfile::NamedTempFile::new_in(directory)?;
     file.write_all(content)?;
-    file.persist(path)?;
-    Ok(())
+    system::files::persist(file.into_temp_path(), path)
 }
 
 pub(super) fn damaged(id: ObjectId, fault: &str) -> io::Error {

@@ -5,13 +5,14 @@ use std::{
     fs::File,
     io,
     ops::Range,
-    os::unix::fs::FileExt,
     path::Path,
     sync::{
         Mutex,
         atomic::{AtomicUsize, Ordering},
     },
 };
+
+use system::files::FileExt;
 
 use super::{
     entries::{malformed, take_array},

@@ -3,9 +3,10 @@
 use std::{
     fs::File,
     io,
-    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
+
+use system::files::FileExt;
 
 use crate::{
     disk::{Disk, private_file},

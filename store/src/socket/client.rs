@@ -3,8 +3,7 @@
 use std::{
     fs::File,
     io,
-    os::unix::net::UnixStream,
-    path::Path,
+    path::{Path, PathBuf},
     sync::{
         Mutex,
         atomic::{AtomicBool, Ordering},
@@ -12,26 +11,25 @@ use std::{
     time::Duration,
 };
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use system::{
+    locks,
+    sockets::{self, waiting::is_readable},
+};
 
 use super::{
-    SOCKET, lock_passing,
+    SOCKET,
     message::{RESPONSE_SIZE_MAX, Request, Response, receive, send},
 };
 use crate::{
     error::StoreError,
     index::{BlockTotals, Location, Page, Table},
-    local_socket::{SocketPath, is_trusted},
 };
 
 /// Maximum time to wait for an answer. The other process may be recovering the store, or syncing a slow disk.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Interval for checking whether a waiting writer gives up.
-const STOP_CHECK_INTERVAL: Timespec = Timespec {
-    tv_sec: 0,
-    tv_nsec: 200_000_000,
-};
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Errors of a query.
 #[derive(Debug)]
@@ -56,19 +54,21 @@ pub(crate) enum Waited {
 /// Connection to the process that has the store open.
 #[derive(Debug)]
 pub(crate) struct Client {
-    stream: Mutex<UnixStream>,
+    stream: Mutex<sockets::Stream>,
     is_closed: AtomicBool,
+    lock_file: PathBuf,
 }
 
 impl Client {
     /// Connects to the process that has the store open. Returns `None` if there is none, or if it is not trusted.
     pub(crate) fn connect(home: &Path) -> Option<Self> {
-        let stream = UnixStream::connect(SocketPath::new(home, SOCKET).ok()?).ok()?;
+        let stream = sockets::Address::new(home, SOCKET).ok()?.connect().ok()?;
         stream.set_read_timeout(Some(RESPONSE_TIMEOUT)).ok()?;
         stream.set_write_timeout(Some(RESPONSE_TIMEOUT)).ok()?;
-        is_trusted(&stream).then(|| Self {
+        sockets::is_trusted(&stream).then(|| Self {
             stream: Mutex::new(stream),
             is_closed: AtomicBool::new(false),
+            lock_file: home.join("lock"),
         })
     }
 
@@ -126,7 +126,7 @@ impl Client {
             _ => return None,
         }
         let stream = self.stream.into_inner().expect("no panic while it is held");
-        lock_passing::receive_file(&stream).ok()
+        locks::receive(&stream, &self.lock_file).ok()
     }
 
     /// Waits until the other process passes the lock on. Calls `on_queued` if that process writes, and then
@@ -146,7 +146,7 @@ impl Client {
         }
         let mut on_queued = Some(on_queued);
         loop {
-            while !is_readable(&stream) {
+            while !is_readable(&stream, STOP_CHECK_INTERVAL) {
                 if is_over() {
                     return Waited::Failed;
                 }
@@ -155,7 +155,7 @@ impl Client {
             match (Response::decode(&request, &bytes), on_queued.take()) {
                 (Some(Response::Queued), Some(on_queued)) => on_queued(),
                 (Some(Response::LockPassed), _) => {
-                    return lock_passing::receive_file(&stream)
+                    return locks::receive(&stream, &self.lock_file)
                         .map_or(Waited::Moved, Waited::Passed);
                 }
                 (_, None) => return Waited::Moved,
@@ -186,12 +186,6 @@ impl Client {
 /// Requests the lock from the process that has the store open. Only a read-only process passes it on.
 pub(crate) fn request_lock(home: &Path) -> Option<File> {
     Client::connect(home)?.lock()
-}
-
-/// Waits a moment for a message, or for the end of the connection.
-fn is_readable(stream: &UnixStream) -> bool {
-    let mut fds = [PollFd::new(stream, PollFlags::IN)];
-    matches!(poll(&mut fds, Some(&STOP_CHECK_INTERVAL)), Ok(1..))
 }
 
 fn receive_error(error: &io::Error) -> ClientError {

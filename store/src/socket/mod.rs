@@ -1,11 +1,10 @@
-//! Lets processes read the index while another process has it open, through a Unix socket in the home.
+//! Lets processes read the index while another process has it open, through a socket in the home.
 //!
 //! The process that holds the lock answers questions about locations of blocks and values of tables, from committed
 //! data only. Other processes read the packs themselves. It passes the lock to a process that wants to write: at once
 //! if it only reads, and otherwise at the end of its turn.
 
 mod client;
-mod lock_passing;
 mod message;
 mod queue;
 mod server;

@@ -1,20 +1,16 @@
 //! Queue of writers that wait for the lock.
 
 use std::{
-    os::unix::net::UnixStream,
     sync::{Condvar, Mutex, MutexGuard},
     time::{Duration, Instant},
 };
 
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    fs::{FlockOperation, flock},
+use system::{
+    locks,
+    sockets::{self, waiting::is_readable},
 };
 
-use super::{
-    lock_passing,
-    message::{Response, send},
-};
+use super::message::{Response, send};
 use crate::lock::Lock;
 
 /// Maximum number of waiting writers. Further ones are disconnected, and try again.
@@ -36,7 +32,7 @@ struct QueueState {
 
 #[derive(Debug)]
 struct WaitingWriter {
-    connection: UnixStream,
+    connection: sockets::Stream,
     /// Start of the waiting, including the time at earlier holders of the lock.
     since: Instant,
 }
@@ -47,7 +43,7 @@ impl WriterQueue {
     }
 
     /// Adds a writer that has already waited for some time.
-    pub(super) fn add(&self, connection: UnixStream, waited: Duration) {
+    pub(super) fn add(&self, connection: sockets::Stream, waited: Duration) {
         let now = Instant::now();
         let since = now.checked_sub(waited).unwrap_or(now);
         let mut state = self.lock();
@@ -98,18 +94,17 @@ impl WriterQueue {
         for writer in &mut writers {
             let connection = &mut writer.connection;
             let sent = send(connection, &Response::LockPassed.encode())
-                .and_then(|()| lock_passing::send_file(connection, &file));
+                .and_then(|()| locks::pass(connection, &file));
             match sent {
                 Ok(()) => return,
                 Err(e) => tracing::debug!(error = %e, "a waiting writer has exited"),
             }
         }
-        let _ = flock(&file, FlockOperation::Unlock);
+        locks::unlock(&file);
     }
 }
 
 /// Returns false if the waiting process has closed the connection. It sends nothing while it waits.
-fn is_open(connection: &UnixStream) -> bool {
-    let mut fds = [PollFd::new(connection, PollFlags::IN)];
-    !matches!(poll(&mut fds, Some(&Timespec::default())), Ok(1..))
+fn is_open(connection: &sockets::Stream) -> bool {
+    !is_readable(connection, Duration::ZERO)
 }

@@ -1,32 +1,24 @@
 //! Answers questions of other processes, in a thread that ends when the store is closed.
 
 use std::{
-    fs::Permissions,
     io,
-    os::unix::{
-        fs::PermissionsExt,
-        net::{UnixListener, UnixStream},
-    },
     path::{Path, PathBuf},
     sync::Arc,
     thread::{self, JoinHandle},
     time::Duration,
 };
 
-use rustix::event::{PollFd, PollFlags, poll};
+use system::{
+    locks,
+    sockets::{self, waiting},
+};
 
 use super::{
-    SOCKET, lock_passing,
+    SOCKET,
     message::{REQUEST_SIZE_MAX, Request, Response, receive, send},
     queue::WriterQueue,
 };
-use crate::{
-    disk::Disk,
-    error::StoreError,
-    local_socket::{SocketPath, is_trusted},
-    lock::Lock,
-    open_index::OpenIndex,
-};
+use crate::{disk::Disk, error::StoreError, lock::Lock, open_index::OpenIndex};
 
 /// Maximum number of connections. A further one closes the connection that has been idle for the longest time.
 const READERS_MAX: usize = 32;
@@ -47,7 +39,7 @@ pub(crate) enum LockHolder {
 /// The bound socket. Connections wait until the server starts.
 #[derive(Debug)]
 pub(crate) struct Socket {
-    listener: UnixListener,
+    listener: sockets::Listener,
     home: PathBuf,
 }
 
@@ -56,7 +48,7 @@ pub(crate) struct Socket {
 pub(crate) struct Server {
     thread: Option<JoinHandle<()>>,
     /// Closing this stream ends the thread.
-    alive: Option<UnixStream>,
+    alive: Option<sockets::Stream>,
     home: PathBuf,
 }
 
@@ -66,10 +58,8 @@ impl Server {
         remove(home);
         let mut bound = None;
         disk.execute(|_| {
-            let address = SocketPath::new(home, SOCKET)?;
-            let listener = UnixListener::bind(&address)?;
-            std::fs::set_permissions(&address, Permissions::from_mode(0o600))?;
-            listener.set_nonblocking(true)?;
+            let listener = sockets::Address::new(home, SOCKET)?.bind()?;
+            listener.set_nonblocking()?;
             bound = Some(listener);
             Ok(())
         })?;
@@ -86,7 +76,7 @@ impl Server {
         index: Arc<OpenIndex>,
         holder: LockHolder,
     ) -> io::Result<Self> {
-        let (alive, watch) = UnixStream::pair()?;
+        let (alive, watch) = sockets::pair()?;
         let Socket { listener, home } = socket;
         let thread = thread::Builder::new()
             .name("store-readers".to_owned())
@@ -126,8 +116,8 @@ fn remove(home: &Path) {
 
 /// State of the thread.
 struct ServerThread {
-    listener: UnixListener,
-    watch: UnixStream,
+    listener: sockets::Listener,
+    watch: sockets::Stream,
     index: Arc<OpenIndex>,
     holder: LockHolder,
 }
@@ -148,21 +138,20 @@ impl ServerThread {
     /// Answers questions until the store is closed, or the lock is passed on.
     fn run(self) {
         // Ordered by idle time, longest first.
-        let mut readers: Vec<UnixStream> = Vec::with_capacity(READERS_MAX);
+        let mut readers: Vec<sockets::Stream> = Vec::with_capacity(READERS_MAX);
         loop {
-            let mut fds = vec![
-                PollFd::new(&self.watch, PollFlags::IN),
-                PollFd::new(&self.listener, PollFlags::IN),
+            let mut all = vec![
+                waiting::borrow(&self.watch),
+                waiting::borrow(&self.listener),
             ];
-            fds.extend(readers.iter().map(|r| PollFd::new(r, PollFlags::IN)));
-            match poll(&mut fds, None) {
-                Ok(_) | Err(rustix::io::Errno::INTR) => {}
+            all.extend(readers.iter().map(waiting::borrow));
+            let ready = match waiting::readable(&all) {
+                Ok(ready) => ready,
                 Err(e) => {
                     tracing::warn!(error = %e, "readers are no longer served");
                     return;
                 }
-            }
-            let ready: Vec<bool> = fds.iter().map(|fd| !fd.revents().is_empty()).collect();
+            };
             if ready[0] {
                 return;
             }
@@ -203,15 +192,15 @@ impl ServerThread {
     }
 
     /// Accepts a connection from a process of the same user or root.
-    fn accept(&self) -> Option<UnixStream> {
-        let (reader, _) = self.listener.accept().ok()?;
+    fn accept(&self) -> Option<sockets::Stream> {
+        let reader = self.listener.accept().ok()?;
         reader.set_read_timeout(Some(READER_TIMEOUT)).ok()?;
         reader.set_write_timeout(Some(READER_TIMEOUT)).ok()?;
         reader.set_nonblocking(false).ok()?;
-        is_trusted(&reader).then_some(reader)
+        sockets::is_trusted(&reader).then_some(reader)
     }
 
-    fn answer(&self, reader: &mut UnixStream) -> Action {
+    fn answer(&self, reader: &mut sockets::Stream) -> Action {
         let Ok(bytes) = receive(reader, REQUEST_SIZE_MAX) else {
             return Action::Close;
         };
@@ -253,7 +242,7 @@ impl ServerThread {
     }
 
     /// Closes the index, and then passes on the lock.
-    fn pass_lock(self, to: &UnixStream) {
+    fn pass_lock(self, to: &sockets::Stream) {
         let Self { index, holder, .. } = self;
         drop(index);
         let LockHolder::Reader(release) = holder else {
@@ -267,8 +256,8 @@ impl ServerThread {
         };
         // If the other process has exited, closing the file releases the lock.
         let mut stream = to;
-        let sent = send(&mut stream, &Response::LockPassed.encode())
-            .and_then(|()| lock_passing::send_file(to, &file));
+        let sent =
+            send(&mut stream, &Response::LockPassed.encode()).and_then(|()| locks::pass(to, &file));
         if let Err(e) = sent {
             tracing::debug!(error = %e, "the process that wanted the store is gone");
         }

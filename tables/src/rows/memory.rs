@@ -2,7 +2,7 @@
 
 use std::{io, sync::LazyLock};
 
-use rustix::process::{Resource, getrlimit};
+use system::limits;
 
 /// Address space in bytes that the program needs besides long rows.
 const PROGRAM_SIZE: u64 = 300 << 20;
@@ -11,7 +11,7 @@ const STEP_MAX: usize = 8 << 20;
 
 /// Limit of `ulimit -v` or `ulimit -d` in bytes.
 static LIMIT: LazyLock<Option<u64>> = LazyLock::new(|| {
-    let limits = [Resource::As, Resource::Data].map(|resource| getrlimit(resource).current);
+    let limits = [limits::address_space(), limits::data_size()];
     limits.into_iter().flatten().min()
 });
 

@@ -9,13 +9,13 @@
 use std::{
     fs::{self, Metadata},
     io,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
 
 use snapshot::{disk::durable_file, federation::Federation};
 use store::backing;
+use system::Status;
 
 use crate::{LogError, OwnPolicy, cache::visit, hosted, paths::own_dir};
 
@@ -48,14 +48,15 @@ pub fn is_overwritten(home: &Path) -> bool {
     let check = || {
         let file = fs::metadata(own_dir(home).join("checkpoint")).ok()?;
         let written = file.modified().ok()?;
+        let status = Status::from(&file);
         let changed = Duration::new(
-            file.ctime().try_into().ok()?,
-            file.ctime_nsec().try_into().ok()?,
+            status.changed.seconds.try_into().ok()?,
+            status.changed.nanos,
         );
         // If the clock jumps back during a write, the time of the last change does too.
         let created = file.created().ok()?.min(SystemTime::UNIX_EPOCH + changed);
         // Some file systems round only the time of the content.
-        let precision = Duration::from_millis(if file.mtime_nsec() == 0 { 2000 } else { 20 });
+        let precision = Duration::from_millis(if status.modified.nanos == 0 { 2000 } else { 20 });
         // In a moved or copied home, `entries` is younger than the content as well.
         Some(
             created.duration_since(written).ok()? > precision
@@ -139,7 +140,7 @@ fn identity(file: &Metadata) -> String {
     let created = file.created().ok();
     match created.and_then(|time| time.duration_since(SystemTime::UNIX_EPOCH).ok()) {
         Some(time) => format!("time {}.{:09}\n", time.as_secs(), time.subsec_nanos()),
-        None => format!("inode {}\n", file.ino()),
+        None => format!("inode {}\n", Status::from(file).inode),
     }
 }
 

@@ -1,9 +1,6 @@
 //! `souverain plan timer`: runs a plan every day, with systemd or cron.
 
-use std::{
-    env,
-    path::{Path, PathBuf},
-};
+use std::{env, path::PathBuf};
 
 use operations::{
     Error,
@@ -70,7 +67,7 @@ impl TimerArgs {
                     format!("{timer} starts the plan within two minutes, and keeps it running")
                 };
                 print("timer", &files, None, &text)?;
-                if !lingers() {
+                if !system::timers::lingers() {
                     context.note(
                         "the timer runs only while you are logged in; `loginctl enable-linger` lets it run at any time",
                     );
@@ -91,21 +88,9 @@ impl TimerArgs {
 
 /// Returns the directory for units of the current user.
 pub(super) fn unit_directory() -> Result<PathBuf, Error> {
-    let absolute = |name| {
-        env::var_os(name)
-            .map(PathBuf::from)
-            .filter(|path| path.is_absolute())
-    };
-    let config = absolute("XDG_CONFIG_HOME").or_else(|| Some(absolute("HOME")?.join(".config")));
-    let config = config.ok_or_else(|| {
+    let config = system::users::config_folder().ok_or_else(|| {
         Error::usage("cannot find the directory for timers: HOME is not set")
             .with_hint("set HOME, or pass `--cron`")
     })?;
     Ok(config.join("systemd/user"))
-}
-
-/// Returns true if systemd starts the timers of this user without a login.
-fn lingers() -> bool {
-    let user = env::var_os("USER").or_else(|| env::var_os("LOGNAME"));
-    user.is_some_and(|user| Path::new("/var/lib/systemd/linger").join(user).exists())
 }

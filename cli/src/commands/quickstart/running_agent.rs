@@ -5,7 +5,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use rustix::process::{Pid, Signal, kill_process};
+use system::processes::{self, Ending};
 
 /// Running agent. Dropping it stops the agent.
 #[derive(Debug)]
@@ -52,10 +52,8 @@ impl RunningAgent {
 
 impl Drop for RunningAgent {
     fn drop(&mut self) {
-        if let Some(pid) = Pid::from_raw(self.child.id().cast_signed()) {
-            // Fails only if the agent has already ended.
-            let _ = kill_process(pid, Signal::TERM);
-        }
+        // Fails only if the agent has already ended.
+        let _ = processes::end(self.child.id(), Ending::Request);
         let _ = self.child.wait();
     }
 }

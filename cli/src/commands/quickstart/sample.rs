@@ -1,14 +1,14 @@
 //! Sample data for `quickstart`: a small shop and a folder of files, the same on every run.
 
 use std::{
-    fs::{self, File, Permissions},
+    fs::{self, File},
     io::{self, Write},
-    os::unix::fs::{PermissionsExt, symlink},
     path::{Path, PathBuf},
     time::{Duration, UNIX_EPOCH},
 };
 
 use rusqlite::{Connection, params};
+use system::{access, files};
 
 const CUSTOMERS: u32 = 800;
 const PRODUCTS: u32 = 150;
@@ -217,9 +217,9 @@ fn write_files(root: &Path) -> io::Result<()> {
     file("contract.txt", "Two copies, one content.\n".as_bytes())?;
     file("empty", b"")?;
     file("open.sh", b"#!/bin/sh\necho open\n")?;
-    fs::set_permissions(root.join("open.sh"), Permissions::from_mode(0o755))?;
+    access::set_mode(root.join("open.sh"), 0o755)?;
     fs::hard_link(root.join("contract.txt"), root.join("contract (copy).txt"))?;
-    symlink("notes/2025-12", root.join("latest"))?;
+    files::symlink("notes/2025-12", root.join("latest"))?;
     fs::create_dir(root.join("inbox"))
 }
 

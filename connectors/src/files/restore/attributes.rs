@@ -1,12 +1,9 @@
 //! Gives restored entries their owners, permissions, extended attributes and times.
 
-use std::{
-    io,
-    os::fd::{AsFd, OwnedFd},
-};
+use std::{fs::File, io};
 
-use rustix::fs::{self as sys, AtFlags, Gid, Mode, Timespec, Timestamps, Uid, XattrFlags};
 use snapshot::target::StreamReport;
+use system::{Directory, Time, attributes, users};
 
 use super::{
     reader::Attributes,
@@ -35,7 +32,7 @@ pub(super) struct AttributeWriter {
 impl AttributeWriter {
     pub(super) fn new(is_trusted: bool, stores_access: bool) -> Self {
         Self {
-            is_root: rustix::process::geteuid().is_root(),
+            is_root: users::is_root(),
             is_trusted,
             stores_access,
             owners: Owners::of_this_machine(),
@@ -47,31 +44,32 @@ impl AttributeWriter {
     /// Sets the attributes of a file or directory.
     pub(super) fn set(
         &mut self,
-        fd: impl AsFd,
+        file: &File,
         path: &[u8],
         attributes: &Attributes,
     ) -> io::Result<()> {
         // These need the permission to write, which the mode can take away.
-        self.set_xattrs(&fd, path, attributes, true);
+        self.set_xattrs(file, path, attributes, true);
         if self.stores_access {
             let (uid, gid) = self.ids(attributes);
-            let has_owner = !self.is_root || sys::fchown(&fd, uid, gid).is_ok();
-            sys::fchmod(&fd, self.mode(attributes, has_owner))?;
+            let has_owner =
+                !self.is_root || attributes::set_owner(file, Some(uid), Some(gid)).is_ok();
+            attributes::set_mode(file, self.mode(attributes, has_owner))?;
             self.report_access(path, attributes, has_owner);
             // A change of the owner removes capabilities.
-            self.set_xattrs(&fd, path, attributes, false);
+            self.set_xattrs(file, path, attributes, false);
         }
-        match sys::futimens(&fd, &times(attributes)) {
+        match attributes::set_times(file, time(attributes)) {
             // Only the user to whom such a file system gives all files can set times.
             Err(_) if !self.stores_access => Ok(()),
-            result => Ok(result?),
+            result => result,
         }
     }
 
     /// Sets the attributes of the FIFO at `place` below `root`.
     pub(super) fn set_on_fifo(
         &mut self,
-        root: &OwnedFd,
+        root: &Directory,
         place: &[u8],
         path: &[u8],
         attributes: &Attributes,
@@ -79,7 +77,7 @@ impl AttributeWriter {
         if self.stores_access {
             let has_owner = self.set_owner_at(root, place, attributes);
             let mode = self.mode(attributes, has_owner);
-            sys::chmodat(root, place, mode, AtFlags::empty())?;
+            root.set_mode(place, mode)?;
             self.report_access(path, attributes, has_owner);
         }
         self.set_times_at(root, place, attributes)
@@ -88,7 +86,7 @@ impl AttributeWriter {
     /// Sets the attributes of the symlink at `place` below `root`.
     pub(super) fn set_on_symlink(
         &mut self,
-        root: &OwnedFd,
+        root: &Directory,
         place: &[u8],
         path: &[u8],
         attributes: &Attributes,
@@ -106,7 +104,7 @@ impl AttributeWriter {
     }
 
     /// Sets either the user attributes, or all others.
-    fn set_xattrs(&mut self, fd: impl AsFd, path: &[u8], attributes: &Attributes, of_user: bool) {
+    fn set_xattrs(&mut self, file: &File, path: &[u8], attributes: &Attributes, of_user: bool) {
         let xattrs = attributes.xattrs.iter();
         for (name, value) in xattrs.filter(|(name, _)| name.starts_with(b"user.") == of_user) {
             if name == CAPABILITIES && self.withholds_privileges(attributes) {
@@ -115,7 +113,7 @@ impl AttributeWriter {
             let is_privilege = !of_user && !name.starts_with(b"system.posix_acl_");
             let problem = if is_privilege && !(self.is_root && name == CAPABILITIES) {
                 "has an extended attribute that is not restored"
-            } else if sys::fsetxattr(&fd, &**name, value, XattrFlags::empty()).is_err() {
+            } else if attributes::set_extended(file, name, value).is_err() {
                 "has an extended attribute that cannot be restored here"
             } else {
                 continue;
@@ -125,18 +123,18 @@ impl AttributeWriter {
     }
 
     /// Returns false if root cannot set the owner.
-    fn set_owner_at(&self, root: &OwnedFd, place: &[u8], attributes: &Attributes) -> bool {
+    fn set_owner_at(&self, root: &Directory, place: &[u8], attributes: &Attributes) -> bool {
         let (uid, gid) = self.ids(attributes);
-        !self.is_root || sys::chownat(root, place, uid, gid, AtFlags::SYMLINK_NOFOLLOW).is_ok()
+        !self.is_root || root.set_owner(place, uid, gid).is_ok()
     }
 
     fn set_times_at(
         &self,
-        root: &OwnedFd,
+        root: &Directory,
         place: &[u8],
         attributes: &Attributes,
     ) -> io::Result<()> {
-        match sys::utimensat(root, place, &times(attributes), AtFlags::SYMLINK_NOFOLLOW) {
+        match root.set_times(place, time(attributes)) {
             Err(_) if !self.stores_access => Ok(()),
             result => Ok(result?),
         }
@@ -156,10 +154,10 @@ impl AttributeWriter {
             .add_entry(path, "cannot be given its original owner");
     }
 
-    fn ids(&self, attributes: &Attributes) -> (Option<Uid>, Option<Gid>) {
+    fn ids(&self, attributes: &Attributes) -> (u32, u32) {
         let uid = self.owners.user_id(&attributes.owner_name, attributes.uid);
         let gid = self.owners.group_id(&attributes.group_name, attributes.gid);
-        (Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)))
+        (uid, gid)
     }
 
     /// Returns true if root could restore more rights of a file, but does not trust the snapshot.
@@ -172,32 +170,27 @@ impl AttributeWriter {
         self.is_root && !self.is_trusted && is_privileged
     }
 
-    fn mode(&self, attributes: &Attributes, has_owner: bool) -> Mode {
-        let mode = if self.is_root && self.is_trusted && has_owner {
+    fn mode(&self, attributes: &Attributes, has_owner: bool) -> u32 {
+        if self.is_root && self.is_trusted && has_owner {
             attributes.mode
         } else {
             attributes.mode & !SETID_BITS
-        };
-        Mode::from_raw_mode(mode)
+        }
     }
 }
 
 /// Sets the times and user attributes of a directory, if the user is allowed to. Keeps its owner and permissions.
-pub(super) fn set_except_access(directory: &OwnedFd, attributes: &Attributes) {
+pub(super) fn set_except_access(directory: &File, attributes: &Attributes) {
     let xattrs = attributes.xattrs.iter();
     for (name, value) in xattrs.filter(|(name, _)| name.starts_with(b"user.")) {
-        let _ = sys::fsetxattr(directory, &**name, value, XattrFlags::empty());
+        let _ = attributes::set_extended(directory, name, value);
     }
-    let _ = sys::futimens(directory, &times(attributes));
+    let _ = attributes::set_times(directory, time(attributes));
 }
 
-fn times(attributes: &Attributes) -> Timestamps {
-    let time = Timespec {
-        tv_sec: attributes.mtime.seconds,
-        tv_nsec: attributes.mtime.nanos.into(),
-    };
-    Timestamps {
-        last_access: time,
-        last_modification: time,
+fn time(attributes: &Attributes) -> Time {
+    Time {
+        seconds: attributes.mtime.seconds,
+        nanos: attributes.mtime.nanos,
     }
 }

@@ -7,14 +7,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rustix::{
-    fs::{self as sys, AtFlags, Mode, OFlags, RenameFlags, StatxAttributes, StatxFlags},
-    io::Errno,
-};
 use snapshot::{
     disk::{deletion::refuse_home, parents::CreatedParents, staging},
     target::{Existing, TargetError},
 };
+use system::{Directory, FileKind, OsError, Placement, Status, disks, files};
 
 use super::{access, mover::Mover, staging::Staging};
 
@@ -137,7 +134,7 @@ impl TreeLocation {
             TargetState::EmptyDirectory | TargetState::FilledDirectory
         );
         let beside = if is_directory && is_mount_point(&self.path) {
-            Err(Errno::XDEV.into())
+            Err(OsError::OTHER_DEVICE.into())
         } else {
             Staging::in_directory(&self.parent, is_trusted)
         };
@@ -165,7 +162,7 @@ impl TreeLocation {
         }
         let new = staging.new_path();
         // This replaces an empty directory that was created meanwhile, but nothing else.
-        rename_writable(&new, &self.path, || fs::rename(&new, &self.path))
+        rename_writable(&new, &self.path, || files::rename(&new, &self.path))
             .and_then(|()| self.sync_parent())
             .map_err(failed)
     }
@@ -189,7 +186,7 @@ impl TreeLocation {
     }
 
     fn sync_parent(&self) -> io::Result<()> {
-        File::open(&self.parent)?.sync_all()
+        files::sync_directory(&self.parent)
     }
 
     /// Exchanges the new tree with the old data, and deletes the old data.
@@ -260,21 +257,26 @@ impl TreeLocation {
         if merge.is_none() {
             self.set_attributes(&mut staging).map_err(failed)?;
         }
-        sync(&self.path).map_err(failed)?;
+        disks::Tree::open(&self.path)
+            .and_then(|tree| tree.flush_names())
+            .map_err(failed)?;
         // Removing the staging directory changes the time of the root.
         let times = fs::metadata(&self.path).and_then(|metadata| metadata.modified());
         staging.directory.delete_replaced();
         if let (None, Ok(mtime)) = (merge, times) {
             // Only the owner of a directory may set its time.
-            let _ = File::open(&self.path).and_then(|root| root.set_modified(mtime));
+            let _ = self.open().and_then(|root| root.set_modified(mtime));
         }
         Ok(())
     }
 
+    fn open(&self) -> io::Result<File> {
+        Ok(Directory::open_to_list(&self.path)?.into_file()?)
+    }
+
     /// Sets the attributes of the existing directory to those of the restored one.
     fn set_attributes(&self, staging: &mut Staging) -> io::Result<()> {
-        let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
-        let directory = sys::open(&self.path, flags, Mode::empty())?;
+        let directory = self.open()?;
         if access::must_be_kept(&self.path, &staging.new_path())? {
             staging.set_root_attributes_except_access(&directory);
             return Ok(());
@@ -299,21 +301,20 @@ fn not_moved_back(cause: &io::Error, kept: &Path) -> io::Error {
 /// # Errors
 /// Both are in their original place, unless `spare` exists: then it contains the original data of `b`.
 fn exchange(a: &Path, b: &Path, spare: &Path) -> io::Result<()> {
-    let flags = RenameFlags::EXCHANGE;
     let exchanged = rename_writable(a, b, || {
-        rename_writable(b, a, || {
-            Ok(sys::renameat_with(sys::CWD, a, sys::CWD, b, flags)?)
-        })
+        rename_writable(b, a, || Ok(files::exchange(a, b)?))
     });
-    match exchanged.as_ref().map_err(Errno::from_io_error) {
-        Err(Some(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP)) => rename_in_turn(a, b, spare),
+    match exchanged.as_ref().map_err(OsError::of) {
+        Err(Some(OsError::INVALID | OsError::NOT_IMPLEMENTED | OsError::NOT_SUPPORTED)) => {
+            rename_in_turn(a, b, spare)
+        }
         _ => exchanged,
     }
 }
 
 /// Exchanges two paths like [`exchange`], but in three steps.
 pub(super) fn rename_in_turn(a: &Path, b: &Path, spare: &Path) -> io::Result<()> {
-    let rename = |from: &Path, to: &Path| rename_writable(from, to, || fs::rename(from, to));
+    let rename = |from: &Path, to: &Path| rename_writable(from, to, || files::rename(from, to));
     rename(b, spare)?;
     rename(a, b).or_else(|cause| rename(spare, b).and(Err(cause)))?;
     rename(spare, a).or_else(|cause| {
@@ -329,15 +330,14 @@ fn rename_writable(
     to: &Path,
     rename: impl FnOnce() -> io::Result<()>,
 ) -> io::Result<()> {
-    let metadata = fs::symlink_metadata(path)?;
-    let permissions = metadata.permissions();
-    let mode = Mode::from_raw_mode(std::os::unix::fs::PermissionsExt::mode(&permissions));
-    if !metadata.is_dir() || mode.contains(Mode::WUSR) {
+    let found = Status::of_entry(path)?;
+    let mode = found.permissions();
+    if found.kind() != FileKind::Directory || mode & 0o200 != 0 {
         return rename();
     }
-    sys::chmod(path, mode | Mode::WUSR)?;
+    system::access::set_mode(path, mode | 0o200)?;
     let result = rename();
-    fs::set_permissions(if result.is_ok() { to } else { path }, permissions)?;
+    system::access::set_mode(if result.is_ok() { to } else { path }, mode)?;
     result
 }
 
@@ -389,11 +389,5 @@ fn inspect_existing(path: &Path) -> Result<Option<(PathBuf, TargetState)>, Targe
 
 /// Returns true if the path is a mount point, which cannot be replaced by renaming.
 fn is_mount_point(path: &Path) -> bool {
-    let statx = sys::statx(sys::CWD, path, AtFlags::empty(), StatxFlags::BASIC_STATS);
-    statx.is_ok_and(|statx| statx.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
-}
-
-/// Flushes the whole file system, which is faster than flushing each file.
-fn sync(path: &Path) -> io::Result<()> {
-    Ok(sys::syncfs(File::open(path)?)?)
+    Placement::of(path).is_ok_and(|found| found.is_mount_root == Some(true))
 }

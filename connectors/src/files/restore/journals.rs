@@ -3,20 +3,10 @@
 //! SQLite applies a `-wal` or `-journal` file to whichever database has the matching name, which then has wrong rows or is
 //! corrupt.
 
-use std::{
-    collections::HashSet,
-    ffi::OsStr,
-    fs::File,
-    io,
-    os::unix::{ffi::OsStrExt, fs::FileExt},
-    path::Path,
-};
+use std::{collections::HashSet, io, path::Path};
 
-use rustix::{
-    fs::{self as sys, Mode, OFlags},
-    process::{FlockType, fcntl_getlk},
-};
 use snapshot::{disk::dirs::Root, target::TargetError};
+use system::{FileKind, files::FileExt, locks, names};
 
 use crate::{files::SQLITE_MAGIC, sqlite::locks::GuardedFile};
 
@@ -57,9 +47,10 @@ impl Journals {
             }
         }
         let beside = |suffix: &str| [path, suffix.as_bytes()].concat();
-        let is_open = open(target, &beside(SHARED_MEMORY)).is_ok_and(|file| is_locked(&file));
+        let is_open =
+            open(target, &beside(SHARED_MEMORY)).is_ok_and(|file| locks::has_record_lock(&file));
         let mut journals = JOURNALS.map(beside).to_vec();
-        journals.retain(|journal| target.stat(journal).is_ok_and(|stat| stat.st_size > 0));
+        journals.retain(|journal| target.stat(journal).is_ok_and(|stat| stat.size > 0));
         if (!is_open && journals.is_empty()) || !is_new_database()? {
             return Ok(());
         }
@@ -73,7 +64,7 @@ impl Journals {
 
     /// Fails if the merge into `target` replaces an open database, or only one of a database and its journal.
     pub(super) fn check(&self, target: &Path) -> Result<(), TargetError> {
-        let full = |path: &[u8]| target.join(OsStr::from_bytes(path));
+        let full = |path: &[u8]| target.join(names::os_str(path));
         let refusal = |database: &[u8], cause: String, hint: &str| TargetError::Database {
             what: format!(
                 "cannot merge the SQLite database {}",
@@ -109,15 +100,9 @@ pub(super) fn is_database(root: &mut Root, path: &[u8]) -> io::Result<bool> {
 
 /// Opens a regular file. Opening a device could have effects.
 fn open(root: &mut Root, path: &[u8]) -> io::Result<GuardedFile> {
-    if !sys::FileType::from_raw_mode(root.stat(path)?.st_mode).is_file() {
+    if root.stat(path)?.kind() != FileKind::File {
         return Err(io::ErrorKind::NotFound.into());
     }
     let (directory, name) = root.parent(path)?;
-    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    Ok(sys::openat(&*directory, name, flags, Mode::empty())?.into())
-}
-
-/// Returns true if another process has a lock on any part of a file.
-fn is_locked(file: &File) -> bool {
-    fcntl_getlk(file, &FlockType::WriteLock.into()).is_ok_and(|lock| lock.is_some())
+    Ok(directory.open_file(name)?.into())
 }

@@ -2,16 +2,10 @@
 
 use std::{
     collections::{HashMap, HashSet, hash_map},
-    ffi::OsStr,
     io,
-    os::{fd::AsFd, unix::ffi::OsStrExt},
     path::{Path, PathBuf},
 };
 
-use rustix::{
-    fs::{self as sys, Access, AtFlags, FileType, Statx, StatxAttributes, StatxFlags},
-    io::Errno,
-};
 use snapshot::{
     disk::{
         deletion::{needed_file_error, refuse_if_home},
@@ -19,6 +13,7 @@ use snapshot::{
     },
     target::TargetError,
 };
+use system::{Directory, FileKind, OsError, Placement, names};
 
 use super::{
     header::Kind,
@@ -32,7 +27,7 @@ use crate::files::SQLITE_MAGIC;
 pub(super) struct MergeTarget<'a> {
     path: &'a Path,
     root: Root,
-    root_stat: Statx,
+    root_stat: Placement,
     /// Canonical paths of the files that must not be replaced.
     protected_files: &'a [PathBuf],
     journals: Journals,
@@ -46,7 +41,7 @@ impl<'a> MergeTarget<'a> {
         protected_files: &'a [PathBuf],
     ) -> Result<Self, TargetError> {
         let opened = Root::open(path).and_then(|mut root| {
-            let root_stat = stat(root.dir(b"")?, b"")?;
+            let root_stat = root.dir(b"")?.placement(b"")?;
             Ok((root, root_stat))
         });
         let (root, root_stat) = opened.map_err(TargetError::unwritable(path))?;
@@ -98,22 +93,24 @@ impl<'a> MergeTarget<'a> {
         path: &[u8],
         is_new_directory: bool,
     ) -> Result<bool, TargetError> {
-        let full_path = self.path.join(OsStr::from_bytes(path));
+        let full_path = self.path.join(names::os_str(path));
         let failed = TargetError::unwritable(&full_path);
         let (directory, name) = match self.root.parent(path) {
-            Err(cause) if is_absent(&cause) => return Ok(false),
+            Err(cause) if OsError::of(&cause).is_some_and(is_absent) => return Ok(false),
             parent => parent.map_err(failed)?,
         };
-        let old = match stat(&directory, name) {
-            Err(cause) if is_absent(&cause) => None,
-            old => Some(old.map_err(failed)?),
+        let old = match directory.placement(name) {
+            Err(cause) if is_absent(cause) => None,
+            old => Some(old.map_err(|cause| failed(cause.into()))?),
         };
         let problem = match (is_new_directory, old.as_ref().map(is_directory)) {
             (true, Some(true)) => return refuse_if_home(self.path, &full_path).map(|()| true),
             (true, Some(false)) => "is not a directory, but the snapshot has one there",
             (false, Some(true)) => "is a directory, but the snapshot has a file there",
             (_, None) | (false, Some(false)) => {
-                let parent = stat(&directory, b"").map_err(failed)?;
+                let parent = directory
+                    .placement(b"")
+                    .map_err(|cause| failed(cause.into()))?;
                 self.check_move(full_path.clone(), &parent, old.as_ref())?;
                 check_access(&directory, &parent).map_err(TargetError::unwritable(
                     full_path.parent().unwrap_or(&full_path),
@@ -127,12 +124,12 @@ impl<'a> MergeTarget<'a> {
 
     /// Checks that an existing entry has exactly this name. On a disk that ignores case, `readme` would replace `README`.
     pub(super) fn check_spelling(&mut self, path: &[u8]) -> Result<(), TargetError> {
-        let full_path = self.path.join(OsStr::from_bytes(path));
+        let full_path = self.path.join(names::os_str(path));
         let failed = TargetError::unwritable(&full_path);
         let (directory, name) = self.root.parent(path).map_err(failed)?;
         let text = String::from_utf8_lossy(name);
         let is_found =
-            |other: &String| *other != text && stat(&directory, other.as_bytes()).is_ok();
+            |other: &String| *other != text && directory.status(other.as_bytes()).is_ok();
         if ![text.to_lowercase(), text.to_uppercase()]
             .iter()
             .any(is_found)
@@ -159,8 +156,8 @@ impl<'a> MergeTarget<'a> {
     fn check_move(
         &self,
         path: PathBuf,
-        directory: &Statx,
-        old: Option<&Statx>,
+        directory: &Placement,
+        old: Option<&Placement>,
     ) -> Result<(), TargetError> {
         if let Some(reason) = self.obstacle(directory, old) {
             let (target, reason) = (path, reason.to_owned());
@@ -173,45 +170,41 @@ impl<'a> MergeTarget<'a> {
     }
 
     /// Returns the reason why the file system does not allow such a move.
-    fn obstacle(&self, directory: &Statx, old: Option<&Statx>) -> Option<&'static str> {
-        let is_elsewhere = |stat: &Statx| stat.stx_mnt_id != self.root_stat.stx_mnt_id;
+    fn obstacle(&self, directory: &Placement, old: Option<&Placement>) -> Option<&'static str> {
+        let is_elsewhere = |stat: &Placement| stat.mount != self.root_stat.mount;
         // A subvolume has the mount of its parent. Only directories are compared by device: overlayfs reports the devices
         // of its layers for files.
-        if device(directory) != device(&self.root_stat)
+        if directory.status.device != self.root_stat.status.device
             || is_elsewhere(directory)
             || old.is_some_and(is_elsewhere)
         {
             return Some("it is on another file system than the target");
         }
-        let has = |stat: &Statx, flags| stat.stx_attributes.intersects(flags);
-        let fixed = StatxAttributes::IMMUTABLE | StatxAttributes::APPEND;
-        if has(directory, StatxAttributes::IMMUTABLE) {
+        if directory.is_immutable {
             return Some("its directory is immutable");
         }
         let old = old?;
-        if has(directory, StatxAttributes::APPEND) {
+        if directory.is_append_only {
             return Some("its directory is append-only");
         }
-        if has(old, fixed) {
+        if old.has_fixed_name() {
             return Some("it is immutable or append-only");
         }
-        is_device(old).then_some("it is a device")
+        (old.status.kind() == FileKind::Device).then_some("it is a device")
     }
 }
 
 /// Checks that this user can change a directory. Its owner can, by changing its permissions for a moment.
-fn check_access(directory: impl AsFd, stat: &Statx) -> io::Result<()> {
-    if stat.stx_uid == rustix::process::geteuid().as_raw() {
+fn check_access(directory: &Directory, stat: &Placement) -> io::Result<()> {
+    if stat.status.is_own() {
         return Ok(());
     }
-    let access = Access::WRITE_OK | Access::EXEC_OK;
-    Ok(sys::accessat(directory, ".", access, AtFlags::EACCESS)?)
+    Ok(directory.allows_changes(b".")?)
 }
 
 /// Returns true if an error means that nothing has a name, or that nothing can have it.
-fn is_absent(cause: &io::Error) -> bool {
-    cause.kind() == io::ErrorKind::NotFound
-        || Errno::from_io_error(cause).is_some_and(is_name_error)
+fn is_absent(cause: OsError) -> bool {
+    cause == OsError::NOT_FOUND || is_name_error(cause)
 }
 
 /// Reads the data of an entry, and returns true if it begins like an SQLite database.
@@ -224,28 +217,6 @@ fn is_database(entry: &Entry, reader: &mut Reader<'_>) -> Result<bool, TargetErr
     Ok(start == SQLITE_MAGIC)
 }
 
-/// Reads the attributes of an entry, or of `directory` itself if `name` is empty. Symlinks are not followed.
-fn stat(directory: impl AsFd, name: &[u8]) -> io::Result<Statx> {
-    let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::NO_AUTOMOUNT | AtFlags::EMPTY_PATH;
-    let wanted = StatxFlags::BASIC_STATS | StatxFlags::MNT_ID;
-    Ok(sys::statx(directory, name, flags, wanted)?)
-}
-
-fn device(stat: &Statx) -> (u32, u32) {
-    (stat.stx_dev_major, stat.stx_dev_minor)
-}
-
-fn is_directory(stat: &Statx) -> bool {
-    kind(stat) == FileType::Directory
-}
-
-fn is_device(stat: &Statx) -> bool {
-    matches!(
-        kind(stat),
-        FileType::CharacterDevice | FileType::BlockDevice
-    )
-}
-
-fn kind(stat: &Statx) -> FileType {
-    FileType::from_raw_mode(stat.stx_mode.into())
+fn is_directory(stat: &Placement) -> bool {
+    stat.status.kind() == FileKind::Directory
 }

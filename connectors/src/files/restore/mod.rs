@@ -8,6 +8,7 @@ mod access;
 mod attributes;
 mod bucket;
 mod commit;
+mod contents;
 mod header;
 mod journals;
 pub(crate) mod layout;
@@ -39,6 +40,7 @@ pub use self::bucket::{
     BucketTarget,
     compare::{compare_with_bucket, read_back},
 };
+pub use self::contents::read_back_contents;
 use self::{
     commit::TreeLocation, header::Kind, merge::MergeTarget, reader::Reader, staging::Staging,
 };

@@ -1,25 +1,19 @@
 //! Moves restored entries into an existing directory one by one.
 
 use std::{
-    ffi::OsStr,
     io,
-    os::{
-        fd::{AsRawFd, OwnedFd},
-        unix::ffi::OsStrExt,
-    },
     path::{Path, PathBuf},
 };
 
-use rustix::{
-    fs::{self as sys, AtFlags, FileType, Mode, RenameFlags},
-    io::Errno,
-};
 use snapshot::{
     disk::dirs::{Root, join},
     target::TargetError,
 };
+use system::{Directory, FileKind, OsError, names};
 
 use super::{journals::is_database, merge::MergeTarget, staging::Staging};
+
+const OWNER_WRITES: u32 = 0o200;
 
 /// Step of moving a tree into place.
 #[derive(Debug)]
@@ -58,7 +52,7 @@ impl Mover {
         let old = old.into_iter().filter(|name| **name != *staging);
         let mut steps: Vec<Step> = old.map(|name| Step::MoveOut(name.into())).collect();
         if !is_full && !steps.is_empty() {
-            return Err(Errno::NOTEMPTY.into());
+            return Err(OsError::NOT_EMPTY.into());
         }
         let new = self.new.names(b"")?;
         steps.extend(new.into_iter().map(|name| Step::MoveIn(name.into())));
@@ -79,17 +73,18 @@ impl Mover {
         while let Some(path) = unvisited.pop() {
             let stat = self.new.stat(&path);
             let stat = stat.map_err(|cause| self.failed(&path, cause))?;
-            let kind = FileType::from_raw_mode(stat.st_mode);
-            let is_directory = kind == FileType::Directory;
+            let kind = stat.kind();
+            let is_directory = kind == FileKind::Directory;
             let is_there = target.check(&path, is_directory)?;
             if is_there {
                 target.check_spelling(&path)?;
             }
             if !is_directory {
                 // A file that its owner cannot read may be a database.
-                let is_database =
-                    || Ok(kind.is_file() && is_database(&mut self.new, &path).unwrap_or(true));
-                target.add_file(&path, stat.st_size.unsigned_abs(), is_database)?;
+                let is_database = || {
+                    Ok(kind == FileKind::File && is_database(&mut self.new, &path).unwrap_or(true))
+                };
+                target.add_file(&path, stat.size, is_database)?;
             }
             match (is_there, is_directory) {
                 (false, _) => steps.push(Step::MoveIn(path)),
@@ -110,10 +105,10 @@ impl Mover {
     /// Gives the owner all rights to a new directory of which only the entries are moved.
     fn open_up(&mut self, path: &[u8]) -> io::Result<()> {
         let directory = self.new.dir(path)?;
-        match Mode::from_raw_mode(sys::fstat(&directory)?.st_mode).contains(Mode::RWXU) {
-            true => Ok(()),
-            false => set_mode(&directory, Mode::RWXU),
+        if directory.own_status()?.mode & 0o700 != 0o700 {
+            directory.set_own_mode(0o700)?;
         }
+        Ok(())
     }
 
     /// Returns the paths of the new entries in a directory, the last one first.
@@ -127,11 +122,11 @@ impl Mover {
     /// Makes a directory for the replaced files of the one at `path` in the target.
     fn create_old_directory(&mut self, path: &[u8]) -> io::Result<()> {
         let (parent, name) = self.old.parent(path)?;
-        Ok(sys::mkdirat(&*parent, name, Mode::RWXU)?)
+        Ok(parent.create_directory(name, 0o700)?)
     }
 
     fn failed(&self, path: &[u8], cause: io::Error) -> TargetError {
-        let path = self.target_path.join(OsStr::from_bytes(path));
+        let path = self.target_path.join(names::os_str(path));
         TargetError::Io { path, cause }
     }
 
@@ -165,52 +160,48 @@ fn rename(from: &mut Root, path: &[u8], to: &mut Root, new_path: &[u8]) -> io::R
     let (from_dir, from_name) = from.parent(path)?;
     let (to_dir, to_name) = to.parent(new_path)?;
     let once = || -> io::Result<()> {
-        let flags = RenameFlags::NOREPLACE;
-        match sys::renameat_with(&*from_dir, from_name, &*to_dir, to_name, flags) {
-            Err(Errno::INVAL | Errno::NOSYS) => {
-                Ok(sys::renameat(&*from_dir, from_name, &*to_dir, to_name)?)
+        match from_dir.rename_to_free(from_name, &to_dir, to_name) {
+            Err(OsError::INVALID | OsError::NOT_IMPLEMENTED | OsError::NOT_SUPPORTED) => {
+                Ok(from_dir.rename(from_name, &to_dir, to_name)?)
             }
             result => Ok(result?),
         }
     };
     let moved = || match once() {
-        Err(cause) if Errno::from_io_error(&cause) == Some(Errno::ACCESS) => {
+        Err(cause) if OsError::of(&cause) == Some(OsError::DENIED) => {
             while_writable(&from_dir, || while_writable(&to_dir, once))
         }
         result => result,
     };
-    let mode = Mode::from_raw_mode(stat.st_mode);
-    let directory = FileType::from_raw_mode(stat.st_mode) == FileType::Directory;
-    if !directory || mode.contains(Mode::WUSR) {
+    let mode = stat.permissions();
+    let directory = stat.kind() == FileKind::Directory;
+    if !directory || mode & OWNER_WRITES != 0 {
         return moved();
     }
     // Moving a directory changes its `..` entry, which needs write permission.
-    sys::chmodat(&*from_dir, from_name, mode | Mode::WUSR, AtFlags::empty())?;
+    from_dir.set_mode(from_name, mode | OWNER_WRITES)?;
     let result = moved();
     let (dir, name) = match result {
         Ok(()) => (&to_dir, to_name),
         Err(_) => (&from_dir, from_name),
     };
-    sys::chmodat(&**dir, name, mode, AtFlags::empty())?;
+    dir.set_mode(name, mode)?;
     result
 }
 
 /// Lets the owner of a read-only directory write to it while `change` runs.
-fn while_writable(directory: &OwnedFd, change: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-    let mode = Mode::from_raw_mode(sys::fstat(directory)?.st_mode);
-    if mode.contains(Mode::WUSR) || set_mode(directory, mode | Mode::WUSR).is_err() {
+fn while_writable(
+    directory: &Directory,
+    change: impl FnOnce() -> io::Result<()>,
+) -> io::Result<()> {
+    let mode = directory.own_status()?.permissions();
+    if mode & OWNER_WRITES != 0 || directory.set_own_mode(mode | OWNER_WRITES).is_err() {
         return change();
     }
     let result = change();
     // The result must say if the entry has moved, so that the caller can undo it.
-    if let Err(error) = set_mode(directory, mode) {
+    if let Err(error) = directory.set_own_mode(mode) {
         tracing::warn!(%error, "cannot make a directory read-only again");
     }
     result
-}
-
-/// Changes the mode of a directory that is open only as a path, which `fchmod` refuses.
-fn set_mode(directory: &OwnedFd, mode: Mode) -> io::Result<()> {
-    let path = format!("/proc/self/fd/{}", directory.as_raw_fd());
-    Ok(sys::chmod(path, mode)?)
 }

@@ -7,9 +7,11 @@ use std::{
 };
 
 use snapshot::target::{Deletion, Existing, TargetError};
+use system::{Directory, OsError};
 
 use super::{
     commit::{self, TreeLocation},
+    places::is_name_error,
     staging::Staging,
     writeback::WriteBack,
 };
@@ -43,6 +45,18 @@ impl NewFiles {
     /// Creates a file, which must be new.
     pub(crate) fn create(&self, name: &str) -> Result<NewFile<'_>, TargetError> {
         self.open(name, OpenOptions::new().write(true).create_new(true))
+    }
+
+    /// Returns false if a new file cannot have this name, or if it would be taken for an earlier one.
+    pub(crate) fn accepts(&self, name: &str) -> bool {
+        let tried = Directory::open(&self.staging.new_path()).and_then(|directory| {
+            directory.create_file(name.as_bytes(), 0o600)?;
+            directory.remove_file(name.as_bytes())
+        });
+        // exfat-fuse answers ENOENT for a forbidden character.
+        !tried.is_err_and(|cause| {
+            is_name_error(cause) || matches!(cause, OsError::EXISTS | OsError::NOT_FOUND)
+        })
     }
 
     /// Empties a file that was created before.

@@ -4,17 +4,18 @@
 
 use std::{
     collections::{HashMap, HashSet},
+    fs::File,
     io,
-    os::fd::OwnedFd,
 };
 
-use rustix::io::Errno;
-use snapshot::disk::dirs::{join, names, open_list, split};
+use snapshot::disk::{
+    dirs::{join, split},
+    substitutes::{link_file, substitute},
+};
+use system::{Directory, OsError};
 
-/// Maximum length in bytes of the part of a name that its substitute keeps.
-const STEM_LEN_MAX: usize = 100;
-/// Maximum length of an extension that a substitute keeps.
-const EXTENSION_LEN_MAX: usize = 10;
+/// Number of names that are tried for one entry. Only a forged snapshot has them all.
+const ATTEMPTS_MAX: usize = 8;
 
 /// Places of the entries below a new directory. A *path* is that in the snapshot, and a *place* that on the disk.
 #[derive(Debug, Default)]
@@ -46,13 +47,13 @@ impl Places {
     /// Calls `create` with the place of an entry, and again with a substitute if its name is the obstacle.
     ///
     /// # Errors
-    /// The error is [`Errno::EXIST`] only if an earlier entry has the same path.
+    /// The error is [`OsError::EXISTS`] only if an earlier entry has the same path, or earlier ones have all its substitutes.
     pub(super) fn create<T>(
         &mut self,
-        root: &OwnedFd,
+        root: &Directory,
         path: &[u8],
-        create: impl Fn(&[u8]) -> Result<T, Errno>,
-    ) -> Result<Created<T>, Errno> {
+        create: impl Fn(&[u8]) -> Result<T, OsError>,
+    ) -> Result<Created<T>, OsError> {
         let place = self.of(path);
         let problem = match create(&place) {
             Ok(value) => {
@@ -62,16 +63,14 @@ impl Places {
                     problem: None,
                 });
             }
-            Err(Errno::EXIST) if !self.is_duplicate(root, path, &place) => {
+            Err(OsError::EXISTS) if !self.is_duplicate(root, path, &place) => {
                 "tell its name from another one"
             }
             // exfat-fuse answers ENOENT for a forbidden character.
-            Err(cause) if is_name_error(cause) || cause == Errno::NOENT => "store its name",
+            Err(cause) if is_name_error(cause) || cause == OsError::NOT_FOUND => "store its name",
             Err(cause) => return Err(cause),
         };
-        let (parent, name) = split(&place);
-        let place = join(parent, substitute(name).as_bytes());
-        let value = create(&place)?;
+        let (value, place) = create_at_first_free(substitute_at(&place), create)?;
         self.substitutes.insert(path.to_vec(), place.clone());
         self.taken.insert(place.clone());
         Ok(Created {
@@ -81,43 +80,56 @@ impl Places {
         })
     }
 
+    /// Creates a file that stands for a link, at the first place that no entry has.
+    pub(super) fn create_link_file(
+        &self,
+        root: &Directory,
+        path: &[u8],
+    ) -> Result<(File, Vec<u8>), OsError> {
+        let create = |place: &[u8]| root.create_file(place, 0o600);
+        create_at_first_free(link_file(&self.of(path)), create)
+    }
+
     /// Returns true if an earlier entry has this path. `place` exists, but maybe only under a similar name.
-    pub(super) fn is_duplicate(&self, root: &OwnedFd, path: &[u8], place: &[u8]) -> bool {
+    pub(super) fn is_duplicate(&self, root: &Directory, path: &[u8], place: &[u8]) -> bool {
         if self.substitutes.contains_key(path) {
             return true;
         }
         let (parent, name) = split(place);
         let parent = if parent.is_empty() { b"." } else { parent };
         let is_listed = || -> io::Result<bool> {
-            let listed = names(&open_list(root, parent)?)?;
+            let listed = root.enter_to_list(parent)?.names()?;
             Ok(listed.iter().any(|found| **found == *name))
         };
         !self.taken.contains(place) && is_listed().unwrap_or(true)
     }
 }
 
-/// Returns true if an error means that the file system has no such names.
-pub(super) fn is_name_error(cause: Errno) -> bool {
-    matches!(cause, Errno::INVAL | Errno::ILSEQ | Errno::NAMETOOLONG)
+/// Tries a place, and then one substitute after the other: a snapshot can have an entry with the name of a substitute.
+fn create_at_first_free<T>(
+    mut place: Vec<u8>,
+    create: impl Fn(&[u8]) -> Result<T, OsError>,
+) -> Result<(T, Vec<u8>), OsError> {
+    for _ in 1..ATTEMPTS_MAX {
+        match create(&place) {
+            Err(cause) if cause == OsError::EXISTS || is_name_error(cause) => {
+                place = substitute_at(&place)
+            }
+            created => return created.map(|value| (value, place)),
+        }
+    }
+    create(&place).map(|value| (value, place))
 }
 
-/// Returns a name that every file system accepts. It ends with a hash of the original, so that a merge replaces only the
-/// result of an earlier restore.
-fn substitute(name: &[u8]) -> String {
-    let text = String::from_utf8_lossy(name);
-    let is_extension = |text: &str| {
-        (1..=EXTENSION_LEN_MAX).contains(&text.len())
-            && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
-    };
-    let (stem, extension) = match text.rfind('.') {
-        Some(dot @ 1..) if is_extension(&text[dot + 1..]) => text.split_at(dot),
-        _ => (&*text, ""),
-    };
-    let plain = |c: char| match c.is_alphanumeric() || " .-".contains(c) {
-        true => c,
-        false => '_',
-    };
-    let kept = stem.char_indices().take_while(|(at, _)| *at < STEM_LEN_MAX);
-    let stem: String = kept.map(|(_, c)| plain(c)).collect();
-    format!("{stem}~{}{extension}", &blake3::hash(name).to_hex()[..8])
+fn substitute_at(place: &[u8]) -> Vec<u8> {
+    let (parent, name) = split(place);
+    join(parent, substitute(name).as_bytes())
+}
+
+/// Returns true if an error means that the file system has no such names.
+pub(super) fn is_name_error(cause: OsError) -> bool {
+    matches!(
+        cause,
+        OsError::INVALID | OsError::ILLEGAL_NAME | OsError::NAME_TOO_LONG
+    )
 }

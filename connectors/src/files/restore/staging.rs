@@ -7,26 +7,17 @@ use std::{
     collections::{BTreeMap, HashMap},
     fs::{self, File},
     io,
-    os::{fd::OwnedFd, unix::fs::FileExt},
     path::{Path, PathBuf},
 };
 
-use rustix::{
-    fs::{self as sys, AtFlags, FileType, Mode, OFlags},
-    io::Errno,
-};
 use snapshot::{
-    disk::{
-        dirs::{open_list, split},
-        names::name_text,
-        permissions,
-        staging::StagingDirectory,
-    },
+    disk::{dirs::split, names::name_text, staging::StagingDirectory},
     target::{StreamReport, TargetError},
 };
+use system::{Directory, FileKind, OsError, access, files::FileExt, names};
 
 use super::{
-    UNFIT, access,
+    UNFIT,
     attributes::{self, AttributeWriter},
     header::Kind,
     places::Places,
@@ -45,7 +36,7 @@ const PENDING_OVERHEAD: usize = 256;
 pub(super) struct Staging {
     pub(super) directory: StagingDirectory,
     write_back: Option<WriteBack>,
-    new: OwnedFd,
+    new: Directory,
     directories: HashMap<Vec<u8>, Option<Attributes>>,
     /// Sorted, so that imports are reproducible.
     symlinks: BTreeMap<Vec<u8>, (Vec<u8>, Attributes)>,
@@ -65,13 +56,9 @@ impl Staging {
         fs::create_dir(&new)?;
         let old = directory.path().join("old");
         fs::create_dir(&old)?;
-        let stores_access = permissions::are_stored(&old);
+        let stores_access = access::are_modes_stored(&old);
         Ok(Self {
-            new: sys::open(
-                &new,
-                OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC,
-                Mode::empty(),
-            )?,
+            new: Directory::open_to_list(&new)?,
             write_back: Some(WriteBack::on(directory.path())?),
             directory,
             directories: HashMap::from([(Vec::new(), None)]),
@@ -105,7 +92,7 @@ impl Staging {
     }
 
     /// Sets the attributes of `directory` to those of the tree's root.
-    pub(super) fn set_root_attributes(&mut self, directory: &OwnedFd) -> io::Result<()> {
+    pub(super) fn set_root_attributes(&mut self, directory: &File) -> io::Result<()> {
         match self.directories.remove(&b""[..]) {
             Some(Some(attributes)) => self.attributes.set(directory, b"", &attributes),
             _ => Ok(()),
@@ -114,7 +101,7 @@ impl Staging {
 
     /// Sets the times and user attributes of `directory` to those of the tree's root, if the user is allowed
     /// to. Keeps its owner and permissions.
-    pub(super) fn set_root_attributes_except_access(&mut self, directory: &OwnedFd) {
+    pub(super) fn set_root_attributes_except_access(&mut self, directory: &File) {
         if let Some(Some(attributes)) = self.directories.remove(&b""[..]) {
             attributes::set_except_access(directory, &attributes);
         }
@@ -123,7 +110,8 @@ impl Staging {
     /// Unpacks all entries.
     pub(super) fn unpack(&mut self, reader: &mut Reader<'_>) -> Result<StreamReport, TargetError> {
         // Otherwise all entries would inherit rights from the directory above the target.
-        access::remove_acls(&self.new_path()).map_err(|cause| self.failed(b"", cause))?;
+        system::attributes::remove_access_lists(&self.new_path())
+            .map_err(|cause| self.failed(b"", cause))?;
         let mut report = StreamReport::default();
         while let Some(entry) = reader.next()? {
             let path = entry.path.clone();
@@ -197,8 +185,8 @@ impl Staging {
     fn create<T>(
         &mut self,
         path: &[u8],
-        create: impl Fn(&OwnedFd, &[u8]) -> Result<T, Errno>,
-    ) -> Result<(T, Vec<u8>), Errno> {
+        create: impl Fn(&Directory, &[u8]) -> Result<T, OsError>,
+    ) -> Result<(T, Vec<u8>), OsError> {
         let root = &self.new;
         let created = self
             .places
@@ -212,7 +200,7 @@ impl Staging {
     }
 
     fn make_directory(&mut self, path: &[u8], reader: &Reader<'_>) -> Result<(), TargetError> {
-        let made = self.create(path, |root, place| sys::mkdirat(root, place, Mode::RWXU));
+        let made = self.create(path, |root, place| root.create_directory(place, 0o700));
         made.map(drop)
             .map_err(|cause| self.creation_error(path, cause, reader))
     }
@@ -234,7 +222,7 @@ impl Staging {
             return Ok(());
         };
         let place = self.places.of(&entry.path);
-        if sys::statat(&self.new, &*place, AtFlags::SYMLINK_NOFOLLOW).is_ok()
+        if self.new.status(&place).is_ok()
             && self.places.is_duplicate(&self.new, &entry.path, &place)
         {
             return Err(reader.hostile(duplicate(&entry.path)));
@@ -254,28 +242,25 @@ impl Staging {
         reader: &Reader<'_>,
     ) -> Result<(), TargetError> {
         let (path, original) = (&*entry.path, self.places.of(first));
-        let stat = sys::statat(&self.new, &*original, AtFlags::SYMLINK_NOFOLLOW);
-        let is_file = |mode| FileType::from_raw_mode(mode) == FileType::RegularFile;
-        if !stat.is_ok_and(|stat| is_file(stat.st_mode)) {
+        let found = self.new.status(&original);
+        if !found.is_ok_and(|found| found.kind() == FileKind::File) {
             let (path, first) = (name_text(path), name_text(first));
             return Err(reader.hostile(format!(
                 "{path} is a hard link to {first}, which is not an earlier file"
             )));
         }
-        let flags = AtFlags::empty();
-        match self.create(path, |root, place| {
-            sys::linkat(root, &*original, root, place, flags)
-        }) {
+
+        match self.create(path, |root, place| root.create_hard_link(place, &original)) {
             Ok(_) => return Ok(()),
-            Err(cause) if is_unsupported(cause) || cause == Errno::MLINK => {}
+            Err(cause) if is_unsupported(cause) || cause == OsError::TOO_MANY_LINKS => {}
             Err(cause) => return Err(self.creation_error(path, cause, reader)),
         }
         let (mut copy, _) = self.create_file(path, reader)?;
         self.copied_links += 1;
-        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        sys::openat(&self.new, &*original, flags, Mode::empty())
+        self.new
+            .open_file(&original)
             .map_err(io::Error::from)
-            .and_then(|original| io::copy(&mut File::from(original), &mut copy))
+            .and_then(|mut original| io::copy(&mut original, &mut copy))
             .and_then(|_| self.attributes.set(&copy, path, &entry.attributes))
             .map_err(|cause| self.failed(path, cause))
     }
@@ -284,11 +269,9 @@ impl Staging {
     fn fifo(&mut self, entry: &Entry, reader: &Reader<'_>) -> Result<bool, TargetError> {
         let path = &*entry.path;
         let made = self.create(path, |root, place| {
-            match sys::mkfifoat(root, place, Mode::RUSR | Mode::WUSR) {
+            match root.create_fifo(place, 0o600) {
                 // exfat-fuse creates a regular file, which the kernel then rejects.
-                Err(Errno::IO) => {
-                    sys::unlinkat(root, place, AtFlags::empty()).and(Err(Errno::NOTSUP))
-                }
+                Err(OsError::DEVICE) => root.remove_file(place).and(Err(OsError::NOT_SUPPORTED)),
                 made => made,
             }
         });
@@ -313,11 +296,7 @@ impl Staging {
         path: &[u8],
         reader: &Reader<'_>,
     ) -> Result<(File, Vec<u8>), TargetError> {
-        let flags =
-            OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let created = self.create(path, |root, place| {
-            sys::openat(root, place, flags, Mode::RUSR | Mode::WUSR).map(File::from)
-        });
+        let created = self.create(path, |root, place| root.create_file(place, 0o600));
         created.map_err(|cause| self.creation_error(path, cause, reader))
     }
 
@@ -335,7 +314,8 @@ impl Staging {
         })?;
         if !is_intact {
             drop(file);
-            sys::unlinkat(&self.new, &*place, AtFlags::empty())
+            self.new
+                .remove_file(&place)
                 .map_err(|cause| self.failed(path, cause.into()))?;
             self.skipped.add_entry(path, "is damaged, and is left out");
             return Ok(false);
@@ -358,7 +338,12 @@ impl Staging {
     fn make_symlinks(&mut self) -> Result<u64, TargetError> {
         let mut left_out = 0;
         for (path, (target, attributes)) in std::mem::take(&mut self.symlinks) {
-            match self.create(&path, |root, place| sys::symlinkat(&*target, root, place)) {
+            if !names::HAS_LINKS {
+                self.make_link_file(&path, &target)
+                    .map_err(|cause| self.failed(&path, cause))?;
+                continue;
+            }
+            match self.create(&path, |root, place| root.create_symlink(place, &target)) {
                 Ok(((), place)) => self
                     .attributes
                     .set_on_symlink(&self.new, &place, &path, &attributes)
@@ -375,6 +360,17 @@ impl Staging {
         Ok(left_out)
     }
 
+    fn make_link_file(&mut self, path: &[u8], target: &[u8]) -> io::Result<()> {
+        let (file, place) = self.places.create_link_file(&self.new, path)?;
+        let what = format!(
+            "is restored as the text file {}: {UNFIT} store a symbolic link to {}",
+            name_text(split(&place).1),
+            name_text(target)
+        );
+        self.skipped.add_unfit(path, &what);
+        file.write_all_at(target, 0)
+    }
+
     /// Sets the attributes of all directories, the deepest first, because creating entries changes the times
     /// of their parent.
     fn set_directory_attributes(&mut self) -> Result<(), TargetError> {
@@ -383,21 +379,28 @@ impl Staging {
         directories.sort_unstable_by(|(a, _), (b, _)| (b.len(), b).cmp(&(a.len(), a)));
         for (path, attributes) in directories {
             let result =
-                open_list(&self.new, &self.places.of(&path)).and_then(|fd| match attributes {
-                    Some(attributes) => self.attributes.set(&fd, &path, &attributes),
-                    None if !self.attributes.stores_access => Ok(()),
-                    None => Ok(sys::fchmod(&fd, Mode::from_raw_mode(0o755))?),
-                });
+                self.open_directory(&self.places.of(&path))
+                    .and_then(|fd| match attributes {
+                        Some(attributes) => self.attributes.set(&fd, &path, &attributes),
+                        None if !self.attributes.stores_access => Ok(()),
+                        None => system::attributes::set_mode(&fd, 0o755),
+                    });
             result.map_err(|cause| self.failed(&path, cause))?;
         }
         if let Some(attributes) = &root {
-            let fd = open_list(&self.new, b".").map_err(|cause| self.failed(b"", cause))?;
+            let fd = self
+                .open_directory(b".")
+                .map_err(|cause| self.failed(b"", cause))?;
             self.attributes
                 .set(&fd, b"", attributes)
                 .map_err(|cause| self.failed(b"", cause))?;
         }
         self.directories.insert(Vec::new(), root);
         Ok(())
+    }
+
+    fn open_directory(&self, place: &[u8]) -> io::Result<File> {
+        Ok(self.new.enter_to_list(place)?.into_file()?)
     }
 
     fn reserve_memory(&mut self, size: usize, reader: &Reader<'_>) -> Result<(), TargetError> {
@@ -409,13 +412,12 @@ impl Staging {
     }
 
     fn failed(&self, path: &[u8], cause: io::Error) -> TargetError {
-        use std::os::unix::ffi::OsStrExt;
-        TargetError::unwritable(&self.new_path().join(std::ffi::OsStr::from_bytes(path)))(cause)
+        TargetError::unwritable(&self.new_path().join(names::os_str(path)))(cause)
     }
 
-    fn creation_error(&self, path: &[u8], cause: Errno, reader: &Reader<'_>) -> TargetError {
+    fn creation_error(&self, path: &[u8], cause: OsError, reader: &Reader<'_>) -> TargetError {
         match cause {
-            Errno::EXIST => reader.hostile(duplicate(path)),
+            OsError::EXISTS => reader.hostile(duplicate(path)),
             _ => self.failed(path, cause.into()),
         }
     }
@@ -430,8 +432,11 @@ impl Attributes {
 }
 
 /// Returns true if an error means that the file system has no entries of a kind.
-fn is_unsupported(cause: Errno) -> bool {
-    matches!(cause, Errno::PERM | Errno::NOSYS | Errno::NOTSUP)
+fn is_unsupported(cause: OsError) -> bool {
+    matches!(
+        cause,
+        OsError::NOT_PERMITTED | OsError::NOT_IMPLEMENTED | OsError::NOT_SUPPORTED
+    )
 }
 
 fn duplicate(path: &[u8]) -> String {

@@ -1,9 +1,9 @@
 //! Flushes restored data to disk in the background.
 
-use std::{cell::Cell, fs::File, io, path::Path, thread};
+use std::{cell::Cell, io, path::Path, sync::Arc, thread};
 
 use crossbeam_channel::{Sender, bounded};
-use rustix::fs::syncfs;
+use system::disks;
 
 /// Number of written bytes after which the data is flushed. At its end, a restore waits for the rest with idle processors.
 const FLUSH_SIZE: u64 = 16 << 20;
@@ -11,7 +11,7 @@ const FLUSH_SIZE: u64 = 16 << 20;
 /// Thread that flushes the file system of a directory.
 #[derive(Debug)]
 pub(super) struct WriteBack {
-    root: File,
+    tree: Arc<disks::Tree>,
     requests: Sender<()>,
     thread: thread::JoinHandle<io::Result<()>>,
     unsynced: Cell<u64>,
@@ -20,18 +20,17 @@ pub(super) struct WriteBack {
 impl WriteBack {
     /// Starts the thread for the file system of `directory`.
     pub(super) fn on(directory: &Path) -> io::Result<Self> {
-        // An open file only reports write errors that occur after it was opened.
-        let root = File::open(directory)?;
-        let thread_root = root.try_clone()?;
+        let tree = Arc::new(disks::Tree::open(directory)?);
+        let shared = tree.clone();
         let (requests, received) = bounded::<()>(1);
         let thread = thread::Builder::new().spawn(move || {
             for () in received {
-                syncfs(&thread_root)?;
+                shared.flush_early()?;
             }
             Ok(())
         })?;
         Ok(Self {
-            root,
+            tree,
             requests,
             thread,
             unsynced: Cell::new(0),
@@ -50,7 +49,6 @@ impl WriteBack {
         drop(self.requests);
         let result = self.thread.join();
         result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
-        // Faster than flushing each file.
-        Ok(syncfs(&self.root)?)
+        self.tree.flush()
     }
 }

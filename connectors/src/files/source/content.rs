@@ -1,22 +1,13 @@
 //! Reads file contents: opens files, finds holes, copies data, and detects concurrent changes.
 
-use std::{
-    fs::File,
-    io,
-    ops::Range,
-    os::{fd::AsFd, unix::fs::FileExt},
-    sync::Arc,
-};
+use std::{fs::File, io, ops::Range, sync::Arc};
 
 use protocol::manifest::WarningKind;
-use rustix::{
-    fs::{self, Advice, FileType, Mode, OFlags, SeekFrom},
-    io::Errno,
-};
 use snapshot::{
     disk::dirs::Root,
     writing::{Stopped, StreamWriter},
 };
+use system::{FileKind, Status, attributes, contents, files::FileExt};
 
 use super::{
     walk::{Entry, Meta},
@@ -34,8 +25,6 @@ use crate::{
 pub(super) const LARGE_SIZE_MIN: u64 = 1 << 20;
 /// Maximum size of the extended attributes of a file in bytes.
 const XATTRS_SIZE_MAX: usize = 512 << 10;
-/// Maximum size of one extended attribute, or of the list of names, in bytes, as in Linux.
-const XATTR_SIZE_MAX: usize = 64 << 10;
 
 /// Open file.
 pub(super) struct OpenFile {
@@ -48,11 +37,9 @@ pub(super) struct OpenFile {
 
 /// Opens a file. Returns `None` if it no longer exists.
 pub(super) fn open(root: &mut Root, entry: &Entry) -> io::Result<Option<OpenFile>> {
-    // Opening must not block if a FIFO has replaced the file.
-    let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let opened = root
         .parent(&entry.path)
-        .and_then(|(dir, name)| Ok(fs::openat(&*dir, name, flags, Mode::empty())?));
+        .and_then(|(dir, name)| Ok(dir.open_file(name)?));
     match opened {
         Ok(fd) => OpenFile::new(Arc::new(fd.into())).map(Some),
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -62,8 +49,8 @@ pub(super) fn open(root: &mut Root, entry: &Entry) -> io::Result<Option<OpenFile
 
 impl OpenFile {
     fn new(fd: Arc<GuardedFile>) -> io::Result<Self> {
-        let meta = Meta::of(&fs::fstat(&**fd)?);
-        if meta.file_type() != FileType::RegularFile {
+        let meta = Meta::of(&Status::of_file(&fd)?);
+        if meta.file_type() != FileKind::File {
             return Err(io::Error::other("it is no longer a file"));
         }
         let extents = extents(&fd, &meta);
@@ -88,7 +75,7 @@ impl OpenFile {
 /// Returns true if a file begins like an SQLite database.
 pub(super) fn is_sqlite(fd: &File) -> bool {
     let mut start = [0; SQLITE_MAGIC.len()];
-    rustix::io::pread(fd, &mut start, 0).is_ok() && start == *SQLITE_MAGIC
+    fd.read_at(&mut start, 0).is_ok() && start == *SQLITE_MAGIC
 }
 
 /// Returns the data between the holes of a file.
@@ -105,16 +92,16 @@ fn extents(fd: &File, meta: &Meta) -> Vec<Extent> {
             extents.push(rest);
             break;
         }
-        let start = match fs::seek(fd, SeekFrom::Data(at)) {
-            Ok(start) if start < size => start,
-            Ok(_) | Err(Errno::NXIO) => break,
+        let start = match contents::next_data(fd, at) {
+            Ok(Some(start)) if start < size => start,
+            Ok(_) => break,
             // The file system does not support holes.
             Err(_) => {
                 extents.push(rest);
                 break;
             }
         };
-        let end = fs::seek(fd, SeekFrom::Hole(start)).map_or(size, |end| end.min(size));
+        let end = contents::next_hole(fd, start).map_or(size, |end| end.min(size));
         if end <= start {
             // The file is changing. Read the rest as it is.
             extents.push(rest);
@@ -228,7 +215,7 @@ fn copy_extents(
     let mut left = extents.iter().map(|extent| extent.len).sum();
     let file: &File = &opened.fd;
     if opened.meta.size >= LARGE_SIZE_MIN {
-        let _only_faster = fs::fadvise(file, 0, None, Advice::Sequential);
+        contents::expect_sequential_reads(file);
     }
     let mut short = None;
     for extent in extents {
@@ -291,9 +278,9 @@ fn compare(opened: &OpenFile, file: &File, short: Option<u64>) -> CopyResult {
             before.size
         ));
     }
-    let after = match fs::fstat(file) {
+    let after = match Status::of_file(file) {
         Ok(stat) => Meta::of(&stat),
-        Err(cause) => return CopyResult::Failed(cause.into(), before.size),
+        Err(cause) => return CopyResult::Failed(cause, before.size),
     };
     let more = match file.read_at(&mut [0], before.size) {
         Ok(len) => len > 0,
@@ -312,20 +299,9 @@ fn compare(opened: &OpenFile, file: &File, short: Option<u64>) -> CopyResult {
 }
 
 /// Returns the extended attributes that are portable to other machines.
-pub(super) fn xattrs(
-    fd: &impl AsFd,
-    path: &[u8],
-    warnings: &mut Warnings,
-) -> Vec<(Vec<u8>, Vec<u8>)> {
+pub(super) fn xattrs(fd: &File, path: &[u8], warnings: &mut Warnings) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut xattrs = Vec::new();
-    let Ok(1..) = fs::flistxattr_query(fd) else {
-        // There are no attributes, or the file system does not support them.
-        return xattrs;
-    };
-    let mut list = vec![0; XATTR_SIZE_MAX];
-    let len = fs::flistxattr(fd, &mut list[..]).unwrap_or(0);
-    let mut names: Vec<&[u8]> = list[..len].split(|&b| b == 0).collect();
-    names.sort_unstable();
+    let names = attributes::extended_names(fd);
     let mut size = 0;
     if names.iter().any(|name| name.starts_with(b"trusted.")) {
         warnings.add(
@@ -335,8 +311,7 @@ pub(super) fn xattrs(
         );
     }
     for name in names.into_iter().filter(|name| is_portable(name)) {
-        let mut value = vec![0; XATTR_SIZE_MAX];
-        let Ok(len) = fs::fgetxattr(fd, name, &mut value[..]) else {
+        let Ok(value) = attributes::extended(fd, &name) else {
             warnings.add(
                 WarningKind::Other,
                 path,
@@ -344,7 +319,7 @@ pub(super) fn xattrs(
             );
             continue;
         };
-        size += name.len() + len;
+        size += name.len() + value.len();
         if size > XATTRS_SIZE_MAX {
             warnings.add(
                 WarningKind::Other,
@@ -353,8 +328,7 @@ pub(super) fn xattrs(
             );
             break;
         }
-        value.truncate(len);
-        xattrs.push((name.to_vec(), value));
+        xattrs.push((name, value));
     }
     xattrs
 }

@@ -365,7 +365,7 @@ impl<'a> Archiver<'a> {
         let opened = self
             .root
             .parent(&entry.path)
-            .and_then(|(dir, name)| snapshot::disk::dirs::open_list(&dir, name));
+            .and_then(|(dir, name)| Ok(dir.enter_to_list(name)?.into_file()?));
         match opened {
             Ok(fd) => content::xattrs(&fd, &entry.path, &mut self.warnings),
             // The walk has already reported that the directory cannot be read.
@@ -489,7 +489,7 @@ impl<'a> Archiver<'a> {
     }
 
     fn write_file_header(&mut self, entry: &Entry, opened: &OpenFile) -> Result<(), SourceError> {
-        let xattrs = content::xattrs(&**opened.fd, &entry.path, &mut self.warnings);
+        let xattrs = content::xattrs(&opened.fd, &entry.path, &mut self.warnings);
         let sparse = opened.is_sparse().then_some(Sparse {
             extents: &opened.extents,
             real_size: opened.meta.size,

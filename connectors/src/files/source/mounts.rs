@@ -1,11 +1,11 @@
 //! Measures the files of a tree, and of each disk that is mounted in it, so that a later export notices if a disk is missing.
 
-use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
+use std::path::Path;
 
-use rustix::fs::{self, AtFlags, StatxAttributes, StatxFlags};
 use snapshot::catalog::series::{FileSizes, Mount, MountState};
+use system::{Placement, Status, disks, names};
 
-use super::walk::{Entry, Kind, Meta};
+use super::walk::{Entry, Kind};
 use crate::files::archive::BLOCK_SIZE;
 
 /// Maximum number of mount points to measure in one tree.
@@ -63,7 +63,7 @@ impl Mounts {
                     .saturating_add(BLOCK_SIZE as u64);
             }
         } else if !entry.path.is_empty() {
-            self.enter(&root.join(OsStr::from_bytes(&entry.path)), entry);
+            self.enter(&root.join(names::os_str(&entry.path)), entry);
         }
     }
 
@@ -98,23 +98,20 @@ fn state(directory: &Path, device: u64) -> MountState {
     if !is_mount_point(directory, device) {
         return MountState::Unmounted;
     }
-    // The field is signed on some architectures, but the types have 32 bits.
-    match fs::statfs(directory).map(|found| found.f_type as u32) {
-        Ok(kind) if VIEWS.contains(&kind) => MountState::Unmounted,
-        Ok(kind) if IN_MEMORY.contains(&kind) => MountState::Memory,
+    match disks::kind(directory) {
+        Some(kind) if VIEWS.contains(&kind) => MountState::Unmounted,
+        Some(kind) if IN_MEMORY.contains(&kind) => MountState::Memory,
         _ => MountState::Disk,
     }
 }
 
 fn is_mount_point(directory: &Path, device: u64) -> bool {
-    let flags = AtFlags::SYMLINK_NOFOLLOW | AtFlags::NO_AUTOMOUNT | AtFlags::STATX_DONT_SYNC;
-    let root = StatxAttributes::MOUNT_ROOT;
-    match fs::statx(fs::CWD, directory, flags, StatxFlags::empty()) {
-        Ok(found) if found.stx_attributes_mask.contains(root) => {
-            found.stx_attributes.contains(root)
-        }
-        // Before Linux 5.8. This misses bind mounts from the same disk.
-        _ => (directory.parent().and_then(|parent| fs::stat(parent).ok()))
-            .is_some_and(|parent| Meta::of(&parent).dev != device),
+    match Placement::of(directory).map(|found| found.is_mount_root) {
+        Ok(Some(is_root)) => is_root,
+        // This misses bind mounts from the same disk.
+        _ => (directory
+            .parent()
+            .and_then(|parent| Status::of(parent).ok()))
+        .is_some_and(|parent| parent.device != device),
     }
 }

@@ -18,6 +18,7 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{SnapshotWriter, StreamDecl, recovery_file},
 };
+use system::users;
 use tar::EntryType;
 
 use super::{header::EntryHeader, name_in_tar, seconds, walk::Meta};
@@ -68,8 +69,8 @@ impl StdinSource {
             ino: 0,
             nlink: 1,
             mode: MODE,
-            uid: rustix::process::getuid().as_raw(),
-            gid: rustix::process::getgid().as_raw(),
+            uid: users::real_ids().0,
+            gid: users::real_ids().1,
             size,
             allocated: size,
             mtime,

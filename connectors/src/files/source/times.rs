@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, fs::File};
 
-use rustix::fs;
+use system::disks;
 
 use super::walk::Meta;
 
@@ -72,7 +72,7 @@ impl FileSystems {
         if !found.is_reliable || meta.ctime.seconds.saturating_add(WRITEBACK_SECONDS) < now {
             return found.is_reliable;
         }
-        let flush = || fs::syncfs(file).map_or(i64::MIN, |()| now);
+        let flush = || disks::flush_around(file).map_or(i64::MIN, |()| now);
         meta.ctime.seconds.saturating_add(RACY_SECONDS) < *found.flushed.get_or_insert_with(flush)
     }
 }
@@ -84,6 +84,5 @@ pub(super) fn is_racy(meta: &Meta, now: i64) -> bool {
 }
 
 fn is_reliable(file: &File) -> bool {
-    // The field is signed, and has 32 bits on some architectures.
-    fs::fstatfs(file).is_ok_and(|found| RELIABLE_TYPES.contains(&(found.f_type as u32)))
+    disks::kind_of_file(file).is_some_and(|kind| RELIABLE_TYPES.contains(&kind))
 }

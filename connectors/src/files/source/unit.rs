@@ -1,6 +1,6 @@
 //! Divides a tree into units, and computes their keys.
 
-use std::{os::unix::ffi::OsStrExt, path::Path};
+use std::path::Path;
 
 use super::walk::{Entry, Kind};
 use crate::files::archive::{BLOCK_SIZE, owners::Owners};
@@ -54,7 +54,7 @@ impl Group {
 /// Device numbers are left out, because they can change with each mount. Files of different file systems differ by
 /// their absolute path. If another file takes the place of one, its inode or change time differs.
 pub(super) fn key(root: &Path, entries: &[Entry], owners: &Owners, trusts_times: bool) -> [u8; 32] {
-    let root = root.as_os_str().as_bytes();
+    let root = root.as_os_str().as_encoded_bytes();
     let mut bytes = Vec::with_capacity(root.len() + entries.len() * 160);
     bytes.extend_from_slice(&(root.len() as u64).to_le_bytes());
     bytes.extend_from_slice(root);

@@ -1,19 +1,13 @@
 //! Visits the entries of a tree in order, and reads their metadata.
 
-use std::{
-    collections::HashMap,
-    io,
-    os::{fd::OwnedFd, unix::fs::MetadataExt},
-    path::Path,
-    rc::Rc,
-};
+use std::{collections::HashMap, io, path::Path, rc::Rc};
 
 use protocol::manifest::WarningKind;
-use rustix::fs::{self, AtFlags, FileType, Stat};
 use snapshot::{
-    disk::dirs::{Root, join, names, open_list},
+    disk::dirs::{Root, join},
     source::SourceError,
 };
+use system::{Directory, FileKind, OsError, Status, Time};
 
 use super::{own_mounts, warnings::Warnings};
 use crate::files::{
@@ -77,34 +71,24 @@ impl Entry {
 }
 
 impl Meta {
-    #[expect(
-        clippy::useless_conversion,
-        reason = "the types of the fields differ between architectures"
-    )]
-    pub(super) fn of(stat: &Stat) -> Self {
-        let nanos = |nanos| u32::try_from(nanos).unwrap_or(0);
+    pub(super) fn of(found: &Status) -> Self {
+        let time = |Time { seconds, nanos }| Timestamp { seconds, nanos };
         Self {
-            dev: stat.st_dev.into(),
-            ino: stat.st_ino.into(),
-            nlink: stat.st_nlink.into(),
-            mode: stat.st_mode,
-            uid: stat.st_uid,
-            gid: stat.st_gid,
-            size: u64::try_from(stat.st_size).unwrap_or(0),
-            allocated: u64::try_from(stat.st_blocks).unwrap_or(0) * 512,
-            mtime: Timestamp {
-                seconds: stat.st_mtime.into(),
-                nanos: nanos(stat.st_mtime_nsec),
-            },
-            ctime: Timestamp {
-                seconds: stat.st_ctime.into(),
-                nanos: nanos(stat.st_ctime_nsec),
-            },
+            dev: found.device,
+            ino: found.inode,
+            nlink: found.links,
+            mode: found.mode,
+            uid: found.user,
+            gid: found.group,
+            size: found.size,
+            allocated: found.allocated,
+            mtime: time(found.modified),
+            ctime: time(found.changed),
         }
     }
 
-    pub(super) fn file_type(&self) -> FileType {
-        FileType::from_raw_mode(self.mode)
+    pub(super) fn file_type(&self) -> FileKind {
+        FileKind::of_mode(self.mode)
     }
 }
 
@@ -128,7 +112,7 @@ pub(super) struct Walk<'a> {
 
 struct Level {
     path: Vec<u8>,
-    fd: Option<Rc<OwnedFd>>,
+    fd: Option<Rc<Directory>>,
     names: std::vec::IntoIter<Box<[u8]>>,
 }
 
@@ -140,10 +124,7 @@ impl<'a> Walk<'a> {
         home: Option<&Path>,
         rules: &'a FileRules,
     ) -> io::Result<Self> {
-        let identity = |path| {
-            let metadata = std::fs::metadata(path).ok()?;
-            Some((metadata.dev(), metadata.ino()))
-        };
+        let identity = |path| Some(Status::of(path).ok()?.id());
         let mut walk = Self {
             root: crate::roots::open_directory(root)?,
             rules,
@@ -193,7 +174,7 @@ impl<'a> Walk<'a> {
             let entry = match dir {
                 // The tar needs room for `./` and a trailing slash.
                 Ok(_) if path.len() > PATH_SIZE_MAX - 3 => {
-                    warnings.add_unreadable(&path, rustix::io::Errno::NAMETOOLONG.into())?;
+                    warnings.add_unreadable(&path, OsError::NAME_TOO_LONG.into())?;
                     None
                 }
                 Ok(dir) => self.read_entry(&dir, &name, path, warnings)?,
@@ -211,17 +192,17 @@ impl<'a> Walk<'a> {
 
     fn read_entry(
         &mut self,
-        dir: &OwnedFd,
+        dir: &Directory,
         name: &[u8],
         path: Vec<u8>,
         warnings: &mut Warnings,
     ) -> Result<Option<Entry>, SourceError> {
-        let meta = match fs::statat(dir, name, AtFlags::SYMLINK_NOFOLLOW) {
+        let meta = match dir.status(name) {
             Ok(stat) => Meta::of(&stat),
             // The file was deleted after its directory was read. Treat it as if it had never existed.
-            Err(rustix::io::Errno::NOENT) => return Ok(None),
+            Err(OsError::NOT_FOUND) => return Ok(None),
             // The list reports its paths that do not exist.
-            Err(rustix::io::Errno::NAMETOOLONG) if self.rules.only.is_some() => return Ok(None),
+            Err(OsError::NAME_TOO_LONG) if self.rules.only.is_some() => return Ok(None),
             Err(cause) => return warnings.add_unreadable(&path, cause.into()).map(|()| None),
         };
         let is_on_other_device = *self.device.get_or_insert(meta.dev) != meta.dev;
@@ -231,8 +212,8 @@ impl<'a> Walk<'a> {
             return Ok(None);
         }
         let kind = match meta.file_type() {
-            FileType::Directory if is_foreign => Kind::Directory,
-            FileType::Directory => {
+            FileKind::Directory if is_foreign => Kind::Directory,
+            FileKind::Directory => {
                 if self.is_home(meta.dev, meta.ino) {
                     warnings.add(
                         WarningKind::Other,
@@ -250,13 +231,13 @@ impl<'a> Walk<'a> {
                 }
                 Kind::Directory
             }
-            FileType::RegularFile => self.file_kind(&path, &meta),
-            FileType::Symlink => match fs::readlinkat(dir, name, Vec::new()) {
-                Ok(target) => Kind::Symlink(target.into_bytes()),
+            FileKind::File => self.file_kind(&path, &meta),
+            FileKind::Symlink => match dir.read_link(name) {
+                Ok(target) => Kind::Symlink(target),
                 Err(cause) => return warnings.add_unreadable(&path, cause.into()).map(|()| None),
             },
-            FileType::Fifo => Kind::Fifo,
-            FileType::Socket => {
+            FileKind::Fifo => Kind::Fifo,
+            FileKind::Socket => {
                 warnings.add(WarningKind::Other, &path, "is a socket, and is left out");
                 return Ok(None);
             }
@@ -293,15 +274,15 @@ impl<'a> Walk<'a> {
 
     fn is_excluded(&self, path: &[u8], meta: &Meta, is_foreign: bool) -> bool {
         let file_type = meta.file_type();
-        let is_directory = file_type == FileType::Directory;
-        let is_file = file_type == FileType::RegularFile;
+        let is_directory = file_type == FileKind::Directory;
+        let is_file = file_type == FileKind::File;
         self.rules.excludes_path(path, is_directory)
             || (is_foreign && !is_directory)
             || (is_file && self.rules.excludes_size(meta.size))
     }
 
     /// Returns the suffix of a side file that is not empty. Only checks the name.
-    fn side_file(&self, dir: &OwnedFd, name: &[u8]) -> Option<&'static str> {
+    fn side_file(&self, dir: &Directory, name: &[u8]) -> Option<&'static str> {
         // The names are sorted, so a side file comes after its database.
         let listed = self.levels.last()?.names.as_slice();
         SIDE_FILES.into_iter().find(|ending| {
@@ -312,17 +293,18 @@ impl<'a> Walk<'a> {
                     .binary_search_by(|name| (**name).cmp(&side_file))
                     .is_ok();
             exists
-                && fs::statat(dir, &side_file, AtFlags::SYMLINK_NOFOLLOW)
-                    .is_ok_and(|stat| stat.st_size > 0 && Meta::of(&stat).file_type().is_file())
+                && dir
+                    .status(&side_file)
+                    .is_ok_and(|found| found.size > 0 && found.kind() == FileKind::File)
         })
     }
 
-    fn descend(&mut self, dir: &OwnedFd, name: &[u8], path: &[u8]) -> io::Result<()> {
-        let fd = open_list(dir, name)?;
+    fn descend(&mut self, dir: &Directory, name: &[u8], path: &[u8]) -> io::Result<()> {
+        let fd = dir.enter_to_list(name)?;
         // Each of many tenants lists a few files of one large directory.
         let mut names = match &self.rules.only {
             Some(list) if !list.contains(path) => list.names_in(path),
-            _ => names(&fd)?,
+            _ => fd.names()?,
         };
         if !path.is_empty() {
             self.rules.retain_names(&fd, &mut names);

@@ -1,9 +1,7 @@
 //! Collects warnings about files that cannot be exported completely, or fails the export.
 
 use std::{
-    ffi::OsStr,
     io,
-    os::unix::ffi::OsStrExt,
     path::{Path, PathBuf},
 };
 
@@ -12,6 +10,7 @@ use snapshot::{
     disk::{dirs::split, names::name_text},
     source::SourceError,
 };
+use system::{OsError, names};
 
 /// Maximum number of warnings to keep about unreadable entries, and about others. Further ones are only counted.
 const WARNINGS_MAX: usize = 1000;
@@ -65,8 +64,8 @@ impl Warnings {
         cause: io::Error,
     ) -> Result<(), SourceError> {
         let what = format!("cannot be read, and is left out: {cause}");
-        let kind = match rustix::io::Errno::from_io_error(&cause) {
-            Some(rustix::io::Errno::ACCESS) => WarningKind::Denied,
+        let kind = match OsError::of(&cause) {
+            Some(OsError::DENIED) => WarningKind::Denied,
             _ => WarningKind::Unreadable,
         };
         self.add_or_fail(kind, path, cause, &what)
@@ -102,7 +101,7 @@ impl Warnings {
         }
         let path = match path {
             b"" => self.root.clone(),
-            path => self.root.join(OsStr::from_bytes(path)),
+            path => self.root.join(names::os_str(path)),
         };
         Err(SourceError::Io { path, cause })
     }

@@ -2,10 +2,10 @@
 
 use std::{
     fs, io,
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
+use system::Status;
 use zeroize::Zeroizing;
 
 use super::{Environment, expanded, parameters::Parameters};
@@ -193,7 +193,7 @@ fn content(path: &Path) -> io::Result<Zeroizing<String>> {
     let metadata = fs::metadata(path)?;
     match metadata.is_file() {
         false => Err(io::Error::other("it is not a regular file")),
-        true if metadata.permissions().mode() & 0o002 != 0 => Err(io::Error::other(
+        true if Status::from(&metadata).mode & 0o002 != 0 => Err(io::Error::other(
             "every user can change it; set its mode to 0600",
         )),
         true => protocol::text::read(fs::File::open(path)?, SIZE_MAX),

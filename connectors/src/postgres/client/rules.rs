@@ -1,5 +1,7 @@
 //! Conditions that a login must meet: `require_auth`, `channel_binding`, `requirepeer` and `gssencmode`.
 
+use system::sockets;
+
 use crate::postgres::{
     address::{Parameters, describe},
     endpoint::user_name,
@@ -81,8 +83,7 @@ impl LoginRules {
         let Some(wanted) = &self.peer else {
             return Ok(());
         };
-        let peer = rustix::net::sockopt::socket_peercred(transport.socket());
-        let uid = peer.map_err(std::io::Error::from)?.uid.as_raw();
+        let uid = sockets::peer_user(transport.socket())?;
         match user_name(uid).unwrap_or_else(|| uid.to_string()) {
             name if name == *wanted => Ok(()),
             name => Err(Failure::new(

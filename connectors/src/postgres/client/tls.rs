@@ -2,7 +2,6 @@
 
 use std::{
     fs, io,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -20,6 +19,7 @@ use rustls::{
     version::{TLS12, TLS13},
 };
 use secrecy::SecretString;
+use system::Status;
 use zeroize::Zeroizing;
 
 use crate::{
@@ -227,9 +227,9 @@ impl TlsSettings {
         })?;
         let unusable =
             |cause: &dyn std::fmt::Display| Failure::from(unreadable(path, "key", cause));
-        let metadata = fs::metadata(path).map_err(|error| unusable(&error))?;
-        let forbidden = if metadata.uid() == 0 { 0o037 } else { 0o077 };
-        if metadata.mode() & forbidden != 0 {
+        let metadata = Status::of(path).map_err(|error| unusable(&error))?;
+        let forbidden = if metadata.user == 0 { 0o037 } else { 0o077 };
+        if metadata.mode & forbidden != 0 {
             return Err(unusable(&"other users can access it").with_hint("set its mode to 0600"));
         }
         let bytes = Zeroizing::new(fs::read(path).map_err(|error| unusable(&error))?);

@@ -8,6 +8,7 @@ use std::{
 };
 
 use secrecy::SecretString;
+use system::users;
 
 use super::{
     address::{Environment, Parameters, describe},
@@ -100,7 +101,7 @@ impl Endpoint {
         let variable = |name: &str| environment(name).filter(|value| !value.is_empty());
         let text = |key: &str| given.text(key).map(str::to_owned);
         let user = text("user")
-            .or_else(|| user_name(rustix::process::geteuid().as_raw()))
+            .or_else(|| user_name(users::id()))
             .or_else(|| variable("USER"))
             .ok_or_else(|| {
                 Failure::new("the address has no user", "write USER@ before the host")

@@ -5,19 +5,12 @@
 //! outside of its transaction, cannot stay in a pooled connection.
 
 use std::{
-    fs::File,
     io::{self, Read, Write},
-    os::{
-        fd::AsRawFd,
-        unix::{
-            fs::PermissionsExt,
-            net::{UnixListener, UnixStream},
-        },
-    },
     process::Command,
+    time::Duration,
 };
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use system::{access, processes, sockets};
 use tempfile::TempDir;
 
 use crate::postgres::{
@@ -33,14 +26,11 @@ const PATH_LEN_MAX: usize = 107;
 const MESSAGE_SIZE_MAX: usize = 64 << 20;
 /// Number of bytes of an answer to collect before writing.
 const BUFFER_SIZE: usize = 64 << 10;
-const POLL_INTERVAL: Timespec = Timespec {
-    tv_sec: 0,
-    tv_nsec: 50_000_000,
-};
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const PREPARED: &str = "SELECT name FROM pg_catalog.pg_prepared_statements WHERE from_sql";
 
 pub(super) struct Relay {
-    listener: UnixListener,
+    listener: sockets::Listener,
     directory: TempDir,
     /// True if the path of the directory is too long for a socket.
     is_deep: bool,
@@ -48,6 +38,12 @@ pub(super) struct Relay {
 
 impl Relay {
     pub(super) fn open() -> Result<Self, Failure> {
+        if !sockets::SERVE_OTHER_PROGRAMS {
+            return Err(Failure::new(
+                "reading the schema of a PostgreSQL database needs Linux",
+                "run this command on Linux",
+            ));
+        }
         Self::listen().map_err(|error| {
             let directory = std::env::temp_dir();
             Failure::new(
@@ -61,19 +57,12 @@ impl Relay {
     }
 
     fn listen() -> io::Result<Self> {
-        let directory = tempfile::Builder::new()
-            .permissions(PermissionsExt::from_mode(0o700))
-            .tempdir_in(std::path::absolute(std::env::temp_dir())?)?;
+        let parent = std::path::absolute(std::env::temp_dir())?;
+        let directory = access::private_temporary_directory(".tmp", &parent)?;
         let path = directory.path().join(SOCKET);
         // For libpq, a comma separates hosts.
         let is_deep = path.as_os_str().len() > PATH_LEN_MAX || path.to_string_lossy().contains(',');
-        let listener = match is_deep {
-            true => {
-                let opened = File::open(directory.path())?;
-                UnixListener::bind(format!("/proc/self/fd/{}/{SOCKET}", opened.as_raw_fd()))?
-            }
-            false => UnixListener::bind(path)?,
-        };
+        let listener = sockets::Address::new(directory.path(), SOCKET)?.bind()?;
         Ok(Self {
             listener,
             directory,
@@ -85,7 +74,9 @@ impl Relay {
     pub(super) fn direct(&self, command: &mut Command) {
         let path = self.directory.path();
         match self.is_deep {
-            true => command.current_dir(path).env("PGHOST", "/proc/self/cwd"),
+            true => command
+                .current_dir(path)
+                .env("PGHOST", processes::WORKING_DIRECTORY),
             false => command.env("PGHOST", path),
         };
         command
@@ -104,13 +95,12 @@ impl Relay {
         client: &mut Client,
         has_ended: &dyn Fn() -> bool,
     ) -> Result<Result<(), Failure>, Failure> {
-        let waiting = &mut [PollFd::new(&self.listener, PollFlags::IN)];
-        while !poll(waiting, Some(&POLL_INTERVAL)).is_ok_and(|ready| ready > 0) {
+        while !sockets::waiting::is_readable(&self.listener, POLL_INTERVAL) {
             if has_ended() {
                 return Ok(Ok(()));
             }
         }
-        let (mut program, _) = self.listener.accept()?;
+        let mut program = self.listener.accept()?;
         let known: Vec<String> = client.values(&format!("SAVEPOINT dump; {PREPARED}"))?;
         let mut outcome = Ok(());
         let mut is_open = greet(&mut program, client).is_ok();
@@ -143,7 +133,7 @@ impl Relay {
 }
 
 /// Accepts the login of the program, and tells it the settings of the session.
-fn greet(program: &mut UnixStream, client: &Client) -> io::Result<()> {
+fn greet(program: &mut sockets::Stream, client: &Client) -> io::Result<()> {
     read_body(program)?;
     let mut answer = Vec::new();
     frame(b'R', &[&[0; 4]], &mut answer);
@@ -156,14 +146,14 @@ fn greet(program: &mut UnixStream, client: &Client) -> io::Result<()> {
 }
 
 /// Returns `None` for any other message, such as the last one.
-fn read_query(program: &mut UnixStream) -> io::Result<Option<Vec<u8>>> {
+fn read_query(program: &mut sockets::Stream) -> io::Result<Option<Vec<u8>>> {
     let mut kind = [0];
     program.read_exact(&mut kind)?;
     let mut query = read_body(program)?;
     Ok((kind == *b"Q" && query.pop() == Some(0)).then_some(query))
 }
 
-fn read_body(program: &mut UnixStream) -> io::Result<Vec<u8>> {
+fn read_body(program: &mut sockets::Stream) -> io::Result<Vec<u8>> {
     let mut size = [0; 4];
     program.read_exact(&mut size)?;
     let len = (u32::from_be_bytes(size) as usize).checked_sub(size.len());

@@ -2,9 +2,7 @@
 
 use snapshot::target::Deletion;
 use std::{
-    fs::{self, File, Permissions},
-    io,
-    os::unix::fs::PermissionsExt,
+    fs, io,
     path::{Path, PathBuf},
 };
 
@@ -15,6 +13,7 @@ use snapshot::{
     },
     target::{Existing, TargetError},
 };
+use system::{access, files};
 use tempfile::TempPath;
 
 use super::{error::failed, size::pragma};
@@ -140,12 +139,13 @@ impl DatabaseLocation {
             .map_err(TargetError::unwritable(&path))?;
         let staging = StagingDirectory::create(directory(&path), "import")
             .map_err(TargetError::unwritable(&path))?;
-        let file = tempfile::Builder::new()
-            .suffix(".sqlite")
-            .permissions(permissions(&path))
-            .tempfile_in(staging.path())
-            .map_err(TargetError::unwritable(&path))?
-            .into_temp_path();
+        let file = access::temporary_file(
+            tempfile::Builder::new().suffix(".sqlite"),
+            staging.path(),
+            permissions(&path),
+        )
+        .map_err(TargetError::unwritable(&path))?
+        .into_temp_path();
         let connection = open(&file).and_then(|connection| {
             connection.execute_batch(
                 "PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF",
@@ -183,23 +183,25 @@ impl DatabaseLocation {
             return Ok(());
         };
         let io = TargetError::unwritable(&path);
-        File::open(&file).and_then(|f| f.sync_all()).map_err(io)?;
+        files::open_to_sync(&file)
+            .and_then(|f| f.sync_all())
+            .map_err(io)?;
         // Lock the old database until the new file is in place, so that nobody writes to it in between.
-        let _old = match found {
+        let old = match found {
             ExistingFile::Database | ExistingFile::EmptyDatabase => {
                 Some(lock_exclusively(&path).map_err(failed(&path))?)
             }
             _ => None,
         };
+        // Elsewhere, the system itself refuses to replace a database that anybody has open.
+        let _old = old.filter(|_| files::ARE_REPLACED_WHILE_OPEN);
         remove_side_files(&path).map_err(io)?;
         let placed = match found {
             ExistingFile::Missing => durable_file::persist_new(file, &path),
-            _ => file.persist(&path).map_err(io::Error::from),
+            _ => files::persist(file, &path),
         };
         placed.map_err(io)?;
-        File::open(directory(&path))
-            .and_then(|directory| directory.sync_all())
-            .map_err(io)
+        files::sync_directory(directory(&path)).map_err(io)
     }
 }
 
@@ -309,8 +311,8 @@ fn side_files(path: &Path) -> impl Iterator<Item = PathBuf> {
 }
 
 /// Returns the permissions of the replaced file, or the default for new databases.
-fn permissions(path: &Path) -> Permissions {
-    fs::metadata(path).map_or_else(|_| Permissions::from_mode(0o644), |m| m.permissions())
+fn permissions(path: &Path) -> u32 {
+    access::mode(path).unwrap_or(0o644)
 }
 
 fn directory(path: &Path) -> &Path {

@@ -8,6 +8,7 @@ use std::{fs, path::Path};
 
 use protocol::manifest::{StreamKind, StreamMeta};
 use rusqlite::{Connection, ErrorCode, limits::Limit};
+use system::disks;
 use tables::rows::memory;
 
 use super::location::{CACHE_SIZE, DatabaseLocation};
@@ -171,7 +172,7 @@ pub(super) fn limit_programs(connection: &Connection) -> rusqlite::Result<()> {
 
 /// Returns the free space in the file system of a file in bytes, or 0 if it is unknown.
 fn free_space(path: &Path) -> u64 {
-    rustix::fs::statvfs(path).map_or(0, |found| found.f_bavail * found.f_frsize)
+    disks::space(path).map_or(0, |space| space.available)
 }
 
 pub(super) fn pragma(connection: &Connection, pragma: &str) -> rusqlite::Result<u64> {

@@ -1,16 +1,18 @@
 //! Files in a directory.
 
 use std::{
-    fs::{self, File, Metadata},
+    fs::{self, Metadata},
     io::{self, ErrorKind, Write},
     ops::Range,
-    os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
 };
 
 use bytes::Bytes;
 use libp2p_identity::PeerId;
-use rustix::fs::{Advice, Mode, OFlags};
+use system::{
+    OsError, Status, contents,
+    files::{self, FileExt},
+};
 
 use super::{FILES_MAX, Listing, Stamp, StorageError};
 use crate::meter::{Meter, SLICE_SIZE};
@@ -44,7 +46,7 @@ impl Directory {
         match fs::create_dir(parent) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
             created => created
-                .and_then(|()| File::open(parent.join(".."))?.sync_all())
+                .and_then(|()| files::sync_directory(parent.join("..")))
                 .map_err(failed)?,
         }
         let temporary = temporary_name(&path);
@@ -59,12 +61,10 @@ impl Directory {
             file.as_file_mut().write_all(slice).map_err(failed)?;
         }
         file.as_file().sync_all().map_err(failed)?;
-        // Checks must read the disk, and not the cache. This is only advice, so errors do not matter.
-        let _ = rustix::fs::fadvise(file.as_file(), 0, None, Advice::DontNeed);
-        file.persist(&path).map_err(|error| failed(error.error))?;
-        File::open(parent)
-            .and_then(|parent| parent.sync_all())
-            .map_err(failed)?;
+        // Checks must read the disk, and not the cache.
+        contents::drop_cached(file.as_file());
+        files::persist(file.into_temp_path(), &path).map_err(failed)?;
+        files::sync_directory(parent).map_err(failed)?;
         let written = self
             .head(name)?
             .filter(|stamp| stamp.size == bytes.len() as u64);
@@ -75,8 +75,7 @@ impl Directory {
         let path = self.root.join(name);
         let read = || {
             // A pipe in the place of the file must not block the program.
-            let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
-            let file = File::from(rustix::fs::open(&path, flags, Mode::empty())?);
+            let file = files::open_without_waiting(&path)?;
             let mut bytes = vec![0; (range.end - range.start) as usize];
             file.read_exact_at(&mut bytes, range.start)
                 .map(|()| Some(bytes.into()))
@@ -153,7 +152,7 @@ impl Directory {
         let delete = || {
             remove(&path.with_file_name(temporary_name(&path)))?;
             match remove(&path)? {
-                true => File::open(path.parent().unwrap_or(&self.root))?.sync_all(),
+                true => files::sync_directory(path.parent().unwrap_or(&self.root)),
                 false => Ok(()),
             }
         };
@@ -211,9 +210,10 @@ fn remove(path: &Path) -> io::Result<bool> {
 }
 
 fn stamp(metadata: &Metadata) -> Option<Stamp> {
+    let modified = Status::from(metadata).modified;
     metadata.is_file().then(|| Stamp {
         size: metadata.len(),
-        etag: Some(format!("{}.{}", metadata.mtime(), metadata.mtime_nsec())),
+        etag: Some(format!("{}.{}", modified.seconds, modified.nanos)),
         changed: metadata
             .modified()
             .ok()
@@ -228,7 +228,7 @@ fn is_lost(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         NotFound | UnexpectedEof | IsADirectory | NotADirectory | NotSeekable
-    ) || error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
+    ) || OsError::DEVICE.is(error)
 }
 
 fn io_error(verb: &'static str, path: &Path, cause: io::Error) -> StorageError {

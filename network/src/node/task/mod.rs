@@ -40,6 +40,7 @@ use providers::Provided;
 use reservations::Reservations;
 pub use reservations::relay_of;
 
+use super::Listen;
 use super::{
     Command, Handle, NodeError, NodeOptions, PeerStatus, Status,
     behaviour::{Behaviour, BehaviourEvent, PUBLIC_DHT, SOUVERAIN_DHT},
@@ -118,7 +119,8 @@ pub async fn start(
         log_commands,
         incoming,
     };
-    task.listen(listen).await?;
+    task.listen(listen, matches!(options.listen, Listen::Loopback))
+        .await?;
     if options.relay {
         // A relay needs an external address: without one, it cannot offer reservations.
         let reached: Vec<Multiaddr> = task.swarm.listeners().cloned().collect();
@@ -178,25 +180,36 @@ struct Peer {
 
 impl Task {
     /// Starts the listeners, and waits until each has an address. A relay that is down is no error: it may return.
-    async fn listen(&mut self, addresses: Vec<Multiaddr>) -> Result<(), NodeError> {
+    ///
+    /// Of the default addresses, that of QUIC is left out if the system refuses its socket.
+    async fn listen(
+        &mut self,
+        addresses: Vec<Multiaddr>,
+        are_default: bool,
+    ) -> Result<(), NodeError> {
         let mut awaited: HashMap<ListenerId, Multiaddr> = HashMap::new();
         for address in addresses {
             if self.reservations.add_spare(&address) {
                 continue;
             }
-            let id = self
-                .swarm
-                .listen_on(address.clone())
-                .map_err(|error| NodeError::Listen {
-                    address: address.clone(),
-                    cause: match error {
-                        TransportError::Other(cause) => cause,
-                        TransportError::MultiaddrNotSupported(_) => io::Error::new(
-                            io::ErrorKind::Unsupported,
-                            "this type of address is not supported",
-                        ),
-                    },
-                })?;
+            let listening = self.swarm.listen_on(address.clone());
+            if let Err(error) = &listening
+                && are_default
+                && super::quic::is_quic(&address)
+            {
+                tracing::info!(?error, "listens without QUIC");
+                continue;
+            }
+            let id = listening.map_err(|error| NodeError::Listen {
+                address: address.clone(),
+                cause: match error {
+                    TransportError::Other(cause) => cause,
+                    TransportError::MultiaddrNotSupported(_) => io::Error::new(
+                        io::ErrorKind::Unsupported,
+                        "this type of address is not supported",
+                    ),
+                },
+            })?;
             self.reservations.add(id, &address);
             awaited.insert(id, address);
         }

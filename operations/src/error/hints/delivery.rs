@@ -28,7 +28,7 @@ impl Explain for DeliveryError {
             Self::Io { cause, .. } => cause.advice(),
             Self::Ticket(TicketError::LaterVersion) => failed(LATER_VERSION),
             Self::Ticket(_) => usage(
-                "pass the whole output of `souverain tenant invite`, as in `souverain subscribe - < ticket`",
+                "pass the whole output of `souverain tenant invite`, as in `souverain subscribe TICKET_FILE`",
             ),
             Self::Damaged(_) => failed("correct the file, or restore it from a backup"),
             Self::NotAllowed { hint, .. } => failed(*hint),

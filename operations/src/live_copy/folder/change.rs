@@ -11,7 +11,7 @@ use std::{
 
 use connectors::live::Stamp;
 use delivery::live_copy::inventory::{Entry, FILES_MAX, Files, Inventory, InventoryKey};
-use snapshot::disk::dirs::join;
+use snapshot::disk::{dirs::join, substitutes::folded};
 
 use super::{
     INVENTORY, OWN, STAMP,
@@ -133,8 +133,11 @@ impl<'a> Change<'a> {
         self.numbers
             .keys()
             .try_for_each(|path| self.check_place(path))?;
+        // Before any change, so that the folder keeps a whole delivery while a file of it is open.
+        (self.numbers.keys().chain(self.unwanted.keys()))
+            .try_for_each(|path| directory.wait_until_replaceable(path))?;
         if self.numbers.len() > SINGLE_SYNCS_MAX {
-            directory.sync_file_system()?;
+            directory.sync_all_files(OWN.as_bytes())?;
         }
         self.inventory.header.as_of = None;
         self.inventory.unsure.extend(self.unwanted.clone());
@@ -237,12 +240,11 @@ impl<'a> Change<'a> {
 
     /// Returns true if a path is another spelling of an unwanted file, on a file system that ignores case.
     fn is_renamed(&self, path: &[u8]) -> Result<bool, Error> {
-        let fold = |path: &[u8]| String::from_utf8_lossy(path).to_lowercase();
         let hash = self.directory.hash(path)?;
         Ok(self
             .unwanted
             .iter()
-            .any(|(old, entry)| hash == Some(entry.hash) && fold(old) == fold(path)))
+            .any(|(old, entry)| hash == Some(entry.hash) && folded(old) == folded(path)))
     }
 
     fn in_the_way(&self, path: &[u8]) -> Error {
@@ -258,7 +260,7 @@ impl<'a> Change<'a> {
         let changed = self.numbers.keys().chain(self.unwanted.keys());
         let directories = BTreeSet::from_iter(changed.flat_map(|path| parents(path)));
         if directories.len() > SINGLE_SYNCS_MAX {
-            return self.directory.sync_file_system();
+            return self.directory.sync_all_names();
         }
         directories
             .into_iter()

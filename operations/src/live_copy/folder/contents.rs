@@ -17,15 +17,16 @@ use protocol::{
     manifest::{Stream, StreamKind},
     paths::PathKind,
 };
-use rustix::io::Errno;
 use snapshot::{
+    disk::substitutes::link_file,
     import::{self, PlannedSource, Selection},
     seeking::{SeekableIndex, SeekableSnapshot, SeekableStream},
     target::{ImportOptions, TableFormat, TargetError},
 };
+use system::{OsError, names};
 use tables::{file_names::file_name, schema::GeneratedColumn};
 
-use super::{STAMP, change::Change, directory::digest};
+use super::{STAMP, change::Change, directory::digest, places::Places};
 use crate::{Error, Session, hard_links, restore::warn_of_cautions, text::Printable};
 
 /// Number of bytes of a file that are copied at once.
@@ -109,7 +110,11 @@ pub(super) fn safe_name(name: &str, format: Option<TableFormat>) -> String {
 
 impl Contents<'_> {
     /// Returns the number of the entries that a folder does not take.
-    pub(super) fn add_to(&self, change: &mut Change<'_>) -> Result<u64, Error> {
+    pub(super) fn add_to(
+        &self,
+        change: &mut Change<'_>,
+        places: &mut Places,
+    ) -> Result<u64, Error> {
         let mut left_out = 0;
         for part in PLANNER.select(&self.delivery.snapshot, &Selection::default())? {
             let of_kind = |kind| {
@@ -119,15 +124,15 @@ impl Contents<'_> {
                     .filter(move |stream| stream.meta.kind == kind)
             };
             for tree in of_kind(StreamKind::Tree) {
-                left_out += self.add_tree(change, &part.source.name, tree)?;
+                left_out += self.add_tree(change, places, &part.source.name, tree)?;
             }
             let tables = Vec::from_iter(of_kind(StreamKind::Table));
             if self.format != TableFormat::Xlsx {
                 for table in tables {
-                    self.add_tables(change, &part, &table.meta.name, &[table])?;
+                    self.add_tables(change, places, &part, &table.meta.name, &[table])?;
                 }
             } else if !tables.is_empty() {
-                self.add_tables(change, &part, &part.source.name, &tables)?;
+                self.add_tables(change, places, &part, &part.source.name, &tables)?;
             }
         }
         Ok(left_out)
@@ -137,6 +142,7 @@ impl Contents<'_> {
     fn add_tables(
         &self,
         change: &mut Change<'_>,
+        places: &mut Places,
         part: &PlannedSource<'_>,
         name: &str,
         tables: &[&Stream],
@@ -157,8 +163,9 @@ impl Contents<'_> {
         {
             described.extend(serde_json::to_vec(generated).expect("plain structures serialize"));
         }
-        let shown = change.directory.show(path.as_bytes());
-        change.add(path.as_bytes(), digest(&blake3::hash(&described)), |file| {
+        let path = places.of(path.as_bytes());
+        let shown = change.directory.show(&path);
+        change.add(&path, digest(&blake3::hash(&described)), |file| {
             let selection = Selection {
                 sources: vec![part.source.name.clone()],
                 streams: tables.iter().map(|table| table.meta.name.clone()).collect(),
@@ -182,7 +189,13 @@ impl Contents<'_> {
     }
 
     /// Adds the regular files of a tree. A link of the operator could show a reader any file of the tenant.
-    fn add_tree(&self, change: &mut Change<'_>, source: &str, tree: &Stream) -> Result<u64, Error> {
+    fn add_tree(
+        &self,
+        change: &mut Change<'_>,
+        places: &mut Places,
+        source: &str,
+        tree: &Stream,
+    ) -> Result<u64, Error> {
         let index = SeekableIndex::open(self.delivery, tree)?;
         let archive = SeekableStream::new(self.delivery, &tree.meta.name, &tree.lists);
         let top = safe_name(source, None);
@@ -199,6 +212,20 @@ impl Contents<'_> {
             let path = [top.as_bytes(), &found.entry.path[1..]].concat();
             let found = hard_links::follow(&index, &archive, found)?;
             let entry = &found.entry;
+            let is_link = entry.kind == PathKind::Symlink && !names::HAS_LINKS;
+            let path = match entry.kind {
+                PathKind::File => places.of(&path),
+                _ if is_link => places.of_link(&path, &link_file(&path)),
+                _ => path,
+            };
+            if is_link && is_path(&path) {
+                let target = ArchivedFile::open(&archive, &found)?.link;
+                change.add(&path, digest(&blake3::hash(&target)), |mut file| {
+                    file.write_all(&target)
+                        .map_err(directory.failure("write", &path))
+                })?;
+                continue;
+            }
             let Some(hash) = entry
                 .hash
                 .filter(|_| entry.kind == PathKind::File && is_path(&path))
@@ -219,7 +246,7 @@ impl Contents<'_> {
                 digest(&blake3::hash(&facts.concat())),
                 |mut file: File| {
                     if directory.free_space().is_some_and(|free| free < entry.size) {
-                        return Err(directory.failure("write", &path)(Errno::NOSPC));
+                        return Err(directory.failure("write", &path)(OsError::NO_SPACE));
                     }
                     let content = ArchivedFile::open(&archive, &found)?;
                     for start in (0..entry.size).step_by(PART_LEN as usize) {

@@ -1,26 +1,22 @@
 //! Reads and changes the files below a directory, and follows no symbolic link.
 
 use std::{
-    ffi::OsStr,
     fs::File,
     io,
-    os::{fd::OwnedFd, unix::ffi::OsStrExt},
     path::{Path, PathBuf},
 };
 
-use rustix::{
-    fs::{self, AtFlags, FileType, FlockOperation, Mode, OFlags, RenameFlags},
-    io::Errno,
+use snapshot::disk::dirs::split;
+use system::{
+    FileKind, OsError, disks, files,
+    locks::{self, Access},
+    names,
 };
-use snapshot::disk::dirs::{self, split};
 
 use crate::{Error, ErrorCode, text::Printable};
 
-const FLAGS: OFlags = OFlags::NOFOLLOW.union(OFlags::CLOEXEC);
-const DIRECTORY: OFlags = FLAGS.union(OFlags::DIRECTORY);
-
 pub(super) struct Directory {
-    fd: OwnedFd,
+    root: system::Directory,
     path: PathBuf,
 }
 
@@ -52,41 +48,51 @@ pub(super) fn parents(path: &[u8]) -> impl Iterator<Item = &[u8]> {
 impl Directory {
     /// Returns `None` if the path is missing, or is no directory itself.
     pub(super) fn open(path: &Path) -> Result<Option<Self>, Error> {
-        match fs::open(path, DIRECTORY, Mode::empty()) {
-            Ok(fd) => Ok(Some(Self {
-                fd,
+        match system::Directory::open_to_list(path) {
+            Ok(root) => Ok(Some(Self {
+                root,
                 path: path.to_owned(),
             })),
-            Err(Errno::NOENT | Errno::NOTDIR | Errno::LOOP) => Ok(None),
+            Err(OsError::NOT_FOUND | OsError::NOT_DIRECTORY | OsError::LINK) => Ok(None),
             Err(cause) => Err(Error::cannot_read(path, &cause.into())),
         }
     }
 
     /// Creates a directory, and keeps other homes from locking it until the result is closed.
-    pub(super) fn lock(&self, path: &[u8]) -> Result<OwnedFd, Error> {
-        let fd = self
+    pub(super) fn lock(&self, path: &[u8]) -> Result<File, Error> {
+        let file = self
             .create_directories(path)
+            .and_then(system::Directory::into_lockable)
             .map_err(self.failure("create", path))?;
         // On a file system without locks, that of the home must do.
-        if fs::flock(&fd, FlockOperation::NonBlockingLockExclusive) == Err(Errno::WOULDBLOCK) {
+        if matches!(locks::try_lock(&file, Access::Exclusive), Ok(false)) {
             return Err(Error::failed("another node is writing to it").with_code(ErrorCode::Busy));
         }
-        Ok(fd)
+        Ok(file)
+    }
+
+    /// Returns true if the file system also finds an entry by its name in capitals, as it always may on some systems.
+    pub(super) fn ignores_case(&self, existing: &str) -> Result<bool, Error> {
+        let other = existing.to_uppercase().into_bytes();
+        let is_listed = || Ok::<_, Error>(self.names(b"")?.iter().any(|name| **name == *other));
+        Ok(names::OFTEN_IGNORE_CASE || (self.find(&other)? != Found::Nothing && !is_listed()?))
+    }
+
+    /// Waits a moment for the programs that keep a file from being replaced. Fails if they still do.
+    pub(super) fn wait_until_replaceable(&self, path: &[u8]) -> Result<(), Error> {
+        let waited = files::wait_until_replaceable(&self.path.join(names::path(path)));
+        waited.map_err(self.failure("replace", path))
     }
 
     pub(super) fn find(&self, path: &[u8]) -> Result<Found, Error> {
-        match self.at(path, |parent, name| {
-            fs::statat(parent, name, AtFlags::SYMLINK_NOFOLLOW)
-        }) {
-            Ok(stat) => Ok(match FileType::from_raw_mode(stat.st_mode) {
-                FileType::RegularFile => Found::File {
-                    size: stat.st_size.unsigned_abs(),
-                },
-                FileType::Directory => Found::Directory,
+        match self.at(path, system::Directory::status) {
+            Ok(stat) => Ok(match stat.kind() {
+                FileKind::File => Found::File { size: stat.size },
+                FileKind::Directory => Found::Directory,
                 _ => Found::Other,
             }),
-            Err(Errno::NOENT) => Ok(Found::Nothing),
-            Err(Errno::NOTDIR | Errno::LOOP) => Ok(Found::Other),
+            Err(OsError::NOT_FOUND) => Ok(Found::Nothing),
+            Err(OsError::NOT_DIRECTORY | OsError::LINK) => Ok(Found::Other),
             Err(cause) => Err(self.failure("read", path)(cause)),
         }
     }
@@ -104,10 +110,8 @@ impl Directory {
         if self.size(path)?.is_none() {
             return Ok(None);
         }
-        let opened = self.at(path, |parent, name| {
-            fs::openat(parent, name, FLAGS | OFlags::NONBLOCK, Mode::empty())
-        });
-        Ok(Some(opened.map_err(self.failure("read", path))?.into()))
+        let opened = self.at(path, system::Directory::open_file);
+        Ok(Some(opened.map_err(self.failure("read", path))?))
     }
 
     pub(super) fn hash(&self, path: &[u8]) -> Result<Option<u128>, Error> {
@@ -122,16 +126,14 @@ impl Directory {
     }
 
     pub(super) fn names(&self, path: &[u8]) -> Result<Vec<Box<[u8]>>, Error> {
-        let fd = self.directory(path).map_err(self.failure("read", path))?;
-        dirs::names(&fd).map_err(self.failure("read", path))
+        self.directory(path)
+            .and_then(|found| found.names())
+            .map_err(self.failure("read", path))
     }
 
     pub(super) fn create(&self, path: &[u8]) -> Result<File, Error> {
-        let flags = FLAGS | OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL;
-        let created = self.at(path, |parent, name| {
-            fs::openat(parent, name, flags, Mode::from_raw_mode(0o666))
-        });
-        Ok(created.map_err(self.failure("create", path))?.into())
+        self.at(path, |parent, name| parent.create_file(name, 0o666))
+            .map_err(self.failure("create", path))
     }
 
     /// Moves a file, and creates the directories above it. Fails if its place is taken, unless it `replaces`.
@@ -140,15 +142,14 @@ impl Directory {
         let renamed = self.at(from, |old_parent, old_name| {
             let parent = self.create_directories(parent)?;
             if !replaces {
-                match fs::renameat_with(old_parent, old_name, &parent, name, RenameFlags::NOREPLACE)
-                {
+                match old_parent.rename_to_free(old_name, &parent, name) {
                     // Some file systems have no exclusive rename.
-                    Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP)
+                    Err(OsError::INVALID | OsError::NOT_IMPLEMENTED | OsError::NOT_SUPPORTED)
                         if matches!(self.find(to), Ok(Found::Nothing)) => {}
                     renamed => return renamed,
                 }
             }
-            fs::renameat(old_parent, old_name, &parent, name)
+            old_parent.rename(old_name, &parent, name)
         });
         renamed.map_err(self.failure("write", to))
     }
@@ -158,18 +159,14 @@ impl Directory {
         if self.size(path)?.is_none() {
             return Ok(());
         }
-        self.at(path, |parent, name| {
-            fs::unlinkat(parent, name, AtFlags::empty())
-        })
-        .map_err(self.failure("delete", path))
+        self.at(path, system::Directory::remove_file)
+            .map_err(self.failure("delete", path))
     }
 
     pub(super) fn delete_empty_parents(&self, path: &[u8]) {
         for path in parents(path) {
-            let deleted = self.at(path, |parent, name| {
-                fs::unlinkat(parent, name, AtFlags::REMOVEDIR)
-            });
-            if !matches!(deleted, Ok(()) | Err(Errno::NOENT)) {
+            let deleted = self.at(path, system::Directory::remove_directory);
+            if !matches!(deleted, Ok(()) | Err(OsError::NOT_FOUND)) {
                 return;
             }
         }
@@ -177,27 +174,36 @@ impl Directory {
 
     /// Makes the names in a directory durable, if it exists.
     pub(super) fn sync(&self, path: &[u8]) -> Result<(), Error> {
-        match self.directory(path).and_then(fs::fsync) {
-            Err(Errno::NOENT | Errno::NOTDIR | Errno::LOOP | Errno::INVAL) => Ok(()),
+        match self.directory(path).and_then(|found| found.sync()) {
+            Err(OsError::NOT_FOUND | OsError::NOT_DIRECTORY | OsError::LINK | OsError::INVALID) => {
+                Ok(())
+            }
             synced => synced.map_err(self.failure("write", path)),
         }
     }
 
-    pub(super) fn sync_file_system(&self) -> Result<(), Error> {
-        fs::syncfs(&self.fd).map_err(self.failure("write", b""))
+    /// Makes all files below a directory durable, which nobody else writes.
+    pub(super) fn sync_all_files(&self, path: &[u8]) -> Result<(), Error> {
+        let tree = disks::Tree::open(self.path.join(names::path(path)));
+        tree.and_then(|tree| tree.flush())
+            .map_err(self.failure("write", b""))
+    }
+
+    pub(super) fn sync_all_names(&self) -> Result<(), Error> {
+        let tree = disks::Tree::open(&self.path);
+        tree.and_then(|tree| tree.flush_names())
+            .map_err(self.failure("write", b""))
     }
 
     /// Returns the free space in bytes, if the file system states it.
     pub(super) fn free_space(&self) -> Option<u64> {
-        let found = fs::fstatvfs(&self.fd)
-            .ok()
-            .filter(|found| found.f_blocks > 0)?;
-        Some(found.f_bavail.saturating_mul(found.f_frsize))
+        let space = disks::space(&self.path).ok()?;
+        (space.total > 0).then_some(space.available)
     }
 
     /// Returns a whole path for messages.
     pub(super) fn show(&self, path: &[u8]) -> String {
-        Printable(&self.path.join(OsStr::from_bytes(path)).to_string_lossy()).to_string()
+        Printable(&self.path.join(names::os_str(path)).to_string_lossy()).to_string()
     }
 
     pub(super) fn failure<E: Into<io::Error>>(
@@ -207,42 +213,46 @@ impl Directory {
     ) -> impl Fn(E) -> Error {
         move |cause| {
             let cause: io::Error = cause.into();
-            Error::failed(format!("cannot {verb} {}", self.show(path))).with_cause(&cause)
+            let error =
+                Error::failed(format!("cannot {verb} {}", self.show(path))).with_cause(&cause);
+            match files::is_in_use(&cause) {
+                true => error.with_hint("close it in the program that has it open, such as Excel; the next sync then updates the folder"),
+                false => error,
+            }
         }
     }
 
     fn at<T>(
         &self,
         path: &[u8],
-        call: impl FnOnce(&OwnedFd, &[u8]) -> Result<T, Errno>,
-    ) -> Result<T, Errno> {
+        call: impl FnOnce(&system::Directory, &[u8]) -> Result<T, OsError>,
+    ) -> Result<T, OsError> {
         let (parent, name) = split(path);
         call(&self.directory(parent)?, name)
     }
 
-    fn directory(&self, path: &[u8]) -> Result<OwnedFd, Errno> {
-        self.walk(path, |_, _| Err(Errno::NOENT))
+    fn directory(&self, path: &[u8]) -> Result<system::Directory, OsError> {
+        self.walk(path, |_, _| Err(OsError::NOT_FOUND))
     }
 
-    fn create_directories(&self, path: &[u8]) -> Result<OwnedFd, Errno> {
-        self.walk(path, |parent, name| {
-            fs::mkdirat(parent, name, Mode::from_raw_mode(0o777))
-        })
+    fn create_directories(&self, path: &[u8]) -> Result<system::Directory, OsError> {
+        self.walk(path, |parent, name| parent.create_directory(name, 0o777))
     }
 
     fn walk(
         &self,
         path: &[u8],
-        on_missing: fn(&OwnedFd, &[u8]) -> Result<(), Errno>,
-    ) -> Result<OwnedFd, Errno> {
-        let open =
-            |parent: &OwnedFd, name: &[u8]| fs::openat(parent, name, DIRECTORY, Mode::empty());
+        on_missing: fn(&system::Directory, &[u8]) -> Result<(), OsError>,
+    ) -> Result<system::Directory, OsError> {
+        let open = system::Directory::enter_to_list;
         let mut names = path
             .split(|byte| *byte == b'/')
             .filter(|name| !name.is_empty());
-        names.try_fold(open(&self.fd, b".")?, |parent, name| {
+        names.try_fold(open(&self.root, b".")?, |parent, name| {
             match open(&parent, name) {
-                Err(Errno::NOENT) => on_missing(&parent, name).and_then(|()| open(&parent, name)),
+                Err(OsError::NOT_FOUND) => {
+                    on_missing(&parent, name).and_then(|()| open(&parent, name))
+                }
                 opened => opened,
             }
         })

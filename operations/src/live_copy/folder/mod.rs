@@ -10,11 +10,10 @@
 mod change;
 mod contents;
 mod directory;
+mod places;
 
 use std::{
-    fs::DirBuilder,
     io::{BufReader, Write},
-    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
@@ -22,11 +21,13 @@ use clap::ValueEnum;
 use connectors::live::Stamp;
 use delivery::live_copy::inventory::{Header, Inventory, InventoryKey};
 use serde_json::json;
+use system::access;
 
 use self::{
     change::Change,
     contents::{Contents, safe_name},
     directory::{Directory, digest},
+    places::Places,
 };
 use super::{
     Outcome, Report,
@@ -90,8 +91,11 @@ pub(super) fn write(
         format: format.into(),
         generated: contents::find_generated(session, &opened.seekable)?,
     };
-    let left_out = contents.add_to(&mut change)?;
-    let facts = json!({
+    let mut places = Places::new(directory.ignores_case(OWN)?);
+    // A source must not be taken for the stamp.
+    places.of(STAMP.as_bytes());
+    let left_out = contents.add_to(&mut change, &mut places)?;
+    let mut facts = json!({
         "tenant": subscription.tenant,
         "plan": target.plan,
         "delivery": stamp.delivery,
@@ -100,6 +104,17 @@ pub(super) fn write(
         "left_out": left_out,
         "generated": contents.generated,
     });
+    if let Some((path, place)) = places.renamed.first_key_value() {
+        let text = format!(
+            "names and links that the file system cannot hold: {}, such as {}, which is in {}; {} lists them",
+            places.renamed.len(),
+            Printable(path),
+            Printable(place),
+            directory.show(STAMP.as_bytes())
+        );
+        session.caution("renamed", text)?;
+        facts["renamed"] = json!(places.renamed);
+    }
     let text = format!("{facts:#}\n");
     change.add(
         STAMP.as_bytes(),
@@ -139,7 +154,7 @@ fn path(target: Target<'_>) -> PathBuf {
 fn claim(target: Target<'_>) -> Result<Directory, Error> {
     let path = path(target);
     for (path, mode) in [(Path::new(&target.copy.target), 0o700), (&path, 0o777)] {
-        let created = DirBuilder::new().recursive(true).mode(mode).create(path);
+        let created = access::create_directories(path, mode);
         created.map_err(|cause| {
             Error::failed(format!(
                 "cannot create {}",

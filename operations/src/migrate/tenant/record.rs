@@ -1,7 +1,7 @@
 //! Records each move in the home before its commit, so that a repeat completes it, and adds no second tenant.
 
 use std::{
-    fs::{self, File},
+    fs,
     path::{Path, PathBuf},
 };
 
@@ -10,6 +10,7 @@ use protocol::migration::Content;
 use serde::{Deserialize, Serialize};
 use snapshot::{disk::durable_file, home::Home};
 use store::file_lock::FileLock;
+use system::files;
 
 use super::uploads::Paths;
 use crate::{Error, ErrorCode, Session, output_file::cannot_write, text::Printable};
@@ -50,7 +51,7 @@ impl Records {
     ) -> Result<Self, Error> {
         let directory = home.path().join(DIRECTORY);
         let created =
-            fs::create_dir_all(&directory).and_then(|()| File::open(home.path())?.sync_all());
+            fs::create_dir_all(&directory).and_then(|()| files::sync_directory(home.path()));
         created.map_err(|cause| cannot_write(&directory, &cause))?;
         let digest = |bytes: &[u8]| blake3::hash(bytes).to_hex()[..24].to_owned();
         let start = digest(origin.join("\0").as_bytes());

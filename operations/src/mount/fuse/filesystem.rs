@@ -4,7 +4,6 @@ use std::{
     collections::HashMap,
     ffi::OsStr,
     io,
-    os::unix::ffi::OsStrExt,
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
@@ -15,6 +14,7 @@ use fuser::{
     ReplyEmpty, ReplyEntry, ReplyOpen, Request,
 };
 use snapshot::seeking::lock;
+use system::names;
 
 use super::{
     node::Failure,
@@ -104,7 +104,8 @@ impl Filesystem for Fuse {
     }
 
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        match (self.0).answer(|view| view.attributes(view.lookup(parent, name.as_bytes())?)) {
+        match (self.0).answer(|view| view.attributes(view.lookup(parent, name.as_encoded_bytes())?))
+        {
             Ok((attributes, ttl)) => reply.entry(&ttl, &attributes, Generation(0)),
             Err(code) => reply.error(code),
         }
@@ -150,7 +151,7 @@ impl Filesystem for Fuse {
         }
         let dots = DOTS.len() as u64;
         let mut add = |inode, position: u64, kind, name: &[u8]| {
-            reply.add(inode, position + dots, kind, OsStr::from_bytes(name))
+            reply.add(inode, position + dots, kind, names::os_str(name))
         };
         match (self.0).answer(|view| view.list(inode, offset.saturating_sub(dots), &mut add)) {
             Ok(()) => reply.ok(),

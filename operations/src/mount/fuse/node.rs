@@ -7,8 +7,8 @@ use std::{collections::HashMap, sync::Mutex, time::SystemTime};
 
 use cid::Cid;
 use fuser::{Errno, FileAttr, FileType, INodeNo};
-use rustix::process::{getegid, geteuid};
 use snapshot::seeking::lock;
+use system::users;
 
 use crate::Error;
 
@@ -122,8 +122,8 @@ pub(super) fn attributes(ino: INodeNo, kind: FileType, size: u64, time: SystemTi
         },
         // For a directory, this tells `find` that the number of subdirectories is unknown.
         nlink: 1,
-        uid: geteuid().as_raw(),
-        gid: getegid().as_raw(),
+        uid: users::id(),
+        gid: users::group(),
         rdev: 0,
         blksize: READ_SIZE,
         flags: 0,

@@ -1,9 +1,7 @@
 //! Checks the directory of a mount, removes the mount of a killed command from it, mounts and unmounts.
 
 use std::{
-    fs::{self, DirBuilder},
-    io,
-    os::unix::fs::DirBuilderExt,
+    fs, io,
     path::{Path, PathBuf},
     process::Command,
     sync::Arc,
@@ -13,6 +11,7 @@ use std::{
 
 use connectors::own_mounts::{self, NAME};
 use fuser::{Config, MountOption, SessionACL, SessionUnmounter};
+use system::access;
 
 use super::filesystem::{Fuse, Server};
 use crate::{Error, Session};
@@ -67,10 +66,7 @@ impl MountPoint {
                 return Err(refused("it is not empty", hint));
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                DirBuilder::new()
-                    .mode(0o700)
-                    .create(&path)
-                    .map_err(failed)?;
+                access::create_private_directory(&path).map_err(failed)?;
                 true
             }
             Err(error) => return Err(failed(error)),

@@ -8,7 +8,6 @@ use std::{
     fs::File,
     io::{self, Write},
     ops::Range,
-    os::unix::fs::FileExt,
     path::PathBuf,
     rc::Rc,
 };
@@ -18,6 +17,7 @@ use protocol::{
     seal::{Opener, Sealer},
 };
 use snapshot::seeking::Cache;
+use system::files::FileExt;
 
 use crate::Error;
 

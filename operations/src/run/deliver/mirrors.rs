@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeMap,
     fs,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     time::Instant,
 };
@@ -16,6 +15,7 @@ use delivery::{
 use holders::copies::{CopyState, Depth, Records, Settings};
 use snapshot::{home::Home, name::Name};
 use store::backing;
+use system::Status;
 
 use super::{
     copies::{SILENCE, Silences},
@@ -155,8 +155,8 @@ fn log_stamp(home: &Path) -> Option<u64> {
         .join("checkpoint")
         .metadata()
         .ok()?;
-    let time = (file.ctime() << 30) ^ file.ctime_nsec();
-    Some(time.cast_unsigned() ^ file.ino().rotate_left(44))
+    let file = Status::from(&file);
+    Some(file.changed.packed() ^ file.inode.rotate_left(44))
 }
 
 /// Updates the mirrors of these tenants, and adds those that then lack nothing to `complete`.

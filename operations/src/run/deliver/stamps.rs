@@ -5,9 +5,8 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{File, OpenOptions},
+    fs::File,
     io::{self, BufRead, BufReader, Write},
-    os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -15,6 +14,7 @@ use std::{
 use privacy::tenant::FileWatch;
 use serde::{Deserialize, Serialize};
 use snapshot::{disk::durable_file, export::FileHash};
+use system::{Status, access};
 
 use crate::export::{Content, Digest, Version};
 
@@ -174,10 +174,9 @@ impl Stamps {
 
     fn append(&mut self, line: Line) {
         let bytes = line.encode();
-        let file = OpenOptions::new()
+        let file = access::file_options(0o600)
             .append(true)
             .create(true)
-            .mode(0o600)
             .open(&self.path);
         self.wrote(file.and_then(|mut file| file.write_all(&bytes)));
         self.apply(line, bytes.len());
@@ -209,7 +208,6 @@ impl Line {
 
 /// Returns the inode of a file, its length, and the time of its last change.
 pub(super) fn file_identity(path: &Path) -> Option<[u64; 3]> {
-    let found = path.metadata().ok()?;
-    let time = (found.ctime() << 30) ^ found.ctime_nsec();
-    Some([found.ino(), found.len(), time.cast_unsigned()])
+    let found = Status::of(path).ok()?;
+    Some([found.inode, found.size, found.changed.packed()])
 }

@@ -2,13 +2,12 @@
 
 use std::{
     collections::BTreeSet,
-    fs::{DirBuilder, File, OpenOptions},
     io::{self, Read},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
     path::Path,
 };
 
 use snapshot::{clock, disk::staging::StagingDirectory, home::Home, keys::RecipientSet};
+use system::{access, files};
 use tables::rows::memory;
 use zeroize::Zeroizing;
 
@@ -73,7 +72,7 @@ impl PersonalData {
                 .map_err(cannot("write", path))?;
         }
         // This replaces nothing but an empty directory.
-        let published = std::fs::rename(root, path).and_then(|()| File::open(parent)?.sync_all());
+        let published = std::fs::rename(root, path).and_then(|()| files::sync_directory(parent));
         published.map_err(cannot("write", path))
     }
 
@@ -118,14 +117,10 @@ impl PersonalData {
 }
 
 fn write_private(path: &Path, mut content: impl Read) -> io::Result<()> {
-    DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(path.parent().unwrap_or(path))?;
-    let mut file = OpenOptions::new()
+    access::create_private_directories(path.parent().unwrap_or(path))?;
+    let mut file = access::file_options(0o600)
         .write(true)
         .create_new(true)
-        .mode(0o600)
         .open(path)?;
     io::copy(&mut content, &mut file)?;
     file.sync_all()

@@ -18,7 +18,6 @@ use std::{
     fs::{self, File},
     io::{self, Read},
     iter,
-    os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -28,6 +27,11 @@ use store::{
     Disk,
     backing::{self, Lease},
     private_file,
+};
+use system::{
+    Status,
+    files::FileExt,
+    locks::{self, Access},
 };
 use xxhash_rust::xxh3::xxh3_64;
 use zeroize::Zeroizing;
@@ -448,11 +452,9 @@ fn lock(home: &Path) -> io::Result<(Lease, File, Vec<u8>)> {
             .create(true)
             .truncate(false)
             .open(&path)?;
-        rustix::io::retry_on_intr(|| {
-            rustix::fs::flock(&file, rustix::fs::FlockOperation::LockExclusive)
-        })?;
+        locks::lock(&file, Access::Exclusive)?;
         // An erasure can have replaced the file meanwhile.
-        if file.metadata()?.ino() == path.metadata()?.ino() {
+        if Status::of_file(&file)?.inode == Status::of(&path)?.inode {
             let mut bytes = Vec::new();
             file.read_to_end(&mut bytes)?;
             return Ok((lease, file, bytes));

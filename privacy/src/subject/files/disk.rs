@@ -1,16 +1,15 @@
 //! Lists, opens and deletes files below the directory of a pattern. Follows no link.
 
 use std::{
-    ffi::{OsStr, OsString},
+    ffi::OsString,
     fs::File,
     io::{self, ErrorKind},
-    os::unix::ffi::OsStrExt,
     path::{Path, PathBuf},
 };
 
-use rustix::fs::{self, AtFlags, FileType, Mode, OFlags};
 use serde::{Deserialize, Serialize};
-use snapshot::disk::dirs::{Root, open_list};
+use snapshot::disk::dirs::Root;
+use system::{Directory, FileKind, names};
 
 use super::{Files, pattern::Target};
 use crate::{PrivacyError, subject::folder::cannot};
@@ -49,9 +48,9 @@ impl OwnFile {
 
     /// Opens a regular file, and returns it with its size.
     pub(in crate::subject) fn open(&self) -> io::Result<(File, u64)> {
-        let (directory, name) = Root::open(self.root())?.parent(self.relative.as_bytes())?;
-        let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
-        let file = File::from(fs::openat(&*directory, name, flags, Mode::empty())?);
+        let (directory, name) =
+            Root::open(self.root())?.parent(self.relative.as_encoded_bytes())?;
+        let file = directory.open_file(name)?;
         match file.metadata()? {
             metadata if metadata.is_file() => Ok((file, metadata.len())),
             _ => Err(io::Error::other("it is not a regular file")),
@@ -64,19 +63,20 @@ impl OwnFile {
     }
 
     fn delete(&self) -> io::Result<()> {
-        let flags = match (self.kind, self.current()?) {
+        let remove = match (self.kind, self.current()?) {
             (_, Some(Kind::Link)) => {
                 return Err(io::Error::other(
                     "it is a link, behind one, or not a regular file",
                 ));
             }
-            (Kind::Directory, Some(Kind::Directory)) => AtFlags::REMOVEDIR,
-            (Kind::File | Kind::Link, Some(Kind::File)) => AtFlags::empty(),
+            (Kind::Directory, Some(Kind::Directory)) => Directory::remove_directory,
+            (Kind::File | Kind::Link, Some(Kind::File)) => Directory::remove_file,
             _ => return Ok(()),
         };
-        let (directory, name) = Root::open(self.root())?.parent(self.relative.as_bytes())?;
-        fs::unlinkat(&*directory, name, flags)?;
-        Ok(fs::fsync(open_list(&directory, b".")?)?)
+        let (directory, name) =
+            Root::open(self.root())?.parent(self.relative.as_encoded_bytes())?;
+        remove(&directory, name)?;
+        Ok(directory.enter_to_list(b".")?.sync()?)
     }
 }
 
@@ -136,10 +136,10 @@ pub(super) fn find(root: &Path, target: &Target) -> Result<Vec<OwnFile>, Privacy
         }
         if kind == Kind::Directory && (is_selected || path.components().count() < depth_max) {
             let names = directory
-                .names(path.as_os_str().as_bytes())
+                .names(path.as_os_str().as_encoded_bytes())
                 .map_err(failed())?;
             let is_last = !is_selected && path.components().count() + 1 == depth_max;
-            let below = names.iter().map(|name| path.join(OsStr::from_bytes(name)));
+            let below = names.iter().map(|name| path.join(names::os_str(name)));
             let below = below.filter(|path| !is_last || glob.matches(path));
             pending.extend(below.map(|path| (path, is_selected)));
         }
@@ -148,10 +148,10 @@ pub(super) fn find(root: &Path, target: &Target) -> Result<Vec<OwnFile>, Privacy
 }
 
 fn kind(directory: &mut Root, root: &Path, path: &Path) -> io::Result<Option<Kind>> {
-    match directory.stat(path.as_os_str().as_bytes()) {
-        Ok(stat) => Ok(Some(match FileType::from_raw_mode(stat.st_mode) {
-            FileType::RegularFile => Kind::File,
-            FileType::Directory => Kind::Directory,
+    match directory.stat(path.as_os_str().as_encoded_bytes()) {
+        Ok(stat) => Ok(Some(match stat.kind() {
+            FileKind::File => Kind::File,
+            FileKind::Directory => Kind::Directory,
             _ => Kind::Link,
         })),
         Err(cause)

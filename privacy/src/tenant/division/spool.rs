@@ -4,11 +4,11 @@ use std::{
     fs::File,
     io,
     ops::{ControlFlow, Range},
-    os::unix::fs::FileExt,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, MAX_TAG_LEN, NONCE_LEN, Nonce, UnboundKey};
+use system::files::FileExt;
 use tables::database::LineVisitor;
 
 use crate::{PrivacyError, sort::random_key};

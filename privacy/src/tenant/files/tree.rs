@@ -4,13 +4,13 @@ use std::{
     collections::BTreeSet,
     ffi::OsStr,
     fs, io,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
 
 use globset::{GlobBuilder, GlobMatcher};
 use protocol::paths::PathKind;
 use snapshot::source::SourceError;
+use system::Status;
 
 use super::{FileDigest, FileDigests, FilePattern, SPECIAL, covers, normal};
 use crate::files::{BucketFiles, DiskFiles, StoredFiles};
@@ -355,12 +355,13 @@ fn add_digests(root: &Path, path: &Path, found: &fs::Metadata, digests: &mut Fil
     if !found.is_dir() {
         let name = digest(Path::new(path.file_name().unwrap_or_default()));
         // Tiles and chunks have the same names and sizes in each directory, and an archive gives them one time.
-        let time = ((found.mtime() << 30) ^ found.mtime_nsec()).cast_unsigned();
+        let status = Status::from(found);
+        let time = status.modified.packed();
         digests.extend((found.len() > 0).then(|| {
             (
                 digest(path),
                 FileDigest::Sized(
-                    name ^ found.len() ^ time ^ found.ino().reverse_bits(),
+                    name ^ found.len() ^ time ^ status.inode.reverse_bits(),
                     found.len(),
                 ),
             )

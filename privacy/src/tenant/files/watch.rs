@@ -6,13 +6,13 @@
 use std::{
     collections::{BTreeSet, HashMap},
     fs,
-    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     slice,
 };
 
 use serde::{Deserialize, Serialize};
 use snapshot::clock;
+use system::Status;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use super::{
@@ -293,12 +293,13 @@ impl Walk<'_> {
 
 /// Returns the facts that change with a file. A file that has only just changed gets values that never return.
 fn version(found: &fs::Metadata) -> [u64; 6] {
-    let nanos = |seconds: i64, part: i64| ((seconds << 30) ^ part).cast_unsigned();
-    let changed_ms = found
-        .ctime()
+    let found = Status::from(found);
+    let changed = found.changed;
+    let changed_ms = changed
+        .seconds
         .saturating_mul(1000)
-        .saturating_add(found.ctime_nsec() / 1_000_000);
-    let racy_ms = if found.ctime_nsec() == 0 {
+        .saturating_add((changed.nanos / 1_000_000).into());
+    let racy_ms = if changed.nanos == 0 {
         COARSE_RACY_MS
     } else {
         RACY_MS
@@ -306,11 +307,11 @@ fn version(found: &fs::Metadata) -> [u64; 6] {
     let now_ms = clock::now_ms();
     let is_racy = now_ms.abs_diff(changed_ms.cast_unsigned()) <= racy_ms;
     [
-        found.ino(),
-        found.len(),
-        found.mode().into(),
-        nanos(found.mtime(), found.mtime_nsec()),
-        nanos(found.ctime(), found.ctime_nsec()),
+        found.inode,
+        found.size,
+        found.mode.into(),
+        found.modified.packed(),
+        changed.packed(),
         if is_racy { now_ms } else { 0 },
     ]
 }

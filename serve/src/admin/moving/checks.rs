@@ -18,6 +18,7 @@ use operations::{
 };
 use snapshot::home::{self, Home};
 use store::{backing, log::LogReader};
+use system::access;
 
 use super::{
     files::Contents,
@@ -105,7 +106,7 @@ pub(super) fn local_target(directory: &Path) -> Result<Side, Error> {
 /// Returns true if this process can write to a directory, or create it.
 fn is_writable(directory: &Path) -> bool {
     let existing = directory.ancestors().find(|path| path.exists());
-    existing.is_some_and(|path| rustix::fs::access(path, rustix::fs::Access::WRITE_OK).is_ok())
+    existing.is_some_and(|path| access::allows_writing(path).is_ok())
 }
 
 /// Fails unless a target is empty, or has only an incomplete copy of this server.

@@ -5,19 +5,18 @@
 use std::{
     fs::{self, File},
     io,
-    os::unix::fs::symlink,
     path::{Path, PathBuf},
 };
 
 use delivery::{homes, rounds::RoundLog};
 use operations::{Error, ErrorCode, shared_state};
-use rustix::{
-    fs::{FlockOperation, flock},
-    io::Errno,
-};
 use serde::{Deserialize, Serialize};
 use snapshot::{home, name::Name};
 use store::{Disk, backing};
+use system::{
+    disks, files,
+    locks::{self, Access},
+};
 
 pub(super) const RECORD: &str = "server-move.json";
 pub(super) const VERSION: &str = "version";
@@ -167,7 +166,7 @@ impl Side {
             store::Disk::default().create_dir(&self.tenants.join(homes::REMOVED))?;
         }
         homes::mark(&self.tenants, &self.home)?;
-        Ok(rustix::fs::syncfs(File::open(&self.home)?).map_err(io::Error::from)?)
+        Ok(disks::Tree::open(&self.home)?.flush()?)
     }
 
     /// Keeps all commands from opening a home of a source.
@@ -176,7 +175,7 @@ impl Side {
             return Ok(());
         }
         if_present(fs::remove_file(home.join(MOVED_TO)))?;
-        symlink(backing::PORTABLE_ROOT, home.join(MOVED_TO))?;
+        files::symlink(backing::PORTABLE_ROOT, home.join(MOVED_TO))?;
         rename_versions(home, VERSION, VERSION_MOVED)
     }
 
@@ -212,16 +211,17 @@ impl Side {
 
 /// Keeps the commands of this machine away from a home. Each of them has a shared lock on the directory.
 pub(super) fn lock(home: &Path) -> Result<File, Error> {
-    let directory = File::open(home.join(".")).map_err(|cause| Error::cannot_read(home, &cause))?;
-    match flock(&directory, FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => Ok(directory),
-        Err(Errno::WOULDBLOCK) => Err(Error::failed(format!(
+    let directory =
+        locks::open_directory(home).map_err(|cause| Error::cannot_read(home, &cause))?;
+    match locks::try_lock(&directory, Access::Exclusive) {
+        Ok(true) => Ok(directory),
+        Ok(false) => Err(Error::failed(format!(
             "a server, a job or another command uses {}",
             home.display()
         ))
         .with_code(ErrorCode::HomeLocked)
         .with_hint("stop the server and its timers, and wait until its jobs have ended")),
-        Err(errno) => Err(io::Error::from(errno).into()),
+        Err(cause) => Err(cause.into()),
     }
 }
 

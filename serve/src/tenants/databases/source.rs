@@ -3,13 +3,13 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, ToSocketAddrs, UdpSocket},
-    os::unix::fs::MetadataExt,
     path::Path,
     sync::Mutex,
     time::{Duration, Instant},
 };
 
 use connectors::location::Location;
+use system::Status;
 
 use crate::{
     database::lock,
@@ -45,8 +45,8 @@ impl Source {
             by_hand: Location::of(text, &|name| std::env::var(name).ok()),
             file: None,
         };
-        let found = source.path().and_then(|path| path.metadata().ok());
-        source.file = found.map(|found| (found.dev(), found.ino()));
+        let found = source.path().and_then(|path| Status::of(path).ok());
+        source.file = found.map(|found| found.id());
         source
     }
 

@@ -1,18 +1,13 @@
 //! List of the files that a move copies. The move deletes no others.
 
 use std::{
-    ffi::OsStr,
-    fs::{self, DirBuilder, File, Metadata},
+    fs::{self, File, Metadata},
     io::{self, Read, Write},
-    os::unix::{
-        ffi::OsStrExt,
-        fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, symlink},
-    },
     path::{Component, Path, PathBuf},
     sync::atomic::Ordering,
 };
 
-use rustix::fs::{Advice, fadvise};
+use system::{Status, access, contents, files, names};
 use zeroize::Zeroizing;
 
 use super::VERSION_MOVED;
@@ -82,7 +77,7 @@ impl Journal {
         let bytes = fs::read(directory.join(MOVE_JOURNAL)).ok()?;
         let mut paths = bytes
             .split(|&byte| byte == 0)
-            .map(|path| PathBuf::from(OsStr::from_bytes(path)));
+            .map(|path| PathBuf::from(names::os_str(path)));
         paths.next().filter(|first| first == home)?;
         let paths: Vec<PathBuf> = paths.collect();
         let mut parts = paths.iter().flat_map(|path| path.components());
@@ -92,8 +87,12 @@ impl Journal {
     }
 
     pub(super) fn write(&self, directory: &Path, home: &Path) -> Result<(), HomeError> {
-        let mut paths = vec![home.as_os_str().as_bytes()];
-        paths.extend(self.0.iter().map(|path| path.as_os_str().as_bytes()));
+        let mut paths = vec![home.as_os_str().as_encoded_bytes()];
+        paths.extend(
+            self.0
+                .iter()
+                .map(|path| path.as_os_str().as_encoded_bytes()),
+        );
         write_private(&directory.join(MOVE_JOURNAL), &paths.join(&0))
     }
 
@@ -141,9 +140,9 @@ impl Journal {
                 .map_err(|cause| io_error("read", &from, cause))?;
             let copied = if found.is_dir() {
                 directories.push(to.clone());
-                DirBuilder::new().mode(0o700).create(&to)
+                access::create_private_directory(&to)
             } else if found.is_symlink() {
-                fs::read_link(&from).and_then(|target| symlink(target, &to))
+                fs::read_link(&from).and_then(|target| files::symlink(target, &to))
             } else if found.is_file() {
                 copy_file(&from, &to, &mut buffer, progress)
             } else {
@@ -173,10 +172,9 @@ impl Journal {
 fn copy_file(from: &Path, to: &Path, buffer: &mut [u8], progress: &Progress) -> io::Result<()> {
     let mut original = File::open(from)?;
     let found = original.metadata()?;
-    let mut copy = File::options()
+    let mut copy = access::file_options(Status::from(&found).mode & 0o777)
         .write(true)
         .create_new(true)
-        .mode(found.mode() & 0o777)
         .open(to)?;
     let mut written = blake3::Hasher::new();
     while let len @ 1.. = original.read(buffer)? {
@@ -190,7 +188,7 @@ fn copy_file(from: &Path, to: &Path, buffer: &mut [u8], progress: &Progress) -> 
     copy.set_modified(found.modified()?)?;
     copy.sync_all()?;
     // Drop the cached pages, so that the comparison reads the disk.
-    let _only_stricter = fadvise(&copy, 0, None, Advice::DontNeed);
+    contents::drop_cached(&copy);
     match hash(to)? == written.finalize() {
         true => Ok(()),
         false => Err(io::Error::other("the copy differs from the original")),
@@ -213,7 +211,7 @@ fn delete(path: &Path) -> io::Result<()> {
         return fs::remove_dir(path);
     }
     // Overwrite keys: `forget` can later destroy only the new copy. A second hard link may be the user's backup.
-    if is_key(path) && found.is_file() && found.nlink() == 1 {
+    if is_key(path) && found.is_file() && Status::of_entry(path)?.links == 1 {
         let overwritten = File::options().write(true).open(path).and_then(|mut file| {
             io::copy(&mut io::repeat(0).take(found.len()), &mut file)?;
             file.sync_all()

@@ -15,13 +15,15 @@ mod journal;
 mod tests;
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io,
-    os::unix::fs::{DirBuilderExt, MetadataExt, symlink},
     path::{Path, PathBuf},
 };
 
-use rustix::fs::{CWD, FlockOperation, RenameFlags, flock, renameat_with, statvfs};
+use system::{
+    Status, access, disks, files,
+    locks::{self, Access},
+};
 
 use self::journal::Journal;
 use super::{
@@ -113,7 +115,7 @@ impl Relocation {
         if let Err(error) = self.copy(progress) {
             if self.undo().is_ok() && was_link {
                 let _best_effort =
-                    fs::remove_dir(&self.to).and_then(|()| symlink(&self.from, &self.to));
+                    fs::remove_dir(&self.to).and_then(|()| files::symlink(&self.from, &self.to));
             }
             return Err(error);
         }
@@ -142,8 +144,8 @@ impl Relocation {
 
     /// Moves the home within its file system.
     fn exchange(&self) -> io::Result<()> {
-        if let Ok(found) = self.to.metadata()
-            && found.dev() == self.from.metadata()?.dev()
+        if let Ok(found) = Status::of(&self.to)
+            && found.device == Status::of(&self.from)?.device
         {
             fs::remove_dir(&self.to)?;
         }
@@ -152,19 +154,15 @@ impl Relocation {
 
     /// Moves the old directory to `place`, and at the same time puts a link to the new one in its place.
     fn exchange_with_link(&self, place: &Path) -> io::Result<()> {
-        symlink(&self.to, place)?;
-        let exchanged = renameat_with(CWD, &self.from, CWD, place, RenameFlags::EXCHANGE);
+        files::symlink(&self.to, place)?;
+        let exchanged = files::exchange(&self.from, place);
         exchanged.or_else(|errno| fs::remove_file(place).and(Err(errno.into())))
     }
 
     fn copy(&self, progress: &Progress) -> Result<(), HomeError> {
         let (to, mark) = (&self.to, self.from.join(MOVED_TO));
-        symlink(to, &mark).map_err(|cause| io_error("create", &mark, cause))?;
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(to)
-            .map_err(|cause| io_error("create", to, cause))?;
+        files::symlink(to, &mark).map_err(|cause| io_error("create", &mark, cause))?;
+        access::create_private_directories(to).map_err(|cause| io_error("create", to, cause))?;
         make_private(to)?;
         self.journal.write(to, &self.from)?;
         self.journal.copy_files(&self.from, to, progress)?;
@@ -173,7 +171,8 @@ impl Relocation {
 
     fn rename(&self, old: &str, new: &str) -> Result<(), HomeError> {
         let old = self.from.join(old);
-        fs::rename(&old, self.from.join(new)).map_err(|cause| io_error("rename", &old, cause))?;
+        system::files::rename(&old, self.from.join(new))
+            .map_err(|cause| io_error("rename", &old, cause))?;
         sync_directory(&self.from)
     }
 
@@ -216,13 +215,11 @@ fn lock_parent(to: &Path) -> Result<File, HomeError> {
     // A missing parent can mean that the disk is not mounted.
     let parent = to.parent().filter(|parent| parent.is_dir());
     let parent = parent.ok_or_else(|| refusal(to, "its parent directory does not exist"))?;
-    let opened = File::open(parent).map_err(|cause| io_error("open", parent, cause))?;
-    match flock(&opened, FlockOperation::NonBlockingLockExclusive) {
-        Ok(()) => Ok(opened),
-        Err(rustix::io::Errno::WOULDBLOCK) => {
-            Err(refusal(to, "another move uses its parent directory"))
-        }
-        Err(errno) => Err(io_error("lock", parent, errno.into())),
+    let opened = locks::open_directory(parent).map_err(|cause| io_error("open", parent, cause))?;
+    match locks::try_lock(&opened, Access::Exclusive) {
+        Ok(true) => Ok(opened),
+        Ok(false) => Err(refusal(to, "another move uses its parent directory")),
+        Err(errno) => Err(io_error("lock", parent, errno)),
     }
 }
 
@@ -231,11 +228,9 @@ fn check_space(from: &Path, to: &Path, bytes: u64) -> Result<(), HomeError> {
         .ancestors()
         .find(|path| path.is_dir() && !path.is_symlink())
         .unwrap_or(to);
-    let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
+    let device = |path: &Path| Status::of(path).map(|found| found.device).ok();
     // A tmpfs without a limit has no blocks.
-    let is_short = statvfs(existing).is_ok_and(|space| {
-        space.f_blocks > 0 && space.f_bfree.saturating_mul(space.f_frsize) < bytes
-    });
+    let is_short = disks::space(existing).is_ok_and(|space| space.total > 0 && space.free < bytes);
     match is_short && device(from) != device(existing) {
         true => Err(refusal(to, "its disk has too little free space")),
         false => Ok(()),

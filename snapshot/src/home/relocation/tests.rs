@@ -1,5 +1,6 @@
 use super::*;
 use crate::home::{IDENTITY, InitOptions};
+use std::os::unix::fs::symlink;
 
 /// Returns the old and the new path of a home whose move stopped after some steps.
 fn interrupted(directory: &Path, steps: usize) -> [PathBuf; 2] {

@@ -206,7 +206,7 @@ pub(super) fn digest(
 }
 
 /// Content without gaps.
-struct Undamaged<R>(BufReader<R>);
+pub(in crate::files::restore) struct Undamaged<R>(pub(in crate::files::restore) BufReader<R>);
 
 impl<R: Read> Read for Undamaged<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {

@@ -1,27 +1,17 @@
 //! Adds files to a directory, without following a symbolic link below it.
 
 use std::{
-    fs::{self, File, Permissions},
+    fs::{self, File},
     io::{self, ErrorKind},
-    os::unix::fs::{FileExt, MetadataExt, PermissionsExt, fchown},
     path::{Path, PathBuf},
 };
 
-use rustix::{
-    fs::{
-        Access, AtFlags, Mode, OFlags, RenameFlags, access, linkat, mkdirat, openat, renameat_with,
-        statat, unlinkat,
-    },
-    io::Errno,
-};
 use snapshot::{disk::deletion::refuse_home, target::TargetError};
+use system::{OsError, access, attributes, files::FileExt};
 
 use super::FileContent;
 use crate::files::restore::bucket::uploader::Body;
 
-const OPEN: OFlags = OFlags::NOFOLLOW
-    .union(OFlags::CLOEXEC)
-    .union(OFlags::NONBLOCK);
 /// Permissions that a new file can get from its directory.
 const FILE_BITS: u32 = 0o664;
 const DIRECTORY_BITS: u32 = 0o3777;
@@ -29,15 +19,13 @@ const DIRECTORY_BITS: u32 = 0o3777;
 #[derive(Debug)]
 pub(super) struct Directory {
     path: PathBuf,
-    root: File,
+    root: system::Directory,
 }
 
 impl Directory {
     pub(super) fn open(path: &Path) -> Result<Self, TargetError> {
         refuse_home(path)?;
-        let root = access(path, Access::WRITE_OK)
-            .map_err(io::Error::from)
-            .and_then(|()| File::open(path.join(".")));
+        let root = access::allows_writing(path).and_then(|()| Ok(system::Directory::open(path)?));
         Ok(Self {
             root: root.map_err(|cause| TargetError::Io {
                 path: path.to_owned(),
@@ -82,19 +70,17 @@ impl Directory {
         let failed = |cause: io::Error| self.failed(path, cause);
         let (parent, name) = self.parent(path, true).map_err(failed)?;
         let unfinished = unfinished(name);
-        let remove = || match unlinkat(&parent, &unfinished, AtFlags::empty()) {
-            Ok(()) | Err(Errno::NOENT) => Ok(()),
+        let remove = || match parent.remove_file(unfinished.as_bytes()) {
+            Ok(()) | Err(OsError::NOT_FOUND) => Ok(()),
             Err(cause) => Err(failed(cause.into())),
         };
         remove()?;
-        if statat(&parent, name, AtFlags::SYMLINK_NOFOLLOW).is_ok() {
+        if parent.status(name.as_bytes()).is_ok() {
             return Ok(());
         }
-        let flags = OPEN | OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL;
-        let file = File::from(
-            openat(&parent, &unfinished, flags, Mode::RUSR | Mode::WUSR)
-                .map_err(|cause| failed(cause.into()))?,
-        );
+        let file = parent
+            .create_file(unfinished.as_bytes(), 0o600)
+            .map_err(|cause| failed(cause.into()))?;
         let written = body(&mut |offset, bytes| file.write_all_at(bytes, offset).map_err(failed))
             .and_then(|_| {
                 let finished = file
@@ -111,7 +97,7 @@ impl Directory {
     pub(super) fn read(&self, path: &str) -> Result<Option<FileContent>, TargetError> {
         let read = || -> io::Result<_> {
             let (parent, name) = self.parent(path, false)?;
-            let file = File::from(openat(&parent, name, OPEN, Mode::empty())?);
+            let file = parent.open_file(name.as_bytes())?;
             if !file.metadata()?.is_file() {
                 return Ok(None);
             }
@@ -122,28 +108,26 @@ impl Directory {
                 hash: hasher.finalize(),
             }))
         };
-        read().or_else(|cause| match Errno::from_io_error(&cause) {
-            Some(Errno::NOENT | Errno::NOTDIR | Errno::LOOP) => Ok(None),
+        read().or_else(|cause| match OsError::of(&cause) {
+            Some(OsError::NOT_FOUND | OsError::NOT_DIRECTORY | OsError::LINK) => Ok(None),
             _ => Err(self.failed(path, cause)),
         })
     }
 
     /// Opens the directory of a path, and returns it with the last name.
-    fn parent<'p>(&self, path: &'p str, creates: bool) -> io::Result<(File, &'p str)> {
-        let mut directory = self.root.try_clone()?;
+    fn parent<'p>(&self, path: &'p str, creates: bool) -> io::Result<(system::Directory, &'p str)> {
+        let mut directory = self.root.enter_to_list(b".")?;
         let mut rest = path;
         while let Some((name, below)) = rest.split_once('/') {
-            let open = |name: &str| {
-                openat(&directory, name, OPEN | OFlags::DIRECTORY, Mode::empty()).map(File::from)
-            };
-            if creates && open(name).is_err_and(|cause| cause == Errno::NOENT) {
+            let open = |name: &str| directory.enter_to_list(name.as_bytes());
+            if creates && open(name).is_err_and(|cause| cause == OsError::NOT_FOUND) {
                 // After a kill, no directory may remain that the application cannot use.
                 let unfinished = unfinished(name);
-                unless_existing(mkdirat(&directory, &unfinished, Mode::RWXU))?;
-                inherit(&open(&unfinished)?, &directory, DIRECTORY_BITS)?;
+                unless_existing(directory.create_directory(unfinished.as_bytes(), 0o700))?;
+                inherit(&open(&unfinished)?.into_file()?, &directory, DIRECTORY_BITS)?;
                 // This can only replace an empty directory.
-                rustix::fs::renameat(&directory, &unfinished, &directory, name)?;
-                directory.sync_all()?;
+                directory.rename(unfinished.as_bytes(), &directory, name.as_bytes())?;
+                directory.sync()?;
             }
             directory = open(name)?;
             rest = below;
@@ -168,27 +152,27 @@ fn unfinished(name: &str) -> String {
 }
 
 /// Gives a finished file its name, unless another one has taken it meanwhile.
-fn publish(parent: &File, name: &str) -> io::Result<()> {
+fn publish(parent: &system::Directory, name: &str) -> io::Result<()> {
     let unfinished = unfinished(name);
     // NFS lacks the flag.
-    let renamed = renameat_with(parent, &unfinished, parent, name, RenameFlags::NOREPLACE);
+    let renamed = parent.rename_to_free(unfinished.as_bytes(), parent, name.as_bytes());
     unless_existing(renamed).or_else(|_| {
-        unless_existing(linkat(parent, &unfinished, parent, name, AtFlags::empty()))
+        unless_existing(parent.create_hard_link(name.as_bytes(), unfinished.as_bytes()))
     })?;
-    parent.sync_all()
+    Ok(parent.sync()?)
 }
 
-fn unless_existing(result: Result<(), Errno>) -> io::Result<()> {
+fn unless_existing(result: Result<(), OsError>) -> io::Result<()> {
     match result {
-        Ok(()) | Err(Errno::EXIST) => Ok(()),
+        Ok(()) | Err(OsError::EXISTS) => Ok(()),
         Err(cause) => Err(cause.into()),
     }
 }
 
 /// Gives a new entry the permissions of its directory, and its owner and group as far as this user may.
-fn inherit(entry: &File, parent: &File, bits: u32) -> io::Result<()> {
-    let model = parent.metadata()?;
-    let _may_be_denied = fchown(entry, Some(model.uid()), Some(model.gid()))
-        .or_else(|_| fchown(entry, None, Some(model.gid())));
-    entry.set_permissions(Permissions::from_mode(model.mode() & bits))
+fn inherit(entry: &File, parent: &system::Directory, bits: u32) -> io::Result<()> {
+    let model = parent.own_status()?;
+    let _may_be_denied = attributes::set_owner(entry, Some(model.user), Some(model.group))
+        .or_else(|_| attributes::set_owner(entry, None, Some(model.group)));
+    attributes::set_mode(entry, model.mode & bits)
 }

@@ -8,12 +8,12 @@ use std::{
     collections::BTreeMap,
     ffi::OsStr,
     io::{self, BufRead, BufReader, Seek},
-    os::unix::fs::FileExt,
     path::Path,
 };
 
 use protocol::manifest::StreamMeta;
 use snapshot::target::{Content, TargetError};
+use system::files::FileExt;
 
 use self::disk::Directory;
 use super::{

@@ -11,6 +11,7 @@ use snapshot::{
     source::SourceError,
     writing::{SnapshotWriter, Stopped, StreamWriter},
 };
+use system::{OsError, users};
 use tar::EntryType;
 
 use super::{
@@ -68,8 +69,7 @@ impl<'a> Archiver<'a> {
         warnings: &'a mut Warnings,
     ) -> Self {
         let owners = Owners::of_this_machine();
-        let (uid, gid) = (rustix::process::getuid(), rustix::process::getgid());
-        let (uid, gid) = (uid.as_raw(), gid.as_raw());
+        let (uid, gid) = users::real_ids();
         Self {
             source,
             folder: &source.tree.folder,
@@ -258,7 +258,7 @@ impl<'a> Archiver<'a> {
                 let (cause, hint) = (Box::new(error), Some(hint.to_owned()));
                 Err(BucketError { cause, hint }.of_source(&self.folder.url))
             }
-            Failure::Denied => Ok(rustix::io::Errno::ACCESS.into()),
+            Failure::Denied => Ok(OsError::DENIED.into()),
             _ => Ok(io::Error::other(
                 "it is archived, or the server does not return it",
             )),

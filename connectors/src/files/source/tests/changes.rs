@@ -4,10 +4,7 @@ use std::{
     cell::RefCell,
     fs::OpenOptions,
     io::Write,
-    os::{
-        fd::OwnedFd,
-        unix::fs::{PermissionsExt, symlink},
-    },
+    os::unix::fs::{PermissionsExt, symlink},
 };
 
 use super::*;
@@ -244,7 +241,7 @@ fn a_file_that_cannot_be_read_fails_the_export_or_is_named() {
     let write_only = fs::File::create(&file).expect("file");
     // Opening succeeds, and reading fails.
     BEFORE_READ.set(Some(Box::new(move |opened| {
-        let fd = OwnedFd::from(write_only.try_clone().expect("duplicated"));
+        let fd = write_only.try_clone().expect("duplicated");
         opened.fd = Arc::new(fd.into());
     })));
     let refused = export_again(&file, settled(), Units::new());

@@ -40,7 +40,7 @@ fn the_key_depends_on_the_path_of_the_root_but_not_on_the_device() {
     let dir = tempfile::tempdir().expect("temp");
     let file = dir.path().join("f");
     fs::write(&file, b"f").expect("file");
-    let meta = Meta::of(&rustix::fs::stat(&file).expect("metadata"));
+    let meta = Meta::of(&system::Status::of(&file).expect("metadata"));
     let key = |root: &str, dev| {
         let entry = Entry {
             path: b"f".to_vec(),

@@ -9,10 +9,11 @@ mod shell;
 #[cfg(test)]
 mod tests;
 
-use std::{fs::File, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs::File, path::Path};
 
 use object_store::{aws::AmazonS3ConfigKey, azure::AzureConfigKey, gcp::GoogleConfigKey};
 use secrecy::ExposeSecret;
+use system::access;
 use zeroize::Zeroizing;
 
 pub use self::{aws::profile_in, profiles::Profiles, shell::Assignments};
@@ -247,11 +248,7 @@ pub(super) fn first(variables: &Environment, names: &[&str]) -> Option<String> {
 /// Reads a file to which only its owner has access. Errors never contain the content.
 fn read_private(path: &Path) -> Result<Zeroizing<String>, String> {
     let file = File::open(path).map_err(|error| error.to_string())?;
-    let mode = file
-        .metadata()
-        .map_err(|error| error.to_string())?
-        .permissions()
-        .mode();
+    let mode = access::mode_of_file(&file).map_err(|error| error.to_string())?;
     if mode & 0o077 != 0 {
         return Err(format!(
             "other users have access to the file (mode {:04o})",

@@ -1,6 +1,7 @@
 //! These tests call only the function that chooses. A client with such variables could ask a metadata service.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 
 use secrecy::SecretString;
 

@@ -176,7 +176,7 @@ impl Offer {
         // A commit of another thread must not find an empty marker.
         let marker = object.marker(&self.server);
         fs::write(marker.with_extension("new"), self.mark())?;
-        fs::rename(marker.with_extension("new"), marker)?;
+        system::files::rename(marker.with_extension("new"), marker)?;
         Ok(object)
     }
 
