@@ -172,10 +172,11 @@ for (const [id, language, viewport] of /** @type {const} */ ([[4, 'en', PHONE], 
 
     await user.press('Get a ticket', 'Obtenir un ticket');
     const ticket = await user.save('Save ticket', 'Enregistrer le ticket');
-    const command = await user.page.getByText('souverain subscribe').innerText();
+    const command = await user.page.getByText('souverain subscribe').first().innerText();
+    assert.match(command, / --install$/);
     await user.check();
     await user.press('Close', 'Fermer');
-    await server.shell(`export SOUVERAIN_HOME=node-${id}; cp ${ticket} ticket.txt; ${command.replace('KEY_FILE', first)}`);
+    await server.shell(`export SOUVERAIN_HOME=node-${id}; cp ${ticket} ticket.txt; ${command.replace('KEY_FILE', first).replace(' --install', '')}`);
     await user.press('Get a ticket', 'Obtenir un ticket');
     await server.shell(`souverain --home other-${id} subscribe ${await user.save('Save ticket', 'Enregistrer le ticket')}`);
     assert.deepEqual(await states(), ['node active', 'node pending', 'portal active']);

@@ -287,7 +287,12 @@ export const CATALOGUE = {
   ticketSubscribe: ['Subscribe there', 'Abonnez cet ordinateur'],
   ticketIdentity: ['KEY_FILE is your key file. Without it, the computer makes a new key, which you then confirm on this page.',
     'KEY_FILE est votre fichier de clé. Sans lui, l’ordinateur crée une nouvelle clé, que vous confirmez ensuite sur cette page.'],
-  ticketRun: ['Let it fetch each delivery', 'Laissez-le récupérer chaque livraison'],
+  ticketRun: ['The computer then asks for your deliveries each hour, and shows a notice if one is overdue.',
+    'L’ordinateur demande ensuite vos livraisons chaque heure, et affiche un avis si l’une d’elles est en retard.'],
+  windows: ['On Windows, in PowerShell:', 'Sous Windows, dans PowerShell :'],
+  macos: ['On a Mac, in Terminal:', 'Sur un Mac, dans Terminal :'],
+  linux: ['On Linux, in the folder of the ticket:', 'Sous Linux, dans le dossier du ticket :'],
+  otherSystems: ['Other systems', 'Autres systèmes'],
 
   // Rounds
   round: ['Audit', 'Audit'],

@@ -2,12 +2,12 @@
 
 import { copyable, download, element } from '../common/dom.js';
 import { attempt, button, feedback, field, item, openDialog, part } from './components.js';
+import { nodeLine, systemsFor, TICKET_FILE } from './node-line.js';
 import { call } from './session.js';
 import { t, time } from './text.js';
 
+/** @import { System } from './node-line.js' */
 /** @import { Overview } from './types.js' */
-
-const TICKET_FILE = 'ticket.txt';
 
 /** @param {Overview} overview */
 export function copies(overview) {
@@ -29,14 +29,16 @@ export function copies(overview) {
 function showTicket({ recipients }, { ticket, expires }) {
   const words = { copy: t('copy'), copied: t('copied') };
   const save = () => download(new Blob([`${ticket}\n`]), TICKET_FILE);
-  const subscribe = `souverain subscribe ${TICKET_FILE}${recipients.length ? ' --identity KEY_FILE' : ''}`;
+  const [own, ...others] = systemsFor(navigator.userAgent);
+  const line = (/** @type {System} */ system) => (
+    element('div', { class: 'stack' }, element('p', {}, t(system)), copyable(nodeLine(system, recipients.length > 0), words)));
   /** @type {(title: string, ...content: (HTMLElement | false)[]) => HTMLElement} */
   const step = (title, ...content) => element('li', { class: 'stack' }, element('h3', {}, title), content);
   const steps = element('ol', { class: 'steps' },
     step(t('ticketSave'), element('div', {}, button('saveTicket', save, { style: 'main' })),
       element('details', {}, element('summary', {}, t('showTicket')), copyable(ticket, words))),
-    step(t('ticketSubscribe'), copyable(subscribe, words), recipients.length > 0 && element('p', { class: 'quiet' }, t('ticketIdentity'))),
-    step(t('ticketRun'), copyable('souverain agent run', words)));
+    step(t('ticketSubscribe'), line(own), recipients.length > 0 && element('p', { class: 'quiet' }, t('ticketIdentity')),
+      element('p', { class: 'quiet' }, t('ticketRun')), element('details', {}, element('summary', {}, t('otherSystems')), others.map(line))));
   openDialog({ title: 'ticket', content: [element('p', {}, t('ticketText', { time: time(expires) })), steps], cancel: 'close' });
 }
 

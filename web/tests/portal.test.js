@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CATALOGUE } from '../portal/catalogue.js';
 import { publicKeyIn } from '../portal/key-files.js';
+import { nodeLine, systemsFor } from '../portal/node-line.js';
 import { deliveryToSave, verdict } from '../portal/verdict.js';
 import { utf8 } from '../snapshot/bytes.js';
 import { ReadError } from '../snapshot/errors.js';
@@ -47,4 +48,11 @@ test('no damage of a key file makes a part of its secret count as a public key',
       assert.ok(!found?.recipient.toLowerCase().includes(secret), `${at} ${put}`);
     }
   }
+});
+
+test('the first line that subscribes a computer is that for the system of the visitor', () => {
+  const first = (/** @type {string} */ agent, hasKey = false) => nodeLine(systemsFor(`Mozilla/5.0 (${agent})`)[0], hasKey);
+  assert.equal(first('Windows NT 10.0; Win64; x64'), 'souverain subscribe "$HOME\\Downloads\\ticket.txt" --install');
+  assert.equal(first('Macintosh; Intel Mac OS X 10_15_7'), 'souverain subscribe ~/Downloads/ticket.txt --install');
+  assert.equal(first('X11; Linux aarch64', true), 'souverain subscribe ticket.txt --identity KEY_FILE --install');
 });

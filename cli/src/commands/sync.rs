@@ -13,7 +13,7 @@ use crate::context::Context;
 /// Get the new deliveries of your subscriptions, and confirm them
 ///
 /// Fetches the operator's log, the erasures, and the blocks that this home lacks. Prints a line for each delivery, which is then an
-/// ordinary snapshot. Run it from a timer, or let `souverain agent run` do the same at once. `souverain status` fails if a delivery
+/// ordinary snapshot. `souverain subscribe --install` runs it each hour; or let `souverain agent run` do the same at once. `souverain status` fails if a delivery
 /// is overdue.
 ///
 /// Then updates the targets of `subscribe --into`, and runs the command of `subscribe --after`. Fails if one of them stays behind.
@@ -21,10 +21,31 @@ use crate::context::Context;
 pub(crate) struct Args {
     #[command(flatten)]
     options: sync::Options,
+    /// Show a notice on the desktop, and fail, if `souverain status` would fail afterwards
+    #[arg(long)]
+    notify: bool,
 }
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+        if !self.notify {
+            return self.sync(context);
+        }
+        system::terminal::hide_own_window();
+        let synced = self.sync(context);
+        if context.stop_if_interrupted().is_err() {
+            return synced;
+        }
+        match (synced, sync::notify_of_problem(context)) {
+            (Err(cause), Err(problem)) if cause.message() != problem.message() => {
+                context.warn("sync-failed", cause)?;
+                Err(problem)
+            }
+            (synced, checked) => synced.and(checked),
+        }
+    }
+
+    fn sync(&self, context: &Context) -> Result<(), Error> {
         let ui = &context.ui;
         sync::run(context, &self.options, &mut |event| match event {
             Event::Received(delivery) => print(context, delivery),

@@ -1,6 +1,7 @@
 //! Subscribes a home to the deliveries of a tenant, with a ticket of the operator or at a mirror.
 
 mod from_mirror;
+pub mod timer;
 
 use std::{
     fs::{self, File},

@@ -5,6 +5,7 @@ mod fallback;
 mod live;
 mod lost;
 mod news;
+mod notice;
 mod omitted;
 mod pending;
 mod receive;
@@ -25,11 +26,11 @@ use network::retry::Backoff;
 use serde::Serialize;
 use snapshot::{catalog, clock::now_ms, home::Home};
 
-pub use self::live::keep_copies_current;
 use self::{
     fallback::{Cautions, Fallback},
     receive::Receiver,
 };
+pub use self::{live::keep_copies_current, notice::notify_of_problem};
 use crate::{
     Error, Session, followed_rounds, forget, live_copy, subscribe, subscribed_keys, text::as_text,
 };

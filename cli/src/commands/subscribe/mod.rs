@@ -1,5 +1,7 @@
 //! `souverain subscribe`: subscribes to the deliveries of a tenant.
 
+mod timer;
+
 use std::{
     fs::File,
     io::{self, IsTerminal},
@@ -7,17 +9,18 @@ use std::{
 };
 
 use operations::{
-    Error,
+    Error, ErrorCode,
     subscribe::{self, Fingerprint, Report, Ticket},
     text::Printable,
 };
+use system::terminal;
 
 use crate::context::Context;
 
 /// Subscribe to the deliveries of your data, with a ticket of the operator
 ///
 /// Creates a home if there is none, and sends its recipients to the server. Prints a fingerprint: the operator sees the same one.
-/// Then `souverain agent run` or `souverain sync` gets the deliveries. With rules, old deliveries are forgotten after each new one.
+/// Then a timer (`--install`), `souverain agent run` or `souverain sync` gets the deliveries. With rules, old deliveries are forgotten after each new one.
 ///
 /// With `--into`, your own database or folder follows the deliveries. See docs/live-copy.md.
 ///
@@ -27,7 +30,7 @@ use crate::context::Context;
 /// See docs/deliveries.md.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
-    souverain subscribe - < ticket\n  \
+    souverain subscribe ticket.txt --install\n  \
     souverain subscribe --into postgres://me@localhost/reports\n  \
     souverain subscribe --from s3://acme/data --identity key.txt\n  \
     souverain subscribe --keep-daily 7 --keep-monthly 12")]
@@ -41,15 +44,70 @@ pub(crate) struct Args {
     /// Let another node of the tenant get deliveries, by the fingerprint that its `subscribe` has printed
     #[arg(long, value_name = "FINGERPRINT", conflicts_with_all = ["ticket", "address", "from", "not_from", "RuleOptions", "LiveOptions"])]
     confirm: Option<Fingerprint>,
-    /// End the subscription in this home; its deliveries stay
+    /// End the subscription in this home, and with the last one its timer; its deliveries stay. With --install, remove only the timer
     #[arg(long, conflicts_with_all = ["ticket", "confirm", "address", "from", "not_from", "RuleOptions", "LiveOptions"])]
     cancel: bool,
+    /// Let a timer of the system get the deliveries each hour, and show a notice if one is overdue
+    #[arg(long, conflicts_with = "confirm")]
+    install: bool,
+    /// With --install or --cancel, print what would be done, and change nothing
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     options: subscribe::Options,
 }
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
+        if self.cancel {
+            self.cancel(context)?;
+        } else if self.install && self.dry_run {
+            self.ticket
+                .iter()
+                .try_for_each(|path| read(context, path).map(drop))?;
+            timer::describe(context)?;
+        } else if self.dry_run {
+            return Err(Error::usage("`--dry-run` needs `--install` or `--cancel`"));
+        } else {
+            if !self.install || self.ticket.is_some() || !self.options.is_empty() {
+                self.set_up(context)?;
+            }
+            if self.install {
+                timer::install(context)?;
+            }
+        }
+        if self.dry_run {
+            context.note("nothing was changed");
+        }
+        Ok(())
+    }
+
+    fn cancel(&self, context: &Context) -> Result<(), Error> {
+        if self.install {
+            return match timer::remove(context, self.dry_run)? {
+                true => Ok(()),
+                false => {
+                    Err(Error::failed("this home has no timer").with_code(ErrorCode::NotFound))
+                }
+            };
+        }
+        let name = self.name.as_deref();
+        let (report, others) = subscribe::describe(context, name)?;
+        let (report, verb) = match self.dry_run {
+            true => (report, "would end"),
+            false => (subscribe::cancel(context, name)?, "ended"),
+        };
+        let text = format!("{verb} the subscription to {}", report.tenant);
+        context.ui.print_result("unsubscribed", &report, text)?;
+        if others == 0 {
+            let hint = "`souverain subscribe --install --cancel` tries again to remove the timer";
+            timer::remove(context, self.dry_run).map_err(|error| error.with_hint(hint))?;
+        }
+        Ok(())
+    }
+
+    /// Makes or changes a subscription.
+    fn set_up(&self, context: &Context) -> Result<(), Error> {
         let name = self.name.as_deref();
         let print = |kind, report: &Report, text| context.ui.print_result(kind, report, text);
         if let Some(path) = &self.ticket {
@@ -58,10 +116,6 @@ impl Args {
             let report = subscribe::confirm(context, name, other)?;
             let text = format!("{other} now gets the deliveries for {}", report.tenant);
             print("confirmed", &report, text)
-        } else if self.cancel {
-            let report = subscribe::cancel(context, name)?;
-            let text = format!("ended the subscription to {}", report.tenant);
-            print("unsubscribed", &report, text)
         } else if !self.options.mirrors.from.is_empty() {
             let report = subscribe::from_mirror(context, name, &self.options, &mut |_| Ok(()))?;
             let text = format!(
@@ -79,7 +133,7 @@ impl Args {
             print("subscription", &report, text)
         } else {
             Err(Error::usage("the ticket is missing")
-                .with_hint("pass its file, or run `souverain subscribe - < ticket`"))
+                .with_hint("pass its file, or `-` to paste it"))
         }
     }
 
@@ -108,7 +162,9 @@ impl Args {
                  or a subscribed node runs `souverain subscribe --confirm {fingerprint}`; if you have that key, subscribe again with `--identity FILE`"
             ));
         }
-        context.note("`souverain agent run` gets each delivery at once; `souverain sync` gets those that are ready");
+        if !self.install {
+            context.note("`souverain agent run` gets each delivery at once; `souverain sync` gets those that are ready");
+        }
         Ok(())
     }
 }
@@ -127,7 +183,10 @@ fn read(context: &Context, path: &Path) -> Result<Ticket, Error> {
         return subscribe::read_ticket(file);
     }
     if io::stdin().is_terminal() {
-        context.note("Paste the ticket, and press Enter and Ctrl-D:");
+        context.note(format!(
+            "Paste the ticket, and press {}:",
+            terminal::END_OF_INPUT
+        ));
     }
     subscribe::read_ticket(io::stdin())
 }
