@@ -22,6 +22,13 @@ pub fn go(module: &str) -> PathBuf {
     printed_path("go/build", &[module])
 }
 
+/// Returns the path of the program for another target of Rust, which takes minutes to build.
+#[must_use]
+pub fn cross_build(target: &str) -> PathBuf {
+    crate::part::needs_more(target);
+    printed_path("../tools/cross", &["build", target])
+}
+
 /// Runs a script once for all tests, and returns the path that it prints.
 fn printed_path(script: &str, arguments: &[&str]) -> PathBuf {
     static PATHS: Mutex<BTreeMap<String, Arc<OnceLock<PathBuf>>>> = Mutex::new(BTreeMap::new());

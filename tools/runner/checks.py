@@ -28,7 +28,11 @@ def of_files() -> Checks:
 
 
 def of_program() -> Checks:
-    return [("packages", Job("packages", ["tests/packages", PROGRAM])), ("site", Job("site", ["docs/site/build", PROGRAM]))]
+    return [
+        ("packages", Job("packages", ["tests/packages", PROGRAM])),
+        ("packages", Job("test for other systems", ["tests/smoke", PROGRAM])),
+        ("site", Job("site", ["docs/site/build", PROGRAM])),
+    ]
 
 
 def of_rust() -> Checks:
