@@ -30,6 +30,23 @@ jobs:
         with: { persist-credentials: false }
       - run: cargo dev quickstart
 
+  # Tests the commands of tenants on the real systems, as far as they need no server.
+  systems:
+    if: github.event_name != 'pull_request'
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [macos-15, windows-2022, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 90
+    steps:
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v4
+        with: { persist-credentials: false }
+      - run: cargo build --locked && cargo test --locked --package souverain-system
+        env: { AWS_LC_SYS_PREBUILT_NASM: "1" }
+      - run: tests/smoke target/debug/souverain
+
   dependencies:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
@@ -105,7 +122,7 @@ jobs:
   packages:
     if: github.ref_type == 'tag'
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 360
     outputs:
       digest: ${{ steps.digest.outputs.digest }}
     container:
@@ -140,7 +157,7 @@ jobs:
             target/notes.md
 
   release:
-    needs: [quickstart, dependencies, tests, packages]
+    needs: [quickstart, systems, dependencies, tests, packages]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     environment: release
