@@ -378,6 +378,7 @@ fn sorts_states_worst_first_and_groups_one_cause() {
             plan: "hourly".to_owned(),
             promise: Some(HOURLY),
             delivered_ms: Some(1),
+            cid: Some("bafy".to_owned()),
             ..PlanRecord::default()
         };
         let name = state.name().to_owned();
