@@ -271,7 +271,8 @@ fn forced_restore_keeps_the_short_promise_but_not_the_time_of_a_lost_delivery() 
 #[test]
 fn idle_tenant_whose_delivery_was_forgotten_gets_a_new_one() {
     let server = with_two_tenants();
-    let cid = server.ok(&["--home", "tenants/acme", "list", "--quiet"]);
+    let listed = server.objects(&["--home", "tenants/acme", "list", "--json"]);
+    let cid = listed[0]["cid"].as_str().expect("has a CID");
     let forget = format!("--home tenants/acme forget {cid} --all --yes");
     at(&server, 0, &forget).succeeded();
     at(&server, 0, "status").exited(1, "plan live was forgotten");
