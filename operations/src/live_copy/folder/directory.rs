@@ -4,6 +4,8 @@ use std::{
     fs::File,
     io,
     path::{Path, PathBuf},
+    thread,
+    time::Duration,
 };
 
 use snapshot::disk::dirs::split;
@@ -14,6 +16,9 @@ use system::{
 };
 
 use crate::{Error, ErrorCode, text::Printable};
+
+/// Time for which FUSE or a share can still know a deleted entry under another upper and lower case.
+const NAME_CACHE_TIME: Duration = Duration::from_millis(1100);
 
 pub(super) struct Directory {
     root: system::Directory,
@@ -138,8 +143,21 @@ impl Directory {
 
     /// Moves a file, and creates the directories above it. Fails if its place is taken, unless it `replaces`.
     pub(super) fn rename(&self, from: &[u8], to: &[u8], replaces: bool) -> Result<(), Error> {
+        let renamed = self
+            .rename_once(from, to, replaces)
+            .or_else(|cause| match cause {
+                OsError::NOT_FOUND | OsError::EXISTS => {
+                    thread::sleep(NAME_CACHE_TIME);
+                    self.rename_once(from, to, replaces)
+                }
+                _ => Err(cause),
+            });
+        renamed.map_err(self.failure("write", to))
+    }
+
+    fn rename_once(&self, from: &[u8], to: &[u8], replaces: bool) -> Result<(), OsError> {
         let (parent, name) = split(to);
-        let renamed = self.at(from, |old_parent, old_name| {
+        self.at(from, |old_parent, old_name| {
             let parent = self.create_directories(parent)?;
             if !replaces {
                 match old_parent.rename_to_free(old_name, &parent, name) {
@@ -150,8 +168,7 @@ impl Directory {
                 }
             }
             old_parent.rename(old_name, &parent, name)
-        });
-        renamed.map_err(self.failure("write", to))
+        })
     }
 
     /// Deletes a regular file, and leaves anything else.
