@@ -11,7 +11,7 @@ use crate::output::OutputOptions;
 #[command(next_help_heading = "Global options")]
 pub(crate) struct GlobalOptions {
     // Not read from the environment by clap, which would then list the option as a required one in usage errors.
-    /// Use this directory for all state of the node [default: $XDG_DATA_HOME/souverain] [env: SOUVERAIN_HOME]
+    /// Use this directory for all state of the node [default: $XDG_DATA_HOME/souverain, or %LOCALAPPDATA%\souverain] [env: SOUVERAIN_HOME]
     #[arg(long, value_name = "DIR", global = true)]
     pub(crate) home: Option<PathBuf>,
     /// Wait at most this long for other commands that write to this home, such as 10m [default: until they let this one write]

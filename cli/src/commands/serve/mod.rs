@@ -24,7 +24,7 @@ use crate::{
 /// Run the API, the schedules, the alerts and the console
 ///
 /// Prints `http URL`, `listening MULTIADDR` for each address of --p2p, and then `ready`. Options override the environment, which
-/// overrides serve.toml in the home. After Ctrl-C or SIGTERM, running jobs continue, and the next server takes them over. See docs/serve.md.
+/// overrides serve.toml in the home. After Ctrl-C or SIGTERM, running jobs continue, and the next server takes them over; with --state, they are interrupted. See docs/serve.md.
 #[derive(Debug, clap::Args)]
 #[command(
     args_conflicts_with_subcommands = true,
