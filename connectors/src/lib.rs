@@ -254,6 +254,12 @@ pub fn open_restored(
     of(engine)?.open_restored(target, tables)
 }
 
+/// Fails if this machine could not read a target back. Needs no connection.
+pub fn check_reading(target: &OsStr) -> Result<(), SourceError> {
+    let connector = by_prefix(&environment::resolve(target)?);
+    connector.map_or(Ok(()), |connector| connector.check_reading())
+}
+
 /// Checks that paths and URLs can be the targets of one import.
 ///
 /// # Errors

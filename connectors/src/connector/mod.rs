@@ -54,6 +54,11 @@ pub trait Connector: Sync {
         self.open_source(given, 0, &SourceOptions::as_recorded(None))
     }
 
+    /// Fails if this machine lacks something without which no source of this kind can be read.
+    fn check_reading(&self) -> Result<(), SourceError> {
+        Ok(())
+    }
+
     fn open_target(&self, given: &OsStr) -> Result<Box<dyn Target>, TargetError>;
 
     /// Opens a target for the SQL of a conversion, which creates only these tables and their parts. A merge into a database that has

@@ -79,6 +79,10 @@ impl Connector for Postgres {
         Ok(Box::new(opened.with_tables(options.tables.clone())))
     }
 
+    fn check_reading(&self) -> Result<(), SourceError> {
+        super::source::require_programs()
+    }
+
     fn open_target(&self, given: &OsStr) -> Result<Box<dyn Target>, TargetError> {
         Ok(Box::new(PostgresTarget::open(&given.to_string_lossy())?))
     }

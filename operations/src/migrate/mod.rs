@@ -284,6 +284,8 @@ impl Options {
         let sequence = Sequence::plan(session, blocks, snapshot, into, true, settings)?;
         let planned = &sequence.sources;
         refuse_plain_files(planned)?;
+        // Otherwise the migration would fail after it has filled the target.
+        (planned.iter()).try_for_each(|part| connectors::check_reading(&part.target))?;
         // A conversion, a load and the search for erased persons need all tables before the first row is restored.
         let mut needed = converted::needed_streams(snapshot, planned, settings);
         let is_converted = !needed.is_empty();

@@ -7,7 +7,9 @@ use std::{
     thread,
 };
 
-use super::relay::Relay;
+use snapshot::source::SourceError;
+
+use super::{error::failed, relay::Relay};
 use crate::{
     fault::Fault,
     postgres::{charset::Charset, client::Client, failure::Failure},
@@ -29,6 +31,8 @@ const PORTABLE: [&str; 4] = [
 /// Directories in which distributions install each major version.
 const INSTALLATIONS: [(&str, &str); 2] = [("/usr/lib/postgresql", ""), ("/usr", "pgsql-")];
 
+const NOT_INSTALLED: &str = "pg_dump is not installed, or has no pg_restore beside it";
+
 /// Schema as plain SQL, without the settings and psql commands of `pg_dump`.
 pub(super) struct Schema {
     /// Types, tables, functions and views.
@@ -43,6 +47,26 @@ pub(super) struct Schema {
 #[derive(Debug)]
 pub(super) struct Dumper {
     directory: PathBuf,
+}
+
+/// Fails if no schema can be read on this machine, whatever the version of the server.
+pub(in crate::postgres) fn require_programs() -> Result<(), SourceError> {
+    let failure = if !system::sockets::SERVE_OTHER_PROGRAMS {
+        Failure::new(
+            "that needs Linux",
+            "`souverain import` restores without reading the database back",
+        )
+    } else if candidates().is_empty() {
+        Failure::new(
+            NOT_INSTALLED,
+            "install PostgreSQL's client programs, or add their directory to PATH",
+        )
+    } else {
+        return Ok(());
+    };
+    Err(failed("cannot read the schema of a PostgreSQL database")(
+        failure.with_fault(Fault::MissingProgram),
+    ))
 }
 
 impl Dumper {
@@ -67,11 +91,7 @@ impl Dumper {
             .find(|(major, _)| *major >= server_major)
             .map(|(_, directory)| Self { directory })
             .ok_or_else(|| match newest {
-                None => Failure::new(
-                    "pg_dump is not installed, or has no pg_restore beside it",
-                    hint,
-                )
-                .with_fault(Fault::MissingProgram),
+                None => Failure::new(NOT_INSTALLED, hint).with_fault(Fault::MissingProgram),
                 Some(newest) => Failure::new(
                     format!("pg_dump {newest} is older than the server, which is {server_major}"),
                     hint,

@@ -36,6 +36,7 @@ use std::sync::Arc;
 use ::tables::{database::LARGE_OBJECTS, pattern::TableRules};
 use access::Access;
 use catalog::Catalog;
+pub(super) use dump::require_programs;
 use dump::{Dumper, Schema};
 use encoding::StreamEncoding;
 use error::failed;

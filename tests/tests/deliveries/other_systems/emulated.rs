@@ -188,6 +188,14 @@ fn live_copy_under_wine_follows_in_postgres() {
                     count
                 );
             }
+            let other = server.create_database("other");
+            let migrate = format!(
+                "migrate latest --source app --into {}",
+                server.tcp_url("other")
+            );
+            machine.run(&migrate).exited(1, "needs Linux");
+            let tables = "SELECT count(*) FROM pg_tables WHERE schemaname = 'public'";
+            assert_eq!(server.psql(&other, tables).trim_end(), "0");
         },
     );
 }
@@ -290,6 +298,7 @@ fn live(machine: &Machine) {
     assert!(machine.ok("ls latest").contains("README"));
     machine.ok("verify --all");
     machine.ok("log deliveries");
+    machine.ok("reader reader.html");
     // A restore that has renamed files says so with its exit code.
     let restored = machine.run("import latest --into restored");
     assert_eq!(
