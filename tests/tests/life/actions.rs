@@ -473,8 +473,10 @@ impl Life {
         let cids = Vec::from_iter(listed.lines().filter_map(|line| line.split(' ').next()));
         let forget = format!("forget {} --all --yes --prune", cids.join(" "));
         self.world.ok(&home, &forget);
+        self.expect_alarm();
         self.expect_no_harm();
         self.healthy_day();
+        self.expect_calm(1);
     }
 
     fn miss_nights(&mut self) {
