@@ -18,7 +18,7 @@ mod os {
 
     /// Gives the UDP sockets that `open` creates buffers of `size` bytes, as far as `net.core.rmem_max` and `wmem_max` allow.
     ///
-    /// It finds these sockets among the descriptors of the process, for libraries that do not show them.
+    /// Finds these sockets among the descriptors of the process, for libraries that do not show them.
     pub fn with_large_buffers<T>(size: usize, open: impl FnOnce() -> T) -> T {
         if !may_copy_descriptors() {
             return open();

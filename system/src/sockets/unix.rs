@@ -95,7 +95,7 @@ impl AsFd for Listener {
 }
 
 impl AsyncListener {
-    /// It is cancel safe.
+    /// Waits for a connection. Cancelling the wait loses none.
     pub async fn accept(&self) -> io::Result<AsyncStream> {
         Ok(self.0.accept().await?.0)
     }

@@ -126,7 +126,7 @@ impl AsSocket for Listener {
 }
 
 impl AsyncListener {
-    /// It is cancel safe.
+    /// Waits for a connection. Cancelling the wait loses none.
     pub async fn accept(&self) -> io::Result<AsyncStream> {
         loop {
             self.bell.readable().await?;

@@ -82,9 +82,9 @@ fn allowed(list: &str) -> impl Iterator<Item = &str> {
 }
 
 struct User {
-    /// Its security identifier, such as `S-1-5-21-…`.
+    /// Security identifier, such as `S-1-5-21-…`.
     number: String,
-    /// The same as a list shows it. Some users have an abbreviation.
+    /// Identifier as an access list shows it, which abbreviates those of some users.
     name: String,
 }
 
