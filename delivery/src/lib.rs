@@ -15,6 +15,7 @@ mod error;
 pub mod fetch;
 mod files;
 pub mod follow;
+pub mod forgetting;
 pub mod format;
 mod give_back;
 pub mod history;

@@ -215,6 +215,7 @@ fn import_files(
     files.iter().try_for_each(|file| portal_zip::refuse(file))?;
     let inputs = files.iter().map(|file| Ok((file, open(file)?)));
     let inputs: Vec<_> = inputs.collect::<Result<_, Error>>()?;
+    crate::forget::settle(session)?;
     let store = session.open_store_and_log("car import", Action::CAR_IMPORT)?;
     for file in files {
         session

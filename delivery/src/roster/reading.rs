@@ -24,7 +24,7 @@ use super::{Cause, PERIODS, Result, Subscriber};
 use crate::{
     DeliveryError, Fingerprint, Promise,
     account_state::State,
-    files,
+    files, forgetting,
     format::entries::Receipt,
     history::{Delivery, Promised},
     homes,
@@ -78,6 +78,7 @@ pub(super) fn stamp(home: &Path) -> Option<Vec<u8>> {
         State::path(home),
         home.join(homes::SETTINGS),
         files::path(home, "row.json"),
+        forgetting::path(home),
         home.join("recipients.txt"),
         log.join("checkpoint"),
         tlog::hosted::pause_file(home),
@@ -170,6 +171,9 @@ fn read_log(
         return Ok(Reading::Behind);
     }
     facts.news = News::read(&log, head.map_or(0, |(size, _)| size))?;
+    // After the log, because the file is newer than any entry about the same snapshot.
+    let unlogged = forgetting::roots(home)?.into_iter();
+    (facts.news.is_present).extend(unlogged.map(|root| (root, false)));
     facts.log = Some((log.node(0, 0)?, log.head().clone()));
     facts.was_paused |= is_paused(home);
     Ok(Reading::Sound(facts))

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use cid::Cid;
+use delivery::forgetting;
 use network::sharing::{self, Share};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use snapshot::{
@@ -12,7 +13,7 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{Event, OnEvent, Planned, copies, pins::Pins, record_erased};
+use super::{Event, OnEvent, Planned, copies, pins::Pins, record_erased, unlogged};
 use crate::{
     Error, Session, copy, share,
     text::{Size, short_cids, snapshots},
@@ -159,6 +160,10 @@ fn replace(
         forgotten.push(copy.old);
     }
     copy::mark_forgotten(home, &store, &forgotten)?;
+    let is_hosted = tlog::hosted::is_hosted(home.path());
+    if is_hosted {
+        forgetting::begin(home.path(), &forgotten)?;
+    }
     let erased = erasure.commit(&store, rewritten)?;
     copy::replace_wanted(home, rewritten)?;
     let mut was_shared = false;
@@ -169,11 +174,9 @@ fn replace(
         }
     }
     drop(store);
-    for some in forgotten.chunks(SUBJECTS_MAX) {
-        session.log_entry.begin(home, Action::FORGET)?;
-        some.iter()
-            .for_each(|root| session.log_entry.add_subject(root));
-        session.log_entry.record_success()?;
+    unlogged::record(session, home, &forgotten)?;
+    if is_hosted {
+        forgetting::end(home.path())?;
     }
     if was_shared {
         share::refresh_agent(session)?;

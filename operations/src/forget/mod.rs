@@ -16,10 +16,12 @@ mod rules;
 mod series;
 mod thinning;
 mod undelivered;
+mod unlogged;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use cid::Cid;
+use delivery::forgetting;
 use network::sharing::{self, Share};
 use protocol::log::entry::{Action, SUBJECTS_MAX};
 use snapshot::{
@@ -30,12 +32,12 @@ use snapshot::{
 use store::Store;
 use store::file_lock::FileLock;
 
-pub(crate) use self::thinning::Thinning;
 pub use self::{
     copies::OutsideCopy, decision::Decision, options::Options, pins::Unpinned, rules::RuleOptions,
     thinning::describe_default_rules,
 };
 use self::{erase::Erasure, pins::Pins};
+pub(crate) use self::{thinning::Thinning, unlogged::settle};
 use crate::{Error, Session, copy, erased_keys, prune, share, text::snapshots};
 
 #[derive(Clone, Copy)]
@@ -161,6 +163,9 @@ impl<'a> Planned<'a> {
             true => None,
             false => Some(lock(session, &home)?),
         };
+        if !options.dry_run {
+            unlogged::settle_locked(session, &home)?;
+        }
         let mut store = Store::open_read(home.path(), "forget")?;
         if !options.dry_run && forget::has_keys_to_destroy(&store)? {
             drop(store);
@@ -308,6 +313,7 @@ impl<'a> Planned<'a> {
             ..
         } = self;
         let mut was_shared = false;
+        let is_risky = unlogged::is_risky(self.options, home);
         // A log entry names a limited number of snapshots.
         let roots: Vec<Cid> = roots.iter().copied().collect();
         for roots in roots.chunks(SUBJECTS_MAX) {
@@ -334,10 +340,16 @@ impl<'a> Planned<'a> {
                     was_shared = true;
                 }
             }
+            if is_risky {
+                forgetting::begin(home.path(), roots)?;
+            }
             let erased = forget::forget(&store, &roots.iter().copied().collect())?;
             drop(turn);
             drop(store);
             session.log_entry.record_success()?;
+            if is_risky {
+                forgetting::end(home.path())?;
+            }
             record_erased(session, home, &erased, on_event)?;
             for root in still_pinned {
                 session.warn("still-pinned", format!(

@@ -28,7 +28,7 @@ pub struct Options {
     /// Confirm that the clock is right, and apply the rules despite a gap between exports
     #[arg(long, requires = "RuleOptions")]
     pub accept_gap: bool,
-    /// Also forget the newest snapshot of a source
+    /// Also forget the newest snapshot of a source, and the newest delivery of a plan
     #[arg(long)]
     pub all: bool,
     /// Make all copies of these erasable snapshots unreadable; snapshots with the same keys are written again, and get new CIDs

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use souverain_tests::{child, program::CommandOutput, skip};
+
 use super::{EACH, Service, TENANTS, assert_names_no_other};
 
 #[test]
@@ -211,6 +213,50 @@ fn newest_delivery_of_a_plan_is_forgotten_only_with_all_and_then_missed() {
     is_missed();
     sandbox.ok(&["run", "weekly", "--only", "acme"]);
     sandbox.ok(&["status"]);
+}
+
+#[test]
+fn kill_at_any_write_of_forget_leaves_no_green_status_without_the_delivery() {
+    let service = Service::new();
+    let sandbox = &service.sandbox;
+    service.plan(&[]);
+    sandbox.ok(&["run", "nightly"]);
+    let cid = cids(&service).remove(0);
+    service.as_tenant("acme", &["car", "export", &cid, "saved.car"]);
+    let forget = sandbox.command(&["--home", "tenants/acme", "forget", &cid, "--all", "--yes"]);
+    let (mut losses, mut unlogged) = (0, 0);
+    for call in ["fsync", "fdatasync"] {
+        for count in 1.. {
+            let before = service.entries("acme", "forget");
+            let mut strace = child::command("strace");
+            strace
+                .args(["-f", "-qq", "-o", "trace", "-e"])
+                .arg(format!("inject={call}:signal=KILL:when={count}"))
+                .arg(forget.get_program())
+                .args(forget.get_args())
+                .envs((forget.get_envs()).filter_map(|(name, value)| Some((name, value?))))
+                .current_dir(sandbox.path(""));
+            let ended = CommandOutput::run(&mut strace);
+            if ended.stderr.contains("not permitted") {
+                return skip::not_permitted("trace a process");
+            }
+            let is_lost = cids(&service).is_empty();
+            if is_lost {
+                losses += 1;
+                unlogged += usize::from(service.entries("acme", "forget") == before);
+                let status = sandbox.run(&["status"]);
+                status.exited(1, "acme: the newest delivery of the plan nightly");
+            }
+            service.as_tenant("acme", &["car", "import", "saved.car"]);
+            assert_eq!(service.entries("acme", "forget") > before, is_lost);
+            sandbox.ok(&["status"]);
+            if ended.code == Some(0) {
+                break;
+            }
+            assert_eq!(ended.signal, Some(9), "{ended:?}");
+        }
+    }
+    assert!(0 < unlogged && unlogged < losses, "{unlogged} of {losses}");
 }
 
 #[test]
