@@ -105,6 +105,8 @@ pub struct Health {
     pub losses: Vec<Loss>,
     /// Data that the newest deliveries lack, as their contents say.
     pub omissions: Vec<Omitted>,
+    /// Plans with a promise whose newest delivery a sync has skipped.
+    pub skipped: Vec<String>,
     pub problem: Option<Problem>,
 }
 
@@ -305,16 +307,23 @@ impl Subscription {
             open.due = open.due.max(time(first_ms));
         }
         let passed = promises.iter().find(|open| open.due < time(now_ms()));
+        let lacking = |plan: &str| {
+            let last = logged.iter().rfind(|delivery| delivery.plan == plan)?;
+            let received = self.received.get(plan);
+            received
+                .is_none_or(|one| one.seq < last.seq)
+                .then_some(last.seq)
+        };
+        let tried = self.mirrors.since..self.handled;
+        let skipped = (promises.iter().map(|open| open.plan.clone()))
+            .filter(|plan| lacking(plan).is_some_and(|seq| tried.contains(&seq)))
+            .collect();
         let is_forked = self.is_forked(home)?;
         let problem = match passed {
             _ if is_forked => Some(self.fork_problem()),
             _ if self.is_pending => Some(self.pending_problem()),
             _ if self.keys.are_wrong() => self.key_problem(),
-            Some(OpenPromise { plan, due, .. }) => {
-                let last = logged.iter().rfind(|delivery| delivery.plan == *plan);
-                let has_arrived = |seq| self.received.get(plan).is_some_and(|one| one.seq >= seq);
-                Some(self.passed(*due, last.is_none_or(|last| has_arrived(last.seq))))
-            }
+            Some(OpenPromise { plan, due, .. }) => Some(self.passed(*due, lacking(plan).is_none())),
             None if history.promises.is_empty() && self.received.is_empty() && !has_left => {
                 self.silence()
             }
@@ -329,6 +338,7 @@ impl Subscription {
             is_forked,
             losses: lost,
             omissions,
+            skipped,
             problem,
         })
     }

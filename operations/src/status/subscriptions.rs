@@ -47,6 +47,9 @@ pub struct Subscribed {
     pub round: Option<u64>,
     /// Data that the newest deliveries lack.
     pub omissions: Vec<Omitted>,
+    /// Plans whose newest delivery is in the operator's log, but could not be fetched.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub skipped: Vec<String>,
     pub mirrors: Vec<String>,
 }
 
@@ -83,6 +86,7 @@ pub(super) fn report(
             round: subscription.standing.round,
             problem: health.problem.as_ref().map(|one| one.what.clone()),
             omissions: health.omissions.clone(),
+            skipped: health.skipped.clone(),
             mirrors: subscription
                 .mirrors
                 .places
@@ -109,6 +113,13 @@ pub(super) fn report(
         }
         if let Some(text) = subscription.standing.delay(&subscription.tenant) {
             session.caution("round-unproven", Printable(&text))?;
+        }
+        for plan in &health.skipped {
+            let text = format!(
+                "this home lacks the newest delivery of the plan {plan} for {}; `souverain sync` asks again, and the operator can make a new one",
+                subscription.tenant
+            );
+            session.warn("delivery-skipped", Printable(&text))?;
         }
         report_omissions(session, &subscription.tenant, &health.omissions)?;
         let mut losses = Vec::from_iter(health.losses.iter().map(ToString::to_string));

@@ -156,7 +156,8 @@ impl Receiver<'_, '_> {
                 .is_some_and(|last| last.seq == delivery.seq);
             let store = self.session.open_store_to_write("sync")?;
             let fetched = self.fetch(&store, delivery);
-            let is_missed = fetched.is_err() && !self.client.is_at_server();
+            let is_irreplaceable = fetched.is_err() && self.is_irreplaceable(history, delivery);
+            let is_missed = is_irreplaceable || (fetched.is_err() && !self.client.is_at_server());
             match fetched {
                 Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
                     count += 1;
@@ -170,9 +171,7 @@ impl Receiver<'_, '_> {
                     self.skip_lost(history, delivery)?;
                     continue;
                 }
-                Err(DeliveryError::Refused(Refusal::Gone))
-                    if !is_newest && self.is_irreplaceable(history, delivery) =>
-                {
+                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest && is_irreplaceable => {
                     self.skip_irreplaceable(history, delivery)?;
                     continue;
                 }
@@ -180,7 +179,7 @@ impl Receiver<'_, '_> {
                     DeliveryError::Refused(_)
                     | DeliveryError::Invalid(_)
                     | DeliveryError::Mirror(MirrorError::Damaged(_)),
-                ) if missed.contains(&delivery.seq) => {}
+                ) if missed.contains(&delivery.seq) && !is_irreplaceable => {}
                 Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => gone += 1,
                 Err(
                     error @ (DeliveryError::Refused(Refusal::Damaged)

@@ -9,6 +9,7 @@ use delivery::{
 use serde_json::Value;
 use souverain_tests::{
     federation::wait_until,
+    packs,
     program::{CommandOutput, Sandbox, feed, of_type},
     running::RunningAgent,
 };
@@ -298,11 +299,46 @@ fn node_is_warned_of_a_forgotten_delivery_beside_that_of_another_plan() {
     for _ in 0..2 {
         at(&node, 0, "sync").exited(0, "the newest delivery of the plan live");
     }
+    let status = at(&node, 0, "status").exited(0, "lacks the newest delivery of the plan live");
+    assert!(status.stdout.contains("LACKS the newest of live"));
+    assert_eq!(skipped_plans(&node), serde_json::json!(["live"]));
     assert_eq!(node.snapshot_cids().len(), 1);
     at(&server, 0, "--home tenants/acme car import saved.car").succeeded();
     at(&node, 0, "sync").succeeded();
     assert!(node.snapshot_cids().iter().any(|one| one == cid));
     at(&node, 0, "status").succeeded();
+    assert_eq!(skipped_plans(&node), Value::Null);
+}
+
+#[test]
+fn node_asks_again_for_a_damaged_newest_delivery_and_fails_once_it_is_due() {
+    let (server, _serving, node) = with_node();
+    let blocks = packs::blocks(&server.path("tenants/acme"));
+    let listed = server.objects(&["--home", "tenants/acme", "list", "--json"]);
+    let cid = listed[0]["cid"].as_str().expect("has a CID");
+    for line in [
+        "plan add other sqlite:app.db --each-tenant tenants.id",
+        "run other",
+        &format!("--home tenants/acme car export {cid} saved.car"),
+    ] {
+        at(&server, 0, line).succeeded();
+    }
+    let root = blocks.iter().find(|block| block.cid.to_string() == cid);
+    root.expect("is stored").flip_bit();
+    for _ in 0..2 {
+        at(&node, 0, "sync").exited(0, &format!("the delivery {cid} is skipped"));
+    }
+    assert_eq!(skipped_plans(&node), serde_json::json!(["live"]));
+    at(&node, 2 * 24 * 60, "status").exited(1, "has not arrived");
+
+    at(&server, 0, "--home tenants/acme car import saved.car").succeeded();
+    at(&node, 0, "sync").succeeded();
+    assert!(node.snapshot_cids().iter().any(|one| one == cid));
+    assert_eq!(skipped_plans(&node), Value::Null);
+}
+
+fn skipped_plans(node: &Sandbox) -> Value {
+    of_type(&node.objects(&["status", "--json"]), "subscription")[0]["skipped"].clone()
 }
 
 /// Returns a running server with one delivery, and a node that has not fetched it.

@@ -225,6 +225,8 @@ fn print_subscription(context: &Context, subscription: &Subscribed) -> Result<()
         since(contact, subscription.checked),
         state,
     ];
+    let skipped = subscription.skipped.iter();
+    parts.extend(skipped.map(|plan| format!("LACKS the newest of {}", Printable(plan))));
     let current = subscription.short_promises.iter().map(|one| one.current);
     parts.extend(
         current
