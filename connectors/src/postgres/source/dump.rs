@@ -1,6 +1,8 @@
 //! Exports the schema: `pg_dump` reads it once, and `pg_restore` writes its sections as SQL.
 
 use std::{
+    borrow::Cow,
+    env::consts::EXE_SUFFIX,
     io::{Read, Write},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -9,7 +11,7 @@ use std::{
 
 use snapshot::source::SourceError;
 
-use super::{error::failed, relay::Relay};
+use super::{door::Door, error::failed, relay};
 use crate::{
     fault::Fault,
     postgres::{charset::Charset, client::Client, failure::Failure},
@@ -51,19 +53,11 @@ pub(super) struct Dumper {
 
 /// Fails if no schema can be read on this machine, whatever the version of the server.
 pub(in crate::postgres) fn require_programs() -> Result<(), SourceError> {
-    let failure = if !system::sockets::SERVE_OTHER_PROGRAMS {
-        Failure::new(
-            "that needs Linux",
-            "`souverain import` restores without reading the database back",
-        )
-    } else if candidates().is_empty() {
-        Failure::new(
-            NOT_INSTALLED,
-            "install PostgreSQL's client programs, or add their directory to PATH",
-        )
-    } else {
+    if !candidates().is_empty() {
         return Ok(());
-    };
+    }
+    let hint = "install PostgreSQL's client programs, or add their directory to PATH";
+    let failure = Failure::new(NOT_INSTALLED, hint);
     Err(failed("cannot read the schema of a PostgreSQL database")(
         failure.with_fault(Fault::MissingProgram),
     ))
@@ -108,7 +102,7 @@ impl Dumper {
             let mut command = self.command("pg_restore");
             command.arg("--file=-").args(options);
             let sql = capture(command, &archive, SCRIPT_SIZE_MAX)?;
-            Ok::<_, Failure>(strip_settings(&charset.decode(&sql)))
+            Ok::<_, Failure>(strip_settings(&with_unix_lines(&charset.decode(&sql))))
         };
         thread::scope(|scope| {
             let [pre_data, post_data] = ["--section=pre-data", "--section=post-data"]
@@ -122,7 +116,7 @@ impl Dumper {
     }
 
     fn archive(&self, client: &mut Client) -> Result<Vec<u8>, Failure> {
-        let (relay, mut command) = (Relay::open()?, self.command("pg_dump"));
+        let (door, mut command) = (Door::open()?, self.command("pg_dump"));
         command
             .args([
                 "--format=custom",
@@ -131,11 +125,11 @@ impl Dumper {
                 "--no-blobs",
             ])
             .args(["--section=pre-data", "--section=post-data"]);
-        relay.direct(&mut command);
+        door.direct(&mut command)?;
         thread::scope(|scope| {
             let program = scope.spawn(|| capture(command, b"", ARCHIVE_SIZE_MAX));
-            let served = relay.serve(client, &|| program.is_finished());
-            drop(relay);
+            let served = relay::serve(&door, client, &|| program.is_finished());
+            drop(door);
             let archive = program.join().expect("it does not panic");
             // The error of the server has a code and a hint.
             let served = served?;
@@ -160,7 +154,12 @@ impl Dumper {
 /// Debian's `/usr/bin/pg_dump` is a wrapper that chooses a version by other rules.
 fn candidates() -> Vec<PathBuf> {
     let mut found = Vec::new();
-    for (parent, prefix) in INSTALLATIONS {
+    let of_windows =
+        std::env::var_os("ProgramFiles").map(|all| (Path::new(&all).join("PostgreSQL"), ""));
+    let places = INSTALLATIONS.map(|(parent, prefix)| (PathBuf::from(parent), prefix));
+    let places = places.into_iter().chain(of_windows);
+    // On Windows, `/usr` is not absolute, and any user can create it.
+    for (parent, prefix) in places.filter(|(parent, _)| parent.is_absolute()) {
         let entries = std::fs::read_dir(parent).into_iter().flatten().flatten();
         let versions =
             entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
@@ -168,7 +167,7 @@ fn candidates() -> Vec<PathBuf> {
     }
     let path = std::env::var_os("PATH").unwrap_or_default();
     found.extend(std::env::split_paths(&path).flat_map(std::path::absolute));
-    let programs = ["pg_dump", "pg_restore"];
+    let programs = ["pg_dump", "pg_restore"].map(|name| format!("{name}{EXE_SUFFIX}"));
     found.retain(|directory| programs.iter().all(|name| directory.join(name).is_file()));
     found
 }
@@ -235,6 +234,14 @@ fn capture(mut command: Command, input: &[u8], limit: u64) -> Result<Vec<u8>, Fa
     })
 }
 
+/// Takes back the carriage return that `pg_restore` of Windows writes before each line feed, also inside of strings.
+fn with_unix_lines(text: &str) -> Cow<'_, str> {
+    if text.starts_with("--\r\n") {
+        return text.replace("\r\n", "\n").into();
+    }
+    text.into()
+}
+
 /// Removes everything that `pg_restore` writes around the schema: settings, which our scripts set themselves,
 /// and the psql commands `\restrict` and `\unrestrict`.
 fn strip_settings(text: &str) -> String {
@@ -258,6 +265,13 @@ fn strip_settings(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn keeps_the_carriage_returns_of_a_schema_on_each_system() {
+        let dump = "--\nCOMMENT ON TABLE t IS 'a\r\nb\nc\r';\n";
+        assert_eq!(with_unix_lines(dump), dump);
+        assert_eq!(with_unix_lines(&dump.replace('\n', "\r\n")), dump);
+    }
 
     #[test]
     fn cuts_off_settings_and_psql_commands() {

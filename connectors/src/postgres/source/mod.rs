@@ -14,6 +14,7 @@ mod access;
 mod catalog;
 pub(super) mod changes;
 mod database;
+mod door;
 mod dump;
 mod edit;
 mod encoding;

@@ -193,7 +193,7 @@ fn live_copy_under_wine_follows_in_postgres() {
                 "migrate latest --source app --into {}",
                 server.tcp_url("other")
             );
-            machine.run(&migrate).exited(1, "needs Linux");
+            machine.run(&migrate).exited(1, "pg_dump is not installed");
             let tables = "SELECT count(*) FROM pg_tables WHERE schemaname = 'public'";
             assert_eq!(server.psql(&other, tables).trim_end(), "0");
         },
