@@ -176,9 +176,11 @@ impl<'a> Target<'a> {
         if connectors::is_remote(name.as_ref()) || !system::names::is_of_other_system(path) {
             return Ok(());
         }
+        let format = self.copy.format.as_ref();
+        let format = format.map_or(String::new(), |format| format!(" --format {format}"));
         Err(
             Error::failed("its path is one of another operating system").with_hint(format!(
-                "run `souverain subscribe --not-into {} --into NEW_TARGET`",
+                "run `souverain subscribe --not-into {} --into NEW_TARGET{format}`",
                 Printable(&shell_quoted(name))
             )),
         )

@@ -60,7 +60,7 @@ pub(crate) struct SetArgs {
 
 /// Stop serving a tenant, and revoke its tokens
 ///
-/// Moves the home to `.removed` in the directory of the tenants. Deletes the history of its jobs, but no snapshot and no key.
+/// Moves the home to `.removed` in the directory of the tenants. Deletes the history of its jobs, but without --purge no snapshot and no key.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RemoveArgs {
     #[command(flatten)]

@@ -163,7 +163,7 @@ impl Args {
             ));
         }
         if !self.install {
-            context.note("`souverain agent run` gets each delivery at once; `souverain sync` gets those that are ready");
+            context.note("`souverain agent run` gets each delivery at once; `souverain sync` gets those that are ready, and `souverain subscribe --install` runs it each hour");
         }
         Ok(())
     }
