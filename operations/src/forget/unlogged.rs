@@ -27,13 +27,12 @@ pub(crate) fn settle(session: &Session) -> Result<(), Error> {
 
 /// Works like [`settle`] for a caller that has the lock of `forget`.
 pub(super) fn settle_locked(session: &Session, home: &Home) -> Result<(), Error> {
-    let roots = forgetting::roots(home.path())?;
-    if roots.is_empty() {
+    if forgetting::roots(home.path())?.is_empty() {
         return Ok(());
     }
     let store = Store::open_read(home.path(), "forget")?;
     let mut gone = Vec::new();
-    for root in roots {
+    for root in forgetting::unlogged(home)? {
         if catalog::snapshot(&store, &root)?.is_none() {
             gone.push(root);
         }

@@ -248,7 +248,10 @@ fn kill_at_any_write_of_forget_leaves_no_green_status_without_the_delivery() {
                 status.exited(1, "acme: the newest delivery of the plan nightly");
             }
             service.as_tenant("acme", &["car", "import", "saved.car"]);
-            assert_eq!(service.entries("acme", "forget") > before, is_lost);
+            assert_eq!(
+                service.entries("acme", "forget"),
+                before + usize::from(is_lost)
+            );
             sandbox.ok(&["status"]);
             if ended.code == Some(0) {
                 break;
