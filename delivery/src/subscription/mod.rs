@@ -105,7 +105,7 @@ pub struct Health {
     pub losses: Vec<Loss>,
     /// Data that the newest deliveries lack, as their contents say.
     pub omissions: Vec<Omitted>,
-    /// Plans with a promise whose newest delivery a sync has skipped.
+    /// Plans with a promise whose newest delivery a sync has skipped, or failed to fetch.
     pub skipped: Vec<String>,
     pub problem: Option<Problem>,
 }
@@ -281,11 +281,12 @@ impl Subscription {
         for delivery in &logged {
             if (self.received.get(&delivery.plan)).is_some_and(|one| one.seq == delivery.seq) {
                 lost.extend(self.shrinkage(home, &history, delivery)?.lost);
-                omissions.extend(
-                    kept_contents(home, &delivery.contents)?
-                        .unwrap_or_default()
-                        .omissions,
-                );
+                let mut own = kept_contents(home, &delivery.contents)?
+                    .unwrap_or_default()
+                    .omissions;
+                // Several plans can lack the same.
+                own.retain(|one| !omissions.contains(one));
+                omissions.extend(own);
             }
         }
         // Only a delivery that is here keeps the promise, and no date of the operator makes it newer than its arrival.
@@ -314,7 +315,8 @@ impl Subscription {
                 .is_none_or(|one| one.seq < last.seq)
                 .then_some(last.seq)
         };
-        let tried = self.mirrors.since..self.handled;
+        let end = self.error.as_ref().map_or(self.handled, |_| u64::MAX);
+        let tried = self.mirrors.since..end;
         let skipped = (promises.iter().map(|open| open.plan.clone()))
             .filter(|plan| lacking(plan).is_some_and(|seq| tried.contains(&seq)))
             .collect();
@@ -323,7 +325,10 @@ impl Subscription {
             _ if is_forked => Some(self.fork_problem()),
             _ if self.is_pending => Some(self.pending_problem()),
             _ if self.keys.are_wrong() => self.key_problem(),
-            Some(OpenPromise { plan, due, .. }) => Some(self.passed(*due, lacking(plan).is_none())),
+            Some(OpenPromise { plan, due, .. }) => {
+                let named = (promises.len() > 1 && !plan.is_empty()).then_some(plan.as_str());
+                Some(self.passed(named, *due, lacking(plan).is_none()))
+            }
             None if history.promises.is_empty() && self.received.is_empty() && !has_left => {
                 self.silence()
             }
@@ -351,8 +356,9 @@ impl Subscription {
     }
 
     /// Says that a promise has passed. Blames the operator only if its log, as of a later time, has no further delivery.
-    fn passed(&self, due: Timestamp, has_all: bool) -> Problem {
-        let what = format!("a delivery for {} was due at {due}", self.tenant);
+    fn passed(&self, plan: Option<&str>, due: Timestamp, has_all: bool) -> Problem {
+        let of_plan = plan.map_or(String::new(), |plan| format!(" of the plan {plan}"));
+        let what = format!("a delivery{of_plan} for {} was due at {due}", self.tenant);
         let (what, hint) = match self.complete_ms().map(time) {
             Some(checked) if has_all && checked > due => (
                 format!("{what}, and the operator's log has none"),
