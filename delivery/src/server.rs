@@ -38,7 +38,7 @@ use crate::{
     news::{self, Watch},
     node::start_node,
     rollback::{ask_once, subscribers::Sender},
-    roster::Roster,
+    roster::{self, Roster},
     rounds::{
         Prover, RoundLog,
         audit::access,
@@ -436,7 +436,12 @@ impl Server {
         }
         let (mut blocks, mut size) = (Vec::new(), 0);
         for cid in cids.iter().take(BLOCKS_MAX) {
-            let block = match store.get_checked(cid, |size| vec![0; size]) {
+            let read = store.get_checked(cid, |size| vec![0; size]);
+            // A missing block proves nothing, because a node can ask for any.
+            if read.as_ref().is_err_and(store::StoreError::is_decay) {
+                roster::report_damage(home, &[(*root, true)]);
+            }
+            let block = match read {
                 Ok(None) | Err(store::StoreError::DamagedBlock { .. }) => None,
                 read => read?,
             };

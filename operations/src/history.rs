@@ -43,6 +43,15 @@ pub(crate) fn record_verifications(session: &Session, verified: &[Verified]) {
         let (store, _) = Store::open_salvaging(home.path(), "status", &limit)?;
         record_verifications_in(session, &store, verified)
     });
+    // A round records its own result.
+    if !session.is_in_round() {
+        let certain = (verified.iter()).filter(|one| one.is_damaged || !one.is_sample);
+        let found = Vec::from_iter(certain.map(|one| (one.root, one.is_damaged)));
+        record(session, |home| {
+            delivery::roster::report_damage(home.path(), &found);
+            Ok(())
+        });
+    }
 }
 
 /// Records verifications in a store that is open for writing. Durable on return.

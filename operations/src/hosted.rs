@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use delivery::roster::{Attempt, Cause, Failure, Overview, PlanRecord, Roster, Severity, Tenant};
+use delivery::roster::{Cause, Failure, Overview, Roster, Severity, Tenant};
 use serde::Serialize;
 use snapshot::clock;
 use system::Status;
@@ -21,7 +21,7 @@ const NAMES_MAX: usize = 10;
 
 /// Tenants of a server, as its roster has them.
 pub(crate) struct Hosted {
-    roster: Roster,
+    pub(crate) roster: Roster,
     pub(crate) overview: Overview,
 }
 
@@ -124,49 +124,6 @@ impl Hosted {
         session.stop_if_interrupted()?;
         warnings.values().try_for_each(|all| warn(session, all))
     }
-
-    /// Lets `status` and the alerts show a fault that a check has found, until the next run. An earlier failure stays.
-    pub(crate) fn record_fault(&self, name: &str, plan: &PlanRecord, cause: Cause, text: String) {
-        if failure_cause(plan).is_none() && plan.promise.is_some() {
-            let hint = None;
-            self.record(name, plan, Some(Failure { cause, text, hint }));
-        }
-    }
-
-    /// Ends a failure that has this cause.
-    pub(crate) fn record_repair(&self, name: &str, plan: &PlanRecord, cause: Cause) {
-        if failure_cause(plan) == Some(cause) {
-            self.record(name, plan, None);
-        }
-    }
-
-    fn record(&self, name: &str, plan: &PlanRecord, failure: Option<Failure>) {
-        let attempt = Attempt {
-            time_ms: clock::now_ms(),
-            failure,
-            // The roster adds these up.
-            bytes_written: 0,
-            ..plan.attempt.clone().unwrap_or_default()
-        };
-        let write = || {
-            // Do not overwrite the result of a run that has ended during the check.
-            match self
-                .roster
-                .tenant(name)?
-                .as_ref()
-                .and_then(|now| now.plan(&plan.plan))
-            {
-                Some(now) if now.attempt == plan.attempt => {
-                    self.roster.record(&plan.plan, &[(name, attempt)])
-                }
-                _ => Ok(()),
-            }
-        };
-        // A check must also work on a full or read-only disk.
-        if let Err(error) = write() {
-            tracing::info!(%error, "`souverain status` will not show the result of this check");
-        }
-    }
 }
 
 impl Needs {
@@ -205,17 +162,6 @@ impl Failures {
         };
         Err(error.clone().within(format!("{start} {all}{example}")))
     }
-}
-
-/// Returns the cause for which the last attempt failed. The tenant's own bucket fails nothing.
-pub(crate) fn failure_cause(plan: &PlanRecord) -> Option<Cause> {
-    let cause = plan.attempt.as_ref()?.failure.as_ref()?.cause;
-    (cause != Cause::OwnBucket).then_some(cause)
-}
-
-/// Returns true if rounds deliver to a tenant.
-pub(crate) fn is_served(tenant: &Tenant) -> bool {
-    tenant.has_key && !tenant.is_suspended && !tenant.is_leaving && !tenant.has_left
 }
 
 fn warn(session: &Session, by_tenant: &BTreeMap<&str, Warning>) -> Result<(), Error> {

@@ -125,7 +125,8 @@ impl Store {
 
 impl StoreError {
     /// Returns true for wrong bytes, a truncated pack and a bad sector, but not for a lack of permissions or descriptors.
-    pub(crate) fn is_decay(&self) -> bool {
+    #[must_use]
+    pub fn is_decay(&self) -> bool {
         match self {
             Self::Io { cause, .. } => OsError::DEVICE.is(cause),
             Self::Damaged { .. } | Self::DamagedBlock { .. } => true,

@@ -12,6 +12,7 @@
 mod catch_up;
 mod changes;
 mod database;
+mod findings;
 mod fresh;
 pub(crate) mod guard;
 mod intake;
@@ -43,6 +44,7 @@ use rusqlite::{Connection, TransactionBehavior};
 
 use self::{database::Database, postgres::Mode, sql::Sql};
 pub use self::{
+    findings::report_damage,
     fresh::Current,
     lost_row::LostRow,
     overview::{Group, Overview},

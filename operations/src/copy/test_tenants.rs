@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     Error, Session,
-    hosted::{Failures, Hosted, Needs, is_served},
+    hosted::{Failures, Hosted, Needs},
     server_state,
 };
 
@@ -243,7 +243,7 @@ impl Test<'_> {
         let present = Settings::names(home.path())?;
         for (plan, name) in self.planned {
             let has_delivery = tenant.plan(plan).is_some_and(|one| one.cid.is_some());
-            if !has_delivery || !is_served(tenant) || !self.wants(name) || present.contains(name) {
+            if !has_delivery || !tenant.is_served() || !self.wants(name) || present.contains(name) {
                 continue;
             }
             self.require_answer(&Settings::find(self.server, name)?)?;
@@ -288,13 +288,17 @@ impl Test<'_> {
 
 impl Tested {
     fn record(&self, hosted: &Hosted, tenant: &Tenant) {
-        for plan in tenant.plans.iter().filter(|_| is_served(tenant)) {
+        for plan in tenant.plans.iter().filter(|_| tenant.is_served()) {
             match (&self.before, &self.after) {
                 (_, Some(text)) => {
-                    hosted.record_fault(&tenant.name, plan, Cause::Holder, text.clone())
+                    hosted
+                        .roster
+                        .record_fault(&tenant.name, plan, Cause::Holder, text.clone())
                 }
                 (Some(_), None) if self.error.is_none() => {
-                    hosted.record_repair(&tenant.name, plan, Cause::Holder)
+                    hosted
+                        .roster
+                        .record_repair(&tenant.name, plan, Cause::Holder)
                 }
                 (_, None) => {}
             }

@@ -12,9 +12,7 @@ use jiff::Span;
 use privacy::tenant::ExportableTable;
 
 use super::{Plan, Schedule};
-use crate::{
-    Error, Session, hosted::is_served, input::Age, settings::InvalidOption, text::Printable,
-};
+use crate::{Error, Session, input::Age, settings::InvalidOption, text::Printable};
 
 const HOUR: u64 = 3600;
 const DAY: u64 = 24 * HOUR;
@@ -150,7 +148,7 @@ impl Plan {
             let tenants =
                 Roster::current(&server)?.map_or(Ok(Vec::new()), |roster| roster.tenants())?;
             let lacks_it =
-                |one: &Tenant| is_served(one) && Settings::find(&one.path, name).is_err();
+                |one: &Tenant| one.is_served() && Settings::find(&one.path, name).is_err();
             if tenants.is_empty() || tenants.iter().any(lacks_it) {
                 let text = format!(
                     "the plan {} cannot copy: {error}; `souverain copy add {name} ADDRESS` adds the holder",

@@ -12,7 +12,7 @@ use snapshot::clock;
 
 use crate::{
     Error,
-    hosted::{Hosted, TenantDisk, failure_cause, is_served},
+    hosted::{Hosted, TenantDisk},
     plan::LastRun,
     text::{in_seconds, tenants},
 };
@@ -75,7 +75,7 @@ impl Hosted {
         if run.is_of_tenants && self.failing(plan).next().is_none() {
             run.error = None;
         }
-        let served = self.tenants().filter(|tenant| is_served(tenant));
+        let served = self.tenants().filter(|tenant| tenant.is_served());
         let oldest = served
             .map(|tenant| tenant.plan(plan)?.delivered_ms)
             .min()
@@ -101,7 +101,7 @@ impl Hosted {
             status.severity == Severity::Problem
                 && (status.plan.as_ref().is_none_or(|named| named == plan)
                     || record.is_some_and(|one| {
-                        failure_cause(one).is_some()
+                        one.failure_cause().is_some()
                             || one.is_overdue(now_ms)
                             || one.has_lost_delivery()
                     }))

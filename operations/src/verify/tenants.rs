@@ -12,7 +12,7 @@ use snapshot::catalog;
 use super::{Event, Options, Verifier};
 use crate::{
     Error, Session,
-    hosted::{Failures, Hosted, Needs, is_served},
+    hosted::{Failures, Hosted, Needs},
     text::{shell_quoted, tenants},
 };
 
@@ -119,7 +119,7 @@ impl Verifier<'_> {
             total.tenants += 1;
             total.snapshots += found.snapshots;
             total.repaired += found.repaired.len();
-            record(hosted, tenant, &found);
+            record(hosted, tenant, &found, options.sample.is_none());
             self.emit(Event::Tenant(&found))
         })?;
         drop(step);
@@ -176,7 +176,7 @@ fn verify(
         .plans
         .iter()
         .find(|plan| plan.promise.is_some() && plan.delivered_ms.is_some());
-    let again = promised.filter(|_| is_served(tenant)).map(|plan| {
+    let again = promised.filter(|_| tenant.is_served()).map(|plan| {
         format!(
             "`souverain run {} --only {}` makes a new delivery",
             plan.plan, tenant.name
@@ -209,16 +209,18 @@ fn known_damage(session: &Session) -> Result<BTreeSet<String>, Error> {
 }
 
 /// Records in the roster that the newest delivery of a plan was found damaged or repaired.
-fn record(hosted: &Hosted, tenant: &Tenant, found: &TenantVerified) {
+fn record(hosted: &Hosted, tenant: &Tenant, found: &TenantVerified, is_whole: bool) {
     for plan in &tenant.plans {
         match &plan.cid {
-            Some(cid) if found.damaged.contains(cid) && is_served(tenant) => {
-                let text = "the newest delivery is damaged".to_owned();
-                hosted.record_fault(&tenant.name, plan, Cause::Damage, text);
+            Some(cid) if found.damaged.contains(cid) => {
+                hosted.roster.record_damage(tenant, plan, true);
             }
             Some(cid) if found.repaired.contains(cid) => {
-                hosted.record_repair(&tenant.name, plan, Cause::Damage)
+                hosted
+                    .roster
+                    .record_repair(&tenant.name, plan, Cause::Damage)
             }
+            Some(_) if found.ok && is_whole => hosted.roster.record_damage(tenant, plan, false),
             _ => {}
         }
     }

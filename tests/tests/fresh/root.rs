@@ -329,12 +329,54 @@ fn node_asks_again_for_a_damaged_newest_delivery_and_fails_once_it_is_due() {
         at(&node, 0, "sync").exited(0, &format!("the delivery {cid} is skipped"));
     }
     assert_eq!(skipped_plans(&node), serde_json::json!(["live"]));
-    at(&node, 2 * 24 * 60, "status").exited(1, "has not arrived");
+    at(&node, 2 * 24 * 60, "status").exited(1, "a delivery of the plan live for acme was due");
+    at(&server, 0, "status").exited(1, "acme: the newest delivery is damaged");
 
     at(&server, 0, "--home tenants/acme car import saved.car").succeeded();
+    at(
+        &server,
+        0,
+        &format!("--home tenants/acme verify {cid} --keyless"),
+    )
+    .succeeded();
+    at(&server, 0, "status").succeeded();
     at(&node, 0, "sync").succeeded();
     assert!(node.snapshot_cids().iter().any(|one| one == cid));
     assert_eq!(skipped_plans(&node), Value::Null);
+}
+
+#[test]
+fn damage_that_a_hosted_home_finds_fails_the_server_until_an_idle_tenant_has_a_new_delivery() {
+    let server = with_two_tenants();
+    let listed = server.objects(&["--home", "tenants/acme", "list", "--json"]);
+    let cid = listed[0]["cid"].as_str().expect("has a CID");
+    let blocks = packs::blocks(&server.path("tenants/acme"));
+    let largest = blocks.iter().max_by_key(|block| block.len);
+    largest.expect("is stored").flip_bit();
+    at(
+        &server,
+        0,
+        &format!("--home tenants/acme verify {cid} --keyless"),
+    )
+    .exited(3, "damaged");
+    at(&server, 0, "status").exited(1, "acme: the newest delivery is damaged");
+    // Another plan is the first to meet the damage.
+    at(
+        &server,
+        0,
+        "plan add other sqlite:app.db --each-tenant tenants.id",
+    )
+    .succeeded();
+    at(&server, 0, "run other").succeeded();
+    at(&server, 0, "status").exited(1, "acme: the newest delivery is damaged");
+    at(&server, 1, "run live").succeeded();
+    assert_eq!(
+        server
+            .objects(&["--home", "tenants/acme", "list", "--json"])
+            .len(),
+        3
+    );
+    at(&server, 1, "status").succeeded();
 }
 
 fn skipped_plans(node: &Sandbox) -> Value {

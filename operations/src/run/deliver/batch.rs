@@ -290,6 +290,7 @@ impl Batch {
             || before_erasure.is_some_and(|stamp| stamp.has_leftovers)
             || seen.is_forced
             || tenant.is_leaving
+            || (tenant.plan(&seen.plan)).is_some_and(|plan| plan.has_damaged_delivery())
             || glance::has_damage(&tenant.path);
         let is_required = must_renew
             || (is_old && (self.is_whole() || ledger.stamps.day().passed_ms.is_some()))
