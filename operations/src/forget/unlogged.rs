@@ -30,6 +30,8 @@ pub(super) fn settle_locked(session: &Session, home: &Home) -> Result<(), Error>
     if forgetting::roots(home.path())?.is_empty() {
         return Ok(());
     }
+    // The killed command can have left an entry that readers do not see yet.
+    session.account(home).settle_log()?;
     let store = Store::open_read(home.path(), "forget")?;
     let mut gone = Vec::new();
     for root in forgetting::unlogged(home)? {
