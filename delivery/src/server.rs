@@ -436,13 +436,12 @@ impl Server {
         }
         let (mut blocks, mut size) = (Vec::new(), 0);
         for cid in cids.iter().take(BLOCKS_MAX) {
-            let read = store.get_checked(cid, |size| vec![0; size]);
-            // A missing block proves nothing, because a node can ask for any.
-            if read.as_ref().is_err_and(store::StoreError::is_decay) {
-                roster::report_damage(home, &[(*root, true)]);
-            }
-            let block = match read {
-                Ok(None) | Err(store::StoreError::DamagedBlock { .. }) => None,
+            let block = match store.get_checked(cid, |size| vec![0; size]) {
+                // A block that the index lacks proves nothing, because a node can ask for any.
+                Err(error) if error.is_decay() => {
+                    roster::report_damage(home, &[(*root, true)]);
+                    None
+                }
                 read => read?,
             };
             let block = block.ok_or(Refusal::Damaged)?;

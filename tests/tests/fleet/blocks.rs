@@ -135,6 +135,35 @@ fn only_a_lost_object_is_damage_and_the_next_export_replaces_it() {
 }
 
 #[test]
+#[ignore = "long: starts PostgreSQL, SeaweedFS and a server"]
+fn delivery_in_a_lost_object_fails_the_server_and_holds_up_no_later_one() {
+    let fleet = Fleet::running(1);
+    let tenants = "CREATE TABLE tenants (id INTEGER PRIMARY KEY); INSERT INTO tenants VALUES (1)";
+    fleet.sandbox.sqlite("app.sqlite", tenants);
+    fleet.ok("plan add nightly sqlite:app.sqlite --each-tenant tenants.id");
+    let ticket = fleet.ok("tenant invite acme --id 1");
+    fleet.sandbox.write("ticket", ticket);
+    fleet.run_in("node", "subscribe ticket").succeeded();
+    let before = objects(&fleet, "true");
+    fleet.ok("run nightly");
+    for path in objects(&fleet, "true") {
+        if !before.contains(&path) {
+            fleet.s3.request("DELETE", &path, &[], &[]);
+        }
+    }
+    let failed = fleet.run_in("node", "sync");
+    failed.assert_stderr_has("the server's copy of this delivery is damaged");
+    fleet
+        .run("status")
+        .exited(1, "the newest delivery is damaged");
+
+    fleet.ok("run nightly");
+    fleet.run_in("node", "sync").exited(0, "is skipped");
+    fleet.run_in("node", "verify latest").succeeded();
+    fleet.ok("status");
+}
+
+#[test]
 #[ignore = "long: starts PostgreSQL and SeaweedFS"]
 fn only_own_objects_are_deleted_after_their_grace_period() {
     let mut fleet = Fleet::stopped(1);
