@@ -307,7 +307,8 @@ impl Subscription {
             let first_ms = self.subscribed_ms + open.promise.max_age_s * 1000;
             open.due = open.due.max(time(first_ms));
         }
-        let passed = promises.iter().find(|open| open.due < time(now_ms()));
+        let earliest = promises.iter().min_by_key(|open| open.due);
+        let passed = earliest.filter(|open| open.due < time(now_ms()));
         let lacking = |plan: &str| {
             let last = logged.iter().rfind(|delivery| delivery.plan == plan)?;
             let received = self.received.get(plan);
