@@ -72,10 +72,9 @@ pub fn schema_name(given: &OsStr) -> Option<String> {
     connector
         .syntax()
         .filter(|syntax| syntax.features().is_one_schema)?;
-    let variables = |name: &str| std::env::var(name).ok();
     let (_, name) = connector
         .server()?
-        .hosts_and_database(address.to_str()?, &variables)?;
+        .hosts_and_database(address.to_str()?, &crate::environment::value)?;
     Some(name)
 }
 

@@ -1,7 +1,10 @@
 //! Password files in the format of libpq: `host:port:database:user:password`, with `*` for any value, and `\`
 //! before `:` and `\`.
 
-use std::{fs::File, path::Path};
+use std::{
+    fs::File,
+    path::{Path, PathBuf},
+};
 
 use secrecy::SecretString;
 use system::Status;
@@ -17,6 +20,11 @@ pub(crate) struct Login<'a> {
     pub(crate) port: u16,
     pub(crate) database: &'a str,
     pub(crate) user: &'a str,
+}
+
+/// Returns the file that PostgreSQL's own programs read on Windows, if it exists.
+pub(crate) fn of_windows(application_data: &Path) -> Option<PathBuf> {
+    Some(application_data.join("postgresql").join("pgpass.conf")).filter(|path| path.exists())
 }
 
 /// Looks up a password. Returns `None` if the file is missing, unreadable, or accessible to other users.

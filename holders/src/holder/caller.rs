@@ -60,6 +60,7 @@ impl Environment {
         let mut variables = BTreeMap::from_iter(variables);
         let user_directory = variables
             .get("HOME")
+            .or(variables.get("USERPROFILE"))
             .map(|path| PathBuf::from(path.expose_secret()));
         let proxy = |name: &'static str| {
             let value = variables.get(&name.to_ascii_lowercase());

@@ -76,7 +76,7 @@ pub(crate) enum TlsMode {
 
 impl Endpoint {
     pub(crate) fn from_url(url: &str) -> Result<Self, Failure> {
-        Self::parse(url, &|name| std::env::var(name).ok())
+        Self::parse(url, &crate::environment::value)
     }
 
     pub(crate) fn parse(url: &str, environment: Environment<'_>) -> Result<Self, Failure> {

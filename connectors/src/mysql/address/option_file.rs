@@ -66,7 +66,9 @@ pub(super) fn read(
         let system = SYSTEM_FILES
             .iter()
             .filter(|_| !roots::is_limited())
-            .map(PathBuf::from);
+            .map(PathBuf::from)
+            // On Windows, `/etc` is not absolute, and any user can create it.
+            .filter(|path| path.is_absolute());
         files.extend(
             system
                 .chain(below("MYSQL_HOME", "my.cnf"))

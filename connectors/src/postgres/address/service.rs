@@ -22,7 +22,10 @@ pub(super) fn find(name: &str, variable: Environment<'_>) -> Result<Parameters, 
     let in_home = || variable("HOME").map(|home| Path::new(&home).join(".pg_service.conf"));
     let directories = match variable("PGSYSCONFDIR") {
         Some(directory) => vec![directory],
-        None => SYSTEM_DIRECTORIES.map(str::to_owned).into(),
+        // On Windows, `/etc` is not absolute, and any user can create it.
+        None => (SYSTEM_DIRECTORIES.into_iter().map(str::to_owned))
+            .filter(|path| Path::new(path).is_absolute())
+            .collect(),
     };
     let of_system = directories
         .iter()

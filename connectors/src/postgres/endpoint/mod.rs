@@ -91,7 +91,7 @@ impl Endpoint {
 
     /// Parses an address. Missing parts come from the service file and the environment of the process.
     pub(crate) fn from_url(address: &str) -> Result<Self, Failure> {
-        Self::parse(address, &|name| std::env::var(name).ok())
+        Self::parse(address, &crate::environment::value)
     }
 
     /// Parses an address. Missing parts come from `environment`.
@@ -131,6 +131,7 @@ impl Endpoint {
             login: LoginRules::new(&given)?,
             password: given.secret("password"),
             passfile: (text("passfile").map(PathBuf::from))
+                .or_else(|| passfile::of_windows(variable("APPDATA")?.as_ref()))
                 .or_else(|| home.map(|home| home.join(".pgpass"))),
         })
     }

@@ -115,6 +115,21 @@ fn the_environment_fills_what_the_url_leaves_open() {
 }
 
 #[test]
+fn password_file_of_windows_outranks_that_of_the_home_if_it_exists() {
+    let folder = tempfile::tempdir().expect("creates");
+    let path = folder.path().to_str().expect("is text");
+    let passfile = || {
+        let variables = [("APPDATA", path), ("HOME", path)];
+        let endpoint = parse_with("postgres://me@db/shop", &variables);
+        endpoint.expect("parses").passfile.expect("has one")
+    };
+    assert!(passfile().ends_with(".pgpass"));
+    std::fs::create_dir(folder.path().join("postgresql")).expect("creates");
+    std::fs::write(folder.path().join("postgresql/pgpass.conf"), "").expect("writes");
+    assert!(passfile().ends_with("postgresql/pgpass.conf"));
+}
+
+#[test]
 fn a_service_outranks_the_environment_but_not_the_address() {
     let file = tempfile::NamedTempFile::new().expect("a file");
     let text = "# x\n[other]\nnonsense\n\n[shop]\r\n host=a\nhost=b\nport=1\nuser=u\n[bad]\npassword secret\n";
