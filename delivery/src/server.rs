@@ -431,7 +431,7 @@ impl Server {
         let mut store = self.store(home)?;
         if catalog::snapshot(&store, root)?.is_none() {
             // A store that has stayed open can be older than the delivery.
-            store = Arc::new(Store::open_read(home, "deliver")?);
+            store = open_store(home)?;
             catalog::snapshot(&store, root)?.ok_or(Refusal::Gone)?;
         }
         let (mut blocks, mut size) = (Vec::new(), 0);
@@ -459,7 +459,7 @@ impl Server {
         let open = lock().get(home).and_then(Weak::upgrade);
         let store = match open {
             Some(store) => store,
-            None => Arc::new(Store::open_read(home, "deliver")?),
+            None => open_store(home)?,
         };
         let mut stores = lock();
         stores.retain(|_, store| store.strong_count() > 0);
@@ -501,4 +501,12 @@ fn kept_file(home: &Path, digest: &Cid) -> Result<Vec<u8>, DeliveryError> {
         None if lost_erasures::is_lost(home, digest)? => Err(Refusal::Failed.into()),
         None => Err(Refusal::Gone.into()),
     }
+}
+
+/// A node is not told that a whole store is damaged: it would skip deliveries that a repair brings back.
+fn open_store(home: &Path) -> Result<Arc<Store>, DeliveryError> {
+    let opened = Store::open_read(home, "deliver");
+    Ok(Arc::new(opened.inspect_err(|error| {
+        roster::report_unreadable(home, error)
+    })?))
 }

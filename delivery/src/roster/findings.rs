@@ -4,6 +4,7 @@ use std::path::Path;
 
 use cid::Cid;
 use snapshot::clock::now_ms;
+use store::StoreError;
 
 use super::{Attempt, Cause, Failure, PlanRecord, Result, Roster, Tenant, guard};
 
@@ -81,26 +82,40 @@ impl Roster {
 
 /// Tells the roster of a hosted home which snapshots were found damaged (true) or whole. Does nothing in another home.
 pub fn report_damage(home: &Path, found: &[(Cid, bool)]) {
-    if found.is_empty() || !tlog::hosted::is_hosted(home) {
+    let of = |newest| found.iter().find(|(root, _)| *root == newest);
+    if !found.is_empty() {
+        report(home, |newest| of(newest).map(|(_, is_damaged)| *is_damaged));
+    }
+}
+
+/// Works like [`report_damage`] for all snapshots, if an error from opening the store of the home says that it is damaged.
+pub fn report_unreadable(home: &Path, error: &StoreError) {
+    if error.is_decay() {
+        report(home, |_| Some(true));
+    }
+}
+
+fn report(home: &Path, is_damaged: impl Fn(Cid) -> Option<bool>) {
+    if !tlog::hosted::is_hosted(home) {
         return;
     }
     let Some((roster, name)) = guard::roster_of(home) else {
         return;
     };
-    let report = || {
+    let record = || {
         roster.catch_up(home)?;
         let Some(tenant) = roster.tenant(&name)? else {
             return Ok(());
         };
         for plan in &tenant.plans {
-            let newest = plan.cid.as_ref().and_then(|cid| cid.parse::<Cid>().ok());
-            if let Some((_, is_damaged)) = found.iter().find(|(root, _)| Some(*root) == newest) {
-                roster.record_damage(&tenant, plan, *is_damaged);
+            let newest = plan.cid.as_ref().and_then(|cid| cid.parse().ok());
+            if let Some(is_damaged) = newest.and_then(&is_damaged) {
+                roster.record_damage(&tenant, plan, is_damaged);
             }
         }
         Ok(())
     };
-    ignore_failure(report());
+    ignore_failure(record());
 }
 
 /// A check must also work on a full or read-only disk.

@@ -44,7 +44,7 @@ use rusqlite::{Connection, TransactionBehavior};
 
 use self::{database::Database, postgres::Mode, sql::Sql};
 pub use self::{
-    findings::report_damage,
+    findings::{report_damage, report_unreadable},
     fresh::Current,
     lost_row::LostRow,
     overview::{Group, Overview},

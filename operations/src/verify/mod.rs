@@ -128,6 +128,13 @@ pub fn run(
         true => verifier.verify_and_repair(),
         false => verifier.verify(),
     };
+    if own.is_err()
+        && let Ok(home) = session.home()
+        && tlog::hosted::is_hosted(&home)
+        && let Err(error) = Store::open_read(&home, "verify")
+    {
+        delivery::roster::report_unreadable(&home, &error);
+    }
     own.and(verifier.verify_tenants()).and(hosted.map(drop))
 }
 

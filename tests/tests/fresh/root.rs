@@ -379,6 +379,28 @@ fn damage_that_a_hosted_home_finds_fails_the_server_until_an_idle_tenant_has_a_n
     at(&server, 1, "status").succeeded();
 }
 
+#[test]
+fn truncated_pack_fails_the_server_whoever_meets_it_and_loses_no_delivery() {
+    let (server, _serving, node) = with_node();
+    at(&server, 0, "run live").succeeded();
+    let pack = packs::blocks(&server.path("tenants/acme")).remove(0).pack;
+    let whole = fs::read(&pack).expect("reads");
+    for (who, line) in [
+        (&node, "sync"),
+        (&server, "--home tenants/acme verify latest --keyless"),
+        (&server, "verify --all"),
+    ] {
+        fs::write(&pack, &whole[..whole.len() / 2]).expect("writes");
+        assert_ne!(at(who, 0, line).code, Some(0), "{line}");
+        at(&server, 0, "status").exited(1, "acme: the newest delivery is damaged");
+        fs::write(&pack, &whole).expect("writes");
+        at(&server, 0, "verify --all").succeeded();
+        at(&server, 0, "status").succeeded();
+    }
+    at(&node, 0, "sync").succeeded();
+    assert_eq!(node.snapshot_cids().len(), 2);
+}
+
 fn skipped_plans(node: &Sandbox) -> Value {
     of_type(&node.objects(&["status", "--json"]), "subscription")[0]["skipped"].clone()
 }
