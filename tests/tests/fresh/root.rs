@@ -401,6 +401,27 @@ fn truncated_pack_fails_the_server_whoever_meets_it_and_loses_no_delivery() {
     assert_eq!(node.snapshot_cids().len(), 2);
 }
 
+#[test]
+fn tenant_whose_store_is_lost_gets_deliveries_again_by_the_hint() {
+    for lost in ["packs/00000000.car", "index/db"] {
+        let (server, _serving, node) = with_node();
+        at(&node, 0, "sync").succeeded();
+        let home = server.path("tenants/acme");
+        fs::write(home.join(lost), "").expect("writes");
+        let hint = "move `packs`, `index` and `head` out of the tenant's home";
+        at(&server, 0, "verify --all").exited(1, hint);
+        for part in ["packs", "index", "head"] {
+            fs::rename(home.join(part), server.path(part)).expect("moves");
+        }
+        at(&server, 0, "status").exited(1, "acme: the newest delivery is damaged");
+        at(&server, 0, "run live").succeeded();
+        at(&server, 0, "status").succeeded();
+        at(&node, 0, "sync").succeeded();
+        assert_eq!(node.snapshot_cids().len(), 2, "{lost}");
+        at(&node, 0, "verify --all").succeeded();
+    }
+}
+
 fn skipped_plans(node: &Sandbox) -> Value {
     of_type(&node.objects(&["status", "--json"]), "subscription")[0]["skipped"].clone()
 }
