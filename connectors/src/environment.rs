@@ -25,12 +25,6 @@ pub fn variable(given: &str) -> Option<&str> {
     given.strip_prefix(PREFIX)
 }
 
-/// Returns a variable of this process. Windows has no `HOME`, and gets the folder of the user for it.
-pub(crate) fn value(name: &str) -> Option<String> {
-    let of_user = || system::users::home_folder()?.to_str().map(str::to_owned);
-    (std::env::var(name).ok()).or_else(|| of_user().filter(|_| name == "HOME"))
-}
-
 /// Replaces `env:NAME` by the address in the variable, unless a file has this name.
 pub(crate) fn resolve(given: &OsStr) -> Result<Cow<'_, OsStr>, VariableError> {
     let name = given.to_str().and_then(variable);

@@ -52,6 +52,7 @@ mod scalars;
 pub mod sqlite;
 pub mod state_database;
 mod table_file;
+mod variables;
 mod wire;
 
 /// Streams of the kind `Tree`, which have the same format for every source.

@@ -74,7 +74,7 @@ pub fn schema_name(given: &OsStr) -> Option<String> {
         .filter(|syntax| syntax.features().is_one_schema)?;
     let (_, name) = connector
         .server()?
-        .hosts_and_database(address.to_str()?, &crate::environment::value)?;
+        .hosts_and_database(address.to_str()?, &crate::variables::value)?;
     Some(name)
 }
 

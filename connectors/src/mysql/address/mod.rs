@@ -76,7 +76,7 @@ pub(crate) enum TlsMode {
 
 impl Endpoint {
     pub(crate) fn from_url(url: &str) -> Result<Self, Failure> {
-        Self::parse(url, &crate::environment::value)
+        Self::parse(url, &crate::variables::value)
     }
 
     pub(crate) fn parse(url: &str, environment: Environment<'_>) -> Result<Self, Failure> {

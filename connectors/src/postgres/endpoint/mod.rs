@@ -91,7 +91,7 @@ impl Endpoint {
 
     /// Parses an address. Missing parts come from the service file and the environment of the process.
     pub(crate) fn from_url(address: &str) -> Result<Self, Failure> {
-        Self::parse(address, &crate::environment::value)
+        Self::parse(address, &crate::variables::value)
     }
 
     /// Parses an address. Missing parts come from `environment`.
