@@ -18,7 +18,7 @@ use snapshot::{
     home::{Home, read_or_create_seed},
     name::Name,
 };
-use store::{Store, backing, log::BUNDLE_WIDTH};
+use store::{Store, StoreError, backing, log::BUNDLE_WIDTH};
 use tokio::{
     sync::Semaphore,
     task::spawn_blocking,
@@ -506,7 +506,10 @@ fn kept_file(home: &Path, digest: &Cid) -> Result<Vec<u8>, DeliveryError> {
 /// A node is not told that a whole store is damaged: it would skip deliveries that a repair brings back.
 fn open_store(home: &Path) -> Result<Arc<Store>, DeliveryError> {
     let opened = Store::open_read(home, "deliver");
-    Ok(Arc::new(opened.inspect_err(|error| {
-        roster::report_unreadable(home, error)
-    })?))
+    let is_lost =
+        |error: &StoreError| error.is_decay() || matches!(error, StoreError::Missing { .. });
+    if opened.as_ref().is_err_and(is_lost) {
+        roster::report_unreadable(home);
+    }
+    Ok(Arc::new(opened?))
 }

@@ -4,7 +4,6 @@ use std::path::Path;
 
 use cid::Cid;
 use snapshot::clock::now_ms;
-use store::StoreError;
 
 use super::{Attempt, Cause, Failure, PlanRecord, Result, Roster, Tenant, guard};
 
@@ -88,11 +87,9 @@ pub fn report_damage(home: &Path, found: &[(Cid, bool)]) {
     }
 }
 
-/// Works like [`report_damage`] for all snapshots, if an error from opening the store of the home says that it is damaged.
-pub fn report_unreadable(home: &Path, error: &StoreError) {
-    if error.is_decay() {
-        report(home, |_| Some(true));
-    }
+/// Works like [`report_damage`] for all snapshots of a home whose store is damaged or gone.
+pub fn report_unreadable(home: &Path) {
+    report(home, |_| Some(true));
 }
 
 fn report(home: &Path, is_damaged: impl Fn(Cid) -> Option<bool>) {

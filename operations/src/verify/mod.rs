@@ -128,12 +128,8 @@ pub fn run(
         true => verifier.verify_and_repair(),
         false => verifier.verify(),
     };
-    if own.is_err()
-        && let Ok(home) = session.home()
-        && tlog::hosted::is_hosted(&home)
-        && let Err(error) = Store::open_read(&home, "verify")
-    {
-        delivery::roster::report_unreadable(&home, &error);
+    if let Err(error) = &own {
+        verifier.report_lost_store(error);
     }
     own.and(verifier.verify_tenants()).and(hosted.map(drop))
 }
@@ -248,6 +244,27 @@ impl Verifier<'_> {
         match session.locate(input)? {
             Located::File(path) if path.exists() => self.verify_path(input, path),
             _ => self.verify_blocks(input),
+        }
+    }
+
+    /// Tells the server of a hosted home if its store is damaged or gone. Such an error leaves no result for any snapshot.
+    fn report_lost_store(&self, error: &Error) {
+        let Ok(home) = self.session.home() else {
+            return;
+        };
+        if !error.is_failure() || !tlog::hosted::is_hosted(&home) {
+            return;
+        }
+        let is_lost = match error.code() {
+            // While the server has the store open, only a read meets a truncated pack.
+            ErrorCode::Damaged | ErrorCode::NoHome => true,
+            _ => Store::open_read(&home, "verify").is_err_and(|error| error.is_decay()),
+        };
+        let is_file = self.options.input.as_ref().is_some_and(
+            |input| matches!(self.session.locate(input), Ok(Located::File(path)) if path.exists()),
+        );
+        if is_lost && !is_file {
+            delivery::roster::report_unreadable(&home);
         }
     }
 

@@ -184,6 +184,7 @@ fn verify(
     });
     let result = match (fetched.and(result), again) {
         (Ok(()), Some(again)) if seen.is_empty() => {
+            delivery::roster::report_unreadable(&tenant.path);
             Err(Error::failed("the home has none of its deliveries").with_hint(again))
         }
         (Err(error), _) if error.is_unverified() && !options.repair => Err(error.with_hint(
