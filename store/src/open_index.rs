@@ -12,6 +12,7 @@ use crate::{
     error::{StoreError, io_error},
     index::{BlockTotals, Changes, Compaction, Index, Location, Page, Table, wait_until_closed},
     index_files::remove_dir,
+    load::index_failed,
 };
 
 /// The open index, shared by all threads of the process.
@@ -147,7 +148,7 @@ impl OpenIndex {
     fn query<T>(&self, read: impl Fn(&Index) -> io::Result<T>) -> Result<T, StoreError> {
         loop {
             if let Some(index) = &*self.index.read().expect("no panic while it is held") {
-                return read(index).map_err(|e| io_error("read", &self.dir, e));
+                return read(index).map_err(|e| index_failed("read", &self.dir, e));
             }
             self.reopen().map_err(|e| io_error("open", &self.dir, e))?;
         }

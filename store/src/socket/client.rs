@@ -179,7 +179,13 @@ impl Client {
                 return Err(receive_error(&e));
             }
         };
-        response.ok_or_else(|| failed("it is malformed".to_owned()))
+        match response {
+            Some(Response::Damaged(what)) => Err(ClientError::Failed(StoreError::Damaged {
+                path: self.lock_file.with_file_name("index"),
+                what,
+            })),
+            response => response.ok_or_else(|| failed("it is malformed".to_owned())),
+        }
     }
 }
 

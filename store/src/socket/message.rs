@@ -55,6 +55,8 @@ pub(crate) enum Response {
     LockKept,
     /// The process writes, and will pass on the lock.
     Queued,
+    /// The index is damaged.
+    Damaged(String),
     Failed(String),
 }
 
@@ -125,10 +127,8 @@ impl Response {
             Self::LockPassed => vec![b'h'],
             Self::LockKept => vec![b'k'],
             Self::Queued => vec![b'w'],
-            Self::Failed(why) => {
-                let text = why.as_bytes();
-                [b"!".as_slice(), &text[..text.len().min(FAILURE_SIZE_MAX)]].concat()
-            }
+            Self::Damaged(why) => failure(b'd', why),
+            Self::Failed(why) => failure(b'!', why),
         }
     }
 
@@ -158,10 +158,16 @@ impl Response {
             }
             (b'k', Request::Lock) if rest.is_empty() => Some(Self::LockKept),
             (b'w', Request::WaitForLock(_)) if rest.is_empty() => Some(Self::Queued),
+            (b'd', _) => Some(Self::Damaged(String::from_utf8_lossy(rest).into_owned())),
             (b'!', _) => Some(Self::Failed(String::from_utf8_lossy(rest).into_owned())),
             _ => None,
         }
     }
+}
+
+fn failure(kind: u8, why: &str) -> Vec<u8> {
+    let text = why.as_bytes();
+    [&[kind], &text[..text.len().min(FAILURE_SIZE_MAX)]].concat()
 }
 
 /// Decodes the entries of a page. Their keys must be in ascending order.
@@ -282,6 +288,7 @@ mod tests {
                 Response::Page(Page::default()),
             ),
             (Request::Blocks, Response::Blocks(blocks)),
+            (Request::Blocks, Response::Damaged("why".to_owned())),
             (Request::Blocks, Response::Failed("why".to_owned())),
             (Request::Lock, Response::LockPassed),
             (Request::Lock, Response::LockKept),

@@ -234,7 +234,10 @@ impl ServerThread {
             }
             None => Ok(Response::Failed("unknown request".to_owned())),
         };
-        let response = answered.unwrap_or_else(|error| Response::Failed(describe(&error)));
+        let response = answered.unwrap_or_else(|error| match error {
+            StoreError::Damaged { what, .. } => Response::Damaged(what),
+            error => Response::Failed(describe(&error)),
+        });
         match send(reader, &response.encode()) {
             Ok(()) => Action::Listen,
             Err(_) => Action::Close,

@@ -93,6 +93,26 @@ fn rejects_old_copy_of_index() {
     assert_eq!(blocks_in_packs(home.path()).len(), 4);
 }
 
+#[test]
+fn index_that_breaks_while_open_is_damage_for_each_reader() {
+    let home = filled();
+    {
+        let store = Store::open(home.path(), "test").unwrap();
+        for key in 0..200 {
+            store.set(Table::Chunks, &[key], &[key; 200]).unwrap();
+        }
+        store.commit().unwrap();
+    }
+    let readers = [(); 2].map(|()| Store::open_read(home.path(), "test").unwrap());
+    std::fs::write(home.path().join("index/db"), "").unwrap();
+    for reader in &readers {
+        match reader.value(Table::Chunks, &[100]) {
+            Err(StoreError::Damaged { path, .. }) => assert_eq!(path, home.path().join("index")),
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
 /// sled treats a damaged record as the end of its log, and so loses later commits.
 #[test]
 fn rejects_index_that_lost_commits() {
