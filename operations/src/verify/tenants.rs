@@ -11,7 +11,7 @@ use snapshot::catalog;
 
 use super::{Event, Options, Verifier};
 use crate::{
-    Error, Session,
+    Error, ErrorCode, Session,
     hosted::{Failures, Hosted, Needs},
     text::{shell_quoted, tenants},
 };
@@ -186,6 +186,9 @@ fn verify(
         (Ok(()), Some(again)) if seen.is_empty() => {
             delivery::roster::report_unreadable(&tenant.path);
             Err(Error::failed("the home has none of its deliveries").with_hint(again))
+        }
+        (Err(error), Some(again)) if error.code() == ErrorCode::NoHome => {
+            Err(error.with_hint(again))
         }
         (Err(error), _) if error.is_unverified() && !options.repair => Err(error.with_hint(
             "`souverain verify --all --repair` fetches the damaged blocks from holders",

@@ -433,8 +433,11 @@ fn missing_store_fails_the_server_whoever_meets_it() {
         for part in ["packs", "index", "head"] {
             fs::rename(server.path("tenants/acme").join(part), server.path(part)).expect("moves");
         }
-        let who = if line == "sync" { &node } else { &server };
-        assert_eq!(at(who, 0, line).code, Some(1), "{line}");
+        match line {
+            "sync" => at(&node, 0, line).exited(1, "the server failed"),
+            _ => at(&server, 0, line)
+                .exited(1, "`souverain run live --only acme` makes a new delivery"),
+        };
         at(&server, 0, "status").exited(1, "acme: the newest delivery is damaged");
         at(&server, 0, "run live").succeeded();
         at(&server, 0, "status").succeeded();
