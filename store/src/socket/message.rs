@@ -158,7 +158,7 @@ impl Response {
             }
             (b'k', Request::Lock) if rest.is_empty() => Some(Self::LockKept),
             (b'w', Request::WaitForLock(_)) if rest.is_empty() => Some(Self::Queued),
-            (b'd', _) => Some(Self::Damaged(String::from_utf8_lossy(rest).into_owned())),
+            (b'd', _) => Some(Self::Damaged(str::from_utf8(rest).ok()?.to_owned())),
             (b'!', _) => Some(Self::Failed(String::from_utf8_lossy(rest).into_owned())),
             _ => None,
         }
