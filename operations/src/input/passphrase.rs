@@ -13,13 +13,6 @@ use crate::{Error, ErrorCode, Reporter};
 const PASSPHRASE_LEN_MAX: usize = 4096;
 /// Number of bytes that hold the longest passphrase in UTF-16, with a byte order mark and a line end.
 const START_LEN: usize = 2 * (PASSPHRASE_LEN_MAX + 3);
-/// First bytes of documents, with their kinds. The first line of a document is the same for everybody.
-const DOCUMENTS: [(&[u8], &str); 4] = [
-    (b"{\\rtf", "rich text (RTF)"),
-    (b"PK\x03\x04", "a ZIP file, such as .docx or .odt"),
-    (b"\xd0\xcf\x11\xe0", "a document of Microsoft Office"),
-    (b"%PDF-", "a PDF document"),
-];
 
 pub const VARIABLE: &str = "SOUVERAIN_PASSPHRASE";
 
@@ -64,7 +57,7 @@ fn new_from_file(path: &Path, reporter: &Reporter) -> Result<Passphrase, Error> 
 }
 
 fn refuse_document(bytes: &[u8]) -> Result<(), Error> {
-    let Some((_, kind)) = DOCUMENTS.iter().find(|(start, _)| bytes.starts_with(start)) else {
+    let Some(kind) = protocol::text::document_kind(bytes) else {
         return Ok(());
     };
     let message = format!("the passphrase file is {kind}, whose first line anybody can guess");

@@ -3,12 +3,14 @@
 //! Every file that a person writes is read through this module: a small one with [`decode`], a large one with [`Reader`].
 
 mod detect;
+mod document;
 mod encoding;
 mod reader;
 #[cfg(test)]
 mod tests;
 mod whole;
 
+pub use document::document_kind;
 pub use encoding::{Encoding, UnknownEncoding};
 pub use reader::Reader;
 pub use whole::{as_written, decode_unless_binary, read, trim};
