@@ -57,6 +57,37 @@ fn recipients_and_identities_are_read_in_every_form() {
 }
 
 #[test]
+fn key_in_a_document_or_after_other_text_is_refused_with_its_cause() {
+    let sandbox = sandbox();
+    let cid = sandbox.ok(&["export", "tree"]);
+    let identity = sandbox.read("home/identity.txt");
+    let key = identity.lines().last().expect("a key");
+    for (saved, cause) in [
+        (format!("{{\\rtf1\\ansi\n{key}}}").into(), "rich text (RTF)"),
+        (b"PK\x03\x04\x14\0\0\0\x08\0\x9d".to_vec(), ".docx"),
+        (
+            b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\0\0\0\0".to_vec(),
+            "Office",
+        ),
+        (b"%PDF-1.7\n%\xe2\xe3\xcf\xd3\n".to_vec(), "a PDF"),
+        (utf16(&format!("\"{key}\"\r\n")), "before the key"),
+        (format!("# mine\nclé : {key}").into(), "line 2 of"),
+    ] {
+        write(&sandbox, "saved", saved);
+        let refused = sandbox.run(&["ls", &cid, "-i", "saved"]).exited(1, cause);
+        assert!(!refused.stderr.contains(&key[20..]), "{cause}");
+    }
+}
+
+#[test]
+fn document_without_a_readable_ticket_is_refused_with_its_kind() {
+    let sandbox = sandbox();
+    write(&sandbox, "ticket.docx", b"PK\x03\x04\x14\0\0\0\x08\0\x9d");
+    let refused = sandbox.run(&["subscribe", "ticket.docx"]);
+    refused.exited(2, ".docx or .odt").exited(2, "plain text");
+}
+
+#[test]
 fn audit_finds_an_identity_in_utf16() {
     let sandbox = sandbox();
     sandbox.ok(&["export", "tree"]);

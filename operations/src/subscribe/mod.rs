@@ -14,10 +14,13 @@ use delivery::{
     DeliveryError, application,
     client::Client,
     follow,
-    format::wire::{Ask, Refusal},
+    format::{
+        ticket::TicketError,
+        wire::{Ask, Refusal},
+    },
     subscription::{self, Subscription},
 };
-use protocol::{keys::ClassIdentity, log::entry::Action};
+use protocol::{keys::ClassIdentity, log::entry::Action, text::document_kind};
 use serde::Serialize;
 use serde_json::json;
 use snapshot::home::{Home, write_private};
@@ -88,7 +91,14 @@ pub fn read_ticket(input: impl Read) -> Result<Ticket, Error> {
     // A ticket is ASCII, so the text around it can have any encoding.
     let text = protocol::text::decode(&bytes)
         .unwrap_or_else(|_| Zeroizing::new(String::from_utf8_lossy(&bytes).into_owned()));
-    match <[_; 1]>::try_from(Ticket::find_all(&text).map_err(DeliveryError::from)?) {
+    let found = Ticket::find_all(&text).map_err(|error| match document_kind(&bytes) {
+        Some(kind) if error != TicketError::LaterVersion => {
+            Error::usage(format!("cannot read the ticket: the input is {kind}"))
+                .with_hint("open it, and save the ticket as plain text")
+        }
+        _ => DeliveryError::from(error).into(),
+    });
+    match <[_; 1]>::try_from(found?) {
         Ok([only]) => Ok(only),
         Err(all) => {
             let names = Vec::from_iter(all.iter().map(|one| one.tenant.as_str())).join(", ");

@@ -55,6 +55,10 @@ pub enum IdentityError {
         line: usize,
         typo: Typo,
     },
+    #[error("line {line} of {} is not an identity: it has other text before the key, such as a quote", path.display())]
+    Prefixed { path: PathBuf, line: usize },
+    #[error("identity file {} is {kind}, not plain text", path.display())]
+    Document { path: PathBuf, kind: &'static str },
     #[error("{} contains no identity", path.display())]
     Empty { path: PathBuf },
     #[error("cannot decrypt identity file {}", path.display())]
@@ -90,6 +94,10 @@ impl IdentityError {
                  `AGE-PLUGIN-…`, or an SSH private key"
             }
             Self::Mistyped { .. } => Typo::HINT,
+            Self::Prefixed { .. } => "put the key alone on its line",
+            Self::Document { .. } => {
+                "open it, and save the key as plain text; in TextEdit, choose Format > Make Plain Text first"
+            }
             Self::NoPassphrase { .. } => {
                 "run the command in a terminal, or pass the passphrase in a file"
             }
@@ -180,6 +188,7 @@ struct File<'a> {
 
 const ARMOR_BEGIN: &[u8] = b"-----BEGIN AGE ENCRYPTED FILE-----";
 const AGE_BEGIN: &[u8] = b"age-encryption.org/";
+const KEY_STARTS: [&str; 2] = ["AGE-SECRET-KEY-", "AGE-PLUGIN-"];
 const PEM_BEGIN: &[u8] = b"-----BEGIN ";
 
 impl File<'_> {
@@ -200,6 +209,8 @@ impl File<'_> {
             self.lines(&text::decode_unless_binary(&plain))
         } else if start.starts_with(PEM_BEGIN) {
             self.ssh(start)
+        } else if let Some(kind) = text::document_kind(start) {
+            Err(IdentityError::Document { path: path(), kind })
         } else {
             self.lines(&bytes)
         }
@@ -282,6 +293,12 @@ impl File<'_> {
             }
             if self.identities.len() - before == IDENTITIES_MAX {
                 return Err(malformed());
+            }
+            if KEY_STARTS.iter().any(|start| line.find(start) > Some(0)) {
+                return Err(IdentityError::Prefixed {
+                    path: self.path.to_owned(),
+                    line: index + 1,
+                });
             }
             let identity: Boxed = if line.starts_with("AGE-PLUGIN-") {
                 self.plugin(&line.parse().map_err(|_| malformed())?)?
