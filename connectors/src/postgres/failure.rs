@@ -19,6 +19,7 @@ pub(crate) mod code {
     /// No line of `pg_hba.conf` allows the connection.
     pub(crate) const INVALID_AUTHORIZATION: &str = "28000";
     pub(crate) const INVALID_BYTES: &str = "22021";
+    pub(crate) const INVALID_PASSWORD: &str = "28P01";
     pub(crate) const LOCK_NOT_AVAILABLE: &str = "55P03";
     pub(crate) const UNDEFINED_DATABASE: &str = "3D000";
     pub(crate) const UNDEFINED_FUNCTION: &str = "42883";
@@ -28,7 +29,7 @@ pub(crate) mod code {
     pub(crate) const UNTRANSLATABLE_CHARACTER: &str = "22P05";
 }
 
-const HINTS: [(&str, &str); 15] = [
+const HINTS: [(&str, &str); 14] = [
     (
         code::INSUFFICIENT_PRIVILEGE,
         "grant the missing privilege to the role, or connect as the owner",
@@ -49,7 +50,6 @@ const HINTS: [(&str, &str); 15] = [
         "53200",
         "raise max_locks_per_transaction on the server if it ran out of shared memory",
     ),
-    ("28P01", "set the password in PGPASSWORD or in ~/.pgpass"),
     (
         code::INVALID_AUTHORIZATION,
         "check the name of the role, and what the server requires of it: TLS (sslmode), a client certificate (sslcert), or an address",
@@ -262,7 +262,7 @@ impl From<io::Error> for Failure {
 fn fault_of(code: &str) -> Option<Fault> {
     match code {
         code::ADMIN_SHUTDOWN | "57P02" | "57P03" => Some(Fault::Unreachable),
-        code::INVALID_AUTHORIZATION | "28P01" => Some(Fault::LoginRefused),
+        code::INVALID_AUTHORIZATION | code::INVALID_PASSWORD => Some(Fault::LoginRefused),
         code::INSUFFICIENT_PRIVILEGE => Some(Fault::PermissionDenied),
         code::UNDEFINED_DATABASE => Some(Fault::NoSuchDatabase),
         code::UNDEFINED_TABLE => Some(Fault::NoSuchTable),

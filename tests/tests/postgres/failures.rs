@@ -160,6 +160,8 @@ fn connection_errors_give_the_cause_but_not_the_password() {
     let source = PostgresSource::open(&with_password, 0).expect("the password is right");
     assert!(!format!("{source:?}").contains("sesame"));
     let wrong = url.replace("postgres@", "scram:shut%20sesame@");
+    let separator = if wrong.contains('?') { '&' } else { '?' };
+    let wrong_beside_file = format!("{wrong}{separator}passfile=/no/file");
     let none = url.replace("postgres@", "scram@");
     let empty = tempfile::tempdir().expect("a directory");
     let nowhere = format!("postgres://me:sesame@/x?host={}", empty.path().display());
@@ -168,6 +170,7 @@ fn connection_errors_give_the_cause_but_not_the_password() {
     for (url, of_source, of_target) in [
         (wrong, "PGPASSWORD", "PGPASSWORD"),
         (none, "password", "password"),
+        (wrong_beside_file, "in /no/file", "in /no/file"),
         (nowhere, down, down),
         // A user who exports a database does not want to create it.
         (missing, "psql -l", "createdb"),

@@ -149,6 +149,9 @@ impl Attempt<'_> {
             Err(failure) if failure.is(&[code::INVALID_AUTHORIZATION, "08P01"]) && !is_only_way => {
                 Err(Refused::OneWay(failure))
             }
+            Err(failure) if failure.is(&[code::INVALID_PASSWORD]) => Err(Refused::Finally(
+                failure.with_hint(self.endpoint.password_hint()),
+            )),
             Err(failure) => Err(Refused::Finally(failure)),
         }
     }
@@ -236,7 +239,7 @@ impl Attempt<'_> {
         self.endpoint.password(self.host).ok_or_else(|| {
             Failure::new(
                 "the server asks for a password, and none is set",
-                "set the password in PGPASSWORD or in ~/.pgpass",
+                self.endpoint.password_hint(),
             )
             .with_fault(Fault::LoginRefused)
         })

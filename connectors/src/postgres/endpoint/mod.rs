@@ -149,6 +149,13 @@ impl Endpoint {
             passfile::find(self.passfile.as_ref()?, login)
         })
     }
+
+    /// Returns the advice for a missing or wrong password, with the one file that is read.
+    pub(crate) fn password_hint(&self) -> String {
+        let file = self.passfile.as_ref();
+        let file = file.map_or(String::new(), |path| format!(" or in {}", path.display()));
+        format!("set the password in PGPASSWORD{file}")
+    }
 }
 
 fn connect_timeout(given: &Parameters) -> Result<Duration, Failure> {
