@@ -152,9 +152,15 @@ impl Endpoint {
 
     /// Returns the advice for a missing or wrong password, with the one file that is read.
     pub(crate) fn password_hint(&self) -> String {
-        let file = self.passfile.as_ref();
-        let file = file.map_or(String::new(), |path| format!(" or in {}", path.display()));
-        format!("set the password in PGPASSWORD{file}")
+        let Some(file) = self.passfile.as_deref().map(Path::display) else {
+            return "set the password in PGPASSWORD".to_owned();
+        };
+        match self.password {
+            Some(_) => format!(
+                "correct the password in the address or in PGPASSWORD; while it is there, none in {file} counts"
+            ),
+            None => format!("set the password in PGPASSWORD or in {file}, which only you may read"),
+        }
     }
 }
 

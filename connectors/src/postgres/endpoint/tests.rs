@@ -128,7 +128,7 @@ fn password_file_of_windows_outranks_that_of_the_home_if_it_exists() {
     std::fs::write(folder.path().join("postgresql/pgpass.conf"), "").expect("writes");
     assert!(passfile().ends_with("postgresql/pgpass.conf"));
     let endpoint = parse_with("postgres://me@db/shop", &[("APPDATA", path)]).expect("parses");
-    assert!(endpoint.password_hint().ends_with("postgresql/pgpass.conf"));
+    assert!(endpoint.password_hint().contains("postgresql/pgpass.conf"));
 }
 
 #[test]
