@@ -28,7 +28,7 @@ impl Explain for PrivacyError {
             Self::ForeignRows {
                 can_unlink: true, ..
             } => failed(
-                "`--foreign-rows unlink` sets these references to NULL; `--foreign-rows include` discloses the rows of other tenants",
+                "`--foreign-rows unlink` sets these references to NULL; `--foreign-rows include` discloses the rows of other tenants; `plan set` calls this option `export.foreign-rows`",
             ),
             Self::ForeignRows { .. } => failed(
                 "some of these references cannot become NULL: correct the rows, exclude their table, or declare the reference that does not decide on the tenant with `owned = false`, and pass `--foreign-rows unlink` (docs/tenants.md); `--foreign-rows include` discloses the rows of other tenants",
