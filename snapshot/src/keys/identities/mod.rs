@@ -91,7 +91,7 @@ impl IdentityError {
             Self::Missing { .. } => "pass the file of your identity with `--identity FILE`",
             Self::NotAnIdentity { .. } | Self::Empty { .. } => {
                 "an identity is a line `AGE-SECRET-KEY-1…`, `AGE-SECRET-KEY-PQ-1…` or \
-                 `AGE-PLUGIN-…`, or an SSH private key"
+                 `AGE-PLUGIN-…`, or an SSH private key; other lines must begin with `#`"
             }
             Self::Mistyped { .. } => Typo::HINT,
             Self::Prefixed { .. } => "put the key alone on its line",
