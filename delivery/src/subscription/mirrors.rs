@@ -18,6 +18,8 @@ pub struct Mirrors {
     pub identities: Vec<PathBuf>,
     /// Index from which deliveries are encrypted to a key of this node.
     pub since: u64,
+    /// Index of the last delivery for a key that the tenant has shown, but that this node lacks. The server cannot move it, as it can `since`.
+    pub last_for_earlier_key: Option<u64>,
     /// Index and time of each receipt that the server does not have yet.
     pub receipts: Vec<(u64, u64)>,
     /// Indexes of the deliveries that a mirror lacked, until a later one of their plan arrives.
@@ -42,6 +44,14 @@ pub struct Mirror {
     pub endpoint: Option<String>,
     pub region: Option<String>,
     pub profile: Option<String>,
+}
+
+impl Mirrors {
+    /// Returns the index from which the node fetches deliveries.
+    #[must_use]
+    pub fn wanted_from(&self) -> u64 {
+        self.last_for_earlier_key.map_or(self.since, |_| 0)
+    }
 }
 
 impl Subscription {

@@ -317,7 +317,7 @@ impl Subscription {
                 .then_some(last.seq)
         };
         let end = self.error.as_ref().map_or(self.handled, |_| u64::MAX);
-        let tried = self.mirrors.since..end;
+        let tried = self.mirrors.wanted_from()..end;
         let skipped = (promises.iter().map(|open| open.plan.clone()))
             .filter(|plan| lacking(plan).is_some_and(|seq| tried.contains(&seq)))
             .collect();

@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf, sync::Arc};
 
 use snapshot::{
     home::Home,
-    keys::{Identities, NoPrompt, Passphrase, Prompt},
+    keys::{Identities, IdentityError, NoPrompt, Passphrase, Prompt},
 };
 
 use super::{passphrase, secrets};
@@ -78,6 +78,20 @@ impl KeyOptions {
     /// Loads the same keys as [`KeyOptions::load`], but fails instead of asking for a passphrase.
     pub fn load_without_prompt(&self, home: Option<&Home>) -> Result<Identities, Error> {
         self.load_with(home, self.given_passphrase()?, Arc::new(NoPrompt))
+    }
+
+    /// Fails if a named file can give no identity. Asks for nothing, and leaves a pipe unread.
+    pub(crate) fn check_identities(&self) -> Result<(), Error> {
+        for file in &self.identities {
+            secrets::require_file("--identity", file)?;
+            if file.is_file() || file.is_dir() {
+                match Identities::load(&[file], None, Arc::new(NoPrompt)) {
+                    Ok(_) | Err(IdentityError::NoPassphrase { .. }) => {}
+                    Err(error) => return Err(error.into()),
+                }
+            }
+        }
+        Ok(())
     }
 
     fn given_passphrase(&self) -> Result<Option<Passphrase>, Error> {

@@ -119,7 +119,7 @@ pub fn run(
     options: &Options,
     on_new_home: &mut dyn FnMut(&init::Report) -> Result<(), Error>,
 ) -> Result<Report, Error> {
-    options.rules.check()?;
+    options.check()?;
     let live = options.live.check(session)?;
     let home = open_or_create_home(session, options, on_new_home)?;
     let (recipients, _lock) = (home.default_recipients()?, lock(session, &home)?);
@@ -137,6 +137,9 @@ pub fn run(
         let is_accepted = application::apply(&client, (&home, ticket, &recipients), identities)?;
         if is_accepted {
             check_log(&home, &mut subscription, &client)?;
+            if !options.identities.is_empty() {
+                want_earlier_deliveries(session, &home, &mut subscription)?;
+            }
         }
         subscription.is_pending = !is_accepted;
         subscription.keys.accept(recipients.strings().map(str::to_owned).collect());
@@ -171,7 +174,7 @@ live.save(session, &home, &subscription)?; subscription.save(home.path())?; let 
 ///
 /// With identities and no new mirror or live copy, also sends the recipients of the home.
 pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Result<Report, Error> {
-    options.rules.check()?;
+    options.check()?;
     let live = options.live.check(session)?;
     let home = session.open_home()?;
     let _lock = lock(session, &home)?;
@@ -357,6 +360,21 @@ fn check_log(home: &Home, subscription: &mut Subscription, client: &Client) -> R
     }
 }
 
+/// The server offers only the deliveries for the recipients of the home. The key that the tenant has shown opens earlier ones.
+fn want_earlier_deliveries(
+    session: &Session,
+    home: &Home,
+    subscription: &mut Subscription,
+) -> Result<(), Error> {
+    let deliveries = subscription.history(home.path())?.deliveries;
+    let lacking = subscription.handled..subscription.mirrors.since;
+    if let Some(last) = deliveries.iter().rfind(|one| lacking.contains(&one.seq)) {
+        subscription.mirrors.last_for_earlier_key = Some(last.seq);
+        session.note("this home has another key than the earlier deliveries: keep the file of `--identity` too, and pass it to open them");
+    }
+    Ok(())
+}
+
 impl Options {
     /// Returns true if the options change nothing in a subscription.
     #[must_use]
@@ -367,6 +385,12 @@ impl Options {
             && self.identities.is_empty()
             && self.mirrors.from.is_empty()
             && self.mirrors.not_from.is_empty()
+    }
+
+    /// Comes before any effect: a new home would get another key, and the ticket would be spent on that.
+    fn check(&self) -> Result<(), Error> {
+        self.rules.check()?;
+        KeyOptions::with_identities(&self.identities).check_identities()
     }
 
     fn apply_to(&self, subscription: &mut Subscription) {

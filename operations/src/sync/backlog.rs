@@ -90,7 +90,7 @@ impl Receiver<'_, '_> {
         good: &Delivery,
     ) -> Result<bool, Error> {
         let root = &delivery.root;
-        let gaps = self.describe(store, root, Some(good))?;
+        let gaps = self.describe(store, delivery, Some(good))?;
         if gaps.is_some() {
             self.subscription
                 .spare_between(self.home.path(), history, delivery, good)?;

@@ -68,16 +68,14 @@ impl Receiver<'_, '_> {
         let checked = self.check_round(&log, &history);
         // A round has ended meanwhile. Without its delivery, a node on a timer would be overdue until its next sync.
         if self.subscription.expects_delivery_after(log.head().size) {
-            let (longer, since) = follow::update(home, self.subscription, self.client)?;
+            let (longer, _) = follow::update(home, self.subscription, self.client)?;
             let history = follow::history(home, self.subscription, &longer, self.client)?;
-            return self
-                .handle(longer.head().size, &history, since)
-                .and(checked);
+            return self.handle(longer.head().size, &history).and(checked);
         }
-        self.handle(log.head().size, &history, since).and(checked)
+        self.handle(log.head().size, &history).and(checked)
     }
 
-    fn handle(&mut self, size: u64, history: &History, since: u64) -> Result<(), Error> {
+    fn handle(&mut self, size: u64, history: &History) -> Result<(), Error> {
         let home = self.home.path();
         let tenant = &self.subscription.tenant.clone();
         let handled = self.subscription.handled;
@@ -112,7 +110,8 @@ impl Receiver<'_, '_> {
         news::warn_of_promises(self.session, history, handled)?;
         // First, so that no restore of a new delivery lacks them.
         self.receive_erasures(history)?;
-        let deliveries = self.receive_all(history, handled.max(since))?;
+        let from = handled.max(self.subscription.mirrors.wanted_from());
+        let deliveries = self.receive_all(history, from)?;
         if let Some((_, digest)) = history.left.filter(is_new) {
             let statement = &fetch::file(self.client, home, &digest)
                 .map_err(|error| self.client.attribute(error))?;
@@ -309,7 +308,7 @@ impl Receiver<'_, '_> {
     ) -> Result<bool, Error> {
         let (session, home, root) = (self.session, self.home, &delivery.root);
         let good = self.subscription.good_before(history, delivery);
-        let gaps = self.describe(&store, root, good)?;
+        let gaps = self.describe(&store, delivery, good)?;
         let is_readable = gaps.is_some();
         let gaps = gaps.unwrap_or_default();
         let has_new_gaps = self.report_omissions(&store, history, delivery)? || !gaps.is_empty();
@@ -392,9 +391,10 @@ impl Receiver<'_, '_> {
     pub(super) fn describe(
         &self,
         store: &Store,
-        root: &Cid,
+        delivery: &Delivery,
         good: Option<&Delivery>,
     ) -> Result<Option<Vec<String>>, Error> {
+        let root = &delivery.root;
         let Ok(identities) = mirrors::keys(self.subscription).load_without_prompt(Some(self.home))
         else {
             return Ok(Some(Vec::new()));
@@ -417,7 +417,9 @@ impl Receiver<'_, '_> {
             }
             Err(_) => {
                 let recipients = self.home.default_recipients()?;
-                let should_open = recipients.includes_any_of(&identities).unwrap_or(false);
+                let should_open = Some(delivery.seq)
+                    > self.subscription.mirrors.last_for_earlier_key
+                    && recipients.includes_any_of(&identities).unwrap_or(false);
                 Ok((!should_open).then(Vec::new))
             }
         }

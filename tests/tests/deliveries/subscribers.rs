@@ -226,6 +226,70 @@ fn new_home_with_the_old_identity_gets_the_earlier_deliveries() {
 }
 
 #[test]
+fn unusable_identity_makes_no_home_and_spends_no_ticket() {
+    let (service, new) = (Service::start(), Sandbox::empty());
+    let key = service.acme().read("home/identity.txt");
+    service.deliver();
+    new.write("old.key", &key);
+    new.write("rich.key", format!("{{\\rtf1\\ansi\n{key}}}"));
+    new.write("mail.key", format!("Hello,\n{key}"));
+    fs::create_dir(new.path("folder")).expect("creates");
+    let invite = run(&service.operator, "tenant invite acme").succeeded();
+    new.write("ticket", invite.stdout);
+    let unusable = [
+        ("typo.key", "does not exist"),
+        ("rich.key", "rich text"),
+        ("mail.key", "must begin with `#`"),
+        ("folder", "cannot read"),
+    ];
+    for (file, cause) in unusable {
+        run(&new, &format!("subscribe ticket -i {file}")).exited(1, cause);
+        assert!(!new.home().exists(), "{file}");
+    }
+    run(&new, "subscribe ticket -i old.key").succeeded();
+    for (file, cause) in unusable {
+        run(&new, &format!("subscribe --into live -i {file}")).exited(1, cause);
+    }
+    assert_eq!(sync(&new).len(), 1);
+    assert_eq!(notes(&new, "latest"), "anvil axe");
+    assert!(!new.path("live").exists());
+
+    assert!(!run(&new, "status").succeeded().stderr.contains("identity"));
+    new.write("home/identity.txt", new.read("rich.key"));
+    run(&new, "status").exited(0, "opens no delivery");
+}
+
+#[test]
+fn home_with_its_own_key_gets_the_earlier_deliveries_once_it_shows_the_old_one() {
+    let (service, new, other) = (Service::start(), Sandbox::empty(), Sandbox::new());
+    new.write("old.key", service.acme().read("home/identity.txt"));
+    new.write("other.key", other.read("home/identity.txt"));
+    service.deliver();
+    service.add_note("awl");
+    service.deliver();
+    let invite = run(&service.operator, "tenant invite acme").succeeded();
+    new.write("ticket", invite.stdout);
+    run(&new, "subscribe ticket").exited(0, "subscribe again with `--identity FILE`");
+    run(&new, "subscribe ticket -i other.key").exited(0, "does not have that key");
+    run(&new, "subscribe ticket -i old.key").exited(0, "keep the file of `--identity` too");
+    let synced = run(&new, "sync").succeeded();
+    assert!(!synced.stderr.contains("does not open"), "{synced:?}");
+    assert_eq!(new.snapshot_cids().len(), 2);
+    assert_eq!(service.periods(), ["confirmed"; 2]);
+    run(&new, "status").succeeded();
+    let dumped = run(&new, "dump latest notes --format csv -i old.key").succeeded();
+    assert!(dumped.stdout.contains("awl"));
+
+    service.add_note("adze");
+    service.deliver();
+    assert_eq!(sync(&new).len(), 1);
+    assert_eq!(new.snapshot_cids().len(), 3);
+    assert_eq!(notes(&new, "latest"), "anvil axe awl adze");
+    run(&new, "verify --all -i old.key").succeeded();
+    run(&new, "status").succeeded();
+}
+
+#[test]
 fn home_without_its_identity_keeps_tags_and_rules_after_a_restore() {
     let (service, owner, acme) = (Service::start(), Sandbox::new(), Sandbox::empty());
     acme.write("recipients", owner.read("home/recipients.txt"));

@@ -157,9 +157,15 @@ impl Args {
         context.ui.print_result("subscription", &report, text)?;
         note_rules(context, &report);
         if report.pending {
+            let advice = match self.options.identities.is_empty() {
+                true => "if you have that key, subscribe again with `--identity FILE`",
+                false => {
+                    "`--identity` does not have that key; if you find it, subscribe again with it"
+                }
+            };
             return context.caution("subscription-pending", format!(
                 "{tenant} has a key already, so this home gets nothing until the operator runs `souverain tenant confirm {tenant} {fingerprint}`, \
-                 or a subscribed node runs `souverain subscribe --confirm {fingerprint}`; if you have that key, subscribe again with `--identity FILE`"
+                 or a subscribed node runs `souverain subscribe --confirm {fingerprint}`; {advice}"
             ));
         }
         if !self.install {
