@@ -11,6 +11,7 @@ pub mod account;
 mod account_state;
 pub mod application;
 pub mod client;
+pub mod earlier;
 mod error;
 pub mod fetch;
 mod files;

@@ -18,11 +18,11 @@ pub struct Mirrors {
     pub identities: Vec<PathBuf>,
     /// Index from which deliveries are encrypted to a key of this node.
     pub since: u64,
-    /// Index of the last delivery for a key that the tenant has shown, but that this node lacks. The server cannot move it, as it can `since`.
+    /// Index up to which deliveries are for another key that the tenant has shown. The server cannot move it, as it can `since`.
     pub last_for_earlier_key: Option<u64>,
     /// Index and time of each receipt that the server does not have yet.
     pub receipts: Vec<(u64, u64)>,
-    /// Indexes of the deliveries that a mirror lacked, until a later one of their plan arrives.
+    /// Indexes of the deliveries that a mirror lacked, or that are for an earlier key, until a later one of their plan arrives.
     pub missed: BTreeSet<u64>,
     /// Digest of the list of erasures that the home keeps for other nodes.
     pub erasures: Option<String>,

@@ -408,7 +408,7 @@ impl Subscription {
         Problem {
             what: format!("the subscription to {tenant} is not confirmed yet"),
             hint: format!(
-                "the operator runs `souverain tenant confirm {tenant} {fingerprint}`, or a subscribed node `souverain subscribe --confirm {fingerprint}`; then run `souverain sync`"
+                "the operator runs `souverain tenant confirm {tenant} {fingerprint}`, or a subscribed node `souverain subscribe --confirm {fingerprint}`; then run `souverain sync`. With a key of the tenant, `souverain subscribe TICKET_FILE --identity FILE` with the same ticket is enough"
             ),
         }
     }

@@ -13,6 +13,7 @@ pub use delivery::{Address, Fingerprint, Ticket};
 use delivery::{
     DeliveryError, application,
     client::Client,
+    earlier::{self, Earlier},
     follow,
     format::{
         ticket::TicketError,
@@ -130,16 +131,24 @@ pub fn run(
         session.log_entry.begin(&home, Action::SUBSCRIBE)?;
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
         let keys = KeyOptions::with_identities(&options.identities);
-        let identities = || match session.has_key(&keys)? {
-            true => keys.load(Some(&home), &session.reporter).map(Some),
-            false => Ok(None),
+        // A pipe gives its key only once.
+        let mut shown = None;
+        let identities = || {
+            if session.has_key(&keys)? {
+                shown = Some(keys.load(Some(&home), &session.reporter)?);
+            }
+            Ok::<_, Error>(shown.clone())
         };
         let is_accepted = application::apply(&client, (&home, ticket, &recipients), identities)?;
         if is_accepted {
+            let identities = || match shown {
+                Some(shown) => Ok(Some(shown)),
+                None if options.identities.is_empty() => Ok(keys.load_without_prompt(Some(&home)).ok()),
+                None => keys.load(Some(&home), &session.reporter).map(Some),
+            };
+            let earlier = earlier::want(&home, &mut subscription, &client, identities)?;
             check_log(&home, &mut subscription, &client)?;
-            if !options.identities.is_empty() {
-                want_earlier_deliveries(session, &home, &mut subscription)?;
-            }
+            note_earlier(session, options, earlier);
         }
         subscription.is_pending = !is_accepted;
         subscription.keys.accept(recipients.strings().map(str::to_owned).collect());
@@ -172,7 +181,7 @@ live.save(session, &home, &subscription)?; subscription.save(home.path())?; let 
 
 /// Changes the addresses, the mirrors, the live copies or the rules of a subscription. `name` can be left out if the home has only one.
 ///
-/// With identities and no new mirror or live copy, also sends the recipients of the home.
+/// With identities and no new mirror or live copy, also sends the recipients of the home, and asks for the earlier deliveries that they open.
 pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Result<Report, Error> {
     options.check()?;
     let live = options.live.check(session)?;
@@ -194,7 +203,9 @@ pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Resul
         let keys = KeyOptions::with_identities(&options.identities);
         let identities = keys.load(Some(&home), &session.reporter)?;
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
-        follow::update(home.path(), &subscription, &client)?;
+        let shown = || Ok::<_, Error>(Some(identities.clone()));
+        let earlier = earlier::want(&home, &mut subscription, &client, shown)?;
+        note_earlier(session, options, earlier);
         subscribed_keys::update(session, &home, &client, &mut subscription, || {
             Some(identities)
         })?;
@@ -360,19 +371,16 @@ fn check_log(home: &Home, subscription: &mut Subscription, client: &Client) -> R
     }
 }
 
-/// The server offers only the deliveries for the recipients of the home. The key that the tenant has shown opens earlier ones.
-fn want_earlier_deliveries(
-    session: &Session,
-    home: &Home,
-    subscription: &mut Subscription,
-) -> Result<(), Error> {
-    let deliveries = subscription.history(home.path())?.deliveries;
-    let lacking = subscription.handled..subscription.mirrors.since;
-    if let Some(last) = deliveries.iter().rfind(|one| lacking.contains(&one.seq)) {
-        subscription.mirrors.last_for_earlier_key = Some(last.seq);
-        session.note("this home has another key than the earlier deliveries: keep the file of `--identity` too, and pass it to open them");
+/// Tells the tenant what its keys do for the deliveries from before the subscription.
+fn note_earlier(session: &Session, options: &Options, earlier: Earlier) {
+    match (earlier, options.identities.is_empty()) {
+        (Earlier::Wanted, true) => session.note("the next sync gets the earlier deliveries too"),
+        (Earlier::Wanted, false) => session.note(
+            "the next sync gets the earlier deliveries too; keep the key of `--identity`, and pass it to open them",
+        ),
+        (Earlier::Closed, false) => session.note("`--identity` opens no earlier delivery that the server still has"),
+        (Earlier::Closed, true) | (Earlier::Nothing, _) => {}
     }
-    Ok(())
 }
 
 impl Options {

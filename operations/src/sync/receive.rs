@@ -178,7 +178,9 @@ impl Receiver<'_, '_> {
                     DeliveryError::Refused(_)
                     | DeliveryError::Invalid(_)
                     | DeliveryError::Mirror(MirrorError::Damaged(_)),
-                ) if missed.contains(&delivery.seq) && !is_irreplaceable => {}
+                ) if missed.contains(&delivery.seq)
+                    && !is_irreplaceable
+                    && !self.is_for_earlier_key(delivery) => {}
                 Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => gone += 1,
                 Err(
                     error @ (DeliveryError::Refused(Refusal::Damaged)
@@ -417,12 +419,15 @@ impl Receiver<'_, '_> {
             }
             Err(_) => {
                 let recipients = self.home.default_recipients()?;
-                let should_open = Some(delivery.seq)
-                    > self.subscription.mirrors.last_for_earlier_key
+                let should_open = !self.is_for_earlier_key(delivery)
                     && recipients.includes_any_of(&identities).unwrap_or(false);
                 Ok((!should_open).then(Vec::new))
             }
         }
+    }
+
+    fn is_for_earlier_key(&self, delivery: &Delivery) -> bool {
+        Some(delivery.seq) <= self.subscription.mirrors.last_for_earlier_key
     }
 
     /// Returns true if the schema and routine losses explain why some sources have shrunk from one delivery to another.

@@ -12,6 +12,7 @@ pub(crate) mod liar;
 mod live_copies;
 mod long_mirror;
 mod lost_erasures;
+mod lost_home;
 mod lost_rounds;
 mod lost_server;
 mod mirrors;

@@ -158,9 +158,11 @@ impl Args {
         note_rules(context, &report);
         if report.pending {
             let advice = match self.options.identities.is_empty() {
-                true => "if you have that key, subscribe again with `--identity FILE`",
+                true => {
+                    "if you have that key, subscribe again with this ticket and `--identity FILE`"
+                }
                 false => {
-                    "`--identity` does not have that key; if you find it, subscribe again with it"
+                    "`--identity` does not have that key; if you find it, subscribe again with this ticket and it"
                 }
             };
             return context.caution("subscription-pending", format!(
