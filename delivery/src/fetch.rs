@@ -18,6 +18,8 @@ use crate::{
     client::{Client, unexpected},
     files,
     format::wire::{Answer, Ask, BLOCKS_MAX},
+    history::Delivery,
+    periods::time,
     subscription::kept_contents,
 };
 
@@ -36,17 +38,21 @@ pub struct Fetched {
 }
 
 /// Fetches a snapshot, and lists it. After an error, the store keeps the blocks that have arrived.
+///
+/// Until a key opens its manifest, it has the date in the log. By its arrival, the rules would take a backlog for the data of one day.
 pub fn snapshot(
     client: &Client,
     store: &Store,
-    root: Cid,
+    delivery: &Delivery,
     progress: &Progress,
 ) -> Result<Fetched, DeliveryError> {
+    let root = delivery.root;
+    let created = time(delivery.time_ms.min(clock::now_ms())).to_string();
     catalog::begin_pull(store, &root)?;
     let fetched = blocks(client, store, root, progress);
     store.commit()?;
     let fetched = fetched?;
-    match listing::list_if_complete(store, &root, &clock::now_text(), &progress.uncounted())? {
+    match listing::list_if_complete(store, &root, &created, &progress.uncounted())? {
         None => Ok(fetched),
         Some(_) => Err(NOT_A_SNAPSHOT),
     }

@@ -142,3 +142,30 @@ fn key_that_is_found_after_the_confirmation_gets_the_earlier_deliveries_once() {
         assert_eq!(new.snapshot_cids().len(), 2);
     }
 }
+
+#[test]
+fn daily_rules_keep_each_night_that_the_home_cannot_open() {
+    let (service, lost, new) = (Service::start(), Sandbox::new(), Sandbox::new());
+    let keyless = Sandbox::empty();
+    keyless.write("recipients", lost.read("home/recipients.txt"));
+    run(&keyless, "init --recipient-only --to recipients").succeeded();
+    service.subscribe(&keyless, "acme --id 1");
+    for day in ["+1d", "+2d", "+3d", "+4d"] {
+        service.add_note(day);
+        service
+            .operator
+            .run_at(day, &["run", "nightly"])
+            .succeeded();
+    }
+    new.write("old.key", lost.read("home/identity.txt"));
+    let invite = service
+        .operator
+        .run_at("+4d", &["tenant", "invite", "acme"]);
+    new.write("ticket", invite.succeeded().stdout);
+    run(&new, "subscribe ticket -i old.key").succeeded();
+    for home in [keyless, new] {
+        run(&home, "subscribe --keep-daily 7").succeeded();
+        home.run_at("+4d", &["sync"]).succeeded();
+        assert_eq!(home.snapshot_cids().len(), 4);
+    }
+}
