@@ -5,6 +5,7 @@
 
 use std::{
     collections::{HashMap, HashSet},
+    ops::Range,
     path::{Path, PathBuf},
 };
 
@@ -122,15 +123,14 @@ impl History {
         Ok((history, has_skipped))
     }
 
-    /// Brings back the skipped deliveries from an index on that have one of these roots, or else all. They lack their receipts.
+    /// Brings back the deliveries in a range of the log that have one of these roots, or else all. They lack their receipts.
     pub(crate) fn recall(
         &mut self,
         log: &LogReader,
-        from: u64,
+        range: Range<u64>,
         mut roots: Option<HashSet<Cid>>,
     ) -> Result<(), DeliveryError> {
-        let end = self.skipped.map_or(0, |last| last + 1);
-        scan(log, from..end, |entry, fields| {
+        scan(log, range, |entry, fields| {
             if let Some(delivery) = Delivery::of(entry, fields)
                 && roots
                     .as_mut()

@@ -2,6 +2,8 @@
 //!
 //! A server offers only those for the recipients of the node. But a tenant that replaces a lost home can have the old key beside a new one.
 
+use std::collections::HashSet;
+
 use cid::Cid;
 use protocol::{
     block::UnverifiedBlock,
@@ -43,7 +45,12 @@ pub fn want<E: From<DeliveryError>>(
     // A delivery that the tenant has forgotten must not return.
     let tried = subscription.mirrors.wanted_from()..subscription.handled;
     let own = home.peer_id().to_string();
-    let mut lacking = subscription.history(home.path())?.deliveries;
+    let mut history = subscription.history(home.path())?;
+    let passed = 0..end.min(tried.start).min(tried.end);
+    if history.has_frequent() && !passed.is_empty() {
+        history.recall(&log, passed, Some(kept(client)?))?;
+    }
+    let mut lacking = Vec::from_iter(&history.deliveries);
     lacking.retain(|one| {
         one.seq < end
             && !tried.contains(&one.seq)
@@ -65,10 +72,21 @@ pub fn want<E: From<DeliveryError>>(
                 .filter(|seq| *seq < subscription.handled);
             subscription.mirrors.missed.extend(passed);
             subscription.mirrors.last_for_earlier_key = Some(end - 1);
+            if history.has_frequent() {
+                history.write_cache(home.path(), &log)?;
+            }
             return Ok(Earlier::Wanted);
         }
     }
     Ok(Earlier::Closed)
+}
+
+/// Returns the deliveries that the server has.
+fn kept(client: &Client) -> Result<HashSet<Cid>, DeliveryError> {
+    match client.ask(Ask::Kept)? {
+        Answer::Kept(roots) => Ok(HashSet::from_iter(roots)),
+        _ => Err(unexpected()),
+    }
 }
 
 /// Returns `None` if the delivery is gone or damaged.

@@ -79,7 +79,11 @@ pub fn history(
         is_past |= unknown.remove(&one.root) && one.seq > skipped;
     }
     if !is_past || !unknown.is_empty() {
-        history.recall(log, subscription.handled, is_past.then_some(unknown))?;
+        history.recall(
+            log,
+            subscription.handled..skipped + 1,
+            is_past.then_some(unknown),
+        )?;
         history.write_cache(home, log)?;
     }
     Ok(history)

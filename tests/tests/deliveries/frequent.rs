@@ -97,6 +97,39 @@ fn newest_comes_first_unless_rows_were_lost_on_the_way() {
 }
 
 #[test]
+fn key_that_is_found_late_gets_the_frequent_deliveries_that_the_history_had_dropped() {
+    let (mut service, lost) = start("SELECT 1");
+    let made = ["01 10:00", "01 10:01", "01 10:02", "01 10:03"].map(|time| round(&service, time));
+    resume(&mut service, &lost);
+    let new = Sandbox::empty();
+    new.write("old.key", lost.read("home/identity.txt"));
+    let fingerprint = service.subscribe(&new, "acme");
+    run(
+        &service.operator,
+        &format!("tenant confirm acme {fingerprint}"),
+    )
+    .succeeded();
+    run(&new, "subscribe --keep-last 9").succeeded();
+    pause(&mut service);
+    let later = round(&service, "01 10:04");
+    resume(&mut service, &new);
+    assert_eq!(cids(&sync(&new)), [&*later]);
+    let known = subscription(&new).history(&new.home()).expect("reads");
+    assert!(
+        known
+            .deliveries
+            .iter()
+            .all(|one| one.root.to_string() != made[1])
+    );
+
+    run(&new, "subscribe -i old.key").succeeded();
+    sync(&new);
+    let held = new.snapshot_cids();
+    assert!(made.iter().all(|cid| held.contains(cid)), "{held:?}");
+    assert!(notes(&new, "latest").ends_with("10:04"));
+}
+
+#[test]
 fn rules_spare_rows_that_came_and_went_while_the_node_was_away() {
     let (mut service, acme) = start(WISHES);
     run(&acme, "subscribe --keep-last 1").succeeded();
