@@ -93,7 +93,7 @@ fn kept(client: &Client) -> Result<HashSet<Cid>, DeliveryError> {
 fn capsule(client: &Client, root: Cid) -> Result<Option<Vec<u8>>, DeliveryError> {
     enum Stop {
         Damage,
-        Failure(DeliveryError),
+        Failure(Box<DeliveryError>),
     }
     impl From<Damage> for Stop {
         fn from(_: Damage) -> Self {
@@ -108,13 +108,13 @@ fn capsule(client: &Client, root: Cid) -> Result<Option<Vec<u8>>, DeliveryError>
             cid,
             bytes: bytes.into_vec(),
         })),
-        Ok(_) => Err(Stop::Failure(unexpected())),
+        Ok(_) => Err(Stop::Failure(unexpected().into())),
         Err(DeliveryError::Refused(Refusal::Gone | Refusal::Damaged)) => Ok(None),
-        Err(error) => Err(Stop::Failure(error)),
+        Err(error) => Err(Stop::Failure(error.into())),
     });
     match files {
         Ok(files) => Ok(files.capsule),
         Err(Stop::Damage) => Ok(None),
-        Err(Stop::Failure(error)) => Err(error),
+        Err(Stop::Failure(error)) => Err(*error),
     }
 }
