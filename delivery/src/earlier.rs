@@ -11,17 +11,14 @@ use protocol::{
     snapshot::{Damage, SnapshotFiles},
 };
 use snapshot::{home::Home, keys::Identities};
+use store::log::LogReader;
 
 use crate::{
     DeliveryError,
     client::{Client, unexpected},
-    follow,
     format::wire::{Answer, Ask, Refusal},
     subscription::Subscription,
 };
-
-/// Number of the newest earlier deliveries on which the keys are tried.
-const TRIED_MAX: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Earlier {
@@ -29,18 +26,20 @@ pub enum Earlier {
     Nothing,
     /// The next sync fetches them.
     Wanted,
-    /// The keys open none that the server still has.
+    /// The keys open none that the server or mirror still has.
     Closed,
 }
 
-/// Changes the subscription, but does not save it. `identities` is called only if the node lacks earlier deliveries.
+/// Takes the result of [`follow::update`](crate::follow::update), and changes the subscription, but does not save it.
+///
+/// `identities` is called only if the node lacks earlier deliveries.
 pub fn want<E: From<DeliveryError>>(
     home: &Home,
     subscription: &mut Subscription,
     client: &Client,
+    (log, since): (&LogReader, u64),
     identities: impl FnOnce() -> Result<Option<Identities>, E>,
 ) -> Result<Earlier, E> {
-    let (log, since) = follow::update(home.path(), subscription, client)?;
     let end = since.min(log.head().size);
     // A delivery that the tenant has forgotten must not return.
     let tried = subscription.mirrors.wanted_from()..subscription.handled;
@@ -48,7 +47,7 @@ pub fn want<E: From<DeliveryError>>(
     let mut history = subscription.history(home.path())?;
     let passed = 0..end.min(tried.start).min(tried.end);
     if history.has_frequent() && !passed.is_empty() {
-        history.recall(&log, passed, Some(kept(client)?))?;
+        history.recall(log, passed, kept(client)?)?;
     }
     let mut lacking = Vec::from_iter(&history.deliveries);
     lacking.retain(|one| {
@@ -62,7 +61,9 @@ pub fn want<E: From<DeliveryError>>(
     let Some(identities) = identities()? else {
         return Ok(Earlier::Nothing);
     };
-    for delivery in lacking.iter().rev().take(TRIED_MAX) {
+    let kept = kept(client)?;
+    let is_kept = |root| kept.as_ref().is_none_or(|all| all.contains(root));
+    for delivery in lacking.iter().rev().filter(|one| is_kept(&one.root)) {
         if capsule(client, delivery.root)?
             .is_some_and(|sealed| Capsule::open(identities.iter(), &sealed).is_ok())
         {
@@ -72,8 +73,9 @@ pub fn want<E: From<DeliveryError>>(
                 .filter(|seq| *seq < subscription.handled);
             subscription.mirrors.missed.extend(passed);
             subscription.mirrors.last_for_earlier_key = Some(end - 1);
+            subscription.mirrors.untried.clear();
             if history.has_frequent() {
-                history.write_cache(home.path(), &log)?;
+                history.write_cache(home.path(), log)?;
             }
             return Ok(Earlier::Wanted);
         }
@@ -81,11 +83,13 @@ pub fn want<E: From<DeliveryError>>(
     Ok(Earlier::Closed)
 }
 
-/// Returns the deliveries that the server has.
-fn kept(client: &Client) -> Result<HashSet<Cid>, DeliveryError> {
-    match client.ask(Ask::Kept)? {
-        Answer::Kept(roots) => Ok(HashSet::from_iter(roots)),
-        _ => Err(unexpected()),
+/// Returns the deliveries that the server has, unless it refuses to list them.
+fn kept(client: &Client) -> Result<Option<HashSet<Cid>>, DeliveryError> {
+    match client.ask(Ask::Kept) {
+        Ok(Answer::Kept(roots)) => Ok(Some(HashSet::from_iter(roots))),
+        Ok(_) => Err(unexpected()),
+        Err(DeliveryError::Refused(_)) => Ok(None),
+        Err(error) => Err(error),
     }
 }
 

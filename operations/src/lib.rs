@@ -109,6 +109,7 @@ pub mod share;
 #[doc(hidden)]
 pub mod shared_state;
 pub mod show;
+mod shown_keys;
 pub mod stats;
 pub mod status;
 mod stored_secret;

@@ -1,5 +1,7 @@
 //! Keeps the recipients at the server of a subscription equal to those of the home.
 
+use std::slice;
+
 use delivery::{
     Fingerprint,
     client::Client,
@@ -9,7 +11,7 @@ use delivery::{
 use protocol::log::entry::Action;
 use snapshot::{home::Home, keys::Identities};
 
-use crate::{Error, Session, text::Printable};
+use crate::{Error, Session, input::KeyOptions, mirrors, text::Printable};
 
 /// Returns the fingerprint that the recipients of the home give, unless their file is invalid.
 pub(crate) fn wanted(home: &Home, subscription: &Subscription) -> Option<Fingerprint> {
@@ -120,4 +122,38 @@ pub(crate) fn warn(
         session.caution("old-key-in-use", Printable(&text))?;
     }
     Ok(())
+}
+
+/// Warns if the home has an identity, and neither it nor a key of the subscription opens new deliveries. Asks for no passphrase or device.
+pub(crate) fn warn_of_identity(
+    session: &Session,
+    home: &Home,
+    subscription: &Subscription,
+) -> Result<(), Error> {
+    let Some(path) = home.identity_path() else {
+        return Ok(());
+    };
+    let is_foreign = || {
+        let keys = mirrors::keys(subscription).load_without_prompt(Some(home));
+        let keys = keys.ok().filter(|keys| !keys.has_plugin())?;
+        let fits = home
+            .default_recipients()
+            .ok()?
+            .includes_any_of(&keys)
+            .ok()?;
+        Some(!fits)
+    };
+    let cause = match KeyOptions::with_identities(slice::from_ref(&path)).check_identities() {
+        Err(error) => error.to_string(),
+        Ok(()) if is_foreign() == Some(true) => format!(
+            "{} has another key than recipients.txt; if you keep the right one offline on purpose, move this one away too",
+            path.display()
+        ),
+        Ok(()) => return Ok(()),
+    };
+    let text = format!(
+        "the identity of this home opens no delivery that comes for {}, so put your offline copy back: {cause}",
+        subscription.tenant
+    );
+    session.warn("identity-unusable", Printable(&text))
 }

@@ -20,6 +20,8 @@ pub struct Mirrors {
     pub since: u64,
     /// Index up to which deliveries are for another key that the tenant has shown. The server cannot move it, as it can `since`.
     pub last_for_earlier_key: Option<u64>,
+    /// Files with keys that the tenant has shown, and that a sync has yet to try on the deliveries before `since`.
+    pub untried: BTreeSet<PathBuf>,
     /// Index and time of each receipt that the server does not have yet.
     pub receipts: Vec<(u64, u64)>,
     /// Indexes of the deliveries that a mirror lacked, or that are for an earlier key, until a later one of their plan arrives.

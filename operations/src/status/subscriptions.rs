@@ -12,7 +12,6 @@ use snapshot::{clock, home::Home};
 use super::{Event, OnEvent};
 use crate::{
     Error, Session,
-    input::KeyOptions,
     omissions::{self, Omitted},
     subscribed_keys,
     text::Printable,
@@ -61,17 +60,8 @@ pub(super) fn report(
     on_event: OnEvent<'_>,
 ) -> Result<Option<Error>, Error> {
     let mut first = None;
-    let subscriptions = subscription::list(home.path())?;
-    let own = KeyOptions::with_identities(home.identity_path().as_slice());
-    if !subscriptions.is_empty()
-        && let Err(error) = own.check_identities()
-    {
-        let text = format!(
-            "the identity of this home opens no delivery, so put your offline copy back: {error}"
-        );
-        session.warn("identity-unusable", text)?;
-    }
-    for subscription in subscriptions {
+    for subscription in subscription::list(home.path())? {
+        subscribed_keys::warn_of_identity(session, home, &subscription)?;
         let mut health = subscription.health(home.path())?;
         let copies = live_copy::health(home.path(), &subscription)?;
         health.problem = health

@@ -13,7 +13,6 @@ pub use delivery::{Address, Fingerprint, Ticket};
 use delivery::{
     DeliveryError, application,
     client::Client,
-    earlier::{self, Earlier},
     follow,
     format::{
         ticket::TicketError,
@@ -24,7 +23,10 @@ use delivery::{
 use protocol::{keys::ClassIdentity, log::entry::Action, text::document_kind};
 use serde::Serialize;
 use serde_json::json;
-use snapshot::home::{Home, write_private};
+use snapshot::{
+    home::{Home, write_private},
+    keys::RecipientSet,
+};
 use store::file_lock::FileLock;
 use system::access;
 use zeroize::Zeroizing;
@@ -37,7 +39,7 @@ use crate::{
     input::KeyOptions,
     live_copy::{self, LiveOptions},
     settings::Settings,
-    subscribed_keys,
+    shown_keys, subscribed_keys,
     text::Printable,
 };
 
@@ -129,35 +131,12 @@ pub fn run(
     from_mirror::change(session, &home, &mut subscription, options)?;
     session.logged(|| {
         session.log_entry.begin(&home, Action::SUBSCRIBE)?;
-        let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
         let keys = KeyOptions::with_identities(&options.identities);
-        // A pipe gives its key only once.
-        let mut shown = None;
-        let identities = || {
-            if session.has_key(&keys)? {
-                shown = Some(keys.load(Some(&home), &session.reporter)?);
-            }
-            Ok::<_, Error>(shown.clone())
-        };
-        let is_accepted = application::apply(&client, (&home, ticket, &recipients), identities)?;
-        if is_accepted {
-            let identities = || match shown {
-                Some(shown) => Ok(Some(shown)),
-                None if options.identities.is_empty() => Ok(keys.load_without_prompt(Some(&home)).ok()),
-                None => keys.load(Some(&home), &session.reporter).map(Some),
-            };
-            let earlier = earlier::want(&home, &mut subscription, &client, identities)?;
-            check_log(&home, &mut subscription, &client)?;
-            note_earlier(session, options, earlier);
-        }
-        subscription.is_pending = !is_accepted;
-        subscription.keys.accept(recipients.strings().map(str::to_owned).collect());
-        if is_accepted {
-            let identities = || keys.load_without_prompt(Some(&home)).ok();
-            subscribed_keys::update(session, &home, &client, &mut subscription, identities)?;
-        }
+        apply(session, (&home, ticket, &recipients), &mut subscription, &keys)?;
         // First, so that a kill leaves no subscription without its live copies.
-live.save(session, &home, &subscription)?; subscription.save(home.path())?; let fingerprint = subscription.fingerprint.to_string();
+        live.save(session, &home, &subscription)?;
+        subscription.save(home.path())?;
+        let fingerprint = subscription.fingerprint.to_string();
         session
             .log_entry
             .add_subject(&subscription.digest(&home, &recipients));
@@ -172,16 +151,47 @@ live.save(session, &home, &subscription)?; subscription.save(home.path())?; let 
                 ));
             }
         }
-        Ok(Report {
-            pending: !is_accepted,
-            ..Report::of(&subscription)
-        })
+        Ok(Report::of(&subscription))
     })
+}
+
+/// Sends the ticket, and notes in the subscription whether the server has accepted it.
+fn apply(
+    session: &Session,
+    (home, ticket, recipients): (&Home, &Ticket, &RecipientSet),
+    subscription: &mut Subscription,
+    keys: &KeyOptions,
+) -> Result<(), Error> {
+    let client = Client::new(home, subscription, session.progress.stop.clone())?;
+    // A pipe gives its key only once.
+    let mut shown = None;
+    let identities = || {
+        if session.has_key(keys)? {
+            shown = Some(keys.load(Some(home), &session.reporter)?);
+        }
+        Ok::<_, Error>(shown.clone())
+    };
+    let is_accepted = application::apply(&client, (home, ticket, recipients), identities)?;
+    subscription.is_pending = !is_accepted;
+    let accepted = recipients.strings().map(str::to_owned).collect();
+    subscription.keys.accept(accepted);
+    if !is_accepted {
+        return shown_keys::try_later(session, subscription, keys);
+    }
+    let unprompted = || keys.load_without_prompt(Some(home)).ok();
+    let identities = || match shown {
+        Some(shown) => Ok(Some(shown)),
+        None if keys.identities.is_empty() => Ok(unprompted()),
+        None => keys.load(Some(home), &session.reporter).map(Some),
+    };
+    shown_keys::try_now(session, (home, subscription, &client), keys, identities)?;
+    check_log(home, subscription, &client)?;
+    subscribed_keys::update(session, home, &client, subscription, unprompted)
 }
 
 /// Changes the addresses, the mirrors, the live copies or the rules of a subscription. `name` can be left out if the home has only one.
 ///
-/// With identities and no new mirror or live copy, also sends the recipients of the home, and asks for the earlier deliveries that they open.
+/// The next sync gets the earlier deliveries that the identities open. Without a new mirror or live copy, they also authorise new recipients at the server.
 pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Result<Report, Error> {
     options.check()?;
     let live = options.live.check(session)?;
@@ -193,29 +203,44 @@ pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Resul
     }
     options.apply_to(&mut subscription);
     from_mirror::change(session, &home, &mut subscription, options)?;
-    subscription.save(home.path())?;
-    live.save_logged(session, &home, &subscription)?;
-    if !options.identities.is_empty()
+    let keys = KeyOptions::with_identities(&options.identities);
+    let asks_server = !keys.identities.is_empty()
         && options.live.into.is_empty()
         && options.mirrors.from.is_empty()
-        && subscription.has_server()
-    {
-        let keys = KeyOptions::with_identities(&options.identities);
-        let identities = keys.load(Some(&home), &session.reporter)?;
-        let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
-        let shown = || Ok::<_, Error>(Some(identities.clone()));
-        let earlier = earlier::want(&home, &mut subscription, &client, shown)?;
-        note_earlier(session, options, earlier);
-        subscribed_keys::update(session, &home, &client, &mut subscription, || {
-            Some(identities)
-        })?;
-        subscription.save(home.path())?;
-        if let Some(problem) = subscription.key_problem() {
-            return Err(Error::failed(problem.what).with_hint(problem.hint));
-        }
-        subscribed_keys::warn(session, &home, &subscription)?;
+        && subscription.has_server();
+    if !asks_server {
+        shown_keys::try_later(session, &mut subscription, &keys)?;
+    }
+    subscription.save(home.path())?;
+    live.save_logged(session, &home, &subscription)?;
+    if asks_server {
+        show_keys(session, &home, &mut subscription, &keys)?;
+    } else if subscription.is_pending {
+        session.caution("subscription-pending", format!(
+            "the fingerprint {} was not confirmed when this home last asked; until it is, the home gets nothing. With a key of the tenant, `souverain subscribe TICKET_FILE --identity FILE` needs no confirmation",
+            subscription.fingerprint
+        ))?;
     }
     Ok(Report::of(&subscription))
+}
+
+/// Asks the server for the earlier deliveries that the keys open, and lets them authorise the recipients of the home.
+fn show_keys(
+    session: &Session,
+    home: &Home,
+    subscription: &mut Subscription,
+    keys: &KeyOptions,
+) -> Result<(), Error> {
+    let identities = keys.load(Some(home), &session.reporter)?;
+    let client = Client::new(home, subscription, session.progress.stop.clone())?;
+    let shown = || Ok(Some(identities.clone()));
+    shown_keys::try_now(session, (home, subscription, &client), keys, shown)?;
+    subscribed_keys::update(session, home, &client, subscription, || Some(identities))?;
+    subscription.save(home.path())?;
+    if let Some(problem) = subscription.key_problem() {
+        return Err(Error::failed(problem.what).with_hint(problem.hint));
+    }
+    subscribed_keys::warn(session, home, subscription)
 }
 
 /// Lets another node of the tenant, which has used a ticket, get deliveries from the server and from this node.
@@ -368,18 +393,6 @@ fn check_log(home: &Home, subscription: &mut Subscription, client: &Client) -> R
     match (history.subscribers.iter()).any(|one| one.fingerprint == subscription.fingerprint) {
         true => Ok(()),
         false => Err(DeliveryError::Invalid("a log without the subscription").into()),
-    }
-}
-
-/// Tells the tenant what its keys do for the deliveries from before the subscription.
-fn note_earlier(session: &Session, options: &Options, earlier: Earlier) {
-    match (earlier, options.identities.is_empty()) {
-        (Earlier::Wanted, true) => session.note("the next sync gets the earlier deliveries too"),
-        (Earlier::Wanted, false) => session.note(
-            "the next sync gets the earlier deliveries too; keep the key of `--identity`, and pass it to open them",
-        ),
-        (Earlier::Closed, false) => session.note("`--identity` opens no earlier delivery that the server still has"),
-        (Earlier::Closed, true) | (Earlier::Nothing, _) => {}
     }
 }
 

@@ -131,7 +131,9 @@ impl Fallback<'_, '_> {
             }
             (self.on_event)(event)
         };
+        let is_last = position + 1 == self.subscription.mirrors.places.len();
         let mut receiver = Receiver {
+            has_last_word: is_last && !self.subscription.has_server(),
             session: self.session,
             home: self.home,
             subscription: self.subscription,

@@ -277,6 +277,7 @@ fn once(
             home,
             subscription,
             client,
+            has_last_word: true,
             on_event,
         };
         done = session.logged(|| receiver.catch_up());
@@ -304,6 +305,9 @@ fn once(
         true => Ok(()),
         false => subscription.save(home.path()),
     };
+    if caller == Caller::Command || subscription.received != before.received {
+        subscribed_keys::warn_of_identity(session, home, subscription)?;
+    }
     let tenant = &subscription.tenant;
     let what = if is_complete && done.is_err() {
         format!("the deliveries for {tenant} have arrived, but a check failed")

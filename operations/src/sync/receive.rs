@@ -22,7 +22,8 @@ use store::Store;
 
 use super::{Event, OnEvent, Received, live, news, retention, sizes};
 use crate::{
-    Error, ErrorCode, Session, input::KeyOptions, mirrors, subscribed_keys, text::Printable,
+    Error, ErrorCode, Session, input::KeyOptions, mirrors, shown_keys, subscribed_keys,
+    text::Printable,
 };
 
 /// Number of times that a node turns to a later delivery, because the server has thinned the one that it was fetching.
@@ -33,6 +34,8 @@ pub(super) struct Receiver<'a, 'e> {
     pub(super) home: &'a Home,
     pub(super) subscription: &'a mut Subscription,
     pub(super) client: &'a Client,
+    /// False if the server or another mirror can have what this source lacks.
+    pub(super) has_last_word: bool,
     pub(super) on_event: OnEvent<'e>,
 }
 
@@ -53,6 +56,8 @@ impl Receiver<'_, '_> {
         let (home, asked_ms) = (self.home.path(), now_ms());
         let (log, since) = follow::update(home, self.subscription, self.client)
             .inspect_err(|error| self.give_back_rounds(error))?;
+        let source = (self.home, &mut *self.subscription, self.client);
+        shown_keys::try_untried(self.session, source, (&log, since), self.has_last_word)?;
         let history = follow::history(home, self.subscription, &log, self.client)?;
         // A mirror cannot show that the log is complete.
         if self.client.is_at_server() {

@@ -2,13 +2,14 @@
 
 use std::fs;
 
-use souverain_tests::program::Sandbox;
+use souverain_tests::program::{CommandOutput, Sandbox, feed};
 
 use super::service::{Service, notes, run, sync};
 
 #[test]
 fn new_home_with_the_old_identity_gets_the_earlier_deliveries() {
-    let (service, new) = (Service::start(), Sandbox::empty());
+    let service = Service::start();
+    let new = Sandbox::empty();
     let lost = service.acme();
     service.deliver();
     new.write("old.key", lost.read("home/identity.txt"));
@@ -22,7 +23,8 @@ fn new_home_with_the_old_identity_gets_the_earlier_deliveries() {
 
 #[test]
 fn unusable_identity_makes_no_home_and_spends_no_ticket() {
-    let (service, new) = (Service::start(), Sandbox::empty());
+    let service = Service::start();
+    let new = Sandbox::empty();
     let key = service.acme().read("home/identity.txt");
     service.deliver();
     new.write("old.key", &key);
@@ -56,7 +58,9 @@ fn unusable_identity_makes_no_home_and_spends_no_ticket() {
 
 #[test]
 fn home_with_its_own_key_gets_the_earlier_deliveries_once_it_shows_the_old_one() {
-    let (service, new, other) = (Service::start(), Sandbox::empty(), Sandbox::new());
+    let service = Service::start();
+    let new = Sandbox::empty();
+    let other = Sandbox::new();
     new.write("old.key", service.acme().read("home/identity.txt"));
     new.write("other.key", other.read("home/identity.txt"));
     service.deliver();
@@ -86,7 +90,8 @@ fn home_with_its_own_key_gets_the_earlier_deliveries_once_it_shows_the_old_one()
 
 #[test]
 fn old_key_beside_the_own_one_gets_the_earlier_deliveries() {
-    let (service, new) = (Service::start(), Sandbox::new());
+    let service = Service::start();
+    let new = Sandbox::new();
     let both = [
         new.read("home/identity.txt"),
         service.acme().read("home/identity.txt"),
@@ -101,7 +106,9 @@ fn old_key_beside_the_own_one_gets_the_earlier_deliveries() {
 #[test]
 fn key_that_is_found_after_the_confirmation_gets_the_earlier_deliveries_once() {
     for line in ["subscribe -i", "subscribe ticket -i"] {
-        let (service, new, other) = (Service::start(), Sandbox::empty(), Sandbox::new());
+        let service = Service::start();
+        let new = Sandbox::empty();
+        let other = Sandbox::new();
         new.write("old.key", service.acme().read("home/identity.txt"));
         new.write("other.key", other.read("home/identity.txt"));
         for note in ["awl", "adze"] {
@@ -145,7 +152,9 @@ fn key_that_is_found_after_the_confirmation_gets_the_earlier_deliveries_once() {
 
 #[test]
 fn daily_rules_keep_each_night_that_the_home_cannot_open() {
-    let (service, lost, new) = (Service::start(), Sandbox::new(), Sandbox::new());
+    let service = Service::start();
+    let lost = Sandbox::new();
+    let new = Sandbox::new();
     let keyless = Sandbox::empty();
     keyless.write("recipients", lost.read("home/recipients.txt"));
     run(&keyless, "init --recipient-only --to recipients").succeeded();
@@ -168,4 +177,165 @@ fn daily_rules_keep_each_night_that_the_home_cannot_open() {
         home.run_at("+4d", &["sync"]).succeeded();
         assert_eq!(home.snapshot_cids().len(), 4);
     }
+}
+
+/// Delivers twice to a home that is then lost. Returns a new home with a key of its own and the file `old.key`, and its pending fingerprint.
+fn replace(service: &Service) -> (Sandbox, String) {
+    let new = Sandbox::empty();
+    new.write("old.key", service.acme().read("home/identity.txt"));
+    for note in ["awl", "adze"] {
+        service.add_note(note);
+        service.deliver();
+    }
+    let fingerprint = service.subscribe(&new, "acme");
+    (new, fingerprint)
+}
+
+fn confirm(service: &Service, fingerprint: &str) {
+    run(
+        &service.operator,
+        &format!("tenant confirm acme {fingerprint}"),
+    )
+    .succeeded();
+}
+
+/// Lets the plan copy to a directory, and returns that.
+fn add_mirror(service: &Service) -> String {
+    let vault = service.operator.path("vault").display().to_string();
+    run(&service.operator, &format!("copy add vault {vault}")).succeeded();
+    run(&service.operator, "plan remove nightly --yes").succeeded();
+    let plan = "plan add nightly sqlite:app.db --each-tenant tenants.id --copy-to vault";
+    run(&service.operator, plan).succeeded();
+    vault
+}
+
+#[test]
+fn key_for_a_live_copy_gets_the_earlier_deliveries_even_if_it_comes_before_the_confirmation() {
+    for is_confirmed in [true, false] {
+        let mut service = Service::start();
+        let (new, fingerprint) = replace(&service);
+        if is_confirmed {
+            confirm(&service, &fingerprint);
+            assert!(sync(&new).is_empty());
+        }
+        service.server = None;
+        let changed = run(&new, "subscribe -i old.key --into sqlite:live.db").succeeded();
+        assert_eq!(changed.stderr.contains("not confirmed"), !is_confirmed);
+        service.restart();
+        service.redirect(&new);
+        if !is_confirmed {
+            assert_ne!(run(&new, "sync").code, Some(0));
+            confirm(&service, &fingerprint);
+        }
+        run(&new, "sync").exited(0, "old.key opens earlier deliveries");
+        assert_eq!(new.snapshot_cids().len(), 2);
+        assert!(
+            new.sqlite("live.db", "SELECT text FROM notes")
+                .contains("adze")
+        );
+        assert!(!run(&new, "sync").succeeded().stderr.contains("old.key"));
+    }
+}
+
+#[test]
+fn key_gets_the_earlier_deliveries_at_a_mirror_when_the_server_is_gone() {
+    let mut service = Service::start();
+    let vault = add_mirror(&service);
+    let (new, fingerprint) = replace(&service);
+    confirm(&service, &fingerprint);
+    service.add_note("bit");
+    service.deliver();
+    assert_eq!(sync(&new).len(), 1);
+    service.server = None;
+
+    let serverless = Sandbox::empty();
+    serverless.write("new.key", new.read("home/identity.txt"));
+    serverless.write("old.key", new.read("old.key"));
+    serverless.write("other.key", Sandbox::new().read("home/identity.txt"));
+    run(&serverless, &format!("subscribe --from {vault} -i new.key")).succeeded();
+    run(&serverless, "subscribe -i other.key").succeeded();
+    run(&serverless, "sync").exited(0, "other.key opens no earlier delivery");
+    assert!(
+        !run(&serverless, "sync")
+            .succeeded()
+            .stderr
+            .contains("other.key")
+    );
+    assert_eq!(serverless.snapshot_cids().len(), 1);
+
+    run(&serverless, "subscribe -i old.key").succeeded();
+    run(&new, &format!("subscribe -i old.key --from {vault}")).succeeded();
+    for home in [new, serverless] {
+        assert_eq!(sync(&home).len(), 2);
+        assert_eq!(home.snapshot_cids().len(), 3);
+        assert_eq!(notes(&home, "latest"), "anvil axe awl adze bit");
+        run(&home, "verify --all").succeeded();
+    }
+}
+
+#[test]
+fn key_that_no_sync_can_read_is_named_and_holds_up_no_delivery() {
+    let service = Service::start();
+    let (new, fingerprint) = replace(&service);
+    confirm(&service, &fingerprint);
+    let key = new.read("old.key");
+    let mut piped = new.command(&["subscribe", "-i", "/dev/stdin", "--into", "live"]);
+    CommandOutput::of(feed(&mut piped, key.as_bytes())).exited(0, "only once");
+
+    run(&new, "subscribe -i old.key --into live").succeeded();
+    fs::remove_file(new.path("old.key")).expect("deletes");
+    service.add_note("bit");
+    service.deliver();
+    run(&new, "sync").exited(0, "old.key on the earlier deliveries");
+    assert_eq!(new.snapshot_cids().len(), 1);
+    assert!(!run(&new, "sync").succeeded().stderr.contains("old.key"));
+
+    new.write("old.key", key);
+    run(&new, "subscribe -i old.key").succeeded();
+    assert_eq!(sync(&new).len(), 2);
+}
+
+#[test]
+fn key_is_tried_on_each_delivery_that_the_server_has() {
+    let service = Service::start();
+    let first = service.acme();
+    let second = Sandbox::new();
+    let new = Sandbox::empty();
+    new.write("old.key", first.read("home/identity.txt"));
+    service.deliver();
+    first.write("home/recipients.txt", second.read("home/recipients.txt"));
+    run(&first, "sync").succeeded();
+    for number in 0..65 {
+        service.add_note(&number.to_string());
+        service.deliver();
+    }
+    confirm(&service, &service.subscribe(&new, "acme"));
+    run(&new, "subscribe -i old.key").exited(0, "gets the earlier deliveries");
+}
+
+#[test]
+fn foreign_identity_in_the_home_is_named_until_the_right_one_is_there_or_none() {
+    let service = Service::start();
+    let acme = service.acme();
+    let right = acme.read("home/identity.txt");
+    let foreign = Sandbox::new().read("home/identity.txt");
+    let warns = || {
+        ["sync", "status"].map(|line| {
+            let printed = run(&acme, line).succeeded().stderr;
+            printed.contains("has another key than recipients.txt")
+        })
+    };
+    service.deliver();
+    acme.write("home/identity.txt", &foreign);
+    assert_eq!(warns(), [true; 2]);
+    assert_eq!(acme.snapshot_cids().len(), 1);
+    acme.write("home/identity.txt", format!("{foreign}{right}"));
+    assert_eq!(warns(), [false; 2]);
+    acme.write("home/identity.txt", foreign);
+    fs::rename(acme.path("home/identity.txt"), acme.path("away")).expect("renames");
+    assert_eq!(warns(), [false; 2]);
+    fs::rename(acme.path("away"), acme.path("home/identity.txt")).expect("renames");
+    acme.write("right.key", right);
+    run(&acme, "subscribe --into live -i right.key").succeeded();
+    assert_eq!(warns(), [false; 2]);
 }

@@ -27,7 +27,10 @@ type Boxed = Box<dyn age::Identity + Send + Sync>;
 
 /// Identities that open capsules.
 #[derive(Clone)]
-pub struct Identities(Arc<Vec<Boxed>>);
+pub struct Identities {
+    all: Arc<Vec<Boxed>>,
+    has_plugin: bool,
+}
 
 /// Errors of loading identities.
 #[derive(Debug, thiserror::Error)]
@@ -125,27 +128,29 @@ impl Identities {
         prompt: Arc<dyn Prompt>,
     ) -> Result<Self, IdentityError> {
         let mut identities = Vec::new();
+        let mut has_plugin = false;
         for path in paths {
             let mut file = File {
                 path: path.as_ref(),
                 passphrase: passphrase.as_ref(),
                 prompt: &prompt,
                 identities: &mut identities,
+                has_plugin: &mut has_plugin,
             };
             file.load()?;
         }
         identities.push(Box::new(PassphraseIdentity::new(passphrase, prompt)));
-        Ok(Self(Arc::new(identities)))
+        Ok(Self {
+            all: Arc::new(identities),
+            has_plugin,
+        })
     }
 
     /// Returns an identity that opens only capsules sealed to this passphrase.
     #[must_use]
     pub fn passphrase(passphrase: Passphrase) -> Self {
         let silent = Arc::new(NoPrompt);
-        Self(Arc::new(vec![Box::new(PassphraseIdentity::new(
-            Some(passphrase),
-            silent,
-        ))]))
+        Self::only(Box::new(PassphraseIdentity::new(Some(passphrase), silent)))
     }
 
     /// Returns a new identity that exists only in memory, and its recipient.
@@ -153,7 +158,20 @@ impl Identities {
     pub fn ephemeral() -> (Self, String) {
         let identity = age::x25519::Identity::generate();
         let recipient = identity.to_public().to_string();
-        (Self(Arc::new(vec![Box::new(identity)])), recipient)
+        (Self::only(Box::new(identity)), recipient)
+    }
+
+    fn only(identity: Boxed) -> Self {
+        Self {
+            all: Arc::new(vec![identity]),
+            has_plugin: false,
+        }
+    }
+
+    /// Returns true if using the identities can need a device or its user.
+    #[must_use]
+    pub fn has_plugin(&self) -> bool {
+        self.has_plugin
     }
 
     /// Decrypts the result of [`RecipientSet::encrypt`](super::RecipientSet::encrypt).
@@ -166,7 +184,7 @@ impl Identities {
 
     /// Iterates over the identities in the form that age expects.
     pub fn iter(&self) -> impl Iterator<Item = &dyn age::Identity> {
-        self.0
+        self.all
             .iter()
             .map(|identity| &**identity as &dyn age::Identity)
     }
@@ -174,7 +192,7 @@ impl Identities {
 
 impl fmt::Debug for Identities {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Identities({})", self.0.len())
+        write!(f, "Identities({})", self.all.len())
     }
 }
 
@@ -184,6 +202,7 @@ struct File<'a> {
     passphrase: Option<&'a Passphrase>,
     prompt: &'a Arc<dyn Prompt>,
     identities: &'a mut Vec<Boxed>,
+    has_plugin: &'a mut bool,
 }
 
 const ARMOR_BEGIN: &[u8] = b"-----BEGIN AGE ENCRYPTED FILE-----";
@@ -301,6 +320,7 @@ impl File<'_> {
                 });
             }
             let identity: Boxed = if line.starts_with("AGE-PLUGIN-") {
+                *self.has_plugin = true;
                 self.plugin(&line.parse().map_err(|_| malformed())?)?
             } else {
                 let mistyped = |typo| IdentityError::Mistyped {
