@@ -84,18 +84,17 @@ impl Args {
 
     fn cancel(&self, context: &Context) -> Result<(), Error> {
         if self.install {
-            return match timer::remove(context, self.dry_run)? {
-                true => Ok(()),
-                false => {
-                    Err(Error::failed("this home has no timer").with_code(ErrorCode::NotFound))
-                }
-            };
+            if timer::remove(context, self.dry_run)? {
+                return Ok(());
+            }
+            return Err(Error::failed("this home has no timer").with_code(ErrorCode::NotFound));
         }
         let name = self.name.as_deref();
         let (report, others) = subscribe::describe(context, name)?;
-        let (report, verb) = match self.dry_run {
-            true => (report, "would end"),
-            false => (subscribe::cancel(context, name)?, "ended"),
+        let (report, verb) = if self.dry_run {
+            (report, "would end")
+        } else {
+            (subscribe::cancel(context, name)?, "ended")
         };
         let text = format!("{verb} the subscription to {}", report.tenant);
         context.ui.print_result("unsubscribed", &report, text)?;
@@ -157,13 +156,10 @@ impl Args {
         context.ui.print_result("subscription", &report, text)?;
         note_rules(context, &report);
         if report.pending {
-            let advice = match self.options.identities.is_empty() {
-                true => {
-                    "if you have that key, subscribe again with this ticket and `--identity FILE`"
-                }
-                false => {
-                    "`--identity` does not have that key; if you find it, subscribe again with this ticket and it"
-                }
+            let advice = if self.options.identities.is_empty() {
+                "if you have that key, subscribe again with this ticket and `--identity FILE`"
+            } else {
+                "`--identity` does not have that key; if you find it, subscribe again with this ticket and it"
             };
             return context.caution("subscription-pending", format!(
                 "{tenant} has a key already, so this home gets nothing until the operator runs `souverain tenant confirm {tenant} {fingerprint}`, \
