@@ -54,6 +54,8 @@ impl Life {
             Event::Revocation => self.revoke(chosen),
             Event::Silence => self.silence(chosen),
             Event::DoubledNode => self.double(chosen),
+            Event::ReplacedHome => self.replace_home(chosen),
+            Event::Timer => self.leave_to_timer(chosen),
             Event::HolderChange => self.change_holder(),
             Event::AddressChange => self.change_address(),
             Event::FullDisk => self.fill_disk(),
@@ -226,7 +228,7 @@ impl Life {
 
 /// Nodes.
 impl Life {
-    fn subscribe(&mut self, customer: usize) {
+    pub(super) fn subscribe(&mut self, customer: usize) {
         self.model.customers[customer].nodes.clear();
         let gets_copies = self.model.nodes().all(|node| node.live_copies.is_none());
         let home = self.model.new_name("node");
@@ -270,8 +272,15 @@ impl Life {
     /// The node is stolen, and the customer subscribes with a new one.
     fn revoke(&mut self, position: usize) {
         self.wake_nodes();
+        let stolen = self.model.customers[position].nodes[0].clone();
+        self.cast_out(position, stolen);
+        self.subscribe(position);
+        self.healthy_day();
+    }
+
+    /// The operator revokes a node.
+    pub(super) fn cast_out(&mut self, position: usize, stolen: Node) {
         let customer = &mut self.model.customers[position];
-        let stolen = customer.nodes[0].clone();
         let status = self.world.ok(&stolen.home, "status");
         let (_, rest) = status
             .split_once("deliveries for ")
@@ -281,8 +290,6 @@ impl Life {
         self.world.ok(SERVER, &revoke);
         customer.retired_key = Some(format!("{}/identity.txt", stolen.home));
         self.model.outcast = Some(stolen);
-        self.subscribe(position);
-        self.healthy_day();
     }
 
     fn silence(&mut self, customer: usize) {

@@ -27,12 +27,16 @@ events! {
     /// A restore undoes the deletion of a customer without a time of creation, whose id has a new one.
     ForgottenDeletion,
     EmptiedCart,
-/// A migration adds a table without an owner, and renames a withheld column. A second one takes both back.
-Migration,
+    /// A migration adds a table without an owner, and renames a withheld column. A second one takes both back.
+    Migration,
     KeyChange,
     Revocation,
     Silence,
     DoubledNode,
+    /// A new home with a key of its own replaces a node, and shows the old key.
+    ReplacedHome,
+    /// Only the timer of the system looks after a node while nights are missed.
+    Timer,
     HolderChange,
     AddressChange,
     FullDisk,

@@ -221,7 +221,7 @@ pub(super) fn accuses(synced: &CommandOutput) -> bool {
         .any(|words| synced.stderr.contains(words))
 }
 
-fn list(world: &World, node: &Node) -> Vec<String> {
+pub(super) fn list(world: &World, node: &Node) -> Vec<String> {
     let listed = world.ok(&node.home, "list");
     let cids = listed.lines().filter_map(|line| line.split(' ').next());
     cids.map(str::to_owned).collect()

@@ -14,6 +14,7 @@ mod download;
 mod event;
 mod invariants;
 mod live_copies;
+mod machines;
 mod migration;
 mod minutes;
 mod model;

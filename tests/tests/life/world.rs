@@ -69,6 +69,12 @@ impl World {
         };
         world.set_clock(0);
         world.shell("mkdir disk/tenants; touch alerts");
+        // No life installs a timer on this machine, or shows a notice on its desktop.
+        for name in ["systemctl", "notify-send"] {
+            let script = format!("#!/bin/sh\necho \"$*\" >> \"$HOME/{name}\"\n");
+            world.sandbox.write(&format!("bin/{name}"), script);
+        }
+        world.shell("chmod +x bin/*");
         world.ok(SERVER, "init");
         let settings = format!(
             "tenants = '{}'\nmin-free-space = '1MiB'\nalerts.file = {{ type = 'command', run = ['tee', '-a', '{}'] }}",
@@ -200,7 +206,10 @@ impl World {
             .arg("LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1")
             .arg(env::var_os("LIFE_PROGRAM").map_or_else(program, PathBuf::from))
             .args(line.split_whitespace())
-            .env("PATH", search_path())
+            .env(
+                "PATH",
+                format!("{}:{}", self.sandbox.path("bin").display(), search_path()),
+            )
             .env("HOME", self.sandbox.path(""))
             .env("SOUVERAIN_HOME", self.sandbox.path(home))
             .env("FAKETIME_TIMESTAMP_FILE", self.sandbox.path("clock"))
