@@ -57,6 +57,7 @@ pub mod export;
 pub mod find;
 mod followed_rounds;
 pub mod forget;
+mod further_keys;
 pub mod get;
 pub mod group;
 mod hard_links;

@@ -37,16 +37,6 @@ pub(crate) fn parse(
         .collect()
 }
 
-/// Returns the keys that a subscription has besides that of its home.
-pub(crate) fn keys(subscription: &Subscription) -> KeyOptions {
-    let files = subscription
-        .mirrors
-        .identities
-        .iter()
-        .filter(|file| file.is_file());
-    KeyOptions::with_identities(&Vec::from_iter(files.cloned()))
-}
-
 /// Returns `None` if there is no key. The tenant's own bucket and its nodes need none.
 pub(crate) fn identities(
     session: &Session,

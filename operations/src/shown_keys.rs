@@ -13,6 +13,15 @@ use store::log::LogReader;
 
 use crate::{Error, Session, input::KeyOptions, text::Printable};
 
+/// The turn of a server or mirror in a sync.
+#[derive(Clone, Copy)]
+pub(crate) struct Turn {
+    /// False if another mirror follows.
+    pub(crate) is_last: bool,
+    /// False in an agent, where a question for a passphrase would hold up all deliveries.
+    pub(crate) may_ask: bool,
+}
+
 /// Asks the server at once. `identities` loads `keys`, and is called only if the home lacks earlier deliveries.
 pub(crate) fn try_now(
     session: &Session,
@@ -31,23 +40,24 @@ pub(crate) fn try_now(
             "the next sync gets the earlier deliveries too; keep the key of `--identity`, and pass it to open them",
         ),
         (Earlier::Closed, false) => {
-            session.note("`--identity` opens no earlier delivery that the server still has");
+            let place = closed_place(subscription, client);
+session.note(format!("`--identity` opens no earlier delivery {place}"));
         }
         (Earlier::Closed, true) | (Earlier::Nothing, _) => {}
     }
     Ok(())
 }
 
-/// Leaves the keys to the next sync, for a command that needs no server, or that the server does not answer yet.
-pub(crate) fn try_later(
-    session: &Session,
-    subscription: &mut Subscription,
-    keys: &KeyOptions,
-) -> Result<(), Error> {
+/// Leaves the keys to the next sync, for a command that needs no server, or that the server may not answer.
+pub(crate) fn try_later(subscription: &mut Subscription, keys: &KeyOptions) {
     let mut files = keys.files();
     // The subscription is JSON.
     files.retain(|file| file.is_file() && file.to_str().is_some());
     subscription.mirrors.untried.extend(files);
+}
+
+/// Warns if a later sync needs the keys, and cannot read them.
+pub(crate) fn warn_of_pipe(session: &Session, keys: &KeyOptions) -> Result<(), Error> {
     if keys.can_be_read_again() {
         return Ok(());
     }
@@ -58,43 +68,48 @@ pub(crate) fn try_later(
 }
 
 /// Tries the keys that were left to a sync. A failure keeps no new delivery from the tenant.
-///
-/// Unless the source has the `last_word`, a key that opens nothing there stays for the next one.
 pub(crate) fn try_untried(
     session: &Session,
     (home, subscription, client): (&Home, &mut Subscription, &Client),
     log: (&LogReader, u64),
-    last_word: bool,
+    turn: Turn,
 ) -> Result<(), Error> {
     let tenant = subscription.tenant.clone();
-    let source = if client.is_at_server() {
-        "server"
-    } else {
-        "mirror"
-    };
+    // The server can return, and have what the mirrors lack.
+    let is_final = turn.is_last && (client.is_at_server() || !subscription.has_server());
     for file in subscription.mirrors.untried.clone() {
         let keys = KeyOptions::with_identities(slice::from_ref(&file));
-        let identities = || keys.load_without_prompt(None).map(Some);
+        let identities = || {
+            if turn.may_ask {
+                keys.load(None, &session.reporter).map(Some)
+            } else {
+                keys.load_without_prompt(None).map(Some)
+            }
+        };
         let name = file.display();
         let is_done = match earlier::want(home, subscription, client, log, identities) {
-            Ok(Earlier::Nothing) => last_word,
             Ok(Earlier::Wanted) => {
                 session.note(Printable(&format!(
                     "{name} opens earlier deliveries for {tenant}; keep that key, and pass it to open them"
                 )));
                 return Ok(());
             }
-            Ok(Earlier::Closed) => {
-                session.note(Printable(&format!(
-                    "{name} opens no earlier delivery for {tenant} that the {source} still has"
-                )));
-                last_word
+            Ok(Earlier::Closed) if turn.is_last => {
+                let place = closed_place(subscription, client);
+                let text = format!("{name} opens no earlier delivery for {tenant} {place}");
+                session.note(Printable(&text));
+                is_final
             }
+            Ok(Earlier::Closed | Earlier::Nothing) => is_final,
             Err(error) => {
                 session.stop_if_interrupted()?;
+                let advice = if file.is_file() {
+                    "the next sync tries again; it takes a passphrase in a terminal, or from SOUVERAIN_PASSPHRASE"
+                } else {
+                    "run `souverain subscribe --identity FILE`"
+                };
                 let text = format!(
-                    "cannot try {name} on the earlier deliveries for {tenant}: {error}; {}",
-                    advice(subscription, file.is_file())
+                    "cannot try {name} on the earlier deliveries for {tenant}: {error}; {advice}"
                 );
                 session.warn("delivery-skipped", Printable(&text))?;
                 !file.is_file()
@@ -107,10 +122,13 @@ pub(crate) fn try_untried(
     Ok(())
 }
 
-fn advice(subscription: &Subscription, has_file: bool) -> &'static str {
-    if subscription.has_server() || !has_file {
-        "run `souverain subscribe --identity FILE`"
+/// Ends the sentence that a key opens no earlier delivery.
+fn closed_place(subscription: &Subscription, client: &Client) -> &'static str {
+    if !client.is_at_server() {
+        "that a mirror still has"
+    } else if subscription.mirrors.places.is_empty() {
+        "that the server still has"
     } else {
-        "the next sync tries again, and takes a passphrase from SOUVERAIN_PASSPHRASE"
+        "that the server still has; if a mirror has more, `souverain --home NEW subscribe --from MIRROR --identity FILE` gets them"
     }
 }

@@ -11,7 +11,7 @@ use delivery::{
 use protocol::log::entry::Action;
 use snapshot::{home::Home, keys::Identities};
 
-use crate::{Error, Session, input::KeyOptions, mirrors, text::Printable};
+use crate::{Error, Session, further_keys::FurtherKeys, input::KeyOptions, text::Printable};
 
 /// Returns the fingerprint that the recipients of the home give, unless their file is invalid.
 pub(crate) fn wanted(home: &Home, subscription: &Subscription) -> Option<Fingerprint> {
@@ -133,27 +133,38 @@ pub(crate) fn warn_of_identity(
     let Some(path) = home.identity_path() else {
         return Ok(());
     };
-    let is_foreign = || {
-        let keys = mirrors::keys(subscription).load_without_prompt(Some(home));
-        let keys = keys.ok().filter(|keys| !keys.has_plugin())?;
-        let fits = home
-            .default_recipients()
-            .ok()?
-            .includes_any_of(&keys)
-            .ok()?;
-        Some(!fits)
-    };
     let cause = match KeyOptions::with_identities(slice::from_ref(&path)).check_identities() {
         Err(error) => error.to_string(),
-        Ok(()) if is_foreign() == Some(true) => format!(
+        Ok(()) if has_fitting_key(session, home, subscription) != Some(false) => return Ok(()),
+        Ok(()) if subscription.has_server() => format!(
             "{} has another key than recipients.txt; if you keep the right one offline on purpose, move this one away too",
             path.display()
         ),
-        Ok(()) => return Ok(()),
+        Ok(()) => format!(
+            "neither {} nor a file of `subscribe --identity` has the key of the newest one",
+            path.display()
+        ),
     };
     let text = format!(
         "the identity of this home opens no delivery that comes for {}, so put your offline copy back: {cause}",
         subscription.tenant
     );
     session.warn("identity-unusable", Printable(&text))
+}
+
+/// Returns `None` if that cannot be told without a question.
+fn has_fitting_key(session: &Session, home: &Home, subscription: &Subscription) -> Option<bool> {
+    let further = FurtherKeys::of(subscription);
+    let keys = further.load_ready(home)?;
+    if !further.are_ready() || keys.has_plugin() {
+        return None;
+    }
+    if subscription.has_server() {
+        return home.default_recipients().ok()?.includes_any_of(&keys).ok();
+    }
+    // No server knows the recipients of this home.
+    let newest = subscription.received.values().max_by_key(|one| one.seq)?;
+    let store = session.open_store_to_read("check the keys").ok()?;
+    let opened = snapshot::open::open(&store, &newest.root.parse().ok()?, &keys, None);
+    Some(!opened.is_err_and(|error| error.is_identity_missing()))
 }

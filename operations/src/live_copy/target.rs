@@ -23,7 +23,7 @@ use super::{Outcome, Report};
 use crate::{
     Error, ErrorCode, Session,
     erasures::ErasureOptions,
-    mirrors,
+    further_keys::FurtherKeys,
     text::{Printable, shell_quoted},
 };
 
@@ -117,10 +117,13 @@ impl<'a> Deliveries<'a> {
             blocks, snapshot, ..
         } = &*opened.seekable;
         let sources = PLANNER.select(snapshot, &Selection::default())?;
-        let erasures = ErasureOptions::default()
-            .load(self.session, &mirrors::keys(self.subscription))?
-            .mandatory();
-        erasures.apply(self.session, &**blocks, snapshot, &sources).map_err(|error| {
+        let applied = FurtherKeys::of(self.subscription).with(|keys| {
+            let erasures = ErasureOptions::default()
+                .load(self.session, keys)?
+                .mandatory();
+            erasures.apply(self.session, &**blocks, snapshot, &sources)
+        });
+        applied.map_err(|error| {
             error.with_hint("the erasures cannot be applied; `souverain verify --all` finds damage, and `souverain subscribe --identity FILE --into TARGET` adds a key")
         })?;
         Ok(opened)
@@ -135,9 +138,8 @@ impl<'a> Deliveries<'a> {
                 .with_code(ErrorCode::NoSuchSnapshot)
                 .with_hint("`souverain sync` goes on with the next delivery that lacks no data, or that you accept"));
         }
-        let snapshot = self
-            .session
-            .open_snapshot(&store, root, &mirrors::keys(self.subscription));
+        let snapshot = FurtherKeys::of(self.subscription)
+            .with(|keys| self.session.open_snapshot(&store, root, keys));
         let snapshot = snapshot.map_err(|error| {
             if error.is_unverified() {
                 return error;

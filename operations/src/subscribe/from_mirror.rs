@@ -1,6 +1,6 @@
 //! Subscribes at a mirror, and changes the mirrors of a subscription.
 
-use std::{collections::BTreeSet, fs, path::Path, rc::Rc};
+use std::{collections::BTreeSet, rc::Rc};
 
 use delivery::{
     DeliveryError, MirrorError, follow,
@@ -9,11 +9,15 @@ use delivery::{
 };
 use protocol::{log::entry::Action, note::VerifierKey};
 use snapshot::{home::Home, keys::Identities, name::Name};
-use zeroize::Zeroizing;
 
 use super::{Options, Report};
 use crate::{
-    Error, ErrorCode, Session, copy::StorageOptions, init, input::KeyOptions, mirrors,
+    Error, ErrorCode, Session,
+    copy::StorageOptions,
+    further_keys::{self, FurtherKeys},
+    init,
+    input::KeyOptions,
+    mirrors, shown_keys,
     text::Printable,
 };
 
@@ -104,13 +108,20 @@ pub fn from_mirror(
         take_log(session, &home, &mut subscription, view, &identities, vkey)
             .map_err(|error| mirrors::failed(&first, error))?;
         subscription.mirrors.places.push(first);
-        remember_keys(&home, &mut subscription, &keys);
+        further_keys::remember(&home, &mut subscription, &keys);
         add(session, &home, &mut subscription, places, Some(&identities))?;
         live.save(session, &home, &subscription)?;
         subscription.save(home.path())?;
         session.log_entry.add_detail("log", &subscription.log);
         session.log_entry.record_success()
     })?;
+    shown_keys::warn_of_pipe(session, &keys)?;
+    for file in &subscription.mirrors.identities {
+        session.note(Printable(&format!(
+            "the home has not taken {} as its own key: leave that file there, and keep a copy of it offline",
+            file.display()
+        )));
+    }
     if vkey.is_none() {
         session.caution("mirror-unverified", format!(
             "only the mirror says that this log is the operator's, and anybody can encrypt to your key; compare {} with the key on another node, or pass that with `--vkey`", subscription.log
@@ -135,21 +146,29 @@ pub(super) fn change(
     for text in not_from {
         remove(session, subscription, text)?;
     }
-    let mut keys = KeyOptions::with_identities(&options.identities);
+    let keys = KeyOptions::with_identities(&options.identities);
     if !from.is_empty() || !options.live.into.is_empty() || !subscription.has_server() {
-        remember_keys(home, subscription, &keys);
+        further_keys::remember(home, subscription, &keys);
     }
     if !from.is_empty() {
-        keys.identities
-            .extend(mirrors::keys(subscription).identities);
         let places = mirrors::parse(session, from, storage)?;
-        add(
-            session,
-            home,
-            subscription,
-            places,
-            mirrors::identities(session, Some(home), &keys)?.as_ref(),
-        )?;
+        FurtherKeys::of(subscription).with(|further| {
+            let mut keys = keys.clone();
+            let given = keys.files();
+            let others = further
+                .identities
+                .iter()
+                .filter(|file| !given.contains(file));
+            keys.identities.extend(others.cloned());
+            let identities = mirrors::identities(session, Some(home), &keys)?;
+            add(
+                session,
+                home,
+                subscription,
+                places.clone(),
+                identities.as_ref(),
+            )
+        })?;
     }
     if subscription.mirrors.places.is_empty() && !subscription.has_server() {
         return Err(
@@ -231,18 +250,6 @@ fn take_log(
         .last()
         .map_or(0, |one| one.seq + 1);
     Ok(())
-}
-
-/// Keeps the paths of keys that the home has not adopted, for later syncs.
-fn remember_keys(home: &Home, subscription: &mut Subscription, keys: &KeyOptions) {
-    let read = |path: &Path| fs::read(path).ok().map(Zeroizing::new);
-    let own = home.identity_path().and_then(|path| read(&path));
-    let known = &mut subscription.mirrors.identities;
-    for file in keys.files() {
-        if file.is_file() && read(&file) != own && !known.contains(&file) {
-            known.push(file);
-        }
-    }
 }
 
 /// Tests mirrors, and adds them. Each replaces an earlier one with its address.

@@ -45,6 +45,9 @@ use crate::{
 
 const IDENTITY_SIZE_MAX: usize = 64 << 10;
 const MAIL_SIZE_MAX: u64 = 16 << 20;
+const PENDING_WITH_KEY: &str = "with a key of the tenant, `souverain subscribe TICKET_FILE --identity FILE` needs no confirmation";
+pub(crate) const PENDING_AT_MIRROR: &str = "a home that is not confirmed asks no mirror: if the server is gone, run `souverain subscribe --cancel`, \
+    and then `souverain subscribe --from MIRROR --identity FILE`";
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -176,7 +179,8 @@ fn apply(
     let accepted = recipients.strings().map(str::to_owned).collect();
     subscription.keys.accept(accepted);
     if !is_accepted {
-        return shown_keys::try_later(session, subscription, keys);
+        shown_keys::try_later(subscription, keys);
+        return shown_keys::warn_of_pipe(session, keys);
     }
     let unprompted = || keys.load_without_prompt(Some(home)).ok();
     let identities = || match shown {
@@ -208,20 +212,39 @@ pub fn change(session: &Session, name: Option<&str>, options: &Options) -> Resul
         && options.live.into.is_empty()
         && options.mirrors.from.is_empty()
         && subscription.has_server();
-    if !asks_server {
-        shown_keys::try_later(session, &mut subscription, &keys)?;
-    }
+    shown_keys::try_later(&mut subscription, &keys);
     subscription.save(home.path())?;
     live.save_logged(session, &home, &subscription)?;
     if asks_server {
-        show_keys(session, &home, &mut subscription, &keys)?;
-    } else if subscription.is_pending {
-        session.caution("subscription-pending", format!(
-            "the fingerprint {} was not confirmed when this home last asked; until it is, the home gets nothing. With a key of the tenant, `souverain subscribe TICKET_FILE --identity FILE` needs no confirmation",
+        show_keys(session, &home, &mut subscription, &keys)
+            .map_err(|error| advise_on_keys(error, &subscription, &keys))?;
+        return Ok(Report::of(&subscription));
+    }
+    shown_keys::warn_of_pipe(session, &keys)?;
+    if subscription.is_pending {
+        let mut text = format!(
+            "the fingerprint {} was not confirmed when this home last asked, and until it is, the home gets nothing; {PENDING_WITH_KEY}",
             subscription.fingerprint
-        ))?;
+        );
+        if !subscription.mirrors.places.is_empty() {
+            text = format!("{text}; {PENDING_AT_MIRROR}");
+        }
+        session.caution("subscription-pending", text)?;
     }
     Ok(Report::of(&subscription))
+}
+
+/// Adds the ways out to an error of [`show_keys`].
+fn advise_on_keys(error: Error, subscription: &Subscription, keys: &KeyOptions) -> Error {
+    let is_away = error.code() == ErrorCode::Unreachable;
+    match (subscription.is_pending, is_away) {
+        (true, true) => error.with_more_hints(PENDING_AT_MIRROR),
+        (true, false) => error.with_more_hints(PENDING_WITH_KEY),
+        (false, true) if keys.can_be_read_again() => error.with_more_hints(
+            "`souverain sync` tries the key on the earlier deliveries, also at the mirrors",
+        ),
+        (false, _) => error,
+    }
 }
 
 /// Asks the server for the earlier deliveries that the keys open, and lets them authorise the recipients of the home.

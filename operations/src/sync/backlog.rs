@@ -19,7 +19,7 @@ use snapshot::catalog::{self, ListedSnapshot, circumstances, delivered};
 use store::Store;
 
 use super::{receive::Receiver, retention, sizes};
-use crate::{Error, mirrors, omissions, text::Printable};
+use crate::{Error, further_keys::FurtherKeys, omissions, text::Printable};
 
 /// Deliveries that have come before their turn, by the indexes of their entries.
 #[derive(Default)]
@@ -111,8 +111,11 @@ impl Receiver<'_, '_> {
         circumstances::set_lacks_data(store, root, lacks_data)?;
         store.commit()?;
         // Files that came and went while the node was away show only here.
-        let has_lost =
-            |one: &ListedSnapshot| one.root == good.root && delivered::has_shrunk(one, own);
+        let has_lost = |one: &ListedSnapshot| {
+            // The home knows no sizes of a delivery that came while it had no key.
+            let has_sizes = delivered::sizes(one).next().is_some();
+            one.root == good.root && has_sizes && delivered::has_shrunk(one, own)
+        };
         if listed.iter().any(has_lost) {
             let name = own.record.sources.join(", ");
             let text = format!(
@@ -154,8 +157,7 @@ impl Receiver<'_, '_> {
         good: Option<&Delivery>,
         newest: &Delivery,
     ) -> Result<bool, Error> {
-        if let Ok(identities) =
-            mirrors::keys(self.subscription).load_without_prompt(Some(self.home))
+        if let Some(identities) = FurtherKeys::of(self.subscription).load_ready(self.home)
             && let Ok(open) = snapshot::open::open(store, &newest.root, &identities, None)
         {
             delivered::describe(store, &newest.root, &open.manifest)?;

@@ -9,7 +9,10 @@ use delivery::{
 use snapshot::{home::Home, keys::Identities};
 
 use super::{Event, OnEvent, receive::Receiver};
-use crate::{Error, ErrorCode, Session, mirrors, text::Printable};
+use crate::{
+    Error, ErrorCode, Session, further_keys::FurtherKeys, mirrors, shown_keys::Turn,
+    text::Printable,
+};
 
 /// Kinds and texts of the warnings of one attempt. An agent does not repeat them in the next.
 pub(super) type Cautions = BTreeSet<(Caution, String)>;
@@ -26,6 +29,8 @@ pub(super) struct Fallback<'a, 'e> {
     pub(super) session: &'a Session,
     pub(super) home: &'a Home,
     pub(super) subscription: &'a mut Subscription,
+    /// See [`Turn::may_ask`].
+    pub(super) may_ask: bool,
     pub(super) on_event: OnEvent<'e>,
 }
 
@@ -45,16 +50,26 @@ impl Fallback<'_, '_> {
         server: Option<Error>,
         reported: &mut Cautions,
     ) -> Result<(), Error> {
-        let identities = mirrors::identities(
-            self.session,
-            Some(self.home),
-            &mirrors::keys(self.subscription),
-        )?;
+        let (session, home) = (self.session, Some(self.home));
+        let keys = FurtherKeys::of(self.subscription);
+        let mut identities = mirrors::identities(session, home, &keys.ready)?;
+        let mut has_all = keys.are_ready();
         let mut tally = Tally::default();
         let mut used = Vec::new();
         let mut failures = Vec::new();
         for position in 0..self.subscription.mirrors.places.len() {
-            let done = self.ask(position, identities.clone(), &mut tally);
+            let mut done = self.ask(position, identities.clone(), &mut tally);
+            if !has_all
+                && done
+                    .as_ref()
+                    .is_err_and(|error| error.code() == ErrorCode::WrongKey)
+            {
+                done = mirrors::identities(session, home, &keys.all).and_then(|all| {
+                    identities = all;
+                    has_all = true;
+                    self.ask(position, identities.clone(), &mut tally)
+                });
+            }
             self.session.stop_if_interrupted()?;
             let mirror = &self.subscription.mirrors.places[position];
             match done {
@@ -133,7 +148,10 @@ impl Fallback<'_, '_> {
         };
         let is_last = position + 1 == self.subscription.mirrors.places.len();
         let mut receiver = Receiver {
-            has_last_word: is_last && !self.subscription.has_server(),
+            turn: Turn {
+                is_last,
+                may_ask: self.may_ask,
+            },
             session: self.session,
             home: self.home,
             subscription: self.subscription,

@@ -32,7 +32,8 @@ use self::{
 };
 pub use self::{live::keep_copies_current, notice::notify_of_problem};
 use crate::{
-    Error, Session, followed_rounds, forget, live_copy, subscribe, subscribed_keys, text::as_text,
+    Error, Session, followed_rounds, forget, live_copy, shown_keys::Turn, subscribe,
+    subscribed_keys, text::as_text,
 };
 
 /// Delays between the attempts of [`keep_up`] to reach a server.
@@ -196,6 +197,7 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
             && subscription
                 .history(home.path())
                 .is_ok_and(|history| history.has_frequent());
+        let mirrors = subscription.mirrors.clone();
         let mut wait = |subscription: &Subscription| {
             if follows_rounds {
                 follow::wait_for_round(subscription, &client, &mut rounds)
@@ -209,6 +211,8 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
             && keys == subscribed_keys::wanted(&home, &subscription)
             && matches!(wait(&subscription), Ok(false))
             && subscription.reload(home.path())?
+            // The tenant can have shown a key for earlier deliveries.
+            && subscription.mirrors == mirrors
         {
             pause(session, RETRY_DELAY_MIN)?;
         }
@@ -270,6 +274,7 @@ fn once(
         is_complete |= matches!(event, Event::Complete { .. });
         Ok(())
     };
+    let may_ask = caller == Caller::Command;
     let mut done = Ok(());
     if subscription.has_server() {
         let mut receiver = Receiver {
@@ -277,7 +282,10 @@ fn once(
             home,
             subscription,
             client,
-            has_last_word: true,
+            turn: Turn {
+                is_last: true,
+                may_ask,
+            },
             on_event,
         };
         done = session.logged(|| receiver.catch_up());
@@ -291,6 +299,7 @@ fn once(
             session,
             home,
             subscription,
+            may_ask,
             on_event,
         };
         done = fallback.run(done.err(), cautions);
@@ -305,6 +314,9 @@ fn once(
         true => Ok(()),
         false => subscription.save(home.path()),
     };
+    if subscription.is_pending && !subscription.mirrors.places.is_empty() {
+        done = done.map_err(|error| error.with_more_hints(subscribe::PENDING_AT_MIRROR));
+    }
     if caller == Caller::Command || subscription.received != before.received {
         subscribed_keys::warn_of_identity(session, home, subscription)?;
     }

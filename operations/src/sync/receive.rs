@@ -22,7 +22,11 @@ use store::Store;
 
 use super::{Event, OnEvent, Received, live, news, retention, sizes};
 use crate::{
-    Error, ErrorCode, Session, input::KeyOptions, mirrors, shown_keys, subscribed_keys,
+    Error, ErrorCode, Session,
+    further_keys::FurtherKeys,
+    input::KeyOptions,
+    shown_keys::{self, Turn},
+    subscribed_keys,
     text::Printable,
 };
 
@@ -34,8 +38,7 @@ pub(super) struct Receiver<'a, 'e> {
     pub(super) home: &'a Home,
     pub(super) subscription: &'a mut Subscription,
     pub(super) client: &'a Client,
-    /// False if the server or another mirror can have what this source lacks.
-    pub(super) has_last_word: bool,
+    pub(super) turn: Turn,
     pub(super) on_event: OnEvent<'e>,
 }
 
@@ -57,7 +60,7 @@ impl Receiver<'_, '_> {
         let (log, since) = follow::update(home, self.subscription, self.client)
             .inspect_err(|error| self.give_back_rounds(error))?;
         let source = (self.home, &mut *self.subscription, self.client);
-        shown_keys::try_untried(self.session, source, (&log, since), self.has_last_word)?;
+        shown_keys::try_untried(self.session, source, (&log, since), self.turn)?;
         let history = follow::history(home, self.subscription, &log, self.client)?;
         // A mirror cannot show that the log is complete.
         if self.client.is_at_server() {
@@ -402,8 +405,8 @@ impl Receiver<'_, '_> {
         good: Option<&Delivery>,
     ) -> Result<Option<Vec<String>>, Error> {
         let root = &delivery.root;
-        let Ok(identities) = mirrors::keys(self.subscription).load_without_prompt(Some(self.home))
-        else {
+        let keys = FurtherKeys::of(self.subscription);
+        let Some(identities) = keys.load_ready(self.home) else {
             return Ok(Some(Vec::new()));
         };
         match snapshot::open::open(store, root, &identities, None) {
@@ -425,6 +428,7 @@ impl Receiver<'_, '_> {
             Err(_) => {
                 let recipients = self.home.default_recipients()?;
                 let should_open = !self.is_for_earlier_key(delivery)
+                    && (keys.are_ready() || self.subscription.has_server())
                     && recipients.includes_any_of(&identities).unwrap_or(false);
                 Ok((!should_open).then(Vec::new))
             }
@@ -443,8 +447,7 @@ impl Receiver<'_, '_> {
         sources: &[String],
         routine: &[Loss],
     ) -> bool {
-        let Ok(identities) = mirrors::keys(self.subscription).load_without_prompt(Some(self.home))
-        else {
+        let Some(identities) = FurtherKeys::of(self.subscription).load_ready(self.home) else {
             return false;
         };
         let [Ok(old), Ok(new)] =

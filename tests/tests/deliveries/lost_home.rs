@@ -1,10 +1,16 @@
 //! A tenant replaces its lost home, and shows its old key.
 
-use std::fs;
+use std::{fs, io::Write, iter, os::unix::fs::PermissionsExt};
 
-use souverain_tests::program::{CommandOutput, Sandbox, feed};
+use souverain_tests::{
+    federation::wait_until,
+    program::{CommandOutput, Sandbox, feed},
+    running::RunningAgent,
+};
 
 use super::service::{Service, notes, run, sync};
+
+const PASSPHRASE: &str = "correct horse battery";
 
 #[test]
 fn new_home_with_the_old_identity_gets_the_earlier_deliveries() {
@@ -264,7 +270,8 @@ fn key_gets_the_earlier_deliveries_at_a_mirror_when_the_server_is_gone() {
     assert_eq!(serverless.snapshot_cids().len(), 1);
 
     run(&serverless, "subscribe -i old.key").succeeded();
-    run(&new, &format!("subscribe -i old.key --from {vault}")).succeeded();
+    run(&new, &format!("subscribe --from {vault}")).succeeded();
+    run(&new, "subscribe -i old.key").exited(1, "also at the mirrors");
     for home in [new, serverless] {
         assert_eq!(sync(&home).len(), 2);
         assert_eq!(home.snapshot_cids().len(), 3);
@@ -338,4 +345,128 @@ fn foreign_identity_in_the_home_is_named_until_the_right_one_is_there_or_none() 
     acme.write("right.key", right);
     run(&acme, "subscribe --into live -i right.key").succeeded();
     assert_eq!(warns(), [false; 2]);
+}
+
+/// Encrypts `old.key` with [`PASSPHRASE`].
+fn lock_key(home: &Sandbox) {
+    let encryptor = age::Encryptor::with_recipients(iter::once(&weak_scrypt() as _));
+    let mut file = encryptor
+        .expect("one recipient")
+        .wrap_output(Vec::new())
+        .expect("begins");
+    file.write_all(home.read("old.key").as_bytes())
+        .expect("writes");
+    home.write("old.key", file.finish().expect("ends"));
+}
+
+fn weak_scrypt() -> age::scrypt::Recipient {
+    let mut recipient = age::scrypt::Recipient::new(PASSPHRASE.into());
+    recipient.set_work_factor(4);
+    recipient
+}
+
+fn with_passphrase(home: &Sandbox, line: &str) -> CommandOutput {
+    let mut command = home.command(&Vec::from_iter(line.split(' ')));
+    CommandOutput::run(command.env("SOUVERAIN_PASSPHRASE", PASSPHRASE)).succeeded()
+}
+
+#[test]
+fn old_key_with_a_passphrase_holds_up_no_mirror_and_no_live_copy() {
+    let mut service = Service::start();
+    let vault = add_mirror(&service);
+    let (new, fingerprint) = replace(&service);
+    confirm(&service, &fingerprint);
+    lock_key(&new);
+    service.add_note("bit");
+    service.deliver();
+    sync(&new);
+    with_passphrase(
+        &new,
+        &format!("subscribe -i old.key --from {vault} --into sqlite:live.db"),
+    );
+    service.add_note("brace");
+    service.deliver();
+    service.server = None;
+
+    run(&new, "sync").exited(0, "SOUVERAIN_PASSPHRASE");
+    assert_eq!(new.snapshot_cids().len(), 2);
+    assert!(
+        new.sqlite("live.db", "SELECT text FROM notes")
+            .contains("brace")
+    );
+    let synced = with_passphrase(&new, "sync");
+    assert!(!synced.stderr.contains("half of"), "{synced:?}");
+    assert_eq!(new.snapshot_cids().len(), 4);
+    run(&new, &format!("subscribe --from {vault}")).succeeded();
+    assert!(!run(&new, "sync").succeeded().stderr.contains("old.key"));
+}
+
+#[test]
+fn only_key_with_a_passphrase_is_asked_for() {
+    let service = Service::start();
+    let vault = add_mirror(&service);
+    let new = Sandbox::empty();
+    new.write("old.key", service.acme().read("home/identity.txt"));
+    lock_key(&new);
+    service.deliver();
+    let line = format!("subscribe --from {vault} -i old.key --into sqlite:live.db");
+    with_passphrase(&new, &line).exited(0, "has not taken");
+    run(&new, "sync").exited(1, "without its passphrase");
+    with_passphrase(&new, "sync");
+    assert!(
+        new.sqlite("live.db", "SELECT text FROM notes")
+            .contains("anvil")
+    );
+    assert!(!run(&new, "status").succeeded().stderr.contains("Warning"));
+    fs::remove_file(new.path("old.key")).expect("deletes");
+    run(&new, "status").exited(0, "has the key of the newest one");
+}
+
+#[test]
+fn delivery_that_came_without_a_key_is_not_smaller_than_earlier_ones() {
+    let service = Service::start();
+    let (new, fingerprint) = replace(&service);
+    confirm(&service, &fingerprint);
+    fs::rename(new.path("home/identity.txt"), new.path("own.key")).expect("renames");
+    service.deliver();
+    assert_eq!(sync(&new).len(), 1);
+    fs::rename(new.path("old.key"), new.path("home/identity.txt")).expect("renames");
+    fs::set_permissions(
+        new.path("home/identity.txt"),
+        fs::Permissions::from_mode(0o600),
+    )
+    .expect("sets");
+    run(&new, "subscribe -i home/identity.txt").succeeded();
+    let synced = run(&new, "sync").succeeded();
+    assert!(!synced.stderr.contains("half of"), "{synced:?}");
+    assert_eq!(new.snapshot_cids().len(), 3);
+}
+
+#[test]
+fn pending_home_whose_server_is_gone_is_led_to_the_mirror() {
+    let mut service = Service::start();
+    let vault = add_mirror(&service);
+    let (new, _) = replace(&service);
+    run(&new, "subscribe -i old.key").exited(1, "needs no confirmation");
+    service.server = None;
+    let line = format!("subscribe -i old.key --from {vault}");
+    let added = run(&new, &line).exited(0, "subscribe --cancel");
+    assert!(added.stdout.starts_with("asked to subscribe"), "{added:?}");
+    run(&new, "sync").exited(1, "subscribe --cancel");
+    run(&new, "subscribe --cancel").succeeded();
+    run(&new, &line).succeeded();
+    assert_eq!(sync(&new).len(), 2);
+}
+
+#[test]
+fn running_agent_gets_the_earlier_deliveries_without_a_new_one() {
+    let service = Service::start();
+    let (new, fingerprint) = replace(&service);
+    confirm(&service, &fingerprint);
+    service.deliver();
+    let _agent = RunningAgent::start(&new, &[]);
+    let holds = |count| (new.snapshot_cids().len() == count).then_some(());
+    wait_until("the new delivery arrives", || holds(1));
+    run(&new, "subscribe -i old.key").succeeded();
+    wait_until("the earlier deliveries arrive", || holds(3));
 }

@@ -118,13 +118,16 @@ impl Args {
         } else if !self.options.mirrors.from.is_empty() {
             let report = subscribe::from_mirror(context, name, &self.options, &mut |_| Ok(()))?;
             let text = format!(
-                "subscribed to {} with the mirror {}",
+                "{} to {} with the mirror {}",
+                state(&report),
                 report.tenant,
                 Printable(&report.mirrors.join(" and "))
             );
             print("subscription", &report, text)?;
             note_rules(context, &report);
-            context.note("`souverain sync` gets the deliveries");
+            if !report.pending {
+                context.note("`souverain sync` gets the deliveries");
+            }
             Ok(())
         } else if !self.options.is_empty() {
             let report = subscribe::change(context, name, &self.options)?;
@@ -147,11 +150,7 @@ impl Args {
             Ok(())
         })?;
         let (tenant, fingerprint) = (&report.tenant, report.fingerprint);
-        let state = if report.pending {
-            "asked to subscribe"
-        } else {
-            "subscribed"
-        };
+        let state = state(&report);
         let text = format!("{state} to {tenant} with the fingerprint {fingerprint}");
         context.ui.print_result("subscription", &report, text)?;
         note_rules(context, &report);
@@ -170,6 +169,14 @@ impl Args {
             context.note("`souverain agent run` gets each delivery at once; `souverain sync` gets those that are ready, and `souverain subscribe --install` runs it each hour");
         }
         Ok(())
+    }
+}
+
+fn state(report: &Report) -> &'static str {
+    if report.pending {
+        "asked to subscribe"
+    } else {
+        "subscribed"
     }
 }
 

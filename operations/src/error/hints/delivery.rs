@@ -127,7 +127,7 @@ fn advice_on(refusal: Refusal) -> Advice {
             "`souverain status` on the new node prints its fingerprint; no node can confirm its own"
         }
         Refusal::Recipients => {
-            "recipients.txt can have up to 16 keys of age or SSH, without plugins; a tenant's keys are all post-quantum, or none is"
+            "recipients.txt can have up to 16 keys of age or SSH, without plugins; a tenant's keys are all post-quantum, or none is: `souverain init --post-quantum` makes a new home with such a key"
         }
         Refusal::TooMany => "the operator can end some with `souverain tenant revoke`",
         Refusal::Malformed => "the server may run an earlier version",

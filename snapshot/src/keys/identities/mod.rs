@@ -102,7 +102,7 @@ impl IdentityError {
                 "open it, and save the key as plain text; in TextEdit, choose Format > Make Plain Text first"
             }
             Self::NoPassphrase { .. } => {
-                "run the command in a terminal, or pass the passphrase in a file"
+                "run the command in a terminal, or pass the passphrase in a file or in SOUVERAIN_PASSPHRASE"
             }
             Self::PluginMissing { name, .. } => {
                 return Some(format!("install `{name}` somewhere in PATH"));
