@@ -6,7 +6,7 @@ use delivery::{
     History,
     mirror::{Search, View},
     periods::{self, Horizon, time},
-    subscription::{Mirror, Subscription},
+    subscription::Mirror,
 };
 use holders::copies::Address;
 use network::fetch::GatewayUrl;

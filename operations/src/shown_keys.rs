@@ -129,6 +129,6 @@ fn closed_place(subscription: &Subscription, client: &Client) -> &'static str {
     } else if subscription.mirrors.places.is_empty() {
         "that the server still has"
     } else {
-        "that the server still has; if a mirror has more, `souverain --home NEW subscribe --from MIRROR --identity FILE` gets them"
+        "that the server still has; `souverain recover --from MIRROR --identity FILE` lists and restores those that only a mirror has"
     }
 }

@@ -24,7 +24,7 @@ pub struct Mirrors {
     pub untried: BTreeSet<PathBuf>,
     /// Index and time of each receipt that the server does not have yet.
     pub receipts: Vec<(u64, u64)>,
-    /// Indexes of the deliveries that a mirror lacked, or that are for an earlier key, until a later one of their plan arrives.
+    /// Indexes of the deliveries that a mirror lacked, or that are for an earlier key, until they arrive or the server has replaced them.
     pub missed: BTreeSet<u64>,
     /// Digest of the list of erasures that the home keeps for other nodes.
     pub erasures: Option<String>,
@@ -63,7 +63,17 @@ impl Subscription {
         format!("{}\0{}", self.origin(), delivery.plan)
     }
 
-    /// Records that a delivery needs no more work, unless a mirror has lacked it. Then it stays wanted until a later one of its plan arrives.
+    /// Records the outcome of asking a mirror for a delivery. A missed one stays wanted, because the server or another mirror can have it.
+    pub fn move_past_at_mirror(&mut self, delivery: &Delivery, is_missed: bool) {
+        self.handled = self.handled.max(delivery.seq + 1);
+        if is_missed {
+            self.mirrors.missed.insert(delivery.seq);
+        } else {
+            self.mirrors.missed.remove(&delivery.seq);
+        }
+    }
+
+    /// Records the outcome of asking the server for a delivery. A missed one stays wanted until the server sends a later one of its plan.
     pub fn move_past(&mut self, history: &History, delivery: &Delivery, is_missed: bool) {
         self.handled = self.handled.max(delivery.seq + 1);
         let missed = &mut self.mirrors.missed;

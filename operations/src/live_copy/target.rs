@@ -141,7 +141,7 @@ impl<'a> Deliveries<'a> {
         let snapshot = FurtherKeys::of(self.subscription)
             .with(|keys| self.session.open_snapshot(&store, root, keys));
         let snapshot = snapshot.map_err(|error| {
-            if error.is_unverified() {
+            if error.is_unverified() || (error.code() != ErrorCode::WrongKey && error.hint().is_some()) {
                 return error;
             }
             error.with_hint("a live copy needs a key of the tenant; `souverain subscribe --identity FILE --into TARGET` adds one")

@@ -104,6 +104,13 @@ pub(super) fn report(
                 subscription.tenant
             )));
         }
+        for file in &subscription.mirrors.untried {
+            session.note(Printable(&format!(
+                "`souverain sync` has yet to try {} on the earlier deliveries for {}",
+                file.display(),
+                subscription.tenant
+            )));
+        }
         for ShortPromise {
             plan, due, applies, ..
         } in short_promises

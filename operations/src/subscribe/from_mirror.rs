@@ -118,7 +118,7 @@ pub fn from_mirror(
     shown_keys::warn_of_pipe(session, &keys)?;
     for file in &subscription.mirrors.identities {
         session.note(Printable(&format!(
-            "the home has not taken {} as its own key: leave that file there, and keep a copy of it offline",
+            "the home has not taken {} as its own key: leave that file there, pass it to open deliveries, and keep a copy of it offline",
             file.display()
         )));
     }

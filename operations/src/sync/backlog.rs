@@ -29,6 +29,22 @@ pub(super) struct Ahead {
 }
 
 impl Receiver<'_, '_> {
+    /// Removes the older deliveries that were missed before, and that this mirror does not list. So a long past costs one request.
+    pub(super) fn skip_absent(&self, wanted: &mut Vec<&Delivery>) {
+        let is_old_gap = |one: &Delivery| {
+            let newest = self.subscription.received.get(&one.plan);
+            self.subscription.mirrors.missed.contains(&one.seq)
+                && newest.is_some_and(|newest| newest.seq > one.seq)
+        };
+        if self.client.is_at_server() || !wanted.iter().any(|one| is_old_gap(one)) {
+            return;
+        }
+        if let Ok(Answer::Kept(roots)) = self.client.ask(Ask::Kept) {
+            let roots: HashSet<_> = roots.into_iter().collect();
+            wanted.retain(|one| roots.contains(&one.root) || !is_old_gap(one));
+        }
+    }
+
     /// Removes the frequent deliveries that the other side has replaced by a later one. This saves a request for each.
     pub(super) fn skip_thinned(&self, wanted: &mut Vec<&Delivery>) {
         if wanted.iter().filter(|one| one.is_frequent).count() < 2 {

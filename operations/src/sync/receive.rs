@@ -148,13 +148,14 @@ impl Receiver<'_, '_> {
         let missed = self.subscription.mirrors.missed.clone();
         let is_wanted = |one: &&Delivery| one.seq >= from || missed.contains(&one.seq);
         let mut wanted = Vec::from_iter(history.deliveries.iter().filter(is_wanted));
+        self.skip_absent(&mut wanted);
         self.skip_thinned(&mut wanted);
         let ahead = self.receive_newest(history, &wanted)?;
         let mut count = ahead.accepted.len();
         let mut gone = 0;
         for delivery in wanted {
             if ahead.accepted.contains(&delivery.seq) {
-                self.subscription.move_past(history, delivery, false);
+                self.move_past(history, delivery, false);
                 continue;
             }
             let is_newest = history
@@ -201,7 +202,7 @@ impl Receiver<'_, '_> {
                 }
                 Err(error) => return Err(self.client.attribute(error).into()),
             }
-            self.subscription.move_past(history, delivery, is_missed);
+            self.move_past(history, delivery, is_missed);
             self.subscription.save(self.home.path())?;
         }
         if gone > 0 {
@@ -214,6 +215,14 @@ impl Receiver<'_, '_> {
                 .note(format!("older deliveries that {lack}: {gone}"));
         }
         Ok(count)
+    }
+
+    fn move_past(&mut self, history: &History, delivery: &Delivery, is_missed: bool) {
+        if self.client.is_at_server() {
+            self.subscription.move_past(history, delivery, is_missed);
+        } else {
+            self.subscription.move_past_at_mirror(delivery, is_missed);
+        }
     }
 
     pub(super) fn fetch(
