@@ -95,6 +95,36 @@ impl Subscription {
         Ok(())
     }
 
+    /// Spares a delivery that has arrived after the `good` one, in place of the one before it. Returns the losses that are news.
+    pub fn spare_late(
+        &mut self,
+        home: &Path,
+        history: &History,
+        late: &Delivery,
+        good: &Delivery,
+    ) -> Result<Vec<Loss>, DeliveryError> {
+        let Shrinkage { lost, routine } = compare(home, good, late)?;
+        let is_for =
+            |one: &Spared, loss: &Loss| one.plan == late.plan && one.table.name == loss.table.name;
+        let mut news = lost.clone();
+        news.retain(|loss| {
+            !self
+                .spared
+                .iter()
+                .any(|one| one.needs_consent && is_for(one, loss))
+        });
+        for one in self.spared.clone() {
+            let has_successor = lost.iter().any(|loss| is_for(&one, loss))
+                || (!one.needs_consent && routine.iter().any(|loss| is_for(&one, loss)));
+            if has_successor && lasts_until(home, history, &one, late)? {
+                self.spared.retain(|other| *other != one);
+            }
+        }
+        self.spare_between(home, history, late, good)?;
+        self.spare_for(late, &lost);
+        Ok(news)
+    }
+
     /// Spares the last good delivery for losses that are not routine.
     pub fn spare_for(&mut self, good: &Delivery, losses: &[Loss]) {
         for Loss { table, .. } in losses {
@@ -178,4 +208,39 @@ impl Subscription {
 fn compare(home: &Path, later: &Delivery, earlier: &Delivery) -> Result<Shrinkage, DeliveryError> {
     let both = kept_contents(home, &later.contents)?.zip(kept_contents(home, &earlier.contents)?);
     Ok(both.map(|(new, old)| new.compare(&old)).unwrap_or_default())
+}
+
+/// Returns true if a spared delivery is older than `end`, and each up to that is known to have kept the rows of its table.
+fn lasts_until(
+    home: &Path,
+    history: &History,
+    spared: &Spared,
+    end: &Delivery,
+) -> Result<bool, DeliveryError> {
+    let root = spared.root.parse::<Cid>().ok();
+    let earlier = history
+        .deliveries
+        .iter()
+        .filter(|one| one.plan == end.plan && one.seq < end.seq);
+    let mut chain = earlier.skip_while(|one| Some(one.root) != root);
+    let Some(first) = chain.next() else {
+        return Ok(false);
+    };
+    let Some(before) = kept_contents(home, &first.contents)? else {
+        return Ok(false);
+    };
+    for later in chain.chain([end]) {
+        let Some(now) = kept_contents(home, &later.contents)? else {
+            return Ok(false);
+        };
+        let Shrinkage { lost, routine } = now.compare(&before);
+        if lost
+            .iter()
+            .chain(&routine)
+            .any(|loss| loss.table.name == spared.table.name)
+        {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }

@@ -108,8 +108,17 @@ impl Receiver<'_, '_> {
         let root = &delivery.root;
         let gaps = self.describe(store, delivery, Some(good))?;
         if gaps.is_some() {
-            self.subscription
-                .spare_between(self.home.path(), history, delivery, good)?;
+            let home = self.home.path();
+            for loss in self
+                .subscription
+                .spare_late(home, history, delivery, good)?
+            {
+                let text = format!(
+                    "an older delivery has come late, and shows that by {}, {loss}; the last one before that stays until you run `souverain sync --accept-smaller`",
+                    good.root
+                );
+                self.session.warn("delivery-smaller", Printable(&text))?;
+            }
         }
         let series = self.subscription.series(delivery);
         let tag = retention::tag(self.subscription);

@@ -7,19 +7,24 @@ use souverain_tests::federation::copy;
 use super::{World, join};
 use crate::deliveries::service::{notes, run, sync};
 
-/// Delivers three times. `vault` has all, and `partial` only the last one.
 fn start() -> World {
+    let add = |note| format!("INSERT INTO notes (tenant_id, text) VALUES (1, '{note}')");
+    start_with(&["awl", "adze", "bit"].map(add))
+}
+
+/// Delivers after each statement. `vault` has all deliveries, and `partial` only the last one.
+fn start_with(nights: &[String]) -> World {
     let world = World::start(Some("./vault"));
     let operator = &world.service.operator;
-    for note in ["awl", "adze", "bit"] {
-        world.service.add_note(note);
-        world.deliver();
+    for sql in nights {
+        operator.sqlite("app.db", sql);
+        run(operator, "run mirrored --accept-smaller").succeeded();
     }
     copy(&operator.path("vault"), &operator.path("partial"));
     let listed = run(operator, "--home tenants/acme list").succeeded().stdout;
     for cid in listed
         .lines()
-        .take(2)
+        .take(nights.len() - 1)
         .filter_map(|line| line.split(' ').next())
     {
         let record = format!("partial/{}/snapshots/{cid}.json", world.hosted().peer_id());
@@ -65,4 +70,38 @@ fn server_that_returns_fills_the_gap_of_a_mirror() {
     assert_eq!(sync(&world.acme).len(), 2);
     assert_eq!(notes(&world.acme, "latest"), "anvil axe awl adze bit");
     assert_eq!(world.service.periods(), ["confirmed"; 3]);
+}
+
+#[test]
+fn rules_spare_the_last_delivery_before_each_loss_in_any_order_of_arrival() {
+    let add = |note, count| {
+        format!(
+            "INSERT INTO notes (tenant_id, text) SELECT 1, '{note}' FROM generate_series(1, {count})"
+        )
+    };
+    let empty = || "DELETE FROM notes WHERE tenant_id = 1".to_owned();
+    // So that the source keeps its size, and only the table shows the loss.
+    let ballast = "UPDATE customers SET last_name = hex(randomblob(5000))";
+    let nights = [
+        format!("{ballast}; {}", add("awl", 60)),
+        add("adze", 1),
+        empty(),
+        add("bit", 50),
+        add("brace", 1),
+        empty(),
+    ];
+    let world = start_with(&nights);
+    let [partial, vault] = ["partial", "vault"].map(|name| world.path(name));
+    for order in [[&vault, &partial], [&partial, &vault]] {
+        let from = format!("{} --from {} --keep-last 1", order[0], order[1]);
+        let (home, joined) = join(&world.acme, &from);
+        joined.succeeded();
+        run(&home, "sync").exited(0, "the table notes has shrunk");
+        let kept = home.snapshot_cids();
+        let held = Vec::from_iter(kept.iter().map(|cid| notes(&home, cid)));
+        for last in ["adze", "brace"] {
+            assert!(held.iter().any(|one| one.ends_with(last)), "{held:?}");
+        }
+        assert!(!held.iter().any(|one| one.ends_with("awl")), "{held:?}");
+    }
 }
