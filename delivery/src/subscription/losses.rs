@@ -95,33 +95,33 @@ impl Subscription {
         Ok(())
     }
 
-    /// Spares a delivery that has arrived after the `good` one, in place of the one before it. Returns the losses that are news.
+    /// Compares two deliveries that have not arrived in turn, and spares the `earlier` one in place of the one before it.
+    ///
+    /// Returns the losses for which no delivery was spared yet.
     pub fn spare_late(
         &mut self,
         home: &Path,
         history: &History,
-        late: &Delivery,
-        good: &Delivery,
+        earlier: &Delivery,
+        later: &Delivery,
     ) -> Result<Vec<Loss>, DeliveryError> {
-        let Shrinkage { lost, routine } = compare(home, good, late)?;
-        let is_for =
-            |one: &Spared, loss: &Loss| one.plan == late.plan && one.table.name == loss.table.name;
+        let Shrinkage { lost, routine } = compare(home, later, earlier)?;
+        let root = earlier.root.to_string();
         let mut news = lost.clone();
-        news.retain(|loss| {
-            !self
-                .spared
-                .iter()
-                .any(|one| one.needs_consent && is_for(one, loss))
-        });
         for one in self.spared.clone() {
-            let has_successor = lost.iter().any(|loss| is_for(&one, loss))
-                || (!one.needs_consent && routine.iter().any(|loss| is_for(&one, loss)));
-            if has_successor && lasts_until(home, history, &one, late)? {
+            let is_it = |loss: &Loss| one.plan == earlier.plan && one.table.name == loss.table.name;
+            let has_successor =
+                lost.iter().any(is_it) || (!one.needs_consent && routine.iter().any(is_it));
+            let is_replaced = has_successor && lasts_until(home, history, &one, earlier)?;
+            if one.needs_consent && (is_replaced || one.root == root) {
+                news.retain(|loss| !is_it(loss));
+            }
+            if is_replaced {
                 self.spared.retain(|other| *other != one);
             }
         }
-        self.spare_between(home, history, late, good)?;
-        self.spare_for(late, &lost);
+        self.spare_between(home, history, earlier, later)?;
+        self.spare_for(earlier, &lost);
         Ok(news)
     }
 

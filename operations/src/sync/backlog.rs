@@ -6,20 +6,21 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use delivery::{
-    Contents, DeliveryError, History, Table,
+    Contents, DeliveryError, History,
     fetch::{self, Fetched},
     follow,
-    format::{
-        contents::Loss,
-        wire::{Answer, Ask, Refusal},
-    },
+    format::wire::{Answer, Ask, Refusal},
     history::Delivery,
 };
-use snapshot::catalog::{self, ListedSnapshot, circumstances, delivered};
+use snapshot::catalog::{self, circumstances, delivered};
 use store::Store;
 
-use super::{receive::Receiver, retention, sizes};
-use crate::{Error, further_keys::FurtherKeys, omissions, text::Printable};
+use super::{
+    late::{SHRUNK, has_shrunk},
+    receive::Receiver,
+    retention, sizes,
+};
+use crate::{Error, further_keys::FurtherKeys, omissions};
 
 /// Deliveries that have come before their turn, by the indexes of their entries.
 #[derive(Default)]
@@ -108,17 +109,7 @@ impl Receiver<'_, '_> {
         let root = &delivery.root;
         let gaps = self.describe(store, delivery, Some(good))?;
         if gaps.is_some() {
-            let home = self.home.path();
-            for loss in self
-                .subscription
-                .spare_late(home, history, delivery, good)?
-            {
-                let text = format!(
-                    "an older delivery has come late, and shows that by {}, {loss}; the last one before that stays until you run `souverain sync --accept-smaller`",
-                    good.root
-                );
-                self.session.warn("delivery-smaller", Printable(&text))?;
-            }
+            self.spare_tables(history, delivery, good)?;
         }
         let series = self.subscription.series(delivery);
         let tag = retention::tag(self.subscription);
@@ -136,24 +127,13 @@ impl Receiver<'_, '_> {
         circumstances::set_lacks_data(store, root, lacks_data)?;
         store.commit()?;
         // Files that came and went while the node was away show only here.
-        let has_lost = |one: &ListedSnapshot| {
-            // The home knows no sizes of a delivery that came while it had no key.
-            let has_sizes = delivered::sizes(one).next().is_some();
-            one.root == good.root && has_sizes && delivered::has_shrunk(one, own)
-        };
-        if listed.iter().any(has_lost) {
-            let name = own.record.sources.join(", ");
-            let text = format!(
-                "in the delivery {}, a source is gone, or has less than half of its size in {root} ({name}); that one stays until you run `souverain sync --accept-smaller`",
-                good.root
-            );
-            let table = Table {
-                name,
-                rows: u64::MAX,
-            };
-            self.subscription
-                .spare_for(delivery, &[Loss { table, rows: None }]);
-            self.session.warn("delivery-smaller", Printable(&text))?;
+        if let Some(newest) = listed.iter().find(|one| one.root == good.root)
+            && has_shrunk(newest, own)
+        {
+            self.spare_source(delivery, own, good, SHRUNK)?;
+        }
+        if gaps.is_some() && self.subscription.mirrors.missed.contains(&delivery.seq) {
+            self.spare_around(store, history, delivery, &listed)?;
         }
         Ok(gaps.is_some())
     }
@@ -215,7 +195,7 @@ impl Receiver<'_, '_> {
     }
 }
 
-fn loses(later: &Contents, earlier: &Contents) -> bool {
+pub(super) fn loses(later: &Contents, earlier: &Contents) -> bool {
     let mut missing = later
         .omissions
         .iter()

@@ -8,7 +8,7 @@ use delivery::{
 };
 use snapshot::{home::Home, keys::Identities};
 
-use super::{Event, OnEvent, receive::Receiver};
+use super::{Event, OnEvent, live, receive::Receiver, retention};
 use crate::{
     Error, ErrorCode, Session, further_keys::FurtherKeys, mirrors, shown_keys::Turn,
     text::Printable,
@@ -88,6 +88,18 @@ impl Fallback<'_, '_> {
         cautions.extend(sizes.iter().filter_map(|(mirror, size)| {
             Some((Caution::Behind, mirrors::lag(mirror, *size, &history)?))
         }));
+        // Only now, because a delivery from one mirror can show that one from another is the last before a loss.
+        if deliveries > 0 && !used.is_empty() && !live::is_followed(self.home, self.subscription) {
+            session.logged(|| {
+                retention::forget(
+                    session,
+                    self.home,
+                    self.subscription,
+                    &history,
+                    self.on_event,
+                )
+            })?;
+        }
         let tenant = &self.subscription.tenant;
         let error = match server {
             Some(error) if !used.is_empty() && is_unavailable(&error) => {

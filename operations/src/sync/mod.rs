@@ -2,6 +2,7 @@
 
 mod backlog;
 mod fallback;
+mod late;
 mod live;
 mod lost;
 mod news;

@@ -131,7 +131,10 @@ impl Receiver<'_, '_> {
             // This adds the receipts to the copy of the log. The next attempt reports a lasting error.
             let _ = follow::update(home, self.subscription, self.client);
         }
-        if deliveries > 0 && !live::is_followed(self.home, self.subscription) {
+        if deliveries > 0
+            && self.client.is_at_server()
+            && !live::is_followed(self.home, self.subscription)
+        {
             retention::forget(
                 self.session,
                 self.home,
@@ -488,7 +491,7 @@ impl Receiver<'_, '_> {
     }
 }
 
-fn gaps_of(manifest: &Manifest) -> Vec<String> {
+pub(super) fn gaps_of(manifest: &Manifest) -> Vec<String> {
     let warnings = manifest.sources.iter().flat_map(|one| &one.warnings);
     let gaps = warnings.filter(|one| connectors::gaps::is_record(one));
     gaps.map(ToString::to_string).collect()

@@ -2,10 +2,13 @@
 
 use std::fs;
 
-use souverain_tests::federation::copy;
+use souverain_tests::{
+    federation::copy,
+    program::{Sandbox, noise},
+};
 
 use super::{World, join};
-use crate::deliveries::service::{notes, run, sync};
+use crate::deliveries::service::{Service, notes, run, sync};
 
 fn start() -> World {
     let add = |note| format!("INSERT INTO notes (tenant_id, text) VALUES (1, '{note}')");
@@ -73,6 +76,33 @@ fn server_that_returns_fills_the_gap_of_a_mirror() {
 }
 
 #[test]
+fn rules_spare_the_delivery_before_a_loss_of_files_that_new_ones_hide() {
+    let service = Service::start();
+    let new = Sandbox::empty();
+    new.write("old.key", service.acme().read("home/identity.txt"));
+    service.deliver();
+    let before = run(&service.operator, "--home tenants/acme list").stdout;
+    for size in [1 << 10, 2 << 20] {
+        service.operator.write("uploads/1/scan.bin", noise(2, size));
+        run(&service.operator, "run nightly --accept-smaller").succeeded();
+    }
+    let fingerprint = service.subscribe(&new, "acme");
+    run(
+        &service.operator,
+        &format!("tenant confirm acme {fingerprint}"),
+    )
+    .succeeded();
+    service.deliver();
+    assert_eq!(sync(&new).len(), 1);
+    run(&new, "subscribe -i old.key --into live --keep-last 1").succeeded();
+    run(&new, "sync").exited(0, "less than half of its size");
+    service.deliver();
+    sync(&new);
+    let kept = new.snapshot_cids();
+    assert!(kept.len() == 2 && before.starts_with(&kept[0]), "{kept:?}");
+}
+
+#[test]
 fn rules_spare_the_last_delivery_before_each_loss_in_any_order_of_arrival() {
     let add = |note, count| {
         format!(
@@ -90,18 +120,21 @@ fn rules_spare_the_last_delivery_before_each_loss_in_any_order_of_arrival() {
         add("brace", 1),
         empty(),
     ];
-    let world = start_with(&nights);
-    let [partial, vault] = ["partial", "vault"].map(|name| world.path(name));
-    for order in [[&vault, &partial], [&partial, &vault]] {
-        let from = format!("{} --from {} --keep-last 1", order[0], order[1]);
-        let (home, joined) = join(&world.acme, &from);
-        joined.succeeded();
-        run(&home, "sync").exited(0, "the table notes has shrunk");
-        let kept = home.snapshot_cids();
-        let held = Vec::from_iter(kept.iter().map(|cid| notes(&home, cid)));
-        for last in ["adze", "brace"] {
-            assert!(held.iter().any(|one| one.ends_with(last)), "{held:?}");
+    // In the second life, the table has filled again.
+    for (count, lasts) in [(6, &["adze", "brace"][..]), (4, &["adze"])] {
+        let world = start_with(&nights[..count]);
+        let [partial, vault] = ["partial", "vault"].map(|name| world.path(name));
+        for order in [[&vault, &partial], [&partial, &vault]] {
+            let from = format!("{} --from {} --keep-last 1", order[0], order[1]);
+            let (home, joined) = join(&world.acme, &from);
+            joined.succeeded();
+            run(&home, "sync").exited(0, "the table notes has shrunk");
+            let kept = home.snapshot_cids();
+            let held = Vec::from_iter(kept.iter().map(|cid| notes(&home, cid)));
+            for last in lasts {
+                assert!(held.iter().any(|one| one.ends_with(last)), "{held:?}");
+            }
+            assert!(!held.iter().any(|one| one.ends_with("awl")), "{held:?}");
         }
-        assert!(!held.iter().any(|one| one.ends_with("awl")), "{held:?}");
     }
 }
