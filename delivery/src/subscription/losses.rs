@@ -35,6 +35,25 @@ impl Subscription {
         history.deliveries.iter().find(|one| one.seq == *seq)
     }
 
+    /// Returns the next delivery of the same plan that has arrived. The home keeps its list of tables even after the rules have forgotten it.
+    pub fn arrived_after<'a>(
+        &self,
+        home: &Path,
+        history: &'a History,
+        delivery: &Delivery,
+    ) -> Result<Option<&'a Delivery>, DeliveryError> {
+        for one in &history.deliveries {
+            if one.seq > delivery.seq
+                && one.plan == delivery.plan
+                && !self.mirrors.missed.contains(&one.seq)
+                && kept_contents(home, &one.contents)?.is_some()
+            {
+                return Ok(Some(one));
+            }
+        }
+        Ok(None)
+    }
+
     pub fn shrinkage(
         &self,
         home: &Path,

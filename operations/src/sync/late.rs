@@ -22,6 +22,12 @@ impl Receiver<'_, '_> {
         late: &Delivery,
         listed: &[ListedSnapshot],
     ) -> Result<(), Error> {
+        if let Some(next) = self
+            .subscription
+            .arrived_after(self.home.path(), history, late)?
+        {
+            self.spare_tables(history, late, next)?;
+        }
         let held = history
             .deliveries
             .iter()

@@ -10,9 +10,15 @@ use souverain_tests::{
 use super::{World, join};
 use crate::deliveries::service::{Service, notes, run, sync};
 
+/// Returns the statement that adds copies of a note.
+fn add(note: &str, count: u32) -> String {
+    format!(
+        "INSERT INTO notes (tenant_id, text) SELECT 1, '{note}' FROM generate_series(1, {count})"
+    )
+}
+
 fn start() -> World {
-    let add = |note| format!("INSERT INTO notes (tenant_id, text) VALUES (1, '{note}')");
-    start_with(&["awl", "adze", "bit"].map(add))
+    start_with(&["awl", "adze", "bit"].map(|note| add(note, 1)))
 }
 
 /// Delivers after each statement. `vault` has all deliveries, and `partial` only the last one.
@@ -104,11 +110,6 @@ fn rules_spare_the_delivery_before_a_loss_of_files_that_new_ones_hide() {
 
 #[test]
 fn rules_spare_the_last_delivery_before_each_loss_in_any_order_of_arrival() {
-    let add = |note, count| {
-        format!(
-            "INSERT INTO notes (tenant_id, text) SELECT 1, '{note}' FROM generate_series(1, {count})"
-        )
-    };
     let empty = || "DELETE FROM notes WHERE tenant_id = 1".to_owned();
     // So that the source keeps its size, and only the table shows the loss.
     let ballast = "UPDATE customers SET last_name = hex(randomblob(5000))";
@@ -137,4 +138,30 @@ fn rules_spare_the_last_delivery_before_each_loss_in_any_order_of_arrival() {
             assert!(!held.iter().any(|one| one.ends_with("awl")), "{held:?}");
         }
     }
+}
+
+#[test]
+fn late_delivery_is_compared_with_one_that_the_rules_have_forgotten() {
+    let empty = "DELETE FROM notes WHERE tenant_id = 1".to_owned();
+    let world = start_with(&[add("awl", 60), empty, add("bit", 50)]);
+    let listed = run(&world.service.operator, "--home tenants/acme list").stdout;
+    let cids = Vec::from_iter(listed.lines().filter_map(|line| line.split(' ').next()));
+    let record = |folder, cid| {
+        world.path(&format!(
+            "{folder}/{}/snapshots/{cid}.json",
+            world.hosted().peer_id()
+        ))
+    };
+    fs::copy(record("vault", cids[1]), record("partial", cids[1])).expect("copies");
+    let (home, joined) = join(
+        &world.acme,
+        &format!("{} --keep-last 1", world.path("partial")),
+    );
+    joined.succeeded();
+    assert_eq!(sync(&home).len(), 2);
+    assert_eq!(home.snapshot_cids(), [cids[2]]);
+
+    run(&home, &format!("subscribe --from {}", world.path("vault"))).succeeded();
+    run(&home, "sync").exited(0, "the table notes has shrunk");
+    assert_eq!(home.snapshot_cids(), [cids[0], cids[2]]);
 }
