@@ -1,6 +1,6 @@
 //! Compares each delivery with the last good one of its plan.
 
-use std::path::Path;
+use std::{collections::HashMap, path::Path};
 
 use cid::Cid;
 use serde::{Deserialize, Serialize};
@@ -11,6 +11,9 @@ use crate::{
     format::contents::{Loss, Shrinkage},
     history::Delivery,
 };
+
+/// Time for which the rules wait for a missed delivery. Without an end, each lasting gap would keep a delivery forever.
+const GAP_WAIT_MS: u64 = 7 * 24 * 3_600_000;
 
 /// Last delivery before a loss of rows. Retention keeps it, because row counts cannot prove that the rows were unimportant, or are back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +55,21 @@ impl Subscription {
             }
         }
         Ok(None)
+    }
+
+    /// Returns the last delivery of its plan before each one that was missed in the last days, and can still come and show a loss.
+    #[must_use]
+    pub fn before_gaps<'a>(&self, history: &'a History, now_ms: u64) -> Vec<&'a Delivery> {
+        let mut last = HashMap::new();
+        let mut found = Vec::new();
+        for one in &history.deliveries {
+            if !self.mirrors.missed.contains(&one.seq) {
+                last.insert(&one.plan, one);
+            } else if now_ms.abs_diff(one.time_ms) < GAP_WAIT_MS {
+                found.extend(last.remove(&one.plan));
+            }
+        }
+        found
     }
 
     pub fn shrinkage(

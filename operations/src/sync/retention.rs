@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cid::Cid;
 use delivery::{History, live_copy::LiveCopies, subscription::Subscription};
-use snapshot::{catalog, home::Home};
+use snapshot::{catalog, clock::now_ms, home::Home};
 
 use super::{Event, OnEvent};
 use crate::{
@@ -54,6 +54,10 @@ pub(super) fn forget(
             &spared.root,
             format!("the former data of {}", Printable(&spared.table.name)),
         );
+    }
+    for delivery in subscription.before_gaps(history, now_ms()) {
+        let what = "those before a missing delivery".to_owned();
+        spare(&delivery.root.to_string(), what);
     }
     let live = LiveCopies::read(home.path(), subscription)?;
     for root in BTreeSet::from_iter(live.held().map(|held| &held.root)) {

@@ -30,16 +30,33 @@ fn start_with(nights: &[String]) -> World {
         run(operator, "run mirrored --accept-smaller").succeeded();
     }
     copy(&operator.path("vault"), &operator.path("partial"));
-    let listed = run(operator, "--home tenants/acme list").succeeded().stdout;
-    for cid in listed
-        .lines()
-        .take(nights.len() - 1)
-        .filter_map(|line| line.split(' ').next())
-    {
-        let record = format!("partial/{}/snapshots/{cid}.json", world.hosted().peer_id());
-        fs::remove_file(operator.path(&record)).expect("deletes");
+    for cid in &world.deliveries()[..nights.len() - 1] {
+        fs::remove_file(world.record("partial", cid)).expect("deletes");
     }
     world
+}
+
+impl World {
+    fn deliveries(&self) -> Vec<String> {
+        let listed = run(&self.service.operator, "--home tenants/acme list").succeeded();
+        let cids = listed
+            .stdout
+            .lines()
+            .filter_map(|line| line.split(' ').next());
+        cids.map(str::to_owned).collect()
+    }
+
+    fn record(&self, mirror: &str, cid: &str) -> String {
+        self.path(&format!(
+            "{mirror}/{}/snapshots/{cid}.json",
+            self.hosted().peer_id()
+        ))
+    }
+
+    /// Lets `partial` have a delivery again.
+    fn put_back(&self, cid: &str) {
+        fs::copy(self.record("vault", cid), self.record("partial", cid)).expect("copies");
+    }
 }
 
 #[test]
@@ -144,24 +161,37 @@ fn rules_spare_the_last_delivery_before_each_loss_in_any_order_of_arrival() {
 fn late_delivery_is_compared_with_one_that_the_rules_have_forgotten() {
     let empty = "DELETE FROM notes WHERE tenant_id = 1".to_owned();
     let world = start_with(&[add("awl", 60), empty, add("bit", 50)]);
-    let listed = run(&world.service.operator, "--home tenants/acme list").stdout;
-    let cids = Vec::from_iter(listed.lines().filter_map(|line| line.split(' ').next()));
-    let record = |folder, cid| {
-        world.path(&format!(
-            "{folder}/{}/snapshots/{cid}.json",
-            world.hosted().peer_id()
-        ))
-    };
-    fs::copy(record("vault", cids[1]), record("partial", cids[1])).expect("copies");
+    let cids = world.deliveries();
+    world.put_back(&cids[1]);
     let (home, joined) = join(
         &world.acme,
         &format!("{} --keep-last 1", world.path("partial")),
     );
     joined.succeeded();
     assert_eq!(sync(&home).len(), 2);
-    assert_eq!(home.snapshot_cids(), [cids[2]]);
+    assert_eq!(home.snapshot_cids(), [&*cids[2]]);
 
     run(&home, &format!("subscribe --from {}", world.path("vault"))).succeeded();
     run(&home, "sync").exited(0, "the table notes has shrunk");
-    assert_eq!(home.snapshot_cids(), [cids[0], cids[2]]);
+    assert_eq!(home.snapshot_cids(), [&*cids[0], &cids[2]]);
+}
+
+#[test]
+fn rules_wait_a_week_for_a_missing_delivery_that_can_show_a_loss() {
+    let empty = "DELETE FROM notes WHERE tenant_id = 1".to_owned();
+    let world = start_with(&[add("awl", 60), empty, add("bit", 50)]);
+    let cids = world.deliveries();
+    world.put_back(&cids[0]);
+    let from = format!("{} --keep-last 1", world.path("partial"));
+    let [early, late] = ["+6d", "+8d"].map(|time| {
+        let (home, joined) = join(&world.acme, &from);
+        joined.succeeded();
+        home.run_at(time, &["sync"]).succeeded();
+        home
+    });
+    assert_eq!(late.snapshot_cids(), [&*cids[2]]);
+
+    run(&early, &format!("subscribe --from {}", world.path("vault"))).succeeded();
+    run(&early, "sync").exited(0, "the table notes has shrunk");
+    assert_eq!(early.snapshot_cids(), [&*cids[0], &cids[2]]);
 }
