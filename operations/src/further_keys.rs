@@ -1,4 +1,4 @@
-//! The keys that a subscription has besides that of its home. One that needs a passphrase is asked for only if the others do not do.
+//! The keys that a subscription has besides that of its home. One that needs a passphrase is loaded only if the others fail.
 
 use std::{fs, path::Path, slice};
 
@@ -9,9 +9,9 @@ use zeroize::Zeroizing;
 use crate::{Error, ErrorCode, input::KeyOptions};
 
 pub(crate) struct FurtherKeys {
-    /// Those whose files exist.
+    /// Keys whose files exist.
     pub(crate) all: KeyOptions,
-    /// Those that load without a question.
+    /// Keys that load without asking for a passphrase.
     pub(crate) ready: KeyOptions,
 }
 

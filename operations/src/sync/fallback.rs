@@ -50,7 +50,8 @@ impl Fallback<'_, '_> {
         server: Option<Error>,
         reported: &mut Cautions,
     ) -> Result<(), Error> {
-        let (session, home) = (self.session, Some(self.home));
+        let session = self.session;
+        let home = Some(self.home);
         let keys = FurtherKeys::of(self.subscription);
         let mut identities = mirrors::identities(session, home, &keys.ready)?;
         let mut has_all = keys.are_ready();
