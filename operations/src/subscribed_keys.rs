@@ -124,18 +124,16 @@ pub(crate) fn warn(
     Ok(())
 }
 
-/// Warns if the home has an identity, and neither it nor a key of the subscription opens new deliveries. Asks for no passphrase or device.
-pub(crate) fn warn_of_identity(
+/// Returns a warning if the home has an identity, and neither it nor a key of the subscription opens new deliveries. Asks for no passphrase or device.
+pub(crate) fn unusable_identity(
     session: &Session,
     home: &Home,
     subscription: &Subscription,
-) -> Result<(), Error> {
-    let Some(path) = home.identity_path() else {
-        return Ok(());
-    };
+) -> Option<String> {
+    let path = home.identity_path()?;
     let cause = match KeyOptions::with_identities(slice::from_ref(&path)).check_identities() {
         Err(error) => error.to_string(),
-        Ok(()) if has_fitting_key(session, home, subscription) != Some(false) => return Ok(()),
+        Ok(()) if has_fitting_key(session, home, subscription) != Some(false) => return None,
         Ok(()) if subscription.has_server() => format!(
             "{} has another key than recipients.txt; if you keep the right one offline on purpose, move this one away too",
             path.display()
@@ -145,11 +143,10 @@ pub(crate) fn warn_of_identity(
             path.display()
         ),
     };
-    let text = format!(
+    Some(format!(
         "the identity of this home opens no delivery that comes for {}, so put your offline copy back: {cause}",
         subscription.tenant
-    );
-    session.warn("identity-unusable", Printable(&text))
+    ))
 }
 
 /// Returns `None` if that cannot be told without a question.

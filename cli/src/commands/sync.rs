@@ -21,7 +21,7 @@ use crate::context::Context;
 pub(crate) struct Args {
     #[command(flatten)]
     options: sync::Options,
-    /// Show a notice on the desktop, and fail, if `souverain status` would fail afterwards
+    /// Show a notice on the desktop if `souverain status` would warn of lost data afterwards, or fail; then fail too
     #[arg(long)]
     notify: bool,
 }

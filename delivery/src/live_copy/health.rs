@@ -124,9 +124,10 @@ impl Judge<'_> {
         health.cid = position.held.as_ref().map(|held| held.root.clone());
         let good = self.subscription.good.get(plan).copied();
         let newest = self.subscription.received.get(plan).map(|one| one.seq);
+        let wanted = position.wanted(self.subscription, plan);
         if let Some(failure) = &position.failure {
             health.with_problem(failure.clone(), true)
-        } else if good.is_some_and(|seq| !position.is_at(seq, &self.erasures)) {
+        } else if wanted.is_some_and(|seq| !position.is_at(seq, &self.erasures)) {
             let is_stuck = position
                 .unfinished_ms
                 .is_some_and(|since| now_ms().saturating_sub(since) > UNFINISHED_MAX_MS);

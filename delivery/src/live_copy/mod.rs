@@ -157,6 +157,16 @@ impl Position {
                 .as_ref()
                 .is_some_and(|held| held.seq == seq && held.erasures == erasures)
     }
+
+    /// Returns the index of the delivery to follow: the last good one. A copy that has taken a later one before a late delivery showed
+    /// its loss does not go back.
+    #[must_use]
+    pub fn wanted(&self, subscription: &Subscription, plan: &str) -> Option<u64> {
+        let good = *subscription.good.get(plan)?;
+        let newest = subscription.received.get(plan).map(|one| one.seq);
+        let held = self.held.as_ref().map(|held| held.seq);
+        held.filter(|_| held <= newest).max(Some(good))
+    }
 }
 
 impl Lock {

@@ -12,8 +12,8 @@ use crate::{
     history::Delivery,
 };
 
-/// Time for which the rules wait for a missed delivery. Without an end, each lasting gap would keep a delivery forever.
-const GAP_WAIT_MS: u64 = 7 * 24 * 3_600_000;
+/// Number of deliveries after a gap whose sizes a home remembers. They tell a repair from new data.
+const AFTER_GAP_MAX: usize = 30;
 
 /// Last delivery before a loss of rows. Retention keeps it, because row counts cannot prove that the rows were unimportant, or are back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,9 +45,10 @@ impl Subscription {
         history: &'a History,
         delivery: &Delivery,
     ) -> Result<Option<&'a Delivery>, DeliveryError> {
-        for one in &history.deliveries {
-            if one.seq > delivery.seq
-                && one.plan == delivery.plan
+        let all = &history.deliveries;
+        for one in &all[all.partition_point(|one| one.seq <= delivery.seq)..] {
+            if one.plan == delivery.plan
+                && self.is_passed(one)
                 && !self.mirrors.missed.contains(&one.seq)
                 && kept_contents(home, &one.contents)?.is_some()
             {
@@ -57,15 +58,57 @@ impl Subscription {
         Ok(None)
     }
 
-    /// Returns the last delivery of its plan before each one that was missed in the last days, and can still come and show a loss.
+    /// Returns the last delivery of the same plan that was not missed.
     #[must_use]
-    pub fn before_gaps<'a>(&self, history: &'a History, now_ms: u64) -> Vec<&'a Delivery> {
+    pub fn before<'a>(&self, history: &'a History, delivery: &Delivery) -> Option<&'a Delivery> {
+        history.deliveries.iter().rfind(|one| {
+            one.seq < delivery.seq
+                && one.plan == delivery.plan
+                && !self.mirrors.missed.contains(&one.seq)
+        })
+    }
+
+    /// Returns true if the delivery of the same plan before this one was missed.
+    #[must_use]
+    pub fn follows_gap(&self, history: &History, delivery: &Delivery) -> bool {
+        let is_earlier = |one: &&Delivery| one.seq < delivery.seq && one.plan == delivery.plan;
+        let before = history.deliveries.iter().rfind(is_earlier);
+        before.is_some_and(|one| self.mirrors.missed.contains(&one.seq))
+    }
+
+    /// Returns the first deliveries of its plan after each gap, and after those for an earlier key.
+    #[must_use]
+    pub fn after_gaps<'a>(&self, history: &'a History) -> Vec<&'a Delivery> {
+        let mut wanted = HashMap::new();
+        let mut found = Vec::new();
+        for one in &history.deliveries {
+            let count = wanted.entry(&one.plan).or_default();
+            if self.mirrors.missed.contains(&one.seq) || one.seq < self.mirrors.wanted_from() {
+                *count = AFTER_GAP_MAX;
+            } else if *count > 0 && self.is_passed(one) {
+                *count -= 1;
+                found.push(one);
+            }
+        }
+        found
+    }
+
+    /// Returns true if this delivery or a later one of its plan has arrived.
+    #[must_use]
+    pub fn is_passed(&self, delivery: &Delivery) -> bool {
+        let newest = self.received.get(&delivery.plan);
+        newest.is_some_and(|newest| newest.seq >= delivery.seq)
+    }
+
+    /// Returns the last delivery of its plan before each gap. A missed delivery can come at any time, and show a loss.
+    #[must_use]
+    pub fn before_gaps<'a>(&self, history: &'a History) -> Vec<&'a Delivery> {
         let mut last = HashMap::new();
         let mut found = Vec::new();
         for one in &history.deliveries {
             if !self.mirrors.missed.contains(&one.seq) {
                 last.insert(&one.plan, one);
-            } else if now_ms.abs_diff(one.time_ms) < GAP_WAIT_MS {
+            } else if self.is_passed(one) && !self.has_accepted(one) {
                 found.extend(last.remove(&one.plan));
             }
         }
@@ -184,13 +227,45 @@ impl Subscription {
             .get(&good.plan)
             .is_some_and(|newest| newest.seq > good.seq)
         {
-            // No number of rows makes up for it.
-            let table = Table {
-                name,
-                rows: u64::MAX,
-            };
-            self.spare_for(good, &[Loss { table, rows: None }]);
+            self.spare_source(good, name);
         }
+    }
+
+    /// Spares a delivery for a source until the tenant consents. Returns false if it was spared for that before.
+    pub fn spare_source(&mut self, delivery: &Delivery, name: String) -> bool {
+        // No number of rows makes up for it.
+        let table = Table {
+            name,
+            rows: u64::MAX,
+        };
+        let count = self.spared.len();
+        self.spare_for(delivery, &[Loss { table, rows: None }]);
+        self.spared.len() > count
+    }
+
+    /// Spares one earlier delivery for each table with a routine loss.
+    pub fn spare_routine(&mut self, good: &Delivery, routine: &[Loss]) {
+        for Loss { table, .. } in routine {
+            let is_it = |one: &Spared| one.plan == good.plan && one.table.name == table.name;
+            if !self.spared.iter().any(is_it) {
+                self.spared.push(Spared {
+                    plan: good.plan.clone(),
+                    table: table.clone(),
+                    root: good.root.to_string(),
+                    needs_consent: false,
+                });
+            }
+        }
+    }
+
+    /// Stops sparing the last good delivery for the tables that are whole again in the next good one.
+    ///
+    /// A repair brings all rows back at once. A table that fills by and by has other rows.
+    pub fn release_repaired(&mut self, good: &Delivery, next: &Contents) {
+        let root = good.root.to_string();
+        self.spared.retain(|one| {
+            one.root != root || !one.needs_consent || rows_of(next, &one.table) < one.table.rows
+        });
     }
 
     /// Sets the baseline for later deliveries. For each table with a routine loss, spares one earlier
@@ -203,35 +278,42 @@ impl Subscription {
         routine: &[Loss],
     ) {
         let plan = &delivery.plan;
-        let good = self.good_before(history, delivery);
         self.spared.retain(|one| {
-            let now = contents
-                .tables
-                .iter()
-                .find(|now| now.name == one.table.name);
-            let rows = now.map_or(0, |now| now.rows);
-            let is_back = if one.needs_consent {
-                // A repair brings all rows back at once. A table that fills by and by has other rows.
-                rows >= one.table.rows && good.is_some_and(|good| good.root.to_string() == one.root)
-            } else {
-                rows > one.table.rows / 2
-            };
-            one.plan != *plan || !is_back
+            one.plan != *plan
+                || one.needs_consent
+                || rows_of(contents, &one.table) <= one.table.rows / 2
         });
-        if let Some(good) = good {
-            for Loss { table, .. } in routine {
-                let is_it = |one: &Spared| one.plan == *plan && one.table.name == table.name;
-                if !self.spared.iter().any(is_it) {
-                    self.spared.push(Spared {
-                        plan: plan.clone(),
-                        table: table.clone(),
-                        root: good.root.to_string(),
-                        needs_consent: false,
-                    });
-                }
+        if let Some(good) = self.good_before(history, delivery) {
+            if !self.follows_gap(history, delivery) {
+                self.release_repaired(good, contents);
             }
+            self.spare_routine(good, routine);
         }
         self.good.insert(plan.clone(), delivery.seq);
+    }
+
+    /// Takes the newest delivery of each plan as good, whatever earlier ones have or would show.
+    pub fn accept_newest(&mut self) {
+        for (plan, newest) in &self.received {
+            self.good.insert(plan.clone(), newest.seq);
+            self.accepted.insert(plan.clone(), newest.seq);
+        }
+        self.spared.clear();
+    }
+
+    /// Returns true if the tenant has accepted a later delivery of the same plan.
+    #[must_use]
+    pub fn has_accepted(&self, delivery: &Delivery) -> bool {
+        let accepted = self.accepted.get(&delivery.plan);
+        accepted.is_some_and(|seq| *seq > delivery.seq)
+    }
+
+    /// Returns the losses that wait for the tenant's consent, although the newest delivery of their plan is good.
+    pub fn earlier_losses(&self) -> impl Iterator<Item = &Spared> {
+        self.spared.iter().filter(|one| {
+            let newest = self.received.get(&one.plan).map(|newest| &newest.seq);
+            one.needs_consent && self.good.get(&one.plan) >= newest
+        })
     }
 
     /// Returns true if a plan has a newer delivery than its last good one.
@@ -240,6 +322,11 @@ impl Subscription {
         let mut good = self.good.iter();
         good.any(|(plan, seq)| (self.received.get(plan)).is_some_and(|newest| newest.seq > *seq))
     }
+}
+
+fn rows_of(contents: &Contents, table: &Table) -> u64 {
+    let now = contents.tables.iter().find(|now| now.name == table.name);
+    now.map_or(0, |now| now.rows)
 }
 
 fn compare(home: &Path, later: &Delivery, earlier: &Delivery) -> Result<Shrinkage, DeliveryError> {

@@ -1,12 +1,19 @@
 //! The mirrors of a subscription, and the work that their deliveries leave for the server.
 
-use std::{collections::BTreeSet, fmt, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::PathBuf,
+};
 
 use holders::copies::{Address, Options};
 use serde::{Deserialize, Serialize};
 
 use super::Subscription;
 use crate::{Fingerprint, History, history::Delivery};
+
+/// Names of the sources of a delivery, with their sizes in bytes.
+pub type Sizes = Vec<(String, u64)>;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -26,6 +33,9 @@ pub struct Mirrors {
     pub receipts: Vec<(u64, u64)>,
     /// Indexes of the deliveries that a mirror lacked, or that are for an earlier key, until they arrive or the server has replaced them.
     pub missed: BTreeSet<u64>,
+    /// Sizes of the first deliveries after each gap, by their indexes.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub sizes_after_gaps: BTreeMap<u64, Sizes>,
     /// Digest of the list of erasures that the home keeps for other nodes.
     pub erasures: Option<String>,
     /// Subscribers that were confirmed in this home, and so may use it as a mirror.

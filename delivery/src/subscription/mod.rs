@@ -26,7 +26,7 @@ pub use self::{
     fresh::ShortPromise,
     keys::{Keys, Mismatch},
     losses::Spared,
-    mirrors::{Mirror, Mirrors},
+    mirrors::{Mirror, Mirrors, Sizes},
     routes::Learned,
     standing::Standing,
 };
@@ -78,6 +78,9 @@ pub struct Subscription {
     /// Index of the entry of the last delivery of each plan that has lost no data, or that the tenant has accepted.
     #[serde(default)]
     pub good: BTreeMap<String, u64>,
+    /// Index of the entry of the newest delivery of each plan when the tenant last accepted all losses.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub accepted: BTreeMap<String, u64>,
     #[serde(default)]
     pub spared: Vec<Spared>,
     #[serde(default)]
@@ -218,6 +221,7 @@ impl Subscription {
             error: None,
             received: BTreeMap::new(),
             good: BTreeMap::new(),
+            accepted: BTreeMap::new(),
             spared: Vec::new(),
             standing: Standing::default(),
             learned: Learned::default(),

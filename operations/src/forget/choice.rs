@@ -11,7 +11,7 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{Decision, Options, doubts, held, series, undelivered};
+use super::{Decision, Options, doubts, held, series, subscribed, undelivered};
 use crate::{
     Error, ErrorCode, Session,
     export::spared,
@@ -84,6 +84,9 @@ impl Options {
                 .into_iter()
                 .map(with_reason),
         );
+        if self.series.is_none() && self.plan.is_none() {
+            spared.extend(subscribed::all_spared(&session.home()?)?);
+        }
         for (root, what) in &spared {
             if let Some(place) = snapshots.iter().position(|one| one.root == *root) {
                 reasons[place].push(Reason::Newest(what.clone()));

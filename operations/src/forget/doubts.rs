@@ -55,7 +55,7 @@ pub(super) fn note_lacking_data(session: &Session, decisions: &[Decision]) {
     let count = lacking.count();
     if count > 0 {
         session.note(format!(
-            "the rules do not count {} that may lack data; if a source has really become smaller, export it with `--accept-smaller`",
+            "the rules do not count {} that may lack data; if a source has really become smaller, pass `--accept-smaller` to `export`, `run` or `sync`",
             snapshots(count)
         ));
     }

@@ -14,6 +14,7 @@ mod ownerless;
 mod pins;
 mod rules;
 mod series;
+pub(crate) mod subscribed;
 mod thinning;
 mod undelivered;
 mod unlogged;

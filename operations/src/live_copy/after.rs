@@ -20,7 +20,11 @@ const HINT: &str = "`souverain sync` runs it again, and shows its output; `souve
 
 /// Runs the command if all copies of a plan have a delivery or erasures for which it has not succeeded.
 pub(super) fn run(deliveries: &Deliveries<'_>, live: &LiveCopies, plan: &str) -> Result<(), Error> {
-    let Some((command, delivery)) = live.after.as_ref().zip(deliveries.wanted(plan)) else {
+    let Some(command) = &live.after else {
+        return Ok(());
+    };
+    let position = command.positions.get(plan).cloned().unwrap_or_default();
+    let Some(delivery) = deliveries.wanted(plan, &position) else {
         return Ok(());
     };
     let Deliveries {
@@ -31,7 +35,6 @@ pub(super) fn run(deliveries: &Deliveries<'_>, live: &LiveCopies, plan: &str) ->
         ..
     } = deliveries;
     let is_current = |position: &Position| position.is_at(delivery.seq, erasures);
-    let position = command.positions.get(plan).cloned().unwrap_or_default();
     let mut copies = live
         .copies
         .iter()

@@ -7,7 +7,7 @@ use connectors::{PLANNER, live::Stamp};
 use delivery::{
     History,
     history::Delivery,
-    live_copy::{LiveCopy, Version, erasures_digest},
+    live_copy::{LiveCopy, Position, Version, erasures_digest},
     periods::time,
     subscription::Subscription,
 };
@@ -65,9 +65,8 @@ impl<'a> Deliveries<'a> {
         })
     }
 
-    /// Returns the newest delivery of a plan that has lost no data, or that the tenant has accepted.
-    pub(super) fn wanted(&self, plan: &str) -> Option<&Delivery> {
-        let seq = *self.subscription.good.get(plan)?;
+    pub(super) fn wanted(&self, plan: &str, position: &Position) -> Option<&Delivery> {
+        let seq = position.wanted(self.subscription, plan)?;
         self.history.deliveries.iter().rfind(|one| one.seq == seq)
     }
 

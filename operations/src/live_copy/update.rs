@@ -151,7 +151,9 @@ impl<'a> Writer<'a> {
 
     fn follow(&mut self, reports: &mut Vec<Report>) -> Result<(), Error> {
         let target = self.target;
-        let Some(wanted) = target.deliveries.wanted(target.plan) else {
+        let position = target.copy.positions.get(target.plan);
+        let position = position.cloned().unwrap_or_default();
+        let Some(wanted) = target.deliveries.wanted(target.plan, &position) else {
             return Ok(());
         };
         let done = self

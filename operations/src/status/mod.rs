@@ -141,6 +141,7 @@ pub struct Report {
     pub free_bytes: u64,
     /// Most important problem, with a hint. `None` if all is well.
     pub problem: Option<Error>,
+    pub(crate) concerns: Vec<subscriptions::Concern>,
 }
 
 /// Reports each part as soon as it is read, so that a damaged file does not hide the parts before it.
@@ -186,8 +187,9 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             .iter()
             .for_each(|note| session.note(note));
     }
+    let mut concerns = Vec::new();
     let delivery_error = if options.plans.is_empty() {
-        let subscribed = subscriptions::report(session, &home, on_event)?;
+        let subscribed = subscriptions::report(session, &home, &mut concerns, on_event)?;
         subscribed.or(watched::report(home.path(), on_event).unwrap_or_else(Some))
     } else {
         None
@@ -223,6 +225,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             .or(fork_error)
             .or(held_error)
             .or(copy_error),
+        concerns,
     })
 }
 

@@ -1,9 +1,11 @@
 //! Says whether the deliveries of each subscription arrive as promised.
 
+use std::collections::BTreeSet;
+
 use delivery::{
     Fingerprint, live_copy,
     periods::{OpenPromise, time},
-    subscription::{self, Problem, ShortPromise},
+    subscription::{self, Problem, ShortPromise, Subscription},
 };
 use jiff::Timestamp;
 use serde::Serialize;
@@ -16,6 +18,9 @@ use crate::{
     subscribed_keys,
     text::Printable,
 };
+
+/// Number of tables and sources that one warning names.
+const NAMES_MAX: usize = 3;
 
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
@@ -53,15 +58,35 @@ pub struct Subscribed {
     pub mirrors: Vec<String>,
 }
 
+/// Warning that leaves `status` green, but that the tenant must see.
+#[derive(Debug)]
+pub(crate) struct Concern {
+    /// Stays the same while the numbers in the text change.
+    pub(crate) cause: String,
+    pub(crate) text: String,
+}
+
 /// Reports each subscription, and returns the first problem.
 pub(super) fn report(
     session: &Session,
     home: &Home,
+    concerns: &mut Vec<Concern>,
     on_event: OnEvent<'_>,
 ) -> Result<Option<Error>, Error> {
     let mut first = None;
     for subscription in subscription::list(home.path())? {
-        subscribed_keys::warn_of_identity(session, home, &subscription)?;
+        let mut remember = |code: &str, text: &str| {
+            let cause = format!("{code} {}", subscription.fingerprint);
+            let text = Printable(text).to_string();
+            concerns.push(Concern { cause, text });
+        };
+        let mut warn = |code: &'static str, text: &str| {
+            remember(code, text);
+            session.warn(code, Printable(text))
+        };
+        if let Some(text) = subscribed_keys::unusable_identity(session, home, &subscription) {
+            warn("identity-unusable", &text)?;
+        }
         let mut health = subscription.health(home.path())?;
         let copies = live_copy::health(home.path(), &subscription)?;
         health.problem = health
@@ -127,9 +152,9 @@ pub(super) fn report(
                 "this home lacks the newest delivery of the plan {plan} for {}; `souverain sync` asks again, and the operator can make a new one",
                 subscription.tenant
             );
-            session.warn("delivery-skipped", Printable(&text))?;
+            warn("delivery-skipped", &text)?;
         }
-        report_omissions(session, &subscription.tenant, &health.omissions)?;
+        report_omissions(session, &subscription.tenant, &health.omissions, &mut warn)?;
         let mut losses = Vec::from_iter(health.losses.iter().map(ToString::to_string));
         if losses.is_empty() && subscription.is_smaller() {
             losses.push("a source is gone, incomplete or much smaller".to_owned());
@@ -139,7 +164,11 @@ pub(super) fn report(
                 "in the newest delivery for {}, {loss}; `souverain sync --accept-smaller` accepts that",
                 subscription.tenant
             );
-            session.warn("delivery-smaller", Printable(&text))?;
+            warn("delivery-smaller", &text)?;
+        }
+        if let Some(text) = earlier_loss(&subscription) {
+            remember("earlier-loss", &text);
+            session.caution("earlier-loss", Printable(&text))?;
         }
         if !health.has_left && !subscription.keys.are_wrong() {
             subscribed_keys::warn(session, home, &subscription)?;
@@ -150,13 +179,41 @@ pub(super) fn report(
         .map(|Problem { what, hint }| Error::failed(Printable(&what)).with_hint(Printable(&hint))))
 }
 
-fn report_omissions(session: &Session, tenant: &str, all: &[Omitted]) -> Result<(), Error> {
+/// Describes the last loss that later deliveries hide.
+fn earlier_loss(subscription: &Subscription) -> Option<String> {
+    let root = &subscription.earlier_losses().last()?.root;
+    let (own, others): (Vec<_>, Vec<_>) = subscription
+        .earlier_losses()
+        .partition(|one| one.root == *root);
+    let mut names = Vec::from_iter(own.iter().map(|one| one.table.name.as_str()));
+    if names.len() > NAMES_MAX {
+        names.truncate(NAMES_MAX);
+        names.push("and more");
+    }
+    let mut text = format!(
+        "an earlier delivery for {} lost data of {}; {root} has that data, and stays until you accept the loss with `souverain sync --accept-smaller`",
+        subscription.tenant,
+        names.join(", ")
+    );
+    let others = BTreeSet::from_iter(others.iter().map(|one| &one.root)).len();
+    if others > 0 {
+        text = format!("{text}; deliveries that stay for other losses: {others}");
+    }
+    Some(text)
+}
+
+fn report_omissions(
+    session: &Session,
+    tenant: &str,
+    all: &[Omitted],
+    warn: &mut dyn FnMut(&'static str, &str) -> Result<(), Error>,
+) -> Result<(), Error> {
     let place = format!("in the newest delivery for {}", Printable(tenant));
     let (losses, others): (Vec<_>, Vec<_>) = all.iter().partition(|one| omissions::is_loss(one));
     for text in omissions::summarize(losses) {
-        session.warn(
+        warn(
             "delivery-incomplete",
-            format!("{place}, {text}; ask the operator"),
+            &format!("{place}, {text}; ask the operator"),
         )?;
     }
     if let Some(first) = omissions::summarize(others).first() {

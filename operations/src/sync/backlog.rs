@@ -15,12 +15,8 @@ use delivery::{
 use snapshot::catalog::{self, circumstances, delivered};
 use store::Store;
 
-use super::{
-    late::{SHRUNK, has_shrunk},
-    receive::Receiver,
-    retention, sizes,
-};
-use crate::{Error, further_keys::FurtherKeys, omissions};
+use super::{receive::Receiver, retention, sizes};
+use crate::{Error, further_keys::FurtherKeys, omissions, text::Printable};
 
 /// Deliveries that have come before their turn, by the indexes of their entries.
 #[derive(Default)]
@@ -108,7 +104,9 @@ impl Receiver<'_, '_> {
     ) -> Result<bool, Error> {
         let root = &delivery.root;
         let gaps = self.describe(store, delivery, Some(good))?;
-        if gaps.is_some() {
+        // One that was missed is compared with its neighbours instead.
+        let was_passed = !self.subscription.mirrors.missed.contains(&delivery.seq);
+        if gaps.is_some() && was_passed {
             self.spare_tables(history, delivery, good)?;
         }
         let series = self.subscription.series(delivery);
@@ -127,15 +125,35 @@ impl Receiver<'_, '_> {
         circumstances::set_lacks_data(store, root, lacks_data)?;
         store.commit()?;
         // Files that came and went while the node was away show only here.
-        if let Some(newest) = listed.iter().find(|one| one.root == good.root)
-            && has_shrunk(newest, own)
-        {
-            self.spare_source(delivery, own, good, SHRUNK)?;
-        }
-        if gaps.is_some() && self.subscription.mirrors.missed.contains(&delivery.seq) {
-            self.spare_around(store, history, delivery, &listed)?;
+        if was_passed && let Some(newest) = listed.iter().find(|one| one.root == good.root) {
+            for name in sizes::halved(&sizes::of(own), &sizes::of(newest)) {
+                let text = format!(
+                    "in the delivery {}, the source {name} is gone, or has less than half of its size in {root}; that one stays until you run `souverain sync --accept-smaller`",
+                    good.root
+                );
+                if self.subscription.spare_source(delivery, name) {
+                    self.session.warn("delivery-smaller", Printable(&text))?;
+                }
+            }
         }
         Ok(gaps.is_some())
+    }
+
+    fn spare_tables(
+        &mut self,
+        history: &History,
+        passed: &Delivery,
+        good: &Delivery,
+    ) -> Result<(), Error> {
+        let home = self.home.path();
+        for loss in self.subscription.spare_late(home, history, passed, good)? {
+            let text = format!(
+                "an older delivery has come late, and shows that by {}, {loss}; the last one before that stays until you run `souverain sync --accept-smaller`",
+                good.root
+            );
+            self.session.warn("delivery-smaller", Printable(&text))?;
+        }
+        Ok(())
     }
 
     /// Returns true if the server has made a frequent delivery since the node last asked for the log.
@@ -195,7 +213,7 @@ impl Receiver<'_, '_> {
     }
 }
 
-pub(super) fn loses(later: &Contents, earlier: &Contents) -> bool {
+fn loses(later: &Contents, earlier: &Contents) -> bool {
     let mut missing = later
         .omissions
         .iter()

@@ -1,125 +1,336 @@
-//! Spares the last delivery before a loss, if deliveries arrive out of turn.
+//! Judges the neighbours of a delivery that was missed as if all had come in order.
 
-use delivery::{History, Table, fetch, format::contents::Loss, history::Delivery};
-use snapshot::catalog::{ListedSnapshot, delivered};
+use std::{collections::BTreeSet, iter, mem};
+
+use delivery::{
+    Contents, History,
+    format::contents::Shrinkage,
+    history::Delivery,
+    subscription::{Sizes, Spared, kept_contents},
+};
+use snapshot::catalog::{self, ListedSnapshot, circumstances};
 use store::Store;
 
 use super::{
-    backlog::loses,
     receive::{Receiver, gaps_of},
+    sizes,
 };
 use crate::{Error, further_keys::FurtherKeys, text::Printable};
 
-pub(super) const SHRUNK: &str = "a source is gone, or has less than half of its size in";
-const INCOMPLETE: &str = "the export lacks data that it had in";
+/// What the home knows of a delivery that has arrived, even if the rules have forgotten it.
+#[derive(Clone)]
+struct Known<'a> {
+    delivery: &'a Delivery,
+    contents: Contents,
+    /// `None` if it is forgotten.
+    is_good: Option<bool>,
+    /// Those of the next delivery that has any, unless `has_own_sizes`.
+    sizes: Sizes,
+    has_own_sizes: bool,
+}
+
+/// The deliveries of one plan.
+struct Series<'a> {
+    store: Store,
+    history: &'a History,
+    listed: Vec<ListedSnapshot>,
+}
+
+/// A loss between two deliveries.
+struct Finding {
+    /// The earlier delivery, and the table or source.
+    root: String,
+    name: String,
+    text: String,
+}
 
 impl Receiver<'_, '_> {
-    /// Compares a missed delivery with its neighbours in the home. A loss between them does not show in the newest one, if new data has come since.
-    pub(super) fn spare_around(
-        &mut self,
-        store: &Store,
-        history: &History,
-        late: &Delivery,
-        listed: &[ListedSnapshot],
-    ) -> Result<(), Error> {
-        if let Some(next) = self
-            .subscription
-            .arrived_after(self.home.path(), history, late)?
-        {
-            self.spare_tables(history, late, next)?;
-        }
-        let held = history
-            .deliveries
-            .iter()
-            .filter(|one| one.plan == late.plan);
-        let held =
-            held.filter_map(|one| Some((one, listed.iter().find(|own| own.root == one.root)?)));
-        let held = Vec::from_iter(held);
-        for pair in held.windows(2) {
-            let [(earlier, old), (later, new)] = *pair else {
-                continue;
-            };
-            if earlier.seq != late.seq && later.seq != late.seq {
-                continue;
-            }
-            let has_lost_rows = self.spare_tables(history, earlier, later)?;
-            if has_shrunk(new, old) {
-                self.spare_source(earlier, old, later, SHRUNK)?;
-            } else if !has_lost_rows && self.has_new_gaps(store, earlier, later) {
-                self.spare_source(earlier, old, later, INCOMPLETE)?;
+    /// Keeps the sizes of the deliveries after a gap, because the rules can forget them before the gap is filled.
+    pub(super) fn remember_sizes(&mut self, history: &History) -> Result<(), Error> {
+        let after_gaps = self.subscription.after_gaps(history);
+        let kept = &mut self.subscription.mirrors.sizes_after_gaps;
+        kept.retain(|seq, _| after_gaps.iter().any(|one| one.seq == *seq));
+        if after_gaps.len() > kept.len() {
+            let listed = catalog::listed(&self.session.open_store_to_read("sync")?)?;
+            for one in after_gaps {
+                let own = || find(&listed, one).map_or_else(Vec::new, sizes::of);
+                kept.entry(one.seq).or_insert_with(own);
             }
         }
         Ok(())
     }
 
-    /// Returns true if the earlier delivery now stays until the tenant consents.
-    pub(super) fn spare_tables(
-        &mut self,
-        history: &History,
-        earlier: &Delivery,
-        later: &Delivery,
-    ) -> Result<bool, Error> {
-        let home = self.home.path();
-        for loss in self
-            .subscription
-            .spare_late(home, history, earlier, later)?
-        {
-            let text = format!(
-                "an older delivery has come late, and shows that by {}, {loss}; the last one before that stays until you run `souverain sync --accept-smaller`",
-                later.root
-            );
-            self.session.warn("delivery-smaller", Printable(&text))?;
-        }
-        let root = earlier.root.to_string();
-        let mut spared = self.subscription.spared.iter();
-        Ok(spared.any(|one| one.needs_consent && one.root == root))
+    /// Spares the last delivery before each loss around a late one, and warns of the losses that are new.
+    pub(super) fn fit_in(&mut self, history: &History, late: &Delivery) -> Result<(), Error> {
+        let store = self.session.open_store_to_write("sync")?;
+        let listed = catalog::listed(&store)?;
+        let series = &Series {
+            store,
+            history,
+            listed,
+        };
+        let mut reported = self.subscription.spared.clone();
+        reported.retain(|one| one.needs_consent);
+        // From here on, it is no gap.
+        self.subscription.mirrors.missed.remove(&late.seq);
+        let judged = self.judge_around(series, late);
+        self.subscription.mirrors.missed.insert(late.seq);
+        let (findings, replaced) = judged?;
+        series.store.commit()?;
+        self.report(&late.plan, &findings, &reported, &replaced)
     }
 
-    /// `what` describes the later delivery, and ends before the name of the earlier one.
-    pub(super) fn spare_source(
+    /// Returns the losses, and the reasons for which the last good delivery was spared while the late one was missing.
+    fn judge_around<'a>(
         &mut self,
-        earlier: &Delivery,
-        listed: &ListedSnapshot,
-        later: &Delivery,
-        what: &str,
+        series: &Series<'a>,
+        late: &'a Delivery,
+    ) -> Result<(Vec<Finding>, Vec<Spared>), Error> {
+        let held = |one: &&Delivery| find(&series.listed, one).is_some();
+        let subscription = &*self.subscription;
+        let earlier = iter::successors(Some(late), |one| subscription.before(series.history, one));
+        let earlier = earlier.skip(1).take_while(held);
+        let mut earlier = earlier
+            .filter(|_| !subscription.has_accepted(late))
+            .peekable();
+        let last = earlier.peek().copied();
+        let good =
+            earlier.find(|one| find(&series.listed, one).is_some_and(ListedSnapshot::is_good));
+        let mut findings = Vec::new();
+        if let Some(good) = good {
+            let root = good.root.to_string();
+            let (replaced, others) = mem::take(&mut self.subscription.spared)
+                .into_iter()
+                .partition(|one| one.root == root);
+            self.subscription.spared = others;
+            self.judge_after(series, self.know(series, good)?, late, &mut findings)?;
+            return Ok((findings, replaced));
+        }
+        let own = self.know(series, late)?;
+        if let Some(last) = last {
+            self.spare_between(series, &self.know(series, last)?, &own, &mut findings)?;
+        }
+        if own.is_good == Some(true) {
+            self.judge_after(series, own, late, &mut findings)?;
+        } else if let Some(next) = self.next(series, &own)? {
+            self.spare_between(series, &own, &next, &mut findings)?;
+        }
+        Ok((findings, Vec::new()))
+    }
+
+    /// Compares each later delivery with the last good one, up to the first after the `late` one that was good before and still is.
+    fn judge_after<'a>(
+        &mut self,
+        series: &Series<'a>,
+        mut good: Known<'a>,
+        late: &Delivery,
+        findings: &mut Vec<Finding>,
     ) -> Result<(), Error> {
-        let name = listed.record.sources.join(", ");
-        let text = format!(
-            "in the delivery {}, {what} {} ({name}); that one stays until you run `souverain sync --accept-smaller`",
-            later.root, earlier.root
-        );
-        let table = Table {
-            name,
-            rows: u64::MAX,
-        };
-        let count = self.subscription.spared.len();
+        let plan = &good.delivery.plan;
+        let mut last = good.clone();
+        let mut shrunk = Vec::new();
+        while let Some(next) = self.next(series, &last)? {
+            let Shrinkage { lost, routine } = next.contents.compare(&good.contents);
+            let halved = self.halved(series, &good, &next);
+            let is_accepted = self.subscription.accepted.get(plan) == Some(&next.delivery.seq);
+            // Without its sizes, nothing shows that the cause of its first verdict is gone.
+            let is_unknown = next.is_good == Some(false) && !next.has_own_sizes;
+            let is_incomplete = self.has_new_gaps(&series.store, good.delivery, next.delivery)?;
+            let lacks_data = !lost.is_empty() || !halved.is_empty() || is_incomplete || is_unknown;
+            if good.is_good.is_some() {
+                self.subscription.spare_for(good.delivery, &lost);
+                let found = lost
+                    .iter()
+                    .map(|loss| (loss.table.name.clone(), loss.to_string()));
+                let found = found.chain(halved.iter().map(|name| (name.clone(), halving(name))));
+                findings.extend(found.map(|(name, what)| finding(&good, &next, name, &what)));
+            }
+            shrunk.extend(halved);
+            let follows_loss = last.delivery.seq > good.delivery.seq;
+            if follows_loss && lacks_data {
+                self.spare_between(series, &last, &next, findings)?;
+            }
+            let is_good = !lacks_data || is_accepted;
+            if next.is_good.is_some() {
+                circumstances::set_lacks_data(&series.store, &next.delivery.root, !is_good)?;
+            }
+            if is_good {
+                if good.is_good.is_some() {
+                    if follows_loss || lacks_data {
+                        self.end_loss(series, &good, &next, &shrunk);
+                    }
+                    self.subscription.spare_routine(good.delivery, &routine);
+                }
+                shrunk.clear();
+                let is_settled = self.subscription.good.get(plan) >= Some(&next.delivery.seq)
+                    && next.is_good != Some(false)
+                    && next.delivery.seq > late.seq;
+                if is_settled {
+                    return Ok(());
+                }
+                good = next.clone();
+            }
+            last = next;
+        }
         self.subscription
-            .spare_for(earlier, &[Loss { table, rows: None }]);
-        if self.subscription.spared.len() == count {
+            .good
+            .insert(plan.clone(), good.delivery.seq);
+        Ok(())
+    }
+
+    /// Keeps the last good delivery only for what the next good one has not brought back.
+    fn end_loss(
+        &mut self,
+        series: &Series<'_>,
+        good: &Known<'_>,
+        next: &Known<'_>,
+        shrunk: &[String],
+    ) {
+        // After a gap, nothing tells a repair from new data.
+        let is_next = !self.subscription.follows_gap(series.history, next.delivery);
+        if is_next {
+            self.subscription
+                .release_repaired(good.delivery, &next.contents);
+        }
+        let mut smaller = sizes::below_nine_tenths(&good.sizes, &next.sizes);
+        if !is_next || !next.has_own_sizes {
+            smaller.extend_from_slice(shrunk);
+        }
+        for name in smaller {
+            self.subscription.spare_source(good.delivery, name);
+        }
+    }
+
+    /// Spares a delivery that was not good for what the next one lacks. A second loss can follow before the tenant has seen the first.
+    fn spare_between(
+        &mut self,
+        series: &Series<'_>,
+        earlier: &Known<'_>,
+        later: &Known<'_>,
+        findings: &mut Vec<Finding>,
+    ) -> Result<(), Error> {
+        if earlier.is_good.is_none() {
             return Ok(());
         }
-        self.session.warn("delivery-smaller", Printable(&text))
+        let home = self.home.path();
+        self.subscription
+            .spare_between(home, series.history, earlier.delivery, later.delivery)?;
+        for loss in later.contents.compare(&earlier.contents).lost {
+            findings.push(finding(
+                earlier,
+                later,
+                loss.table.name.clone(),
+                &loss.to_string(),
+            ));
+        }
+        for name in self.halved(series, earlier, later) {
+            findings.push(finding(earlier, later, name.clone(), &halving(&name)));
+            self.subscription.spare_source(earlier.delivery, name);
+        }
+        Ok(())
+    }
+
+    /// Warns once for each table or source, unless the tenant knows of its loss.
+    fn report(
+        &self,
+        plan: &str,
+        findings: &[Finding],
+        reported: &[Spared],
+        replaced: &[Spared],
+    ) -> Result<(), Error> {
+        let subscription = &self.subscription;
+        let newest = subscription.received.get(plan).map(|one| &one.seq);
+        let is_waiting = subscription.good.get(plan) < newest;
+        let mut seen = BTreeSet::new();
+        for Finding { root, name, text } in findings {
+            let is_it = |one: &Spared| one.root == *root && one.table.name == *name;
+            if reported.iter().any(is_it)
+                || replaced
+                    .iter()
+                    .any(|one| one.needs_consent && one.table.name == *name)
+                || !seen.insert((root, name))
+            {
+                continue;
+            }
+            let text = if is_waiting || subscription.spared.iter().any(|one| one.root == *root) {
+                format!("{text}; {root} stays until you run `souverain sync --accept-smaller`")
+            } else {
+                format!("{text}; a later delivery is as large again")
+            };
+            self.session.warn("delivery-smaller", Printable(&text))?;
+        }
+        Ok(())
+    }
+
+    fn know<'a>(&self, series: &Series<'a>, delivery: &'a Delivery) -> Result<Known<'a>, Error> {
+        let sizes_of = |one: &Delivery| {
+            let kept = self.subscription.mirrors.sizes_after_gaps.get(&one.seq);
+            let sizes = find(&series.listed, one).map(sizes::of);
+            sizes.or(kept.cloned()).filter(|sizes| !sizes.is_empty())
+        };
+        let all = series.history.deliveries.iter();
+        let mut later = all.filter(|one| one.plan == delivery.plan && one.seq >= delivery.seq);
+        Ok(Known {
+            delivery,
+            contents: kept_contents(self.home.path(), &delivery.contents)?.unwrap_or_default(),
+            is_good: find(&series.listed, delivery).map(ListedSnapshot::is_good),
+            sizes: later.find_map(sizes_of).unwrap_or_default(),
+            has_own_sizes: sizes_of(delivery).is_some(),
+        })
+    }
+
+    fn next<'a>(&self, series: &Series<'a>, after: &Known<'_>) -> Result<Option<Known<'a>>, Error> {
+        let home = self.home.path();
+        let next = self
+            .subscription
+            .arrived_after(home, series.history, after.delivery)?;
+        next.map(|next| self.know(series, next)).transpose()
+    }
+
+    /// Returns the sources that have lost half of their size, and not only by routine losses.
+    fn halved(&self, series: &Series<'_>, earlier: &Known<'_>, later: &Known<'_>) -> Vec<String> {
+        let mut halved = sizes::halved(&earlier.sizes, &later.sizes);
+        let roots = [&earlier.delivery.root, &later.delivery.root];
+        let routine = later.contents.compare(&earlier.contents).routine;
+        if !halved.is_empty() && self.is_routine(&series.store, roots, &halved, &routine) {
+            halved.clear();
+        }
+        halved
     }
 
     /// Returns true if the operator says that the later delivery lacks something which the earlier one has.
-    fn has_new_gaps(&self, store: &Store, earlier: &Delivery, later: &Delivery) -> bool {
-        let contents =
-            |one: &Delivery| fetch::contents(self.client, self.home.path(), &one.contents).ok();
+    fn has_new_gaps(
+        &self,
+        store: &Store,
+        earlier: &Delivery,
+        later: &Delivery,
+    ) -> Result<bool, Error> {
         let keys = FurtherKeys::of(self.subscription).load_ready(self.home);
         let gaps = |one: &Delivery| {
             let open = snapshot::open::open(store, &one.root, keys.as_ref()?, None).ok()?;
             Some(gaps_of(&open.manifest))
         };
-        contents(later)
-            .zip(contents(earlier))
-            .is_some_and(|(new, old)| loses(&new, &old))
-            || gaps(later)
-                .zip(gaps(earlier))
-                .is_some_and(|(new, old)| new.iter().any(|gap| !old.contains(gap)))
+        let new = gaps(later).filter(|new| !new.is_empty());
+        let has_new = new.is_some_and(|new| {
+            gaps(earlier).is_none_or(|old| new.iter().any(|gap| !old.contains(gap)))
+        });
+        Ok(has_new || self.lacks_further_files(store, earlier, later)?)
     }
 }
 
-/// Returns false if the later one came while the home had no key, so that its sizes are unknown.
-pub(super) fn has_shrunk(later: &ListedSnapshot, earlier: &ListedSnapshot) -> bool {
-    delivered::sizes(later).next().is_some() && delivered::has_shrunk(later, earlier)
+fn find<'a>(listed: &'a [ListedSnapshot], delivery: &Delivery) -> Option<&'a ListedSnapshot> {
+    listed.iter().find(|one| one.root == delivery.root)
+}
+
+fn halving(source: &str) -> String {
+    format!("the source {source} is gone, or has less than half of its size")
+}
+
+fn finding(earlier: &Known<'_>, later: &Known<'_>, name: String, what: &str) -> Finding {
+    let root = earlier.delivery.root.to_string();
+    let text = format!(
+        "an older delivery has come late, and shows that by {}, {what}",
+        later.delivery.root
+    );
+    Finding { root, name, text }
 }

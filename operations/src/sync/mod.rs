@@ -33,8 +33,10 @@ use self::{
 };
 pub use self::{live::keep_copies_current, notice::notify_of_problem};
 use crate::{
-    Error, Session, followed_rounds, forget, live_copy, shown_keys::Turn, subscribe,
-    subscribed_keys, text::as_text,
+    Error, Session, followed_rounds, forget, live_copy,
+    shown_keys::Turn,
+    subscribe, subscribed_keys,
+    text::{Printable, as_text},
 };
 
 /// Delays between the attempts of [`keep_up`] to reach a server.
@@ -50,7 +52,7 @@ pub struct Options {
     /// Name or fingerprint of the subscription [default: all]
     #[arg(value_name = "NAME")]
     pub name: Option<String>,
-    /// Accept that the newest deliveries have fewer tables, rows or files, so that they can replace older ones
+    /// Accept that deliveries have lost tables, rows or files, or are missing, so that the newest can replace older ones
     #[arg(long)]
     pub accept_smaller: bool,
 }
@@ -231,24 +233,29 @@ fn accept_newest(
     if !subscription.reload(home.path())? {
         return Ok(());
     }
-    let (was_smaller, store) = (
-        subscription.is_smaller(),
-        session.open_store_to_write("sync")?,
-    );
-    for (plan, newest) in &subscription.received {
+    let history = subscription.history(home.path())?;
+    let accepted = [
+        (subscription.is_smaller(), "the smaller delivery"),
+        (
+            subscription.earlier_losses().next().is_some(),
+            "the earlier losses",
+        ),
+        (
+            !subscription.before_gaps(&history).is_empty(),
+            "the gaps between the deliveries",
+        ),
+    ];
+    let store = session.open_store_to_write("sync")?;
+    for newest in subscription.received.values() {
         if let Ok(root) = newest.root.parse() {
             catalog::circumstances::set_lacks_data(&store, &root, false)?;
         }
-        subscription.good.insert(plan.clone(), newest.seq);
     }
     store.commit()?;
-    subscription.spared.clear();
+    subscription.accept_newest();
     subscription.save(home.path())?;
-    if was_smaller {
-        session.note(format!(
-            "accepted the smaller delivery for {}",
-            subscription.tenant
-        ));
+    for (_, what) in accepted.into_iter().filter(|(applies, _)| *applies) {
+        session.note(format!("accepted {what} for {}", subscription.tenant));
     }
     Ok(())
 }
@@ -318,8 +325,10 @@ fn once(
     if subscription.is_pending && !subscription.mirrors.places.is_empty() {
         done = done.map_err(|error| error.with_more_hints(subscribe::PENDING_AT_MIRROR));
     }
-    if caller == Caller::Command || subscription.received != before.received {
-        subscribed_keys::warn_of_identity(session, home, subscription)?;
+    if (caller == Caller::Command || subscription.received != before.received)
+        && let Some(text) = subscribed_keys::unusable_identity(session, home, subscription)
+    {
+        session.warn("identity-unusable", Printable(&text))?;
     }
     let tenant = &subscription.tenant;
     let what = if is_complete && done.is_err() {

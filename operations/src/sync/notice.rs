@@ -13,16 +13,38 @@ const REPEAT: Duration = Duration::from_secs(12 * 3600);
 const LEN_MAX: usize = 250;
 
 /// Shows a notice if `status` would fail, and then returns that error. A server that is away for less than its promise gives none.
+///
+/// A warning of lost data or of a useless identity also gives a notice, but no error.
 pub fn notify_of_problem(session: &Session) -> Result<(), Error> {
     let report = status::run(session, &status::Options::default(), &mut |_| Ok(()));
+    let concerns = report.and_then(|report| report.problem.map_or(Ok(report.concerns), Err));
+    match concerns.as_deref() {
+        Err(problem) => {
+            let text = Printable(problem.message()).to_string();
+            show(session, &text, &text)?;
+        }
+        Ok([only]) => show(session, &only.cause, &only.text)?,
+        Ok(all @ [first, ..]) => {
+            let causes = String::from_iter(all.iter().map(|one| one.cause.as_str()));
+            let text = format!(
+                "`souverain status` has {} warnings; the first: {}",
+                all.len(),
+                first.text
+            );
+            show(session, &causes, &text)?;
+        }
+        Ok([]) => {
+            let _may_be_missing = memory(session).map(fs::remove_file);
+        }
+    }
+    concerns.map(drop)
+}
+
+/// Shows nothing if the last notice is recent, and had the same cause.
+fn show(session: &Session, cause: &str, text: &str) -> Result<(), Error> {
     let memory = memory(session);
-    let Some(problem) = report.map_or_else(Some, |report| report.problem) else {
-        let _may_be_missing = memory.map(fs::remove_file);
-        return Ok(());
-    };
-    let text = Printable(problem.message()).to_string();
     // The file names no tenant.
-    let digest = blake3::hash(text.as_bytes()).to_string();
+    let digest = blake3::hash(cause.as_bytes()).to_string();
     let remembered = memory
         .as_ref()
         .and_then(|path| fs::read_to_string(path).ok());
@@ -41,7 +63,7 @@ pub fn notify_of_problem(session: &Session) -> Result<(), Error> {
             (Ok(()), None) => {}
         }
     }
-    Err(problem)
+    Ok(())
 }
 
 /// Returns the file with the last notice. It is outside the home, which may be the thing that is damaged.

@@ -43,7 +43,18 @@ impl Receiver<'_, '_> {
         let Some(good) = self.subscription.good_before(history, delivery) else {
             return Ok(false);
         };
-        let before = self.omissions(store, good)?;
+        self.lacks_further_files(store, good, delivery)
+    }
+
+    /// Returns true if the later delivery lacks a file that the earlier one can have.
+    pub(super) fn lacks_further_files(
+        &self,
+        store: &Store,
+        earlier: &Delivery,
+        later: &Delivery,
+    ) -> Result<bool, Error> {
+        let all = self.omissions(store, later)?;
+        let before = self.omissions(store, earlier)?;
         let mut files = all.iter().filter(|one| one.kind == OmittedKind::Files);
         Ok(files.any(|now| !before.iter().any(|before| were_missing(now, before))))
     }

@@ -119,7 +119,10 @@ impl Receiver<'_, '_> {
         // First, so that no restore of a new delivery lacks them.
         self.receive_erasures(history)?;
         let from = handled.max(self.subscription.mirrors.wanted_from());
-        let deliveries = self.receive_all(history, from)?;
+        let received = self.receive_all(history, from);
+        let remembered = self.remember_sizes(history);
+        let deliveries = received?;
+        remembered?;
         if let Some((_, digest)) = history.left.filter(is_new) {
             let statement = &fetch::file(self.client, home, &digest)
                 .map_err(|error| self.client.attribute(error))?;
@@ -288,6 +291,11 @@ impl Receiver<'_, '_> {
             );
             return session.warn("delivery-unreadable", text).map(|()| false);
         }
+        if self.subscription.mirrors.missed.contains(&delivery.seq)
+            && self.subscription.is_passed(delivery)
+        {
+            self.fit_in(history, delivery)?;
+        }
         session.account(home).settle_log()?;
         let is_it = |subject: &[Cid]| subject.contains(&delivery.entry);
         let logged = tlog::pick_newest(home, &Action::RECEIVE, |entry| {
@@ -358,11 +366,16 @@ impl Receiver<'_, '_> {
             smaller.clear();
         }
         store.commit()?;
-        if let Some(good) = good.filter(|_| !lacks_data && smaller.is_empty())
-            && let Some(name) =
-                super::sizes::still_smaller(&catalog::listed(&store)?, &good.root, root)
-        {
-            self.subscription.spare_for_source(good, name);
+        if let Some(good) = good.filter(|_| !lacks_data && smaller.is_empty()) {
+            let listed = catalog::listed(&store)?;
+            // The missing deliveries could show that the source has not come back at once.
+            let last = self.subscription.before(history, delivery);
+            let last = last.filter(|_| self.subscription.follows_gap(history, delivery));
+            let smaller = sizes::still_smaller(&listed, &good.root, root)
+                .or_else(|| sizes::still_smaller(&listed, &good.root, &last?.root));
+            if let Some(name) = smaller {
+                self.subscription.spare_for_source(good, name);
+            }
         }
         drop(store);
         if let Some(good) = good {
@@ -452,7 +465,7 @@ impl Receiver<'_, '_> {
     }
 
     /// Returns true if the schema and routine losses explain why some sources have shrunk from one delivery to another.
-    fn is_routine(
+    pub(super) fn is_routine(
         &self,
         store: &Store,
         roots: [&Cid; 2],

@@ -2,16 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use cid::Cid;
-use delivery::{History, live_copy::LiveCopies, subscription::Subscription};
-use snapshot::{catalog, clock::now_ms, home::Home};
+use delivery::{History, subscription::Subscription};
+use snapshot::{catalog, home::Home};
 
 use super::{Event, OnEvent};
 use crate::{
     Error, Session,
     forget::{self, Thinning},
     settings,
-    text::Printable,
 };
 
 /// Returns true if [`forget()`] has work. Frequent deliveries wait until there are several.
@@ -44,27 +42,10 @@ pub(super) fn forget(
         .iter()
         .map(|one| subscription.series(one));
     options.series = Some(Vec::from_iter(BTreeSet::from_iter(series)));
-    let mut spare = |root: &str, what: String| {
-        options
-            .spared
-            .extend(root.parse::<Cid>().ok().map(|root| (root, what)))
-    };
-    for spared in &subscription.spared {
-        spare(
-            &spared.root,
-            format!("the former data of {}", Printable(&spared.table.name)),
-        );
-    }
-    for delivery in subscription.before_gaps(history, now_ms()) {
-        let what = "those before a missing delivery".to_owned();
-        spare(&delivery.root.to_string(), what);
-    }
-    let live = LiveCopies::read(home.path(), subscription)?;
-    for root in BTreeSet::from_iter(live.held().map(|held| &held.root)) {
-        spare(root, "a live copy".to_owned());
-    }
+    options.spared = forget::subscribed::spared(home.path(), subscription, history)?;
     let has_surplus = options.thinning.as_ref().is_some_and(Thinning::has_surplus);
-    if !subscription.keep.is_empty() || (subscription.thins && has_surplus) {
+    let has_rules = !subscription.keep.is_empty() || (subscription.thins && has_surplus);
+    if has_rules {
         options.spare_ownerless(session, history)?;
         forget::run(session, &options, &mut |event| {
             on_event(Event::Forget(event))
@@ -76,6 +57,18 @@ pub(super) fn forget(
         ))?;
     }
     let store = session.open_store_to_read("sync")?;
+    let before_gaps = subscription.before_gaps(history);
+    if has_rules && !before_gaps.is_empty() {
+        let mut held = catalog::listed(&store)?;
+        held.retain(|own| before_gaps.iter().any(|one| one.root == own.root));
+        if !held.is_empty() {
+            session.note(format!(
+                "deliveries for {} that stay because the next one is missing and could show a loss: {}; after `souverain sync --accept-smaller`, the next delivery can replace them",
+                subscription.tenant,
+                held.len()
+            ));
+        }
+    }
     if history.has_frequent() {
         subscription.abridge(home.path(), &store)?;
     }

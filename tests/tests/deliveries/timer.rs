@@ -92,6 +92,37 @@ fn command_of_the_timer_gets_deliveries_and_shows_a_notice_twice_a_day_while_one
 }
 
 #[test]
+fn timer_shows_a_notice_for_lost_rows_and_a_foreign_identity_but_does_not_fail() {
+    let service = Service::start();
+    let tenant = invited(&service, "acme --id 1");
+    now(&tenant, "subscribe ticket").succeeded();
+    let night = |sql: &str| {
+        service.operator.sqlite("app.db", sql);
+        service.deliver();
+    };
+    let notice = || {
+        tenant.write("notify-send", "");
+        now(&tenant, "sync --notify").succeeded();
+        tenant.read("notify-send")
+    };
+    let add = "INSERT INTO notes (tenant_id, text) SELECT 1, 'awl' FROM generate_series(1, 40)";
+    night(&format!("{add}; {add}"));
+    assert_eq!(notice(), "");
+    night("DELETE FROM notes WHERE tenant_id = 1");
+    assert!(notice().contains("the table notes"));
+    assert_eq!(notice(), "");
+    night(&format!("{add}; {add}"));
+    assert!(notice().contains("lost data of notes"));
+    now(&tenant, "sync --accept-smaller").succeeded();
+    assert_eq!(notice(), "");
+
+    let foreign = Sandbox::new().read("home/identity.txt");
+    tenant.write("home/identity.txt", foreign);
+    assert!(notice().contains("opens no delivery"));
+    assert_eq!(notice(), "");
+}
+
+#[test]
 fn dry_runs_change_nothing_and_the_last_cancel_removes_the_timer() {
     let service = Service::start();
     let tenant = invited(&service, "acme --id 1");

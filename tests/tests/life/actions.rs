@@ -75,6 +75,7 @@ impl Life {
             Event::KilledServer => self.kill_server(),
             Event::LostServer => self.lose_server(),
             Event::Mirror => self.use_mirror(chosen),
+            Event::GapAtMirror => self.bridge_gap(chosen),
         }
         self.expect_calm(0);
     }

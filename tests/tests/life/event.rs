@@ -62,6 +62,8 @@ events! {
     /// The homes of the server and of all tenants are gone, and come back from the bucket.
     LostServer,
     Mirror,
+    /// The bucket lacks the one delivery that shows a loss of orders, and has it again later.
+    GapAtMirror,
 }
 
 impl Event {

@@ -1,11 +1,17 @@
-//! The machine of a tenant: its replacement, and its timer.
+//! The machine of a tenant: its replacement, its timer, and a new one at a mirror.
+
+use snapshot::home::Home;
 
 use super::{
     Life,
     invariants::{list, restore},
     live_copies,
+    model::Node,
     world::SERVER,
 };
+
+/// More than a routine loss.
+const ORDERS_LOST: usize = 20;
 
 impl Life {
     /// The old key comes with the ticket, or only after the operator has confirmed the new one.
@@ -60,6 +66,67 @@ impl Life {
                 &node.home,
                 &format!("forget {} --all --yes", kept.join(" ")),
             );
+        }
+        self.expect_health();
+    }
+
+    pub(super) fn bridge_gap(&mut self, position: usize) {
+        self.wake_nodes();
+        (0..ORDERS_LOST).for_each(|_| self.model.give(position, "order"));
+        self.healthy_day();
+        let customer = self.model.customers[position].clone();
+        let node = &customer.nodes[0];
+        let before = node.held.clone().expect("it had a healthy night");
+        let is_order = |name: &String| name.starts_with("order-");
+        let orders = customer.data.iter().filter(|name| is_order(name)).count();
+        let data = &mut self.model.customers[position].data;
+        data.retain(|name| !is_order(name));
+        self.pass(24);
+        self.world.ok(SERVER, "run nightly --accept-smaller");
+        self.world.run(&node.home, "sync");
+        let emptied = list(&self.world, node).pop().expect("a delivery");
+        // With the orders of two days, one is missing. More would count as a repair.
+        (3..orders).for_each(|_| self.model.give(position, "order"));
+        self.pass(24);
+        self.world.ok(SERVER, "run nightly");
+
+        let hosted = self.world.disk.outside().join("tenants");
+        let hosted = Home::open(&hosted.join(&customer.name)).expect("opens");
+        let key = format!("{}/snapshots/{emptied}.json", hosted.peer_id());
+        let record = self.world.at_holder("GET", &key, b"");
+        self.world.stop();
+        self.world.at_holder("DELETE", &key, b"");
+        let new = Node {
+            home: self.model.new_name("node"),
+            ..Node::default()
+        };
+        let mirror = format!("{} {}", self.world.holder, self.world.bucket_options());
+        let identity = format!("{}/identity.txt", node.home);
+        let line = format!("subscribe --from {mirror} -i {identity} --keep-last 1");
+        self.world.ok(&new.home, &line);
+        self.world.ok(&new.home, "sync");
+        assert!(!list(&self.world, &new).contains(&emptied), "no gap");
+        assert_eq!(
+            restore(&self.world, &new.home, &before.cid),
+            before.data,
+            "held stays held: before a gap"
+        );
+
+        self.world.at_holder("PUT", &key, &record);
+        self.world.ok(&new.home, "sync");
+        let status = self.world.run(&new.home, "status");
+        assert!(
+            status.stderr.contains("lost data of orders"),
+            "green means arrived: the late delivery shows a loss"
+        );
+        assert_eq!(
+            restore(&self.world, &new.home, &before.cid),
+            before.data,
+            "held stays held: before a loss"
+        );
+        self.world.start(1);
+        for node in &customer.nodes {
+            self.world.run(&node.home, "sync --accept-smaller");
         }
         self.expect_health();
     }

@@ -117,6 +117,14 @@ impl World {
         self.ok(SERVER, &format!("copy add vault {} {options}", self.holder));
     }
 
+    /// Sends a request for an object of the holder, which must succeed. Returns the answer.
+    pub(super) fn at_holder(&self, method: &str, key: &str, body: &[u8]) -> Vec<u8> {
+        let path = format!("{}/{key}", self.holder.trim_start_matches("s3:/"));
+        let (status, answer) = self.buckets.request(method, &path, &[], body);
+        assert!(status < 300, "{method} {path}: {status}");
+        answer
+    }
+
     pub(super) fn bucket_options(&self) -> String {
         let endpoint = self.proxy.endpoint();
         let file = self.buckets.credentials();

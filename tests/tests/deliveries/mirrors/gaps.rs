@@ -177,21 +177,150 @@ fn late_delivery_is_compared_with_one_that_the_rules_have_forgotten() {
 }
 
 #[test]
-fn rules_wait_a_week_for_a_missing_delivery_that_can_show_a_loss() {
+fn rules_wait_for_a_missing_delivery_until_it_comes_or_the_tenant_accepts_the_gap() {
     let empty = "DELETE FROM notes WHERE tenant_id = 1".to_owned();
     let world = start_with(&[add("awl", 60), empty, add("bit", 50)]);
     let cids = world.deliveries();
     world.put_back(&cids[0]);
     let from = format!("{} --keep-last 1", world.path("partial"));
-    let [early, late] = ["+6d", "+8d"].map(|time| {
+    let [patient, other] = ["+8d", "+400d"].map(|time| {
         let (home, joined) = join(&world.acme, &from);
         joined.succeeded();
-        home.run_at(time, &["sync"]).succeeded();
+        home.run_at(time, &["sync"])
+            .exited(0, "could show a loss: 1");
+        run(&home, "forget --keep-last 1 --yes").succeeded();
+        assert_eq!(home.snapshot_cids(), [&*cids[0], &cids[2]]);
         home
     });
-    assert_eq!(late.snapshot_cids(), [&*cids[2]]);
+    run(&other, "sync --accept-smaller").exited(0, "accepted the gaps");
+    run(&other, "forget --keep-last 1 --yes").succeeded();
+    assert_eq!(other.snapshot_cids(), [&*cids[2]]);
 
-    run(&early, &format!("subscribe --from {}", world.path("vault"))).succeeded();
-    run(&early, "sync").exited(0, "the table notes has shrunk");
-    assert_eq!(early.snapshot_cids(), [&*cids[0], &cids[2]]);
+    world.put_back(&cids[1]);
+    run(&patient, "sync").exited(0, "the table notes has shrunk");
+    run(&patient, "forget --keep-last 1 --yes").succeeded();
+    assert_eq!(patient.snapshot_cids(), [&*cids[0], &cids[2]]);
+    run(&patient, "status").exited(0, "lost data of notes");
+    run(&patient, "sync --accept-smaller").exited(0, "accepted the earlier losses");
+    assert!(!run(&patient, "status").stderr.contains("Warning"));
+}
+
+#[test]
+fn status_warns_and_live_copies_wait_if_a_late_delivery_shows_a_loss_in_the_newest() {
+    let empty = "DELETE FROM notes WHERE tenant_id = 1".to_owned();
+    let world = start_with(&[add("awl", 60), add("adze", 1), empty]);
+    let [partial, vault] = ["partial", "vault"].map(|name| world.path(name));
+    let into = "--into sqlite:live.db";
+    let (at_once, joined) = join(&world.acme, &format!("{partial} --from {vault} {into}"));
+    joined.succeeded();
+    let (later, joined) = join(&world.acme, &format!("{partial} {into}"));
+    joined.succeeded();
+    run(&later, "sync").succeeded();
+    run(&later, &format!("subscribe --from {vault}")).succeeded();
+
+    // A copy that has already taken the newest delivery does not go back.
+    for (home, rows) in [(at_once, 63), (later, 0)] {
+        let count = || {
+            let live = rusqlite::Connection::open(home.path("live.db")).expect("opens");
+            live.query_row("SELECT count(*) FROM notes", (), |row| row.get(0))
+        };
+        run(&home, "sync").exited(1, "waits, because the newest delivery may lack data");
+        run(&home, "status").exited(1, "in the newest delivery for acme, the table notes");
+        assert_eq!(count(), Ok(rows));
+        run(&home, "sync --accept-smaller").succeeded();
+        assert!(!run(&home, "status").succeeded().stderr.contains("Warning"));
+        assert_eq!(count(), Ok(0));
+    }
+}
+
+#[test]
+fn late_delivery_between_a_good_and_a_smaller_one_decides_what_was_lost() {
+    let keep = |count: u32| {
+        format!(
+            "DELETE FROM notes WHERE tenant_id = 1 AND id NOT IN (SELECT id FROM notes WHERE tenant_id = 1 LIMIT {count})"
+        )
+    };
+    let ballast = "UPDATE customers SET last_name = hex(randomblob(5000))";
+    let first = format!("{ballast}; {}", add("awl", 98));
+    for (second, is_lost) in [(keep(60), false), (add("adze", 1), true)] {
+        let world = start_with(&[first.clone(), second, keep(40)]);
+        let cids = world.deliveries();
+        world.put_back(&cids[0]);
+        let (home, joined) = join(
+            &world.acme,
+            &format!("{} --keep-last 1", world.path("partial")),
+        );
+        joined.succeeded();
+        run(&home, "sync").exited(0, "the table notes has shrunk");
+        world.put_back(&cids[1]);
+        run(&home, "sync").succeeded();
+        let status = run(&home, "status").succeeded().stderr;
+        assert_eq!(status.contains("in the newest"), is_lost, "{status}");
+
+        let operator = &world.service.operator;
+        operator.sqlite("app.db", &add("bit", 20));
+        run(operator, "run mirrored").succeeded();
+        run(&home, &format!("subscribe --from {}", world.path("vault"))).succeeded();
+        assert_eq!(sync(&home).len(), 1);
+        assert_eq!(home.snapshot_cids().contains(&cids[1]), is_lost);
+    }
+}
+
+/// Returns the nights whose deliveries a home keeps, and whether `status` warns.
+fn outcome(home: &Sandbox, cids: &[String]) -> (Vec<usize>, bool) {
+    let held = home.snapshot_cids();
+    let kept = (0..cids.len()).filter(|night| held.contains(&cids[*night]));
+    let status = run(home, "status").succeeded();
+    (kept.collect(), status.stderr.contains("Warning"))
+}
+
+#[test]
+fn each_order_of_arrival_keeps_and_warns_of_the_same() {
+    let rows = |count: u32| {
+        format!(
+            "DELETE FROM notes WHERE tenant_id = 1; {}",
+            add("awl", count)
+        )
+    };
+    let size = |kib: u32| format!("UPDATE customers SET last_name = hex(randomblob({kib} * 512))");
+    let lives = [
+        ([146, 120, 95, 75, 60, 48].map(rows), vec![]),
+        ([146, 146, 13, 13, 146, 146].map(rows), vec![]),
+        ([40, 146, 13, 50, 100, 150].map(rows), vec![1]),
+        ([40, 146, 146, 13, 13, 13].map(rows), vec![2]),
+        ([146, 120, 95, 75, 60, 48].map(size), vec![]),
+        ([146, 146, 13, 13, 146, 146].map(size), vec![]),
+        ([40, 146, 13, 50, 100, 150].map(size), vec![1]),
+        ([40, 146, 146, 13, 13, 13].map(size), vec![2]),
+    ];
+    for (life, (mut nights, before_loss)) in lives.into_iter().enumerate() {
+        // So that rows alone do not change the size.
+        nights[0] = format!("{}; {}", size(40), nights[0]);
+        let world = start_with(&nights);
+        let cids = world.deliveries();
+        let [partial, vault] = ["partial", "vault"].map(|name| world.path(name));
+        let mut in_order = None;
+        for late in [&[][..], &[1], &[2], &[1, 2, 3, 4], &[0, 1, 2]] {
+            for (night, cid) in cids.iter().enumerate() {
+                world.put_back(cid);
+                if late.contains(&night) {
+                    fs::remove_file(world.record("partial", cid)).expect("deletes");
+                }
+            }
+            let (home, joined) = join(&world.acme, &format!("{partial} --keep-last 1"));
+            joined.succeeded();
+            sync(&home);
+            run(&home, &format!("subscribe --from {vault}")).succeeded();
+            assert_eq!(sync(&home).len(), late.len());
+            let (kept, warns) = outcome(&home, &cids);
+            let context = format!("life {life} with {late:?} late keeps {kept:?}");
+            assert_eq!(warns, !before_loss.is_empty(), "{context}");
+            assert!(
+                before_loss.iter().all(|one| kept.contains(one)),
+                "{context}"
+            );
+            let in_order = in_order.get_or_insert_with(|| kept.clone());
+            assert!(kept.iter().all(|one| in_order.contains(one)), "{context}");
+        }
+    }
 }

@@ -1,0 +1,46 @@
+//! The deliveries that a subscriber keeps, whatever the rules say.
+
+use std::{collections::BTreeSet, path::Path};
+
+use cid::Cid;
+use delivery::{
+    History,
+    live_copy::LiveCopies,
+    subscription::{self, Subscription},
+};
+
+use crate::{Error, text::Printable};
+
+/// Returns each with the data of which it is the newest. Later erasures and repairs need those that live copies have.
+pub(crate) fn spared(
+    home: &Path,
+    subscription: &Subscription,
+    history: &History,
+) -> Result<Vec<(Cid, String)>, Error> {
+    let mut all = Vec::new();
+    let mut spare = |root: &str, what: String| {
+        all.extend(root.parse().ok().map(|root: Cid| (root, what)));
+    };
+    for spared in &subscription.spared {
+        let what = format!("the former data of {}", Printable(&spared.table.name));
+        spare(&spared.root, what);
+    }
+    for delivery in subscription.before_gaps(history) {
+        let what = "those before a missing delivery".to_owned();
+        spare(&delivery.root.to_string(), what);
+    }
+    let live = LiveCopies::read(home, subscription)?;
+    for root in BTreeSet::from_iter(live.held().map(|held| &held.root)) {
+        spare(root, "a live copy".to_owned());
+    }
+    Ok(all)
+}
+
+/// Returns what all subscriptions of a home have [`spared`].
+pub(super) fn all_spared(home: &Path) -> Result<Vec<(Cid, String)>, Error> {
+    let mut all = Vec::new();
+    for one in subscription::list(home)? {
+        all.extend(spared(home, &one, &one.history(home)?)?);
+    }
+    Ok(all)
+}
