@@ -1,4 +1,4 @@
-//! Judges the neighbours of a delivery that was missed as if all had come in order.
+//! Compares deliveries with their neighbours. Those around one that was missed are judged anew, as if all had come in order.
 
 use std::{collections::BTreeSet, iter, mem};
 
@@ -17,6 +17,9 @@ use super::{
 };
 use crate::{Error, further_keys::FurtherKeys, text::Printable};
 
+/// A source that has less in a delivery which was not good is taken for the remains of the first loss.
+const SECOND_LOSS_BYTES_MIN: u64 = 16 << 10;
+
 /// What the home knows of a delivery that has arrived, even if the rules have forgotten it.
 #[derive(Clone)]
 struct Known<'a> {
@@ -29,9 +32,9 @@ struct Known<'a> {
     has_own_sizes: bool,
 }
 
-/// The deliveries of one plan.
+/// The deliveries of a subscription, and the snapshots that the home has.
 struct Series<'a> {
-    store: Store,
+    store: &'a Store,
     history: &'a History,
     listed: Vec<ListedSnapshot>,
 }
@@ -42,6 +45,22 @@ struct Finding {
     root: String,
     name: String,
     text: String,
+}
+
+impl<'a> Series<'a> {
+    fn read(store: &'a Store, history: &'a History) -> Result<Self, Error> {
+        Ok(Self {
+            store,
+            history,
+            listed: catalog::listed(store)?,
+        })
+    }
+}
+
+impl Finding {
+    fn is_kept_by(&self, spared: &Spared) -> bool {
+        spared.root == self.root && spared.table.name == self.name
+    }
 }
 
 impl Receiver<'_, '_> {
@@ -60,15 +79,33 @@ impl Receiver<'_, '_> {
         Ok(())
     }
 
+    /// Spares a delivery that was not good for what the next one lacks, if they have come in order.
+    pub(super) fn spare_second_loss(
+        &mut self,
+        store: &Store,
+        history: &History,
+        earlier: &Delivery,
+        later: &Delivery,
+    ) -> Result<(), Error> {
+        let series = &Series::read(store, history)?;
+        let known = self.subscription.spared.clone();
+        let mut findings = Vec::new();
+        let earlier = self.know(series, earlier)?;
+        self.spare_between(series, &earlier, &self.know(series, later)?, &mut findings)?;
+        for one in findings {
+            let is_it = |spared: &Spared| one.is_kept_by(spared);
+            if !known.iter().any(is_it) && self.subscription.spared.iter().any(is_it) {
+                let text = format!("{}; {} stays too", one.text, one.root);
+                self.session.warn("delivery-smaller", Printable(&text))?;
+            }
+        }
+        Ok(())
+    }
+
     /// Spares the last delivery before each loss around a late one, and warns of the losses that are new.
     pub(super) fn fit_in(&mut self, history: &History, late: &Delivery) -> Result<(), Error> {
         let store = self.session.open_store_to_write("sync")?;
-        let listed = catalog::listed(&store)?;
-        let series = &Series {
-            store,
-            history,
-            listed,
-        };
+        let series = &Series::read(&store, history)?;
         let mut reported = self.subscription.spared.clone();
         reported.retain(|one| one.needs_consent);
         // From here on, it is no gap.
@@ -135,7 +172,7 @@ impl Receiver<'_, '_> {
             let is_accepted = self.subscription.accepted.get(plan) == Some(&next.delivery.seq);
             // Without its sizes, nothing shows that the cause of its first verdict is gone.
             let is_unknown = next.is_good == Some(false) && !next.has_own_sizes;
-            let is_incomplete = self.has_new_gaps(&series.store, good.delivery, next.delivery)?;
+            let is_incomplete = self.has_new_gaps(series.store, good.delivery, next.delivery)?;
             let lacks_data = !lost.is_empty() || !halved.is_empty() || is_incomplete || is_unknown;
             if good.is_good.is_some() {
                 self.subscription.spare_for(good.delivery, &lost);
@@ -147,12 +184,12 @@ impl Receiver<'_, '_> {
             }
             shrunk.extend(halved);
             let follows_loss = last.delivery.seq > good.delivery.seq;
-            if follows_loss && lacks_data {
+            if follows_loss {
                 self.spare_between(series, &last, &next, findings)?;
             }
             let is_good = !lacks_data || is_accepted;
             if next.is_good.is_some() {
-                circumstances::set_lacks_data(&series.store, &next.delivery.root, !is_good)?;
+                circumstances::set_lacks_data(series.store, &next.delivery.root, !is_good)?;
             }
             if is_good {
                 if good.is_good.is_some() {
@@ -223,7 +260,9 @@ impl Receiver<'_, '_> {
                 &loss.to_string(),
             ));
         }
-        for name in self.halved(series, earlier, later) {
+        let mut halved = self.halved(series, earlier, later);
+        halved.retain(|name| sizes::size(&earlier.sizes, name) >= Some(SECOND_LOSS_BYTES_MIN));
+        for name in halved {
             findings.push(finding(earlier, later, name.clone(), &halving(&name)));
             self.subscription.spare_source(earlier.delivery, name);
         }
@@ -242,9 +281,9 @@ impl Receiver<'_, '_> {
         let newest = subscription.received.get(plan).map(|one| &one.seq);
         let is_waiting = subscription.good.get(plan) < newest;
         let mut seen = BTreeSet::new();
-        for Finding { root, name, text } in findings {
-            let is_it = |one: &Spared| one.root == *root && one.table.name == *name;
-            if reported.iter().any(is_it)
+        for finding in findings {
+            let Finding { root, name, text } = finding;
+            if reported.iter().any(|one| finding.is_kept_by(one))
                 || replaced
                     .iter()
                     .any(|one| one.needs_consent && one.table.name == *name)
@@ -253,10 +292,13 @@ impl Receiver<'_, '_> {
                 continue;
             }
             let text = if is_waiting || subscription.spared.iter().any(|one| one.root == *root) {
-                format!("{text}; {root} stays until you run `souverain sync --accept-smaller`")
+                format!(
+                    "{text}; the last one before that stays until you run `souverain sync --accept-smaller`"
+                )
             } else {
                 format!("{text}; a later delivery is as large again")
             };
+            let text = format!("an older delivery has come late, and shows that {text}");
             self.session.warn("delivery-smaller", Printable(&text))?;
         }
         Ok(())
@@ -292,7 +334,7 @@ impl Receiver<'_, '_> {
         let mut halved = sizes::halved(&earlier.sizes, &later.sizes);
         let roots = [&earlier.delivery.root, &later.delivery.root];
         let routine = later.contents.compare(&earlier.contents).routine;
-        if !halved.is_empty() && self.is_routine(&series.store, roots, &halved, &routine) {
+        if !halved.is_empty() && self.is_routine(series.store, roots, &halved, &routine) {
             halved.clear();
         }
         halved
@@ -328,9 +370,6 @@ fn halving(source: &str) -> String {
 
 fn finding(earlier: &Known<'_>, later: &Known<'_>, name: String, what: &str) -> Finding {
     let root = earlier.delivery.root.to_string();
-    let text = format!(
-        "an older delivery has come late, and shows that by {}, {what}",
-        later.delivery.root
-    );
+    let text = format!("by the delivery {}, {what}", later.delivery.root);
     Finding { root, name, text }
 }

@@ -377,7 +377,6 @@ impl Receiver<'_, '_> {
                 self.subscription.spare_for_source(good, name);
             }
         }
-        drop(store);
         if let Some(good) = good {
             self.subscription.spare_for(good, &losses);
             // A second loss can follow before the tenant has seen the first.
@@ -385,10 +384,10 @@ impl Receiver<'_, '_> {
                 && (good.seq + 1..delivery.seq).contains(&last.seq)
                 && let Some(last) = history.deliveries.iter().rfind(|one| one.seq == last.seq)
             {
-                self.subscription
-                    .spare_between(home.path(), history, last, delivery)?;
+                self.spare_second_loss(&store, history, last, delivery)?;
             }
         }
+        drop(store);
         for loss in &losses {
             let text = format!("in the delivery {root}, {loss}");
             session.warn("delivery-smaller", Printable(&text))?;

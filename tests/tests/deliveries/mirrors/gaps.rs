@@ -292,6 +292,19 @@ fn each_order_of_arrival_keeps_and_warns_of_the_same() {
         ([146, 146, 13, 13, 146, 146].map(size), vec![]),
         ([40, 146, 13, 50, 100, 150].map(size), vec![1]),
         ([40, 146, 146, 13, 13, 13].map(size), vec![2]),
+        // The restore of an old state brings the rows back, and takes the newest data away.
+        (
+            [
+                (146, 40),
+                (146, 40),
+                (13, 146),
+                (146, 40),
+                (146, 40),
+                (146, 40),
+            ]
+            .map(|(count, kib)| format!("{}; {}", rows(count), size(kib))),
+            vec![2],
+        ),
     ];
     for (life, (mut nights, before_loss)) in lives.into_iter().enumerate() {
         // So that rows alone do not change the size.
