@@ -32,7 +32,7 @@ from environment import clear_server_variables
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BIN = os.path.join(ROOT, "target", "dist")
-KUBO = os.path.join(ROOT, "target", "tools", "kubo-0.43.0", "ipfs")
+KUBO = os.path.join(ROOT, "target", "tools", "go-programs", "kubo", "ipfs")
 HELIA = os.path.join(ROOT, "target", "tools", "helia")
 IROH = os.path.join(ROOT, "target", "iroh", "release", "souverain-bench-iroh")
 PROVIDERS = 3
