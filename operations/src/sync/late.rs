@@ -20,14 +20,14 @@ use crate::{Error, further_keys::FurtherKeys, text::Printable};
 /// A source that has less in a delivery which was not good is taken for the remains of the first loss.
 const SECOND_LOSS_BYTES_MIN: u64 = 16 << 10;
 
-/// What the home knows of a delivery that has arrived, even if the rules have forgotten it.
+/// Summary of a delivery that has arrived, even if the rules have forgotten it.
 #[derive(Clone)]
 struct Known<'a> {
     delivery: &'a Delivery,
     contents: Contents,
     /// `None` if it is forgotten.
     is_good: Option<bool>,
-    /// Those of the next delivery that has any, unless `has_own_sizes`.
+    /// Sizes of its sources. Without `has_own_sizes`, they are from the next delivery that has any.
     sizes: Sizes,
     has_own_sizes: bool,
 }
