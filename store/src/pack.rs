@@ -336,6 +336,13 @@ impl PackFiles {
         Ok(bytes)
     }
 
+    /// Lets the next read open a pack anew. Returns false if it was not open.
+    pub(crate) fn close(&self, number: u32) -> bool {
+        let mut open = self.open.lock().expect("no panic while it is held");
+        let place = open.iter().position(|(own, _)| *own == number);
+        place.and_then(|place| open.remove(place)).is_some()
+    }
+
     fn file(&self, number: u32) -> Result<Arc<File>, StoreError> {
         let mut open = self.open.lock().expect("no panic while it is held");
         if let Some(place) = open.iter().position(|(n, _)| *n == number) {

@@ -39,6 +39,19 @@ pub struct Store {
     writer: Option<SharedWriter>,
 }
 
+/// Bytes of a stored block.
+struct Found {
+    bytes: Vec<u8>,
+    /// `None` if the block has no checksum.
+    is_sound: Option<bool>,
+}
+
+impl Found {
+    fn is_damaged(&self) -> bool {
+        self.is_sound == Some(false)
+    }
+}
+
 impl Store {
     /// Opens the store in `home` for writing, and creates it if it is missing. Waits while other processes write.
     /// Processes that wait for this one show `purpose` to their users.
@@ -268,12 +281,7 @@ impl Store {
     /// Returns a stored block, without checking it against its CID. Notes damage for [`Store::mark_damage`].
     pub fn get(&self, cid: &Cid) -> Result<Option<UnverifiedBlock>, StoreError> {
         let found = self.read(cid, |size| vec![0; size])?;
-        if let Some((location, bytes)) = &found
-            && location.checksum.is_some_and(|sum| sum != checksum(bytes))
-        {
-            self.note_damage(cid);
-        }
-        Ok(found.map(|(_, bytes)| UnverifiedBlock { cid: *cid, bytes }))
+        Ok(found.map(|Found { bytes, .. }| UnverifiedBlock { cid: *cid, bytes }))
     }
 
     /// Returns the bytes of a stored block, after comparing them with their checksum.
@@ -292,14 +300,10 @@ impl Store {
         cid: &Cid,
         buffer: impl FnOnce(usize) -> Vec<u8>,
     ) -> Result<Option<Vec<u8>>, StoreError> {
-        let Some((location, bytes)) = self.read(cid, buffer)? else {
+        let Some(Found { bytes, is_sound }) = self.read(cid, buffer)? else {
             return Ok(None);
         };
-        let is_sound = match location.checksum {
-            Some(expected) => checksum(&bytes) == expected,
-            None => check(cid, &bytes).is_ok(),
-        };
-        if !is_sound {
+        if !is_sound.unwrap_or_else(|| check(cid, &bytes).is_ok()) {
             self.note_damage(cid);
             return Err(StoreError::DamagedBlock { cid: *cid });
         }
@@ -421,16 +425,20 @@ impl Store {
         Ok(())
     }
 
-    /// Reads the bytes of a block, and returns them with their location.
+    /// Reads the bytes of a block, and notes damage.
     fn read(
         &self,
         cid: &Cid,
         buffer: impl FnOnce(usize) -> Vec<u8>,
-    ) -> Result<Option<(Location, Vec<u8>)>, StoreError> {
+    ) -> Result<Option<Found>, StoreError> {
         let Some(mut location) = self.locate(cid)? else {
             return Ok(None);
         };
-        let mut read = self.read_at(&location, buffer);
+        let mut read = self.find_at(&location, buffer);
+        // The file that is open can belong to a store that has been moved away since.
+        if read.as_ref().map_or(true, Found::is_damaged) && self.files.close(location.pack) {
+            read = self.find_at(&location, |size| vec![0; size]);
+        }
         // A prune in another process may have moved the block since it was located.
         while let Err(StoreError::Damaged { .. } | StoreError::Io { .. }) = read {
             match self.locate(cid)? {
@@ -438,12 +446,22 @@ impl Store {
                 Some(found) if found == location => break,
                 Some(found) => location = found,
             }
-            read = self.read_at(&location, |size| vec![0; size]);
+            read = self.find_at(&location, |size| vec![0; size]);
         }
-        if read.as_ref().is_err_and(StoreError::is_decay) {
+        if (read.as_ref()).map_or_else(StoreError::is_decay, Found::is_damaged) {
             self.note_damage(cid);
         }
-        Ok(Some((location, read?)))
+        read.map(Some)
+    }
+
+    fn find_at(
+        &self,
+        location: &Location,
+        buffer: impl FnOnce(usize) -> Vec<u8>,
+    ) -> Result<Found, StoreError> {
+        let bytes = self.read_at(location, buffer)?;
+        let is_sound = location.checksum.map(|sum| sum == checksum(&bytes));
+        Ok(Found { bytes, is_sound })
     }
 
     pub(crate) fn read_at(

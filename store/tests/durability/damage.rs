@@ -1,6 +1,10 @@
 //! The store refuses states that no crash can cause, and never repairs them.
 
-use std::{fs::OpenOptions, os::unix::fs::FileExt, path::Path};
+use std::{
+    fs::{self, OpenOptions},
+    os::unix::fs::FileExt,
+    path::Path,
+};
 
 use souverain_store::{Store, StoreError, Table};
 
@@ -34,6 +38,30 @@ fn refused(home: &Path) -> String {
 
 fn pack(home: &Path) -> std::path::PathBuf {
     home.join("packs/00000000.car")
+}
+
+#[test]
+fn reader_does_not_take_the_packs_of_a_replaced_store_for_damage() {
+    for is_truncated in [false, true] {
+        let home = filled();
+        let reader = Store::open_read(home.path(), "test").unwrap();
+        let get = |seed| reader.get_checked(block(seed, 10_000).cid(), |_| Vec::new());
+        assert!(get(0).unwrap().is_some());
+        if is_truncated {
+            fs::write(pack(home.path()), "").unwrap();
+        }
+        // The reader gives up the index for a writer, and keeps its pack open.
+        drop(Store::open(home.path(), "test"));
+        let aside = tempfile::tempdir().unwrap();
+        for part in ["packs", "index", "head"] {
+            fs::rename(home.path().join(part), aside.path().join(part)).unwrap();
+        }
+        let writer = Store::open(home.path(), "test").unwrap();
+        writer.put(block(7, 10_000)).unwrap();
+        writer.commit().unwrap();
+        assert!(get(7).unwrap().is_some());
+        assert!(!Store::has_seen_damage(home.path()));
+    }
 }
 
 #[test]
