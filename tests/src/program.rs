@@ -296,6 +296,13 @@ pub fn noise(seed: u64, len: usize) -> Vec<u8> {
     out
 }
 
+/// Replaces the word `DB` in a command. A peer id or a temporary path can contain these letters too.
+#[must_use]
+pub fn fill_in_database(command: &str, database: &str) -> String {
+    let words = command.split_whitespace();
+    Vec::from_iter(words.map(|word| if word == "DB" { database } else { word })).join(" ")
+}
+
 /// Prints a note to the output of the test.
 #[expect(
     clippy::print_stderr,

@@ -3,7 +3,7 @@
 use std::{fs, os::unix::fs::symlink};
 
 use souverain_tests::{
-    program::{CommandOutput, Sandbox, tree},
+    program::{CommandOutput, Sandbox, fill_in_database, tree},
     running::RunningAgent,
 };
 
@@ -58,7 +58,7 @@ impl Operator {
     }
 
     fn run(&self, command: &str) -> CommandOutput {
-        let command = command.replace("DB", &self.database.with_prefix());
+        let command = fill_in_database(command, &self.database.with_prefix());
         self.home.run(&Vec::from_iter(command.split_whitespace()))
     }
 

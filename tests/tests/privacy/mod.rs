@@ -13,7 +13,7 @@ mod tenant;
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use souverain_tests::program::{CommandOutput, Sandbox};
+use souverain_tests::program::{CommandOutput, Sandbox, fill_in_database};
 
 use crate::postgres::SERVER;
 
@@ -42,7 +42,7 @@ impl Service {
 
     /// Runs a command whose arguments have no spaces. `DB` stands for the database.
     fn run(&self, command: &str) -> CommandOutput {
-        run(&self.sandbox, &command.replace("DB", &self.url))
+        run(&self.sandbox, &fill_in_database(command, &self.url))
     }
 
     fn ok(&self, command: &str) -> String {

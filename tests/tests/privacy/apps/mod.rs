@@ -19,7 +19,7 @@ use std::{
 use serde_json::Value;
 use souverain_tests::{
     child,
-    program::{CommandOutput, Sandbox, tree},
+    program::{CommandOutput, Sandbox, fill_in_database, tree},
     python,
 };
 
@@ -132,7 +132,7 @@ struct Deployment {
 impl Deployment {
     /// Runs a command whose arguments have no spaces. `DB` stands for the database.
     fn run(&self, command: &str) -> CommandOutput {
-        run(&self.sandbox, &command.replace("DB", &self.url))
+        run(&self.sandbox, &fill_in_database(command, &self.url))
     }
 
     fn ok(&self, command: &str) -> String {
