@@ -12,8 +12,10 @@ use crate::{
     history::Delivery,
 };
 
-/// Number of deliveries after a gap whose sizes a home remembers. They tell a repair from new data.
+/// Number of deliveries after a gap whose sizes a home remembers. They can show a loss of files.
 const AFTER_GAP_MAX: usize = 30;
+/// Number of tables and sources that one warning names.
+const NAMES_MAX: usize = 3;
 
 /// Last delivery before a loss of rows. Retention keeps it, because row counts cannot prove that the rows were unimportant, or are back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +26,30 @@ pub struct Spared {
     /// True if the loss was not routine, so that new rows do not make up for it.
     #[serde(default)]
     pub needs_consent: bool,
+}
+
+impl Spared {
+    /// Returns true if `table` names a whole source.
+    #[must_use]
+    pub fn is_for_source(&self) -> bool {
+        self.table.rows == u64::MAX
+    }
+
+    /// Returns true if a later delivery has as many rows again. They can be others.
+    #[must_use]
+    pub fn is_refilled_in(&self, later: &Contents) -> bool {
+        self.is_for_source() || rows_of(later, &self.table) >= self.table.rows
+    }
+
+    /// Lists the first few tables and sources for a warning.
+    pub fn names<'a>(all: impl IntoIterator<Item = &'a Self>) -> String {
+        let mut names = Vec::from_iter(all.into_iter().map(|one| one.table.name.as_str()));
+        if names.len() > NAMES_MAX {
+            names.truncate(NAMES_MAX);
+            names.push("and more");
+        }
+        names.join(", ")
+    }
 }
 
 impl Subscription {
@@ -66,14 +92,6 @@ impl Subscription {
                 && one.plan == delivery.plan
                 && !self.mirrors.missed.contains(&one.seq)
         })
-    }
-
-    /// Returns true if the delivery of the same plan before this one was missed.
-    #[must_use]
-    pub fn follows_gap(&self, history: &History, delivery: &Delivery) -> bool {
-        let is_earlier = |one: &&Delivery| one.seq < delivery.seq && one.plan == delivery.plan;
-        let before = history.deliveries.iter().rfind(is_earlier);
-        before.is_some_and(|one| self.mirrors.missed.contains(&one.seq))
     }
 
     /// Returns the first deliveries of its plan after each gap, and after those for an earlier key.
@@ -220,15 +238,11 @@ impl Subscription {
         }
     }
 
-    /// Spares the last good delivery for a source that has only partly grown back, if a delivery since then has lacked data.
-    pub fn spare_for_source(&mut self, good: &Delivery, name: String) {
-        if self
-            .received
-            .get(&good.plan)
-            .is_some_and(|newest| newest.seq > good.seq)
-        {
-            self.spare_source(good, name);
-        }
+    /// Returns true if a delivery has arrived since the last `good` one, and so has lacked data.
+    #[must_use]
+    pub fn has_received_after(&self, good: &Delivery) -> bool {
+        let newest = self.received.get(&good.plan);
+        newest.is_some_and(|newest| newest.seq > good.seq)
     }
 
     /// Spares a delivery for a source until the tenant consents. Returns false if it was spared for that before.
@@ -258,16 +272,6 @@ impl Subscription {
         }
     }
 
-    /// Stops sparing the last good delivery for the tables that are whole again in the next good one.
-    ///
-    /// A repair brings all rows back at once. A table that fills by and by has other rows.
-    pub fn release_repaired(&mut self, good: &Delivery, next: &Contents) {
-        let root = good.root.to_string();
-        self.spared.retain(|one| {
-            one.root != root || !one.needs_consent || rows_of(next, &one.table) < one.table.rows
-        });
-    }
-
     /// Sets the baseline for later deliveries. For each table with a routine loss, spares one earlier
     /// delivery until the table has filled again.
     pub fn set_good(
@@ -284,9 +288,6 @@ impl Subscription {
                 || rows_of(contents, &one.table) <= one.table.rows / 2
         });
         if let Some(good) = self.good_before(history, delivery) {
-            if !self.follows_gap(history, delivery) {
-                self.release_repaired(good, contents);
-            }
             self.spare_routine(good, routine);
         }
         self.good.insert(plan.clone(), delivery.seq);
@@ -306,6 +307,12 @@ impl Subscription {
     pub fn has_accepted(&self, delivery: &Delivery) -> bool {
         let accepted = self.accepted.get(&delivery.plan);
         accepted.is_some_and(|seq| *seq > delivery.seq)
+    }
+
+    /// Returns the losses for which a delivery stays until the tenant consents.
+    pub fn losses_after(&self, root: &Cid) -> impl Iterator<Item = &Spared> {
+        let root = root.to_string();
+        (self.spared.iter()).filter(move |one| one.needs_consent && one.root == root)
     }
 
     /// Returns the losses that wait for the tenant's consent, although the newest delivery of their plan is good.

@@ -1,5 +1,6 @@
 //! Compares two snapshots: their streams, files and rows.
 
+pub(crate) mod remains;
 mod rows;
 
 use cid::Cid;

@@ -40,6 +40,8 @@ pub(super) struct RowCounter<'a> {
     /// Open databases, by side and source.
     databases: HashMap<(usize, u32), StoredDatabase<'a>>,
     schemas: HashMap<(usize, u32), Option<Schema>>,
+    /// True if it does not name the columns that it leaves out.
+    pub(super) is_quiet: bool,
 }
 
 /// Columns with placeholders. Those for tokens are new in each export, so that an old delivery opens no copy of a later one.
@@ -61,6 +63,7 @@ impl<'a> RowCounter<'a> {
             snapshots,
             databases: HashMap::new(),
             schemas: HashMap::new(),
+            is_quiet: false,
         }
     }
 
@@ -79,16 +82,15 @@ impl<'a> RowCounter<'a> {
             .union(&withheld.in_some_rows)
             .map(String::as_str)
             .collect();
-        if !names.is_empty() {
+        if !names.is_empty() && !self.is_quiet {
             let columns = format!("{} ({})", streams[0].meta.name, names.join(", "));
             self.session.note(format!(
                 "placeholders are not compared in {}",
                 Printable(&columns)
             ));
-        } else if tables
-            .iter()
-            .all(|table| table.snapshot.erased_rows(table.stream) == 0)
-        {
+        }
+        let is_whole = |table: &Table<'_>| table.snapshot.erased_rows(table.stream) == 0;
+        if names.is_empty() && tables.iter().all(is_whole) {
             return Ok(diff_rows(self.blocks, tables, &self.session.progress)?);
         }
         let rows = streams.iter().filter_map(|stream| stream.meta.rows).max();
@@ -124,7 +126,7 @@ impl<'a> RowCounter<'a> {
     }
 
     /// Returns the name that records of omissions have for a table. All its partitions have the same.
-    fn recorded_name(&mut self, side: usize, stream: &Stream) -> Result<String, Error> {
+    pub(super) fn recorded_name(&mut self, side: usize, stream: &Stream) -> Result<String, Error> {
         let meta = &stream.meta;
         let schema = match self.schemas.remove(&(side, meta.source)) {
             Some(known) => known,

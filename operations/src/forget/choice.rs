@@ -169,6 +169,7 @@ impl Options {
                 ));
             }
         }
+        subscribed::warn_of_losses(session, &roots)?;
         let decisions = roots.into_iter().map(|root| {
             let listed = snapshots.iter().find(|listed| listed.root == root);
             Decision::new(root, listed, Vec::new(), labels)

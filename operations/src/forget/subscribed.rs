@@ -6,10 +6,10 @@ use cid::Cid;
 use delivery::{
     History,
     live_copy::LiveCopies,
-    subscription::{self, Subscription},
+    subscription::{self, Spared, Subscription},
 };
 
-use crate::{Error, text::Printable};
+use crate::{Error, Session, text::Printable};
 
 /// Returns each with the data of which it is the newest. Later erasures and repairs need those that live copies have.
 pub(crate) fn spared(
@@ -43,4 +43,19 @@ pub(super) fn all_spared(home: &Path) -> Result<Vec<(Cid, String)>, Error> {
         all.extend(spared(home, &one, &one.history(home)?)?);
     }
     Ok(all)
+}
+
+/// Warns of the deliveries that the user has named, and that are the last ones before a loss.
+pub(super) fn warn_of_losses(session: &Session, roots: &BTreeSet<Cid>) -> Result<(), Error> {
+    // A damaged subscription must not keep the user from freeing space.
+    for subscription in subscription::list(&session.home()?).unwrap_or_default() {
+        for root in roots {
+            let names = Spared::names(subscription.losses_after(root));
+            if !names.is_empty() {
+                let text = format!("{root} is the last delivery with the lost data of {names}");
+                session.caution("earlier-loss", Printable(&text))?;
+            }
+        }
+    }
+    Ok(())
 }

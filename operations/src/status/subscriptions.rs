@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use delivery::{
     Fingerprint, live_copy,
     periods::{OpenPromise, time},
-    subscription::{self, Problem, ShortPromise, Subscription},
+    subscription::{self, Problem, ShortPromise, Spared, Subscription},
 };
 use jiff::Timestamp;
 use serde::Serialize;
-use snapshot::{clock, home::Home};
+use snapshot::{catalog, clock, home::Home};
 
 use super::{Event, OnEvent};
 use crate::{
@@ -18,9 +18,6 @@ use crate::{
     subscribed_keys,
     text::Printable,
 };
-
-/// Number of tables and sources that one warning names.
-const NAMES_MAX: usize = 3;
 
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
@@ -166,7 +163,7 @@ pub(super) fn report(
             );
             warn("delivery-smaller", &text)?;
         }
-        if let Some(text) = earlier_loss(&subscription) {
+        if let Some(text) = earlier_loss(session, &subscription)? {
             remember("earlier-loss", &text);
             session.caution("earlier-loss", Printable(&text))?;
         }
@@ -180,26 +177,31 @@ pub(super) fn report(
 }
 
 /// Describes the last loss that later deliveries hide.
-fn earlier_loss(subscription: &Subscription) -> Option<String> {
-    let root = &subscription.earlier_losses().last()?.root;
+fn earlier_loss(session: &Session, subscription: &Subscription) -> Result<Option<String>, Error> {
+    let Some(Spared { root, .. }) = subscription.earlier_losses().last() else {
+        return Ok(None);
+    };
     let (own, others): (Vec<_>, Vec<_>) = subscription
         .earlier_losses()
         .partition(|one| one.root == *root);
-    let mut names = Vec::from_iter(own.iter().map(|one| one.table.name.as_str()));
-    if names.len() > NAMES_MAX {
-        names.truncate(NAMES_MAX);
-        names.push("and more");
-    }
+    let listed = catalog::listed(&session.open_store_to_read("status")?)?;
+    let held = BTreeSet::from_iter(listed.iter().map(|one| one.root.to_string()));
+    let fate = if held.contains(root) {
+        "has that data, and stays until you accept"
+    } else {
+        "had that data, but this home has forgotten it: accept"
+    };
     let mut text = format!(
-        "an earlier delivery for {} lost data of {}; {root} has that data, and stays until you accept the loss with `souverain sync --accept-smaller`",
+        "an earlier delivery for {} lost data of {}; {root} {fate} the loss with `souverain sync --accept-smaller`",
         subscription.tenant,
-        names.join(", ")
+        Spared::names(own)
     );
-    let others = BTreeSet::from_iter(others.iter().map(|one| &one.root)).len();
+    let others = BTreeSet::from_iter(others.iter().map(|one| one.root.clone()));
+    let others = others.intersection(&held).count();
     if others > 0 {
         text = format!("{text}; deliveries that stay for other losses: {others}");
     }
-    Some(text)
+    Ok(Some(text))
 }
 
 fn report_omissions(

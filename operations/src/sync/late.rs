@@ -15,10 +15,7 @@ use super::{
     receive::{Receiver, gaps_of},
     sizes,
 };
-use crate::{Error, further_keys::FurtherKeys, text::Printable};
-
-/// A source that has less in a delivery which was not good is taken for the remains of the first loss.
-const SECOND_LOSS_BYTES_MIN: u64 = 16 << 10;
+use crate::{Error, diff::remains::Part, further_keys::FurtherKeys, text::Printable};
 
 /// Summary of a delivery that has arrived, even if the rules have forgotten it.
 #[derive(Clone)]
@@ -165,7 +162,6 @@ impl Receiver<'_, '_> {
     ) -> Result<(), Error> {
         let plan = &good.delivery.plan;
         let mut last = good.clone();
-        let mut shrunk = Vec::new();
         while let Some(next) = self.next(series, &last)? {
             let Shrinkage { lost, routine } = next.contents.compare(&good.contents);
             let halved = self.halved(series, &good, &next);
@@ -176,13 +172,15 @@ impl Receiver<'_, '_> {
             let lacks_data = !lost.is_empty() || !halved.is_empty() || is_incomplete || is_unknown;
             if good.is_good.is_some() {
                 self.subscription.spare_for(good.delivery, &lost);
+                for name in &halved {
+                    self.subscription.spare_source(good.delivery, name.clone());
+                }
                 let found = lost
                     .iter()
                     .map(|loss| (loss.table.name.clone(), loss.to_string()));
                 let found = found.chain(halved.iter().map(|name| (name.clone(), halving(name))));
                 findings.extend(found.map(|(name, what)| finding(&good, &next, name, &what)));
             }
-            shrunk.extend(halved);
             let follows_loss = last.delivery.seq > good.delivery.seq;
             if follows_loss {
                 self.spare_between(series, &last, &next, findings)?;
@@ -194,11 +192,10 @@ impl Receiver<'_, '_> {
             if is_good {
                 if good.is_good.is_some() {
                     if follows_loss || lacks_data {
-                        self.end_loss(series, &good, &next, &shrunk);
+                        self.end_loss(series, &good, &next)?;
                     }
                     self.subscription.spare_routine(good.delivery, &routine);
                 }
-                shrunk.clear();
                 let is_settled = self.subscription.good.get(plan) >= Some(&next.delivery.seq)
                     && next.is_good != Some(false)
                     && next.delivery.seq > late.seq;
@@ -221,21 +218,21 @@ impl Receiver<'_, '_> {
         series: &Series<'_>,
         good: &Known<'_>,
         next: &Known<'_>,
-        shrunk: &[String],
-    ) {
-        // After a gap, nothing tells a repair from new data.
-        let is_next = !self.subscription.follows_gap(series.history, next.delivery);
-        if is_next {
-            self.subscription
-                .release_repaired(good.delivery, &next.contents);
+    ) -> Result<(), Error> {
+        // If the rules have forgotten the next one, a later one can show the repair.
+        let is_later_good = |one: &&Delivery| {
+            one.plan == next.delivery.plan
+                && one.seq > next.delivery.seq
+                && find(&series.listed, one).is_some_and(ListedSnapshot::is_good)
+        };
+        let held = next.is_good.map(|_| next.delivery);
+        if let Some(held) = held.or_else(|| series.history.deliveries.iter().find(is_later_good)) {
+            self.release_repaired(series.store, good.delivery, &next.contents, &held.root)?;
         }
-        let mut smaller = sizes::below_nine_tenths(&good.sizes, &next.sizes);
-        if !is_next || !next.has_own_sizes {
-            smaller.extend_from_slice(shrunk);
-        }
-        for name in smaller {
+        for name in sizes::below_nine_tenths(&good.sizes, &next.sizes) {
             self.subscription.spare_source(good.delivery, name);
         }
+        Ok(())
     }
 
     /// Spares a delivery that was not good for what the next one lacks. A second loss can follow before the tenant has seen the first.
@@ -253,18 +250,17 @@ impl Receiver<'_, '_> {
         self.subscription
             .spare_between(home, series.history, earlier.delivery, later.delivery)?;
         for loss in later.contents.compare(&earlier.contents).lost {
-            findings.push(finding(
-                earlier,
-                later,
-                loss.table.name.clone(),
-                &loss.to_string(),
-            ));
+            let name = &loss.table.name;
+            findings.push(finding(earlier, later, name.clone(), &loss.to_string()));
+            if !self.is_kept_elsewhere(series.store, earlier.delivery, Part::Table(name))? {
+                self.subscription.spare_for(earlier.delivery, &[loss]);
+            }
         }
-        let mut halved = self.halved(series, earlier, later);
-        halved.retain(|name| sizes::size(&earlier.sizes, name) >= Some(SECOND_LOSS_BYTES_MIN));
-        for name in halved {
-            findings.push(finding(earlier, later, name.clone(), &halving(&name)));
-            self.subscription.spare_source(earlier.delivery, name);
+        for name in self.halved(series, earlier, later) {
+            if !self.is_kept_elsewhere(series.store, earlier.delivery, Part::Source(&name))? {
+                findings.push(finding(earlier, later, name.clone(), &halving(&name)));
+                self.subscription.spare_source(earlier.delivery, name);
+            }
         }
         Ok(())
     }
@@ -296,7 +292,7 @@ impl Receiver<'_, '_> {
                     "{text}; the last one before that stays until you run `souverain sync --accept-smaller`"
                 )
             } else {
-                format!("{text}; a later delivery is as large again")
+                format!("{text}; a later delivery has that data again")
             };
             let text = format!("an older delivery has come late, and shows that {text}");
             self.session.warn("delivery-smaller", Printable(&text))?;

@@ -10,6 +10,7 @@ mod notice;
 mod omitted;
 mod pending;
 mod receive;
+mod repair;
 mod retention;
 mod round;
 mod sizes;

@@ -366,19 +366,21 @@ impl Receiver<'_, '_> {
             smaller.clear();
         }
         store.commit()?;
-        if let Some(good) = good.filter(|_| !lacks_data && smaller.is_empty()) {
-            let listed = catalog::listed(&store)?;
-            // The missing deliveries could show that the source has not come back at once.
-            let last = self.subscription.before(history, delivery);
-            let last = last.filter(|_| self.subscription.follows_gap(history, delivery));
-            let smaller = sizes::still_smaller(&listed, &good.root, root)
-                .or_else(|| sizes::still_smaller(&listed, &good.root, &last?.root));
-            if let Some(name) = smaller {
-                self.subscription.spare_for_source(good, name);
-            }
-        }
         if let Some(good) = good {
             self.subscription.spare_for(good, &losses);
+            for name in &smaller {
+                self.subscription.spare_source(good, name.clone());
+            }
+            if !lacks_data && smaller.is_empty() {
+                self.release_repaired(&store, good, contents, root)?;
+                if self.subscription.has_received_after(good)
+                    && let Some(name) =
+                        sizes::still_smaller(&catalog::listed(&store)?, &good.root, root)
+                {
+                    self.subscription.spare_source(good, name);
+                }
+                self.report_unrepaired(good, root)?;
+            }
             // A second loss can follow before the tenant has seen the first.
             if let Some(last) = self.subscription.received.get(&delivery.plan)
                 && (good.seq + 1..delivery.seq).contains(&last.seq)

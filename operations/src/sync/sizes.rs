@@ -45,7 +45,7 @@ pub(super) fn still_smaller(listed: &[ListedSnapshot], old: &Cid, new: &Cid) -> 
         .next()
 }
 
-pub(super) fn size(sizes: &Sizes, source: &str) -> Option<u64> {
+fn size(sizes: &Sizes, source: &str) -> Option<u64> {
     let (_, size) = sizes.iter().find(|(name, _)| name == source)?;
     Some(*size)
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use souverain_tests::{
     federation::wait_until,
-    program::{Sandbox, of_type, tree},
+    program::{Sandbox, noise, of_type, tree},
     running::RunningAgent,
 };
 
@@ -170,6 +170,93 @@ fn only_a_repair_at_once_ends_a_loss_of_rows() {
     assert_eq!(acme.snapshot_cids().len(), 1);
 }
 
+/// Delivers after each change of the notes. Returns the nights that the rules keep, and whether `status` warns of an earlier loss.
+fn kept_nights(nights: &[(u32, &str)]) -> (Vec<usize>, bool) {
+    let service = Service::start();
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 1").succeeded();
+    // So that the source keeps its size.
+    let ballast = "ALTER TABLE tenants ADD logo; UPDATE tenants SET logo = randomblob(50000)";
+    service.operator.sqlite("app.db", ballast);
+    let cids = Vec::from_iter(nights.iter().map(|(rows, text)| {
+        let sql = format!(
+            "DELETE FROM notes; INSERT INTO notes SELECT value, 1, {text} FROM generate_series(1, {rows})"
+        );
+        service.operator.sqlite("app.db", &sql);
+        service.deliver();
+        sync(&acme)[0]["cid"].clone()
+    }));
+    let held = acme.snapshot_cids();
+    let kept = (0..cids.len()).filter(|night| held.iter().any(|cid| cids[*night] == *cid));
+    let warns = run(&acme, "status").stderr.contains("lost data of notes");
+    (kept.collect(), warns)
+}
+
+#[test]
+fn only_the_same_rows_repair_a_table() {
+    for (third, kept) in [
+        ((100, "'old'"), &[3][..]),
+        ((120, "iif(value > 90, 'new', 'old')"), &[3]),
+        ((120, "iif(value > 89, 'new', 'old')"), &[0, 3]),
+        ((100, "'new'"), &[0, 3]),
+        ((99, "'old'"), &[0, 3]),
+    ] {
+        let outcome = kept_nights(&[(100, "'old'"), (0, "''"), third, third]);
+        assert_eq!(outcome, (kept.to_vec(), kept.len() > 1), "{third:?}");
+    }
+}
+
+#[test]
+fn second_loss_keeps_a_delivery_if_it_has_rows_that_no_kept_one_has() {
+    for (text, kept) in [
+        ("'old'", &[0, 3][..]),
+        ("iif(value = 7, 'new', 'old')", &[0, 1, 3]),
+    ] {
+        let (nights, _) = kept_nights(&[(100, "'old'"), (40, text), (0, "''"), (60, "'later'")]);
+        assert_eq!(nights, kept, "{text}");
+    }
+}
+
+#[test]
+fn only_the_same_files_repair_a_folder() {
+    for (name, seed, is_repaired) in [("scan", 1, true), ("scan", 2, false), ("new", 2, false)] {
+        let service = Service::start();
+        let acme = service.acme();
+        run(&acme, "subscribe --keep-last 1").succeeded();
+        let operator = &service.operator;
+        let night = || {
+            run(operator, "run nightly --accept-smaller").succeeded();
+            sync(&acme)[0]["cid"].clone()
+        };
+        operator.write("uploads/1/index.txt", "so that the folder stays");
+        operator.write("uploads/1/scan.bin", noise(1, 200_000));
+        let full = night();
+        fs::remove_file(operator.path("uploads/1/scan.bin")).expect("deletes");
+        night();
+        operator.write(&format!("uploads/1/{name}.bin"), noise(seed, 200_000));
+        run(operator, "run nightly --accept-smaller").succeeded();
+        let full = full.as_str().expect("a CID");
+        for command in ["sync", "status"] {
+            let said = run(&acme, command).succeeded().stderr;
+            assert_eq!(
+                said.contains("lost data of uploads"),
+                !is_repaired,
+                "{said}"
+            );
+            assert_eq!(
+                acme.snapshot_cids()[0] != full,
+                is_repaired,
+                "{name} {seed}"
+            );
+        }
+        if !is_repaired {
+            let forget = format!("forget {full} --yes");
+            run(&acme, &forget).exited(0, "is the last delivery with the lost data of uploads");
+            run(&acme, "status").exited(0, "this home has forgotten it");
+        }
+    }
+}
+
 #[test]
 fn lost_files_replace_no_delivery_even_beside_a_larger_database() {
     let service = Service::start();
@@ -192,7 +279,8 @@ fn lost_files_replace_no_delivery_even_beside_a_larger_database() {
     for _night in 0..2 {
         service.deliver();
         run(&acme, "sync").succeeded();
-        assert_eq!(acme.snapshot_cids().len(), 2);
+        // One more stays for the second loss.
+        assert_eq!(acme.snapshot_cids().len(), 3);
         assert_eq!(full, acme.snapshot_cids()[0]);
     }
 }

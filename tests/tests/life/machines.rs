@@ -85,8 +85,8 @@ impl Life {
         self.world.ok(SERVER, "run nightly --accept-smaller");
         self.world.run(&node.home, "sync");
         let emptied = list(&self.world, node).pop().expect("a delivery");
-        // With the orders of two days, one is missing. More would count as a repair.
-        (3..orders).for_each(|_| self.model.give(position, "order"));
+        // As many new orders are no repair.
+        (0..orders).for_each(|_| self.model.give(position, "order"));
         self.pass(24);
         self.world.ok(SERVER, "run nightly");
 

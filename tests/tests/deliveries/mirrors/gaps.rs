@@ -282,14 +282,18 @@ fn each_order_of_arrival_keeps_and_warns_of_the_same() {
             add("awl", count)
         )
     };
+    let other_rows = |count: u32| rows(count).replace("awl", &count.to_string());
     let size = |kib: u32| format!("UPDATE customers SET last_name = hex(randomblob({kib} * 512))");
+    let same = |kib: u32| format!("UPDATE customers SET last_name = hex(zeroblob({kib} * 512))");
     let lives = [
         ([146, 120, 95, 75, 60, 48].map(rows), vec![]),
         ([146, 146, 13, 13, 146, 146].map(rows), vec![]),
+        ([145, 146, 13, 13, 147, 148].map(other_rows), vec![1]),
         ([40, 146, 13, 50, 100, 150].map(rows), vec![1]),
         ([40, 146, 146, 13, 13, 13].map(rows), vec![2]),
         ([146, 120, 95, 75, 60, 48].map(size), vec![]),
-        ([146, 146, 13, 13, 146, 146].map(size), vec![]),
+        ([146, 146, 13, 13, 146, 146].map(same), vec![]),
+        ([146, 146, 13, 13, 146, 146].map(size), vec![1]),
         ([40, 146, 13, 50, 100, 150].map(size), vec![1]),
         ([40, 146, 146, 13, 13, 13].map(size), vec![2]),
         // The restore of an old state brings the rows back, and takes the newest data away.
