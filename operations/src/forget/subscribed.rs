@@ -52,7 +52,7 @@ pub(super) fn warn_of_losses(session: &Session, roots: &BTreeSet<Cid>) -> Result
         for root in roots {
             let names = Spared::names(subscription.losses_after(root));
             if !names.is_empty() {
-                let text = format!("{root} is the last delivery with the lost data of {names}");
+                let text = format!("{root} is the last delivery before a loss of data of {names}");
                 session.caution("earlier-loss", Printable(&text))?;
             }
         }

@@ -292,7 +292,7 @@ impl Receiver<'_, '_> {
                     "{text}; the last one before that stays until you run `souverain sync --accept-smaller`"
                 )
             } else {
-                format!("{text}; a later delivery has that data again")
+                format!("{text}; another delivery has that data")
             };
             let text = format!("an older delivery has come late, and shows that {text}");
             self.session.warn("delivery-smaller", Printable(&text))?;

@@ -379,7 +379,7 @@ impl Receiver<'_, '_> {
                 {
                     self.subscription.spare_source(good, name);
                 }
-                self.report_unrepaired(good, root)?;
+                self.report_unrepaired(&store, good, root)?;
             }
             // A second loss can follow before the tenant has seen the first.
             if let Some(last) = self.subscription.received.get(&delivery.plan)

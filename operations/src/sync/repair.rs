@@ -2,6 +2,7 @@
 
 use cid::Cid;
 use delivery::{Contents, history::Delivery, subscription::Spared};
+use snapshot::catalog;
 use store::Store;
 
 use super::receive::Receiver;
@@ -41,13 +42,18 @@ impl Receiver<'_, '_> {
     }
 
     /// Says that the `next` good delivery is no repair, because the warnings that it is smaller end with it.
-    pub(super) fn report_unrepaired(&self, good: &Delivery, next: &Cid) -> Result<(), Error> {
+    pub(super) fn report_unrepaired(
+        &self,
+        store: &Store,
+        good: &Delivery,
+        next: &Cid,
+    ) -> Result<(), Error> {
         let names = Spared::names(self.subscription.losses_after(&good.root));
-        if names.is_empty() {
+        if names.is_empty() || catalog::snapshot(store, &good.root)?.is_none() {
             return Ok(());
         }
         let text = format!(
-            "the delivery {next} is not known to have the lost data of {names} again; {} has that data, and stays until you run `souverain sync --accept-smaller`",
+            "the delivery {next} is not known to have the lost data of {names} again; {} is from before the loss, and stays until you run `souverain sync --accept-smaller`",
             good.root
         );
         self.session.caution("earlier-loss", Printable(&text))

@@ -251,10 +251,27 @@ fn only_the_same_files_repair_a_folder() {
         }
         if !is_repaired {
             let forget = format!("forget {full} --yes");
-            run(&acme, &forget).exited(0, "is the last delivery with the lost data of uploads");
+            run(&acme, &forget).exited(0, "is the last delivery before a loss of data of uploads");
             run(&acme, "status").exited(0, "this home has forgotten it");
         }
     }
+}
+
+#[test]
+fn sync_does_not_promise_to_keep_a_delivery_that_the_tenant_has_forgotten() {
+    let service = Service::start();
+    let acme = service.acme();
+    service.deliver();
+    sync(&acme);
+    service.operator.sqlite("app.db", "DELETE FROM notes");
+    service.deliver();
+    sync(&acme);
+    run(&acme, &format!("forget {} --yes", acme.snapshot_cids()[0])).succeeded();
+    service.add_note("awl");
+    service.add_note("adze");
+    service.deliver();
+    assert!(!run(&acme, "sync").succeeded().stderr.contains("stays"));
+    run(&acme, "status").exited(0, "this home has forgotten it");
 }
 
 #[test]
