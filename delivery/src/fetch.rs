@@ -37,23 +37,26 @@ pub struct Fetched {
     pub bytes: u64,
 }
 
-/// Fetches a snapshot, and lists it. After an error, the store keeps the blocks that have arrived.
+/// Fetches a snapshot and the list of its tables, and lists the snapshot. After an error, the store keeps the blocks that have arrived.
 ///
 /// Until a key opens its manifest, it has the date in the log. By its arrival, the rules would take a backlog for the data of one day.
 pub fn snapshot(
     client: &Client,
+    home: &Path,
     store: &Store,
     delivery: &Delivery,
     progress: &Progress,
-) -> Result<Fetched, DeliveryError> {
+) -> Result<(Fetched, Contents), DeliveryError> {
     let root = delivery.root;
     let created = time(delivery.time_ms.min(clock::now_ms())).to_string();
     catalog::begin_pull(store, &root)?;
     let fetched = blocks(client, store, root, progress);
     store.commit()?;
     let fetched = fetched?;
+    // Without the list, it gets no place in its series, and an old delivery would pass for the latest snapshot.
+    let contents = contents(client, home, &delivery.contents)?;
     match listing::list_if_complete(store, &root, &created, &progress.uncounted())? {
-        None => Ok(fetched),
+        None => Ok((fetched, contents)),
         Some(_) => Err(NOT_A_SNAPSHOT),
     }
 }

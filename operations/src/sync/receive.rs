@@ -237,9 +237,13 @@ impl Receiver<'_, '_> {
         delivery: &Delivery,
     ) -> Result<(Fetched, Contents), DeliveryError> {
         let _step = self.session.step("receiving");
-        let fetched = fetch::snapshot(self.client, store, delivery, &self.session.progress)?;
-        let contents = fetch::contents(self.client, self.home.path(), &delivery.contents)?;
-        Ok((fetched, contents))
+        fetch::snapshot(
+            self.client,
+            self.home.path(),
+            store,
+            delivery,
+            &self.session.progress,
+        )
     }
 
     pub(super) fn announce(

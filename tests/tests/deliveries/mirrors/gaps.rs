@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use delivery::{Account, format::mirror::Item};
 use souverain_tests::{
     federation::copy,
     program::{Sandbox, noise},
@@ -82,6 +83,27 @@ fn second_mirror_fills_the_gap_of_the_first_at_once_or_when_it_is_added() {
         assert!(sync(&home).is_empty());
         assert_eq!(home.snapshot_cids().len(), 2);
     }
+}
+
+#[test]
+fn older_delivery_without_its_list_of_tables_does_not_pass_for_the_latest() {
+    let world = start();
+    let cids = world.deliveries();
+    let hosted = world.hosted();
+    let history = Account::new(&hosted, world.session()).history();
+    let list = Item::File(history.expect("reads").deliveries[1].contents);
+    let list = world.folder().join(world.head().blinded_name(list));
+    let aside = world.path("list");
+    fs::rename(&list, &aside).expect("moves");
+    let (home, joined) = join(&world.acme, &world.path("vault"));
+    joined.succeeded();
+    run(&home, "sync").exited(0, "older deliveries that the mirror does not have: 1");
+    assert_eq!(home.snapshot_cids(), [&*cids[0], &cids[2]]);
+    assert!(notes(&home, "latest").ends_with("bit"));
+
+    fs::rename(&aside, &list).expect("moves");
+    assert_eq!(sync(&home).len(), 1);
+    assert_eq!(home.snapshot_cids(), cids);
 }
 
 #[test]
