@@ -18,7 +18,7 @@ use snapshot::{
     home::{Home, read_or_create_seed},
     name::Name,
 };
-use store::{Store, StoreError, backing, log::BUNDLE_WIDTH};
+use store::{Store, backing, log::BUNDLE_WIDTH};
 use tokio::{
     sync::Semaphore,
     task::spawn_blocking,
@@ -506,9 +506,7 @@ fn kept_file(home: &Path, digest: &Cid) -> Result<Vec<u8>, DeliveryError> {
 /// A node is not told that a whole store is damaged: it would skip deliveries that a repair brings back.
 fn open_store(home: &Path) -> Result<Arc<Store>, DeliveryError> {
     let opened = Store::open_read(home, "deliver");
-    let is_lost =
-        |error: &StoreError| error.is_decay() || matches!(error, StoreError::Missing { .. });
-    if opened.as_ref().is_err_and(is_lost) {
+    if opened.as_ref().is_err_and(roster::means_lost_store) {
         roster::report_unreadable(home);
     }
     Ok(Arc::new(opened?))

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use cid::Cid;
 use snapshot::clock::now_ms;
+use store::{Store, StoreError};
 
 use super::{Attempt, Cause, Failure, PlanRecord, Result, Roster, Tenant, guard};
 
@@ -90,6 +91,17 @@ pub fn report_damage(home: &Path, found: &[(Cid, bool)]) {
 /// Works like [`report_damage`] for all snapshots of a home whose store is damaged or gone.
 pub fn report_unreadable(home: &Path) {
     report(home, |_| Some(true));
+}
+
+/// Works like [`report_unreadable`] if the store still fails to open after the roster was read. So a delivery that a run makes meanwhile is not blamed.
+pub fn report_if_unreadable(home: &Path) {
+    let is_lost = || Store::open_read(home, "verify").is_err_and(|error| means_lost_store(&error));
+    report(home, |_| is_lost().then_some(true));
+}
+
+/// Returns true if an error of opening a store shows that it is damaged or gone.
+pub(crate) fn means_lost_store(error: &StoreError) -> bool {
+    error.is_decay() || matches!(error, StoreError::Missing { .. })
 }
 
 fn report(home: &Path, is_damaged: impl Fn(Cid) -> Option<bool>) {

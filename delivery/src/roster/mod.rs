@@ -42,9 +42,10 @@ use std::{
 
 use rusqlite::{Connection, TransactionBehavior};
 
+pub(crate) use self::findings::means_lost_store;
 use self::{database::Database, postgres::Mode, sql::Sql};
 pub use self::{
-    findings::{report_damage, report_unreadable},
+    findings::{report_damage, report_if_unreadable, report_unreadable},
     fresh::Current,
     lost_row::LostRow,
     overview::{Group, Overview},

@@ -224,6 +224,10 @@ pub(super) fn check(
     let lacks_space =
         unreadable.is_some() && store::free_space(&tenant.home) < runs::FULL_DISK_BYTES;
     let unreadable = unreadable.filter(|_| !lacks_space);
+    if unreadable.is_some() && gets_deliveries {
+        // `status` and the rounds read only the roster.
+        delivery::roster::report_if_unreadable(&tenant.home);
+    }
     let mut checks = vec![
         (
             Kind::Damage,

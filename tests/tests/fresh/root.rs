@@ -446,6 +446,21 @@ fn missing_store_fails_the_server_whoever_meets_it() {
     }
 }
 
+#[test]
+fn running_server_finds_a_missing_store_that_nobody_asks_for() {
+    let (server, _serving, _node) = with_node();
+    for part in ["packs", "index", "head"] {
+        fs::rename(server.path("tenants/acme").join(part), server.path(part)).expect("moves");
+    }
+    wait_until("status fails", || {
+        let status = at(&server, 0, "status");
+        (status.code == Some(1)).then_some(status)
+    })
+    .exited(1, "acme: the newest delivery is damaged");
+    at(&server, 0, "run live").succeeded();
+    at(&server, 0, "status").succeeded();
+}
+
 fn skipped_plans(node: &Sandbox) -> Value {
     of_type(&node.objects(&["status", "--json"]), "subscription")[0]["skipped"].clone()
 }
