@@ -85,7 +85,10 @@ impl Options {
                 .map(with_reason),
         );
         if self.series.is_none() && self.plan.is_none() {
-            spared.extend(subscribed::all_spared(&session.home()?)?);
+            spared.extend(subscribed::all_spared(
+                &session.home()?,
+                &catalog::listed(store)?,
+            )?);
         }
         for (root, what) in &spared {
             if let Some(place) = snapshots.iter().position(|one| one.root == *root) {

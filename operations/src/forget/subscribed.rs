@@ -8,6 +8,7 @@ use delivery::{
     live_copy::LiveCopies,
     subscription::{self, Spared, Subscription},
 };
+use snapshot::catalog::ListedSnapshot;
 
 use crate::{Error, Session, text::Printable};
 
@@ -16,6 +17,7 @@ pub(crate) fn spared(
     home: &Path,
     subscription: &Subscription,
     history: &History,
+    listed: &[ListedSnapshot],
 ) -> Result<Vec<(Cid, String)>, Error> {
     let mut all = Vec::new();
     let mut spare = |root: &str, what: String| {
@@ -23,7 +25,8 @@ pub(crate) fn spared(
     };
     for spared in &subscription.spared {
         let what = format!("the former data of {}", Printable(&spared.table.name));
-        spare(&spared.root, what);
+        let heir = heir(spared, history, listed).map(|root| root.to_string());
+        spare(heir.as_ref().unwrap_or(&spared.root), what);
     }
     for delivery in subscription.before_gaps(history) {
         let what = "those before a missing delivery".to_owned();
@@ -36,11 +39,28 @@ pub(crate) fn spared(
     Ok(all)
 }
 
+/// Returns the last good delivery before a spared one, if the tenant has forgotten that by name.
+fn heir(spared: &Spared, history: &History, listed: &[ListedSnapshot]) -> Option<Cid> {
+    let root: Cid = spared.root.parse().ok()?;
+    if listed.iter().any(|one| one.root == root) {
+        return None;
+    }
+    let good = listed.iter().filter(|one| one.is_good());
+    let good = BTreeSet::from_iter(good.map(|one| one.root));
+    let backwards = history.deliveries.iter().rev();
+    let mut earlier = backwards.skip_while(|one| one.root != root);
+    let heir = earlier.find(|one| one.plan == spared.plan && good.contains(&one.root));
+    heir.map(|one| one.root)
+}
+
 /// Returns what all subscriptions of a home have [`spared`].
-pub(super) fn all_spared(home: &Path) -> Result<Vec<(Cid, String)>, Error> {
+pub(super) fn all_spared(
+    home: &Path,
+    listed: &[ListedSnapshot],
+) -> Result<Vec<(Cid, String)>, Error> {
     let mut all = Vec::new();
     for one in subscription::list(home)? {
-        all.extend(spared(home, &one, &one.history(home)?)?);
+        all.extend(spared(home, &one, &one.history(home)?, listed)?);
     }
     Ok(all)
 }

@@ -42,7 +42,8 @@ pub(super) fn forget(
         .iter()
         .map(|one| subscription.series(one));
     options.series = Some(Vec::from_iter(BTreeSet::from_iter(series)));
-    options.spared = forget::subscribed::spared(home.path(), subscription, history)?;
+    let listed = catalog::listed(&session.open_store_to_read("sync")?)?;
+    options.spared = forget::subscribed::spared(home.path(), subscription, history, &listed)?;
     let has_surplus = options.thinning.as_ref().is_some_and(Thinning::has_surplus);
     let has_rules = !subscription.keep.is_empty() || (subscription.thins && has_surplus);
     if has_rules {
