@@ -31,7 +31,7 @@ pub struct Mirrors {
     pub untried: BTreeSet<PathBuf>,
     /// Index and time of each receipt that the server does not have yet.
     pub receipts: Vec<(u64, u64)>,
-    /// Indexes of the deliveries that a mirror lacked, or that are for an earlier key, until they arrive or the server has replaced them.
+    /// Indexes of the deliveries that one source lacked, or that are for an earlier key, until they arrive or no source has them.
     pub missed: BTreeSet<u64>,
     /// Sizes of the first deliveries after each gap, by their indexes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -83,7 +83,7 @@ impl Subscription {
         }
     }
 
-    /// Records the outcome of asking the server for a delivery. A missed one stays wanted until the server sends a later one of its plan.
+    /// Records the outcome of asking the server for a delivery. A missed one stays wanted, but a frequent one only until a later one of its plan arrives.
     pub fn move_past(&mut self, history: &History, delivery: &Delivery, is_missed: bool) {
         self.handled = self.handled.max(delivery.seq + 1);
         let missed = &mut self.mirrors.missed;
@@ -91,11 +91,12 @@ impl Subscription {
             missed.insert(delivery.seq);
             return;
         }
+        missed.remove(&delivery.seq);
         let earlier = history
             .deliveries
             .iter()
-            .take_while(|one| one.seq <= delivery.seq);
-        for replaced in earlier.filter(|one| one.plan == delivery.plan) {
+            .take_while(|one| one.seq < delivery.seq);
+        for replaced in earlier.filter(|one| one.plan == delivery.plan && one.is_frequent) {
             missed.remove(&replaced.seq);
         }
     }

@@ -47,7 +47,8 @@ impl Receiver<'_, '_> {
         self.subscription.save(self.home.path())?;
         // After this error, `sync` asks the mirrors, and succeeds if one answers.
         if !self.subscription.mirrors.places.is_empty() {
-            return Err(DeliveryError::Refused(Refusal::Gone).into());
+            let error = Error::from(DeliveryError::Refused(Refusal::Gone));
+            return Err(error.within(format!("cannot fetch {}", delivery.root)));
         }
         let text = format!(
             "the server has lost the delivery {} in a restore; its next run replaces it",

@@ -14,6 +14,7 @@ mod repair;
 mod retention;
 mod round;
 mod sizes;
+mod stand_in;
 
 use std::{
     path::Path,

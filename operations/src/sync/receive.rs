@@ -20,7 +20,10 @@ use protocol::{log::entry::Action, manifest::Manifest};
 use snapshot::{catalog, clock::now_ms, home::Home};
 use store::Store;
 
-use super::{Event, OnEvent, Received, live, news, retention, sizes};
+use super::{
+    Event, OnEvent, Received, live, news, retention, sizes,
+    stand_in::{self, Found},
+};
 use crate::{
     Error, ErrorCode, Session,
     further_keys::FurtherKeys,
@@ -159,6 +162,7 @@ impl Receiver<'_, '_> {
         let ahead = self.receive_newest(history, &wanted)?;
         let mut count = ahead.accepted.len();
         let mut gone = 0;
+        let mut stand_ins = self.stand_ins(&wanted);
         for delivery in wanted {
             if ahead.accepted.contains(&delivery.seq) {
                 self.move_past(history, delivery, false);
@@ -169,9 +173,18 @@ impl Receiver<'_, '_> {
                 .last()
                 .is_some_and(|last| last.seq == delivery.seq);
             let store = self.session.open_store_to_write("sync")?;
-            let fetched = self.fetch(&store, delivery);
+            let mut fetched = self.fetch(&store, delivery);
+            let mut may_be_elsewhere = !self.client.is_at_server();
+            // For the newest one, the mirrors take the place of the server.
+            if !is_newest && let Err(cause) = &fetched {
+                match self.ask_stand_ins(&mut stand_ins, &store, delivery, cause)? {
+                    Found::Delivery(blocks, contents) => fetched = Ok((blocks, contents)),
+                    Found::Unknown => may_be_elsewhere = true,
+                    Found::Nowhere => {}
+                }
+            }
             let is_irreplaceable = fetched.is_err() && self.is_irreplaceable(history, delivery);
-            let is_missed = is_irreplaceable || (fetched.is_err() && !self.client.is_at_server());
+            let is_missed = is_irreplaceable || (fetched.is_err() && may_be_elsewhere);
             match fetched {
                 Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
                     count += 1;
@@ -196,7 +209,13 @@ impl Receiver<'_, '_> {
                 ) if missed.contains(&delivery.seq)
                     && !is_irreplaceable
                     && !self.is_for_earlier_key(delivery) => {}
-                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => gone += 1,
+                Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => {
+                    if !self.client.is_at_server() && stand_in::has_root(self.client, delivery) {
+                        self.report_lost_list(delivery)?;
+                    } else {
+                        gone += 1;
+                    }
+                }
                 Err(
                     error @ (DeliveryError::Refused(Refusal::Damaged)
                     | DeliveryError::Invalid(_)
@@ -393,6 +412,12 @@ impl Receiver<'_, '_> {
                 self.spare_second_loss(&store, history, last, delivery)?;
             }
         }
+        let is_smaller = !smaller.is_empty() || !losses.is_empty() || has_new_gaps;
+        // The tenant can have forgotten all good ones.
+        let keeps_good = is_smaller
+            && catalog::listed(&store)?
+                .iter()
+                .any(|one| one.is_good() && catalog::delivered::is_in_series(&one.record, &series));
         drop(store);
         for loss in &losses {
             let text = format!("in the delivery {root}, {loss}");
@@ -407,9 +432,13 @@ impl Receiver<'_, '_> {
         for gap in &gaps {
             session.warn("delivery-smaller", Printable(&quote(root, gap)))?;
         }
-        if !smaller.is_empty() || !losses.is_empty() || has_new_gaps {
+        if keeps_good {
             session.note(
                 "the last good delivery stays until you run `souverain sync --accept-smaller`",
+            );
+        } else if is_smaller {
+            session.note(
+                "this home has no good delivery of the plan; `souverain sync --accept-smaller` accepts this one",
             );
         } else if is_readable {
             self.subscription

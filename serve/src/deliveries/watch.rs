@@ -194,7 +194,7 @@ fn lost_data(one: &subscription::Subscription, health: &subscription::Health) ->
     let text = format!("in the newest delivery for {}, {loss}", one.tenant);
     Some(Failure::new(
         Printable(&text),
-        "if that is intended, `souverain sync --accept-smaller` accepts it; otherwise tell the operator, while the last good delivery stays",
+        "if that is intended, `souverain sync --accept-smaller` accepts it; otherwise tell the operator; until then, no rule forgets the last good delivery",
     ))
 }
 

@@ -267,11 +267,39 @@ fn sync_does_not_promise_to_keep_a_delivery_that_the_tenant_has_forgotten() {
     service.deliver();
     sync(&acme);
     run(&acme, &format!("forget {} --yes", acme.snapshot_cids()[0])).succeeded();
+    service.deliver();
+    let synced = run(&acme, "sync").exited(0, "this home has no good delivery");
+    assert!(!synced.stderr.contains("stays"));
     service.add_note("awl");
     service.add_note("adze");
     service.deliver();
     assert!(!run(&acme, "sync").succeeded().stderr.contains("stays"));
     run(&acme, "status").exited(0, "this home has forgotten it");
+}
+
+#[test]
+fn earlier_delivery_takes_the_place_of_the_last_before_a_loss_if_the_tenant_forgets_that() {
+    let service = Service::start();
+    let acme = service.acme();
+    run(&acme, "subscribe --keep-last 2").succeeded();
+    let night = |sql: &str| {
+        service.operator.sqlite("app.db", sql);
+        service.deliver();
+        sync(&acme);
+    };
+    let add = "INSERT INTO notes (tenant_id, text) VALUES (1, 'awl'), (1, 'adze')";
+    night("UPDATE notes SET text = 'auger'");
+    night("UPDATE notes SET text = 'brace'");
+    night("DELETE FROM notes");
+    let cids = acme.snapshot_cids();
+    run(&acme, &format!("forget {} --yes", cids[1])).succeeded();
+    (0..3).for_each(|_| night(add));
+    run(&acme, "forget --keep-last 1 --yes").succeeded();
+    assert_eq!(notes(&acme, &cids[0]), "auger auger");
+
+    run(&acme, "sync --accept-smaller").succeeded();
+    night(add);
+    assert!(!acme.snapshot_cids().contains(&cids[0]));
 }
 
 #[test]

@@ -38,7 +38,7 @@ fn start_with(nights: &[String]) -> World {
 }
 
 impl World {
-    fn deliveries(&self) -> Vec<String> {
+    pub(super) fn deliveries(&self) -> Vec<String> {
         let listed = run(&self.service.operator, "--home tenants/acme list").succeeded();
         let cids = listed
             .stdout
@@ -47,7 +47,7 @@ impl World {
         cids.map(str::to_owned).collect()
     }
 
-    fn record(&self, mirror: &str, cid: &str) -> String {
+    pub(super) fn record(&self, mirror: &str, cid: &str) -> String {
         self.path(&format!(
             "{mirror}/{}/snapshots/{cid}.json",
             self.hosted().peer_id()
@@ -97,7 +97,7 @@ fn older_delivery_without_its_list_of_tables_does_not_pass_for_the_latest() {
     fs::rename(&list, &aside).expect("moves");
     let (home, joined) = join(&world.acme, &world.path("vault"));
     joined.succeeded();
-    run(&home, "sync").exited(0, "older deliveries that the mirror does not have: 1");
+    run(&home, "sync").exited(0, &format!("`souverain import {} --from", cids[1]));
     assert_eq!(home.snapshot_cids(), [&*cids[0], &cids[2]]);
     assert!(notes(&home, "latest").ends_with("bit"));
 

@@ -3,6 +3,7 @@
 mod gaps;
 mod lies;
 mod long;
+mod stand_ins;
 mod upkeep;
 
 use std::{

@@ -1,0 +1,139 @@
+//! The server answers, but has lost older deliveries that a mirror has.
+
+use std::fs;
+
+use souverain_tests::{federation::copy, packs};
+
+use super::World;
+use crate::deliveries::service::{notes, run, sync};
+
+const SERVER: [&str; 2] = ["home", "tenants"];
+
+/// Returns a node with a mirror and the first delivery.
+fn start() -> World {
+    let world = World::start(Some("./vault"));
+    world.deliver();
+    sync(&world.acme);
+    let line = format!("subscribe --from {} --keep-last 1", world.path("vault"));
+    run(&world.acme, &line).succeeded();
+    world
+}
+
+impl World {
+    /// Delivers a new note, and then an empty table. Returns the first of these deliveries.
+    fn gain_and_lose(&self) -> String {
+        self.service.add_note("awl");
+        self.deliver();
+        let before_loss = self.deliveries().pop().expect("exists");
+        (self.service.operator).sqlite("app.db", "DELETE FROM notes WHERE tenant_id = 1");
+        self.deliver();
+        before_loss
+    }
+
+    fn lose_store(&self) {
+        for part in ["packs", "index", "head"] {
+            fs::rename(self.hosted().path().join(part), self.path(part)).expect("moves");
+        }
+        self.deliver();
+    }
+
+    /// Puts the server back to a time before [`Self::gain_and_lose`].
+    fn lose_two_nights(&mut self) -> String {
+        let backup = |world: &Self, name| world.service.operator.path(&format!("old-{name}"));
+        self.service.server = None;
+        for name in SERVER {
+            copy(&self.service.operator.path(name), &backup(self, name));
+        }
+        let before_loss = self.gain_and_lose();
+        for name in SERVER {
+            fs::remove_dir_all(self.path(name)).expect("removes");
+            copy(&backup(self, name), &self.service.operator.path(name));
+        }
+        self.service.restart();
+        run(&self.service.operator, "tenant confirm-restore --yes").exited(1, "may have entries");
+        self.service.redirect(&self.acme);
+        before_loss
+    }
+
+    fn assert_kept(&self, before_loss: &str) {
+        assert_eq!(notes(&self.acme, before_loss), "anvil axe awl");
+        run(&self.acme, "status").exited(0, "the table notes has shrunk from 3 rows");
+    }
+}
+
+#[test]
+fn last_delivery_before_a_loss_comes_from_the_mirror_after_the_store_is_lost() {
+    let world = start();
+    let before_loss = world.gain_and_lose();
+    world.lose_store();
+    let synced = run(&world.acme, "sync").exited(0, &format!("{before_loss}, so it comes from"));
+    assert!(!synced.stderr.contains("no longer has"), "{synced:#?}");
+    world.assert_kept(&before_loss);
+    assert_eq!(world.service.periods(), ["confirmed"; 4]);
+}
+
+#[test]
+fn damaged_older_delivery_comes_from_the_mirror() {
+    let world = start();
+    let before_loss = world.gain_and_lose();
+    let blocks = packs::blocks(world.hosted().path());
+    let root = blocks.iter().find(|one| one.cid.to_string() == before_loss);
+    root.expect("is stored").flip_bit();
+    assert_eq!(sync(&world.acme).len(), 2);
+    world.assert_kept(&before_loss);
+}
+
+#[test]
+fn deliveries_that_a_restore_has_lost_come_from_the_mirror() {
+    let mut world = start();
+    let before_loss = world.lose_two_nights();
+    assert_eq!(sync(&world.acme).len(), 2);
+    world.assert_kept(&before_loss);
+}
+
+#[test]
+fn sync_names_a_lost_delivery_whose_list_the_restored_server_has_removed() {
+    let mut world = start();
+    let before_loss = world.lose_two_nights();
+    run(
+        &world.service.operator,
+        "tenant confirm-restore acme --force --yes",
+    )
+    .succeeded();
+    world.deliver();
+    run(&world.acme, "sync").exited(0, &format!("`souverain import {before_loss} --from"));
+    let vault = world.path("vault");
+    let line = format!("import {before_loss} --from {vault} --into sqlite:old.db");
+    run(&world.acme, &line).succeeded();
+    let restored = rusqlite::Connection::open(world.acme.path("old.db")).expect("opens");
+    let count = restored.query_row("SELECT count(*) FROM notes", (), |row| row.get(0));
+    assert_eq!(count, Ok(3));
+}
+
+#[test]
+fn lost_delivery_stays_wanted_until_each_mirror_has_answered() {
+    for is_at_mirror in [true, false] {
+        let world = start();
+        let before_loss = world.gain_and_lose();
+        world.lose_store();
+        fs::rename(world.path("vault"), world.path("away")).expect("moves");
+        for _ in 0..2 {
+            run(&world.acme, "sync").exited(0, "it could have a delivery");
+        }
+        fs::rename(world.path("away"), world.path("vault")).expect("moves");
+        if !is_at_mirror {
+            fs::remove_file(world.record("vault", &before_loss)).expect("deletes");
+        }
+        assert_eq!(sync(&world.acme).len(), 1 + usize::from(is_at_mirror));
+        if is_at_mirror {
+            world.assert_kept(&before_loss);
+        }
+        fs::remove_dir_all(world.path("vault")).expect("removes");
+        assert!(
+            !run(&world.acme, "sync")
+                .succeeded()
+                .stderr
+                .contains("Warning")
+        );
+    }
+}
