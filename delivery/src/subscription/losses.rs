@@ -126,8 +126,9 @@ impl Subscription {
         for one in &history.deliveries {
             if !self.mirrors.missed.contains(&one.seq) {
                 last.insert(&one.plan, one);
-            } else if self.is_passed(one) && !self.has_accepted(one) {
-                found.extend(last.remove(&one.plan));
+            } else if self.is_passed(one) {
+                let before = last.remove(&one.plan);
+                found.extend(before.filter(|before| !self.has_accepted_loss(before, one)));
             }
         }
         found
@@ -300,6 +301,7 @@ impl Subscription {
             self.accepted.insert(plan.clone(), newest.seq);
         }
         self.spared.clear();
+        self.mirrors.unaccepted.clear();
     }
 
     /// Returns true if the tenant has accepted a later delivery of the same plan.
@@ -307,6 +309,12 @@ impl Subscription {
     pub fn has_accepted(&self, delivery: &Delivery) -> bool {
         let accepted = self.accepted.get(&delivery.plan);
         accepted.is_some_and(|seq| *seq > delivery.seq)
+    }
+
+    /// Returns true if the tenant has accepted the loss of whatever the `earlier` delivery has, and the `later` one lacks.
+    #[must_use]
+    pub fn has_accepted_loss(&self, earlier: &Delivery, later: &Delivery) -> bool {
+        self.has_accepted(later) && !self.mirrors.unaccepted.contains(&earlier.seq)
     }
 
     /// Returns the losses for which a delivery stays until the tenant consents.

@@ -33,6 +33,12 @@ pub struct Mirrors {
     pub receipts: Vec<(u64, u64)>,
     /// Indexes of the deliveries that one source lacked, or that are for an earlier key, until they arrive or no source has them.
     pub missed: BTreeSet<u64>,
+    /// Indexes of the older deliveries that no source had. A new mirror is asked for them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub lost: BTreeSet<u64>,
+    /// Indexes of the missed deliveries that have arrived after the tenant accepted their gap. The consent does not cover their data.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unaccepted: BTreeSet<u64>,
     /// Sizes of the first deliveries after each gap, by their indexes.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sizes_after_gaps: BTreeMap<u64, Sizes>,

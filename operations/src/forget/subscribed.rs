@@ -40,7 +40,7 @@ pub(crate) fn spared(
 }
 
 /// Returns the last good delivery before a spared one, if the tenant has forgotten that by name.
-fn heir(spared: &Spared, history: &History, listed: &[ListedSnapshot]) -> Option<Cid> {
+pub(crate) fn heir(spared: &Spared, history: &History, listed: &[ListedSnapshot]) -> Option<Cid> {
     let root: Cid = spared.root.parse().ok()?;
     if listed.iter().any(|one| one.root == root) {
         return None;

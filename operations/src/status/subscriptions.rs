@@ -14,6 +14,7 @@ use snapshot::{catalog, clock, home::Home};
 use super::{Event, OnEvent};
 use crate::{
     Error, Session,
+    forget::subscribed::heir,
     omissions::{self, Omitted},
     subscribed_keys,
     text::Printable,
@@ -163,7 +164,7 @@ pub(super) fn report(
             );
             warn("delivery-smaller", &text)?;
         }
-        if let Some(text) = earlier_loss(session, &subscription)? {
+        if let Some(text) = earlier_loss(session, home, &subscription)? {
             remember("earlier-loss", &text);
             session.caution("earlier-loss", Printable(&text))?;
         }
@@ -177,8 +178,12 @@ pub(super) fn report(
 }
 
 /// Describes the last loss that later deliveries hide.
-fn earlier_loss(session: &Session, subscription: &Subscription) -> Result<Option<String>, Error> {
-    let Some(Spared { root, .. }) = subscription.earlier_losses().last() else {
+fn earlier_loss(
+    session: &Session,
+    home: &Home,
+    subscription: &Subscription,
+) -> Result<Option<String>, Error> {
+    let Some(last @ Spared { root, .. }) = subscription.earlier_losses().last() else {
         return Ok(None);
     };
     let (own, others): (Vec<_>, Vec<_>) = subscription
@@ -187,9 +192,13 @@ fn earlier_loss(session: &Session, subscription: &Subscription) -> Result<Option
     let listed = catalog::listed(&session.open_store_to_read("status")?)?;
     let held = BTreeSet::from_iter(listed.iter().map(|one| one.root.to_string()));
     let fate = if held.contains(root) {
-        "has that data, and stays until you accept"
+        "has that data, and stays until you accept".to_owned()
+    } else if let Some(heir) = heir(last, &subscription.history(home.path())?, &listed) {
+        format!(
+            "had that data, but this home has forgotten it; the earlier {heir} stays until you accept"
+        )
     } else {
-        "had that data, but this home has forgotten it: accept"
+        "had that data, but this home has forgotten it: accept".to_owned()
     };
     let mut text = format!(
         "an earlier delivery for {} lost data of {}; {root} {fate} the loss with `souverain sync --accept-smaller`",

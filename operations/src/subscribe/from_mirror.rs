@@ -292,6 +292,8 @@ fn add(
             }
             Err(error) => return Err(mirrors::failed(&place, error)),
         }
+        let lost = &mut subscription.mirrors.lost;
+        subscription.mirrors.missed.append(lost);
         let known = &mut subscription.mirrors.places;
         known.retain(|old| old.address != place.address);
         known.push(place);

@@ -105,6 +105,9 @@ impl Receiver<'_, '_> {
         let series = &Series::read(&store, history)?;
         let mut reported = self.subscription.spared.clone();
         reported.retain(|one| one.needs_consent);
+        if self.subscription.has_accepted(late) {
+            self.subscription.mirrors.unaccepted.insert(late.seq);
+        }
         // From here on, it is no gap.
         self.subscription.mirrors.missed.remove(&late.seq);
         let judged = self.judge_around(series, late);
@@ -125,7 +128,7 @@ impl Receiver<'_, '_> {
         let earlier = iter::successors(Some(late), |one| subscription.before(series.history, one));
         let earlier = earlier.skip(1).take_while(held);
         let mut earlier = earlier
-            .filter(|_| !subscription.has_accepted(late))
+            .filter(|one| !subscription.has_accepted_loss(one, late))
             .peekable();
         let last = earlier.peek().copied();
         let good =

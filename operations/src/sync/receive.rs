@@ -162,7 +162,7 @@ impl Receiver<'_, '_> {
         let ahead = self.receive_newest(history, &wanted)?;
         let mut count = ahead.accepted.len();
         let mut gone = 0;
-        let mut stand_ins = self.stand_ins(&wanted);
+        let mut stand_ins = self.stand_ins(history, &wanted);
         for delivery in wanted {
             if ahead.accepted.contains(&delivery.seq) {
                 self.move_past(history, delivery, false);
@@ -185,6 +185,7 @@ impl Receiver<'_, '_> {
             }
             let is_irreplaceable = fetched.is_err() && self.is_irreplaceable(history, delivery);
             let is_missed = is_irreplaceable || (fetched.is_err() && may_be_elsewhere);
+            let is_lost = fetched.is_err() && !is_missed && !delivery.is_frequent;
             match fetched {
                 Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
                     count += 1;
@@ -228,6 +229,9 @@ impl Receiver<'_, '_> {
                 Err(error) => return Err(self.client.attribute(error).into()),
             }
             self.move_past(history, delivery, is_missed);
+            if is_lost {
+                self.subscription.mirrors.lost.insert(delivery.seq);
+            }
             self.subscription.save(self.home.path())?;
         }
         if gone > 0 {

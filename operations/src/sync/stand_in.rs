@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use delivery::{
-    Contents, DeliveryError,
+    Contents, DeliveryError, History,
     client::Client,
     fetch::{self, Fetched},
     format::wire::{Ask, Refusal},
@@ -20,8 +20,15 @@ use crate::{Error, ErrorCode, further_keys::FurtherKeys, mirrors, text::Printabl
 pub(super) struct StandIns {
     /// False if the deliveries that were missed before wait for a later attempt.
     retries: bool,
-    /// A mirror that has failed has no client.
-    opened: Option<Vec<(Mirror, Option<Client>)>>,
+    opened: Option<Vec<StandIn>>,
+}
+
+struct StandIn {
+    mirror: Mirror,
+    /// `None` if the mirror is unavailable.
+    client: Option<Client>,
+    /// Failure that was not reported yet.
+    error: Option<Error>,
 }
 
 pub(super) enum Found {
@@ -32,12 +39,12 @@ pub(super) enum Found {
 }
 
 impl Receiver<'_, '_> {
-    pub(super) fn stand_ins(&self, wanted: &[&Delivery]) -> StandIns {
+    pub(super) fn stand_ins(&self, history: &History, wanted: &[&Delivery]) -> StandIns {
         let missed = &self.subscription.mirrors.missed;
-        // Otherwise an agent would wait for a dead mirror in each round.
+        // Otherwise an agent would wait for a dead mirror before each frequent delivery.
         let is_news = |one: &&Delivery| !one.is_frequent && !missed.contains(&one.seq);
         StandIns {
-            retries: self.turn.may_ask || wanted.iter().any(is_news),
+            retries: self.turn.may_ask || !history.has_frequent() || wanted.iter().any(is_news),
             opened: None,
         }
     }
@@ -59,84 +66,92 @@ impl Receiver<'_, '_> {
         {
             return Ok(Found::Nowhere);
         }
-        if !stand_ins.retries && subscription.mirrors.missed.contains(&delivery.seq) {
+        let is_retry = subscription.mirrors.missed.contains(&delivery.seq);
+        if is_retry && !stand_ins.retries {
             return Ok(Found::Unknown);
         }
-        if stand_ins.opened.is_none() {
-            stand_ins.opened = Some(self.open_stand_ins()?);
-        }
+        // An agent does not repeat itself.
+        let is_quiet = is_retry && (!self.turn.may_ask || subscription.has_accepted(delivery));
         let (session, root) = (self.session, delivery.root);
         let (mut is_unknown, mut has_data) = (false, false);
-        for (mirror, slot) in stand_ins.opened.iter_mut().flatten() {
-            let Some(client) = slot else {
-                is_unknown = true;
-                continue;
+        for one in stand_ins.opened.get_or_insert_with(|| self.open_mirrors()) {
+            let fetch = |client| {
+                fetch::snapshot(client, self.home.path(), store, delivery, &session.progress)
             };
-            match fetch::snapshot(client, self.home.path(), store, delivery, &session.progress) {
-                Ok((fetched, contents)) => {
+            match one.client.as_ref().map(|client| (client, fetch(client))) {
+                Some((_, Ok((fetched, contents)))) => {
                     let text = format!(
-                        "the server cannot send the delivery {root}, so it comes from the mirror {mirror}"
+                        "the server cannot send the delivery {root}, so it comes from the mirror {}",
+                        one.mirror
                     );
                     session.caution("mirror-used", Printable(&text))?;
                     return Ok(Found::Delivery(fetched, contents));
                 }
-                Err(DeliveryError::Refused(Refusal::Gone)) => {
+                Some((client, Err(DeliveryError::Refused(Refusal::Gone)))) => {
                     has_data |= has_root(client, delivery);
+                    continue;
                 }
-                Err(error) => {
-                    is_unknown = true;
+                Some((client, Err(error))) => {
                     let error = Error::from(client.attribute(error));
                     // Each further delivery would wait for it again.
                     if error.code() == ErrorCode::Unreachable {
-                        *slot = None;
+                        one.client = None;
                     }
-                    self.skip_stand_in(mirror, error)?;
+                    one.error = Some(error);
                 }
+                None => {}
+            }
+            is_unknown = true;
+            session.stop_if_interrupted()?;
+            if let Some(error) = one.error.take_if(|_| !is_quiet) {
+                let error = mirrors::failed(&one.mirror, error);
+                let text = format!("{error}; it could have a delivery that the server cannot send");
+                session.caution("mirror-skipped", text)?;
             }
         }
-        if is_unknown && !subscription.has_accepted(delivery) {
-            return Ok(Found::Unknown);
-        }
-        if has_data {
+        if has_data && !(is_unknown && is_quiet) {
             self.report_lost_list(delivery)?;
         }
-        Ok(Found::Nowhere)
+        Ok(if is_unknown {
+            Found::Unknown
+        } else {
+            Found::Nowhere
+        })
     }
 
     /// Says how to get a delivery of which a mirror has only the blocks, as after a restore of the server.
     pub(super) fn report_lost_list(&self, delivery: &Delivery) -> Result<(), Error> {
         let root = delivery.root;
         let text = format!(
-            "a mirror has the data of the delivery {root}, but not its list of tables, so `sync` skips it; `souverain import {root} --from MIRROR` restores it"
+            "a mirror has the data of the delivery {root}, but not its list of tables, so `sync` skips it; `souverain import {root} --from MIRROR --into FOLDER` restores it"
         );
         self.session.caution("mirror-incomplete", text)
     }
 
-    fn open_stand_ins(&self) -> Result<Vec<(Mirror, Option<Client>)>, Error> {
+    fn open_mirrors(&self) -> Vec<StandIn> {
         let (session, home, subscription) = (self.session, self.home, &*self.subscription);
         let identities = FurtherKeys::of(subscription).load_ready(home).map(Rc::new);
-        let mut all = Vec::new();
-        for mut place in subscription.mirrors.places.clone() {
-            let origin = subscription.origin();
-            let opened = mirrors::open(session, home, origin, &mut place, identities.clone())
-                .and_then(|view| {
-                    let stop = session.progress.stop.clone();
-                    Ok(mirror::client(home, subscription, view, stop)?)
-                });
-            let client = match opened {
-                Ok(client) => Some(client),
-                Err(error) => self.skip_stand_in(&place, error).map(|()| None)?,
+        let open = |mut mirror: Mirror| {
+            let (origin, stop) = (subscription.origin(), session.progress.stop.clone());
+            let opened = mirrors::open(session, home, origin, &mut mirror, identities.clone())
+                .and_then(|view| Ok(mirror::client(home, subscription, view, stop)?));
+            let (client, error) = match opened {
+                Ok(client) => (Some(client), None),
+                Err(error) => (None, Some(error)),
             };
-            all.push((place, client));
-        }
-        Ok(all)
-    }
-
-    fn skip_stand_in(&self, mirror: &Mirror, error: Error) -> Result<(), Error> {
-        self.session.stop_if_interrupted()?;
-        let error = mirrors::failed(mirror, error);
-        let text = format!("{error}; it could have a delivery that the server cannot send");
-        self.session.caution("mirror-skipped", text)
+            StandIn {
+                mirror,
+                client,
+                error,
+            }
+        };
+        subscription
+            .mirrors
+            .places
+            .iter()
+            .cloned()
+            .map(open)
+            .collect()
     }
 }
 

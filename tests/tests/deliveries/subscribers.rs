@@ -296,6 +296,7 @@ fn earlier_delivery_takes_the_place_of_the_last_before_a_loss_if_the_tenant_forg
     (0..3).for_each(|_| night(add));
     run(&acme, "forget --keep-last 1 --yes").succeeded();
     assert_eq!(notes(&acme, &cids[0]), "auger auger");
+    run(&acme, "status").exited(0, &format!("the earlier {} stays", cids[0]));
 
     run(&acme, "sync --accept-smaller").succeeded();
     night(add);

@@ -228,6 +228,33 @@ fn rules_wait_for_a_missing_delivery_until_it_comes_or_the_tenant_accepts_the_ga
 }
 
 #[test]
+fn accepted_gap_does_not_cover_a_loss_between_the_deliveries_that_fill_it() {
+    let empty = "DELETE FROM notes WHERE tenant_id = 1".to_owned();
+    let world = start_with(&[add("awl", 1), add("adze", 60), empty, add("bit", 50)]);
+    let cids = world.deliveries();
+    for syncs in [&[&[1, 2][..]][..], &[&[1], &[2]], &[&[2], &[1]]] {
+        for cid in &cids[..3] {
+            world.put_back(cid);
+        }
+        for cid in &cids[1..3] {
+            fs::remove_file(world.record("partial", cid)).expect("deletes");
+        }
+        let from = format!("{} --keep-last 1", world.path("partial"));
+        let (home, joined) = join(&world.acme, &from);
+        joined.succeeded();
+        run(&home, "sync --accept-smaller").exited(0, "accepted the gaps");
+        for late in syncs {
+            late.iter().for_each(|night| world.put_back(&cids[*night]));
+            assert_eq!(sync(&home).len(), late.len());
+        }
+        assert_eq!(outcome(&home, &cids), (vec![1, 3], true), "{syncs:?}");
+        run(&home, "sync --accept-smaller").succeeded();
+        run(&home, "forget --keep-last 1 --yes").succeeded();
+        assert_eq!(outcome(&home, &cids), (vec![3], false), "{syncs:?}");
+    }
+}
+
+#[test]
 fn status_warns_and_live_copies_wait_if_a_late_delivery_shows_a_loss_in_the_newest() {
     let empty = "DELETE FROM notes WHERE tenant_id = 1".to_owned();
     let world = start_with(&[add("awl", 60), add("adze", 1), empty]);

@@ -137,3 +137,34 @@ fn lost_delivery_stays_wanted_until_each_mirror_has_answered() {
         );
     }
 }
+
+#[test]
+fn accepted_gap_ends_the_warnings_but_not_the_search() {
+    let world = start();
+    let before_loss = world.gain_and_lose();
+    world.lose_store();
+    fs::rename(world.path("vault"), world.path("away")).expect("moves");
+    run(&world.acme, "sync --accept-smaller").exited(0, "it could have a delivery");
+    assert!(
+        !run(&world.acme, "sync")
+            .succeeded()
+            .stderr
+            .contains("Warning")
+    );
+    fs::rename(world.path("away"), world.path("vault")).expect("moves");
+    run(&world.acme, "sync").exited(0, "the table notes has shrunk");
+    assert_eq!(notes(&world.acme, &before_loss), "anvil axe awl");
+}
+
+#[test]
+fn mirror_that_is_added_later_is_asked_for_what_the_server_has_lost() {
+    let world = start();
+    let vault = world.path("vault");
+    run(&world.acme, &format!("subscribe --not-from {vault}")).succeeded();
+    let before_loss = world.gain_and_lose();
+    world.lose_store();
+    run(&world.acme, "sync").exited(0, "the server no longer has: 2");
+    run(&world.acme, &format!("subscribe --from {vault}")).succeeded();
+    assert_eq!(sync(&world.acme).len(), 2);
+    world.assert_kept(&before_loss);
+}
