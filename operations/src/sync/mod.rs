@@ -23,7 +23,11 @@ use std::{
 };
 
 use cid::Cid;
-use delivery::{client::Client, follow, subscription::Subscription};
+use delivery::{
+    client::Client,
+    follow,
+    subscription::{Spared, Subscription},
+};
 use jiff::Timestamp;
 use network::retry::Backoff;
 use serde::Serialize;
@@ -120,6 +124,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
     for mut subscription in subscriptions.clone() {
         session.stop_if_interrupted()?;
         let client = Client::new(&home, &subscription, session.progress.stop.clone())?;
+        let before = subscription.clone();
         match once(
             session,
             &home,
@@ -133,7 +138,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
             done => first = first.or(done.err()),
         }
         if options.accept_smaller {
-            accept_newest(session, &home, &mut subscription)?;
+            accept_newest(session, &home, &mut subscription, &before)?;
         }
     }
     let compared = followed_rounds::meet_all(session, &home, name);
@@ -225,21 +230,33 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
     Ok(())
 }
 
-/// Makes the newest delivery of each plan the one with which later ones are compared.
+/// Makes the newest delivery of each plan the one with which later ones are compared. `before` is the state before this sync.
 fn accept_newest(
     session: &Session,
     home: &Home,
     subscription: &mut Subscription,
+    before: &Subscription,
 ) -> Result<(), Error> {
     let _lock = subscribe::lock(session, home)?;
     if !subscription.reload(home.path())? {
         return Ok(());
     }
     let history = subscription.history(home.path())?;
+    // The tenant has meant the gap, and has not seen what has just filled it.
+    let filled = &before.mirrors.missed - &subscription.mirrors.missed;
+    let is_unseen =
+        |one: &Spared| !filled.is_empty() && one.needs_consent && !before.spared.contains(one);
+    let unseen = Vec::from_iter(
+        subscription
+            .spared
+            .iter()
+            .filter(|one| is_unseen(one))
+            .cloned(),
+    );
     let accepted = [
         (subscription.is_smaller(), "the smaller delivery"),
         (
-            subscription.earlier_losses().next().is_some(),
+            subscription.earlier_losses().any(|one| !is_unseen(one)),
             "the earlier losses",
         ),
         (
@@ -255,6 +272,14 @@ fn accept_newest(
     }
     store.commit()?;
     subscription.accept_newest();
+    if !unseen.is_empty() {
+        session.note(Printable(&format!(
+            "a late delivery has only now shown the loss of data of {}; to accept that too, repeat the command",
+            Spared::names(&unseen)
+        )));
+    }
+    subscription.spared = unseen;
+    subscription.mirrors.unaccepted = filled;
     subscription.save(home.path())?;
     for (_, what) in accepted.into_iter().filter(|(applies, _)| *applies) {
         session.note(format!("accepted {what} for {}", subscription.tenant));

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use cid::Cid;
 use delivery::{
     Contents, DeliveryError, History,
     client::Client,
@@ -29,12 +30,15 @@ struct StandIn {
     client: Option<Client>,
     /// Failure that was not reported yet.
     error: Option<Error>,
+    /// Number of entries in its copy of the log, and the deliveries that it claims to have.
+    size: u64,
+    roots: Vec<Cid>,
 }
 
 pub(super) enum Found {
     Delivery(Fetched, Contents),
     Nowhere,
-    /// A mirror that has not answered can have it.
+    /// A mirror that has not answered can have it, or one that is behind can get it.
     Unknown,
 }
 
@@ -89,6 +93,15 @@ impl Receiver<'_, '_> {
                 }
                 Some((client, Err(DeliveryError::Refused(Refusal::Gone)))) => {
                     has_data |= has_root(client, delivery);
+                    let may_get_it = one.size <= delivery.seq || one.roots.contains(&root);
+                    is_unknown |= may_get_it;
+                    if may_get_it && !is_quiet {
+                        let text = format!(
+                            "the mirror {} is behind or incomplete: it lacks the delivery {root}, which the server cannot send",
+                            one.mirror
+                        );
+                        session.caution("mirror-behind", Printable(&text))?;
+                    }
                     continue;
                 }
                 Some((client, Err(error))) => {
@@ -133,8 +146,12 @@ impl Receiver<'_, '_> {
         let identities = FurtherKeys::of(subscription).load_ready(home).map(Rc::new);
         let open = |mut mirror: Mirror| {
             let (origin, stop) = (subscription.origin(), session.progress.stop.clone());
-            let opened = mirrors::open(session, home, origin, &mut mirror, identities.clone())
-                .and_then(|view| Ok(mirror::client(home, subscription, view, stop)?));
+            let (mut size, mut roots) = (0, Vec::new());
+            let view = mirrors::open(session, home, origin, &mut mirror, identities.clone());
+            let opened = view.and_then(|view| {
+                (size, roots) = (view.head.size(), view.head.roots.clone());
+                Ok(mirror::client(home, subscription, view, stop)?)
+            });
             let (client, error) = match opened {
                 Ok(client) => (Some(client), None),
                 Err(error) => (None, Some(error)),
@@ -143,6 +160,8 @@ impl Receiver<'_, '_> {
                 mirror,
                 client,
                 error,
+                size,
+                roots,
             }
         };
         subscription

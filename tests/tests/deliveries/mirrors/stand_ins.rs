@@ -123,6 +123,9 @@ fn lost_delivery_stays_wanted_until_each_mirror_has_answered() {
         fs::rename(world.path("away"), world.path("vault")).expect("moves");
         if !is_at_mirror {
             fs::remove_file(world.record("vault", &before_loss)).expect("deletes");
+            let mut head = world.head();
+            head.roots.retain(|root| root.to_string() != before_loss);
+            world.write_head(&head);
         }
         assert_eq!(sync(&world.acme).len(), 1 + usize::from(is_at_mirror));
         if is_at_mirror {
@@ -167,4 +170,53 @@ fn mirror_that_is_added_later_is_asked_for_what_the_server_has_lost() {
     run(&world.acme, &format!("subscribe --from {vault}")).succeeded();
     assert_eq!(sync(&world.acme).len(), 2);
     world.assert_kept(&before_loss);
+}
+
+#[test]
+fn rules_wait_for_a_lost_delivery_that_a_half_copied_or_old_mirror_can_still_get() {
+    for is_old in [false, true] {
+        let world = start();
+        world.service.add_note("awl");
+        world.deliver();
+        let old_head = world.head();
+        let operator = &world.service.operator;
+        operator.sqlite("app.db", "DELETE FROM notes WHERE tenant_id = 1");
+        world.deliver();
+        let cids = world.deliveries();
+        for note in ["bit", "brace", "chisel"] {
+            world.service.add_note(note);
+        }
+        world.lose_store();
+        let head = world.head();
+        let record = world.record("vault", &cids[2]);
+        fs::rename(&record, world.path("record")).expect("moves");
+        world.write_head(if is_old { &old_head } else { &head });
+        run(&world.acme, "sync").exited(0, &format!("it lacks the delivery {}", cids[2]));
+
+        fs::rename(world.path("record"), &record).expect("moves");
+        world.write_head(&head);
+        run(&world.acme, "sync").exited(0, "the table notes has shrunk");
+        assert_eq!(notes(&world.acme, &cids[1]), "anvil axe awl");
+    }
+}
+
+#[test]
+fn consent_to_a_gap_does_not_cover_a_loss_that_the_same_sync_reveals() {
+    let world = start();
+    let before_loss = world.gain_and_lose();
+    for note in ["bit", "brace", "chisel"] {
+        world.service.add_note(note);
+    }
+    world.lose_store();
+    fs::rename(world.path("vault"), world.path("away")).expect("moves");
+    sync(&world.acme);
+    fs::rename(world.path("away"), world.path("vault")).expect("moves");
+    for is_kept in [true, false] {
+        let synced = run(&world.acme, "sync --accept-smaller").succeeded();
+        assert_eq!(synced.stderr.contains("repeat the command"), is_kept);
+        assert_eq!(synced.stderr.contains("accepted the earlier"), !is_kept);
+        world.deliver();
+        sync(&world.acme);
+        assert_eq!(world.acme.snapshot_cids().contains(&before_loss), is_kept);
+    }
 }
