@@ -11,10 +11,7 @@ use delivery::{
 use snapshot::catalog::{self, ListedSnapshot, circumstances};
 use store::Store;
 
-use super::{
-    receive::{Receiver, gaps_of},
-    sizes,
-};
+use super::{compare::gaps_of, receive::Receiver, sizes};
 use crate::{Error, diff::remains::Part, further_keys::FurtherKeys, text::Printable};
 
 /// Summary of a delivery that has arrived, even if the rules have forgotten it.

@@ -1,6 +1,7 @@
 //! Gets the new deliveries and erasures of the subscriptions of a home, and confirms them.
 
 mod backlog;
+mod compare;
 mod fallback;
 mod late;
 mod live;
