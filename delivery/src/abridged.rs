@@ -11,7 +11,13 @@ use std::{
 
 use cid::Cid;
 use data_encoding::HEXLOWER;
-use protocol::{block::sha256, log::tree};
+use protocol::{
+    block::sha256,
+    log::{
+        entry::{Action, Outcome},
+        tree,
+    },
+};
 use serde::{Deserialize, Serialize};
 use store::log::LogReader;
 
@@ -123,23 +129,31 @@ impl History {
         Ok((history, has_skipped))
     }
 
-    /// Brings back the deliveries in a range of the log that have one of these roots, or else all. They lack their receipts.
+    /// Brings back the deliveries in a range of the log, but with `roots` no other thinned ones. They lack their receipts.
     pub(crate) fn recall(
         &mut self,
         log: &LogReader,
         range: Range<u64>,
-        mut roots: Option<HashSet<Cid>>,
+        roots: Option<&HashSet<Cid>>,
     ) -> Result<(), DeliveryError> {
-        scan(log, range, |entry, fields| {
-            if let Some(delivery) = Delivery::of(entry, fields)
-                && roots
-                    .as_mut()
-                    .is_none_or(|roots| roots.remove(&delivery.root))
-                && !self.positions.contains_key(&entry)
-            {
-                self.deliveries.push(delivery);
+        let mut unthinned = HashMap::new();
+        scan(log, range.start..log.head().size, |entry, fields| {
+            if let Some(delivery) = Delivery::of(entry, fields) {
+                if range.contains(&delivery.seq) && !self.positions.contains_key(&entry) {
+                    unthinned.entry(delivery.root).or_insert(delivery);
+                }
+            } else if fields.action == Action::FORGET && fields.outcome == Outcome::Ok {
+                for root in &fields.subject {
+                    if let Some(mut delivery) = unthinned.remove(root)
+                        && roots.is_none_or(|roots| roots.contains(root))
+                    {
+                        delivery.is_thinned = true;
+                        self.deliveries.push(delivery);
+                    }
+                }
             }
         })?;
+        self.deliveries.extend(unthinned.into_values());
         self.deliveries.sort_unstable_by_key(|one| one.seq);
         self.index();
         Ok(())
@@ -173,6 +187,11 @@ impl History {
             .iter()
             .map(|one| one.entry)
             .zip(0..)
+            .collect();
+        let placed = self.deliveries.iter().zip(0..);
+        self.unthinned = placed
+            .filter(|(one, _)| one.is_frequent && !one.is_thinned)
+            .map(|(one, position)| (one.root, position))
             .collect();
     }
 

@@ -47,7 +47,7 @@ pub fn want<E: From<DeliveryError>>(
     let mut history = subscription.history(home.path())?;
     let passed = 0..end.min(tried.start).min(tried.end);
     if history.has_frequent() && !passed.is_empty() {
-        history.recall(log, passed, kept(client)?)?;
+        history.recall(log, passed, kept(client)?.as_ref())?;
     }
     let mut lacking = Vec::from_iter(&history.deliveries);
     lacking.retain(|one| {

@@ -82,7 +82,7 @@ pub fn history(
         history.recall(
             log,
             subscription.handled..skipped + 1,
-            is_past.then_some(unknown),
+            is_past.then_some(&unknown),
         )?;
         history.write_cache(home, log)?;
     }

@@ -41,6 +41,9 @@ pub struct History {
     pub left: Option<(u64, Cid)>,
     /// Index of the first entry after the last restore of the server.
     pub resumed: Option<u64>,
+    /// The same of each earlier restore.
+    #[serde(default)]
+    pub(crate) resumed_before: Vec<u64>,
     /// Key of each log of rounds that the operator has named.
     #[serde(skip)]
     pub rounds: Vec<protocol::note::VerifierKey>,
@@ -51,6 +54,9 @@ pub struct History {
     /// Position in `deliveries`, by the CID of the entry.
     #[serde(skip)]
     pub(crate) positions: HashMap<Cid, usize>,
+    /// Position of each frequent delivery that is not thinned, by its root.
+    #[serde(skip)]
+    pub(crate) unthinned: HashMap<Cid, usize>,
     /// Size of the log when each set of rules was last applied. Only an [abridged](Self::abridged) history knows it.
     pub thinned: BTreeMap<String, u64>,
     /// Index of the last delivery that was left out only because the home lacked it. A server can still have such a delivery.
@@ -75,6 +81,9 @@ pub struct Delivery {
     pub plan: String,
     /// True if its plan has `every`, so that default rules thin it.
     pub is_frequent: bool,
+    /// True if it is frequent, and a later entry forgets it or delivers it again. If the server lacks any other, it has lost that.
+    #[serde(default)]
+    pub is_thinned: bool,
     /// Receipts with a valid signature.
     pub receipts: Vec<Receipt>,
 }
@@ -135,6 +144,7 @@ impl Delivery {
             contents: *contents,
             plan: String::from_utf8_lossy(&inlined(plan)).into_owned(),
             is_frequent: plan.contains(&frequent_mark()),
+            is_thinned: false,
             receipts: Vec::new(),
         })
     }
@@ -170,14 +180,20 @@ impl History {
         let EntryFields { seq, time_ms, .. } = *fields;
         self.end_ms = time_ms;
         if fields.action == Action::DELIVER_RESUME {
-            self.resumed = Some(seq);
+            self.resumed_before.extend(self.resumed.replace(seq));
         }
         let (Outcome::Ok, Some(first)) = (fields.outcome, fields.subject.first()) else {
             return;
         };
         if let Some(delivery) = Delivery::of(entry, fields) {
             self.positions.insert(entry, self.deliveries.len());
+            if delivery.is_frequent {
+                self.thin(&delivery.root);
+                self.unthinned.insert(delivery.root, self.deliveries.len());
+            }
             self.deliveries.push(delivery);
+        } else if fields.action == Action::FORGET {
+            fields.subject.iter().for_each(|root| self.thin(root));
         } else if fields.action == Action::DELIVER_RECEIPT {
             if let Some((entry, receipt)) = Receipt::verify(&fields.actor, &fields.subject)
                 && let Some(&position) = self.positions.get(&entry)
@@ -227,6 +243,12 @@ impl History {
         newest.ended.is_none().then_some(newest.fingerprint)
     }
 
+    fn thin(&mut self, root: &Cid) {
+        if let Some(position) = self.unthinned.remove(root) {
+            self.deliveries[position].is_thinned = true;
+        }
+    }
+
     fn end_subscription(&mut self, seq: u64, is_it: impl Fn(&Subscribed) -> bool) {
         if let Some(newest) = self.subscribers.iter_mut().rfind(|one| is_it(one)) {
             newest.ended.get_or_insert(seq);
@@ -247,6 +269,7 @@ pub(crate) fn scan(
         "leave",
         "announce",
         "round",
+        "forget",
     ];
     scan_for(log, range, &words.map(memmem::Finder::new), visit)
 }

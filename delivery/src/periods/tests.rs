@@ -11,6 +11,7 @@ fn history(events: &[(f64, Option<u64>)]) -> History {
         let Some(hours) = hours else {
             history.deliveries.push(Delivery {
                 is_frequent: false,
+                is_thinned: false,
                 seq,
                 entry: Cid::default(),
                 time_ms,

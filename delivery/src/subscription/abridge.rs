@@ -1,15 +1,13 @@
 //! Keeps what a subscriber knows of frequent deliveries to those that it holds, or can still get.
 
-use std::{
-    collections::{BTreeSet, HashSet},
-    path::Path,
-};
+use std::{collections::HashSet, path::Path};
 
+use cid::Cid;
 use snapshot::catalog;
 use store::{Store, log::LogReader};
 
 use super::Subscription;
-use crate::{DeliveryError, History, files};
+use crate::{DeliveryError, History, files, history::Delivery};
 
 impl Subscription {
     /// Returns the [abridged](History::abridged) history in the copy of the log, which is empty before the first answer.
@@ -24,11 +22,11 @@ impl Subscription {
             return Ok(());
         };
         let held: HashSet<_> = catalog::listed(store)?.iter().map(|one| one.root).collect();
-        let named = self.named();
+        let is_named = self.names();
         self.skim(home, &log)?
             .0
             .abridge(home, &log, self.origin(), |one| {
-                one.seq >= self.handled || named.contains(&one.seq) || held.contains(&one.root)
+                one.seq >= self.handled || is_named(one) || held.contains(&one.root)
             })
     }
 
@@ -37,19 +35,25 @@ impl Subscription {
         home: &Path,
         log: &LogReader,
     ) -> Result<(History, bool), DeliveryError> {
-        let named = self.named();
+        let is_named = self.names();
         // The list of tables comes and goes with its delivery, and needs no lock of the store.
         History::skim(home, log, |one| {
-            named.contains(&one.seq) || files::kept_path(home, &one.contents).exists()
+            is_named(one)
+                || (one.seq >= self.handled && !one.is_thinned)
+                || files::kept_path(home, &one.contents).exists()
         })
     }
 
-    /// Returns the indexes of the deliveries to which the state refers.
-    fn named(&self) -> BTreeSet<u64> {
-        let mut named = self.mirrors.missed.clone();
-        named.extend(self.mirrors.receipts.iter().map(|(seq, _)| *seq));
+    /// Returns a test for the deliveries to which the state refers.
+    fn names(&self) -> impl Fn(&Delivery) -> bool {
+        let mirrors = &self.mirrors;
+        let mut named = &mirrors.missed | &mirrors.lost;
+        named.extend(mirrors.sizes_after_gaps.keys());
+        named.extend(mirrors.receipts.iter().map(|(seq, _)| *seq));
         named.extend(self.received.values().map(|one| one.seq));
         named.extend(self.good.values());
-        named
+        let spared = self.spared.iter().filter_map(|one| one.root.parse().ok());
+        let spared: HashSet<Cid> = spared.collect();
+        move |one| named.contains(&one.seq) || spared.contains(&one.root)
     }
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Subscription, kept_contents};
 use crate::{
-    Contents, DeliveryError, History, Table,
+    Contents, DeliveryError, History, Table, files,
     format::contents::{Loss, Shrinkage},
     history::Delivery,
 };
@@ -84,26 +84,37 @@ impl Subscription {
         Ok(None)
     }
 
-    /// Returns the last delivery of the same plan that was not missed.
+    /// Returns the last delivery of the same plan that has arrived.
     #[must_use]
-    pub fn before<'a>(&self, history: &'a History, delivery: &Delivery) -> Option<&'a Delivery> {
-        history.deliveries.iter().rfind(|one| {
-            one.seq < delivery.seq
-                && one.plan == delivery.plan
-                && !self.mirrors.missed.contains(&one.seq)
-        })
+    pub fn before<'a>(
+        &self,
+        home: &Path,
+        history: &'a History,
+        delivery: &Delivery,
+    ) -> Option<&'a Delivery> {
+        let all = &history.deliveries;
+        let mut earlier = all[..all.partition_point(|one| one.seq < delivery.seq)].iter();
+        earlier.rfind(|one| one.plan == delivery.plan && self.has_arrived(home, one))
     }
 
-    /// Returns the first deliveries of its plan after each gap, and after those for an earlier key.
+    /// Returns false for a delivery that the node lacked, or has skipped as thinned.
+    fn has_arrived(&self, home: &Path, delivery: &Delivery) -> bool {
+        self.is_passed(delivery)
+            && !self.mirrors.missed.contains(&delivery.seq)
+            && !self.mirrors.lost.contains(&delivery.seq)
+            && files::kept_path(home, &delivery.contents).exists()
+    }
+
+    /// Returns the first deliveries of its plan that have arrived after each gap, and after those for an earlier key.
     #[must_use]
-    pub fn after_gaps<'a>(&self, history: &'a History) -> Vec<&'a Delivery> {
+    pub fn after_gaps<'a>(&self, home: &Path, history: &'a History) -> Vec<&'a Delivery> {
         let mut wanted = HashMap::new();
         let mut found = Vec::new();
         for one in &history.deliveries {
             let count = wanted.entry(&one.plan).or_default();
             if self.mirrors.missed.contains(&one.seq) || one.seq < self.mirrors.wanted_from() {
                 *count = AFTER_GAP_MAX;
-            } else if *count > 0 && self.is_passed(one) {
+            } else if *count > 0 && self.has_arrived(home, one) {
                 *count -= 1;
                 found.push(one);
             }
@@ -118,16 +129,17 @@ impl Subscription {
         newest.is_some_and(|newest| newest.seq >= delivery.seq)
     }
 
-    /// Returns the last delivery of its plan before each gap. A missed delivery can come at any time, and show a loss.
+    /// Returns the last delivery of its plan that has arrived before each gap. A missed delivery can come at any time, and show a loss.
     #[must_use]
-    pub fn before_gaps<'a>(&self, history: &'a History) -> Vec<&'a Delivery> {
-        let mut last = HashMap::new();
+    pub fn before_gaps<'a>(&self, home: &Path, history: &'a History) -> Vec<&'a Delivery> {
+        let mut since_gap = HashMap::<_, Vec<_>>::new();
         let mut found = Vec::new();
         for one in &history.deliveries {
+            let earlier = since_gap.entry(&one.plan).or_default();
             if !self.mirrors.missed.contains(&one.seq) {
-                last.insert(&one.plan, one);
+                earlier.push(one);
             } else if self.is_passed(one) {
-                let before = last.remove(&one.plan);
+                let before = earlier.drain(..).rfind(|one| self.has_arrived(home, one));
                 found.extend(before.filter(|before| !self.has_accepted_loss(before, one)));
             }
         }

@@ -10,7 +10,7 @@ use holders::copies::{Address, Options};
 use serde::{Deserialize, Serialize};
 
 use super::Subscription;
-use crate::{Fingerprint, History, history::Delivery};
+use crate::{Fingerprint, history::Delivery};
 
 /// Names of the sources of a delivery, with their sizes in bytes.
 pub type Sizes = Vec<(String, u64)>;
@@ -33,7 +33,7 @@ pub struct Mirrors {
     pub receipts: Vec<(u64, u64)>,
     /// Indexes of the deliveries that one source lacked, or that are for an earlier key, until they arrive or no source has them.
     pub missed: BTreeSet<u64>,
-    /// Indexes of the older deliveries that no source had. A new mirror is asked for them.
+    /// Indexes of the older deliveries that no source had, and that are not thinned. A new mirror is asked for them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub lost: BTreeSet<u64>,
     /// Indexes of the missed deliveries that have arrived after the tenant accepted their gap. The consent does not cover their data.
@@ -79,31 +79,13 @@ impl Subscription {
         format!("{}\0{}", self.origin(), delivery.plan)
     }
 
-    /// Records the outcome of asking a mirror for a delivery. A missed one stays wanted, because the server or another mirror can have it.
-    pub fn move_past_at_mirror(&mut self, delivery: &Delivery, is_missed: bool) {
+    /// Records the outcome of asking for a delivery. A missed one stays wanted, because the server or a mirror can still get or have it.
+    pub fn move_past(&mut self, delivery: &Delivery, is_missed: bool) {
         self.handled = self.handled.max(delivery.seq + 1);
         if is_missed {
             self.mirrors.missed.insert(delivery.seq);
         } else {
             self.mirrors.missed.remove(&delivery.seq);
-        }
-    }
-
-    /// Records the outcome of asking the server for a delivery. A missed one stays wanted, but a frequent one only until a later one of its plan arrives.
-    pub fn move_past(&mut self, history: &History, delivery: &Delivery, is_missed: bool) {
-        self.handled = self.handled.max(delivery.seq + 1);
-        let missed = &mut self.mirrors.missed;
-        if is_missed {
-            missed.insert(delivery.seq);
-            return;
-        }
-        missed.remove(&delivery.seq);
-        let earlier = history
-            .deliveries
-            .iter()
-            .take_while(|one| one.seq < delivery.seq);
-        for replaced in earlier.filter(|one| one.plan == delivery.plan && one.is_frequent) {
-            missed.remove(&replaced.seq);
         }
     }
 }

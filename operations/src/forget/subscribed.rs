@@ -28,7 +28,7 @@ pub(crate) fn spared(
         let heir = heir(spared, history, listed).map(|root| root.to_string());
         spare(heir.as_ref().unwrap_or(&spared.root), what);
     }
-    for delivery in subscription.before_gaps(history) {
+    for delivery in subscription.before_gaps(home, history) {
         let what = "those before a missing delivery".to_owned();
         spare(&delivery.root.to_string(), what);
     }

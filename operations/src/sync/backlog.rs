@@ -3,13 +3,13 @@
 //! The node fetches the newest first, and accepts it at once only if no data was lost in between. Otherwise each delivery is
 //! compared with the one before it, so that the last good one is found.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use delivery::{
     Contents, DeliveryError, History,
     fetch::{self, Fetched},
     follow,
-    format::wire::{Answer, Ask, Refusal},
+    format::wire::Refusal,
     history::Delivery,
 };
 use snapshot::catalog::{self, circumstances, delivered};
@@ -26,38 +26,6 @@ pub(super) struct Ahead {
 }
 
 impl Receiver<'_, '_> {
-    /// Removes the older deliveries that were missed before, and that this mirror does not list. So a long past costs one request.
-    pub(super) fn skip_absent(&self, wanted: &mut Vec<&Delivery>) {
-        let is_old_gap = |one: &Delivery| {
-            let newest = self.subscription.received.get(&one.plan);
-            self.subscription.mirrors.missed.contains(&one.seq)
-                && newest.is_some_and(|newest| newest.seq > one.seq)
-        };
-        if self.client.is_at_server() || !wanted.iter().any(|one| is_old_gap(one)) {
-            return;
-        }
-        if let Ok(Answer::Kept(roots)) = self.client.ask(Ask::Kept) {
-            let roots: HashSet<_> = roots.into_iter().collect();
-            wanted.retain(|one| roots.contains(&one.root) || !is_old_gap(one));
-        }
-    }
-
-    /// Removes the frequent deliveries that the other side has replaced by a later one. This saves a request for each.
-    pub(super) fn skip_thinned(&self, wanted: &mut Vec<&Delivery>) {
-        if wanted.iter().filter(|one| one.is_frequent).count() < 2 {
-            return;
-        }
-        let Ok(Answer::Kept(roots)) = self.client.ask(Ask::Kept) else {
-            return;
-        };
-        let roots: HashSet<_> = roots.into_iter().collect();
-        let kept = wanted.iter().filter(|one| roots.contains(&one.root));
-        let newest: BTreeMap<_, _> = kept.map(|one| (one.plan.clone(), one.seq)).collect();
-        wanted.retain(|one| {
-            !one.is_frequent || roots.contains(&one.root) || newest.get(&one.plan) < Some(&one.seq)
-        });
-    }
-
     /// Fetches the newest delivery of each plan, if it is frequent and others wait before it.
     pub(super) fn receive_newest(
         &mut self,
@@ -191,13 +159,13 @@ impl Receiver<'_, '_> {
             .is_none_or(|good| sizes::still_smaller(&listed, &good.root, &newest.root).is_none()))
     }
 
-    /// Returns true if no delivery of a chain has data that the next one or the newest lacks.
+    /// Returns true if no delivery of a chain has data that the next one or the newest lacks. A lost one can have any.
     fn keeps_rows<'d>(&self, chain: impl Iterator<Item = &'d Delivery>, newest: &Contents) -> bool {
         let mut previous = None;
         for one in chain {
             let contents = match fetch::contents(self.client, self.home.path(), &one.contents) {
                 Ok(contents) => contents,
-                Err(DeliveryError::Refused(Refusal::Gone)) => continue,
+                Err(DeliveryError::Refused(Refusal::Gone)) if one.is_thinned => continue,
                 Err(_) => return false,
             };
             if loses(newest, &contents)

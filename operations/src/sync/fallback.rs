@@ -165,6 +165,7 @@ impl Fallback<'_, '_> {
                 is_last,
                 may_ask: self.may_ask,
             },
+            retries: true,
             session: self.session,
             home: self.home,
             subscription: self.subscription,

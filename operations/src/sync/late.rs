@@ -60,7 +60,7 @@ impl Finding {
 impl Receiver<'_, '_> {
     /// Keeps the sizes of the deliveries after a gap, because the rules can forget them before the gap is filled.
     pub(super) fn remember_sizes(&mut self, history: &History) -> Result<(), Error> {
-        let after_gaps = self.subscription.after_gaps(history);
+        let after_gaps = self.subscription.after_gaps(self.home.path(), history);
         let kept = &mut self.subscription.mirrors.sizes_after_gaps;
         kept.retain(|seq, _| after_gaps.iter().any(|one| one.seq == *seq));
         if after_gaps.len() > kept.len() {
@@ -122,7 +122,9 @@ impl Receiver<'_, '_> {
     ) -> Result<(Vec<Finding>, Vec<Spared>), Error> {
         let held = |one: &&Delivery| find(&series.listed, one).is_some();
         let subscription = &*self.subscription;
-        let earlier = iter::successors(Some(late), |one| subscription.before(series.history, one));
+        let earlier = iter::successors(Some(late), |one| {
+            subscription.before(self.home.path(), series.history, one)
+        });
         let earlier = earlier.skip(1).take_while(held);
         let mut earlier = earlier
             .filter(|one| !subscription.has_accepted_loss(one, late))

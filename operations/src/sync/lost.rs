@@ -22,12 +22,8 @@ impl Receiver<'_, '_> {
     }
 
     /// Warns that the server no longer has such a delivery. It stays wanted, because the operator can put it back.
-    pub(super) fn skip_irreplaceable(
-        &mut self,
-        history: &History,
-        delivery: &Delivery,
-    ) -> Result<(), Error> {
-        self.subscription.move_past(history, delivery, true);
+    pub(super) fn skip_irreplaceable(&mut self, delivery: &Delivery) -> Result<(), Error> {
+        self.subscription.move_past(delivery, true);
         self.subscription.save(self.home.path())?;
         let Delivery { plan, root, .. } = delivery;
         let text = format!(
@@ -38,12 +34,8 @@ impl Receiver<'_, '_> {
     }
 
     /// Warns of a delivery, which stays wanted until a later one arrives. It gets no receipt, and keeps no promise.
-    pub(super) fn skip_lost(
-        &mut self,
-        history: &History,
-        delivery: &Delivery,
-    ) -> Result<(), Error> {
-        self.subscription.move_past(history, delivery, true);
+    pub(super) fn skip_lost(&mut self, delivery: &Delivery) -> Result<(), Error> {
+        self.subscription.move_past(delivery, true);
         self.subscription.save(self.home.path())?;
         // After this error, `sync` asks the mirrors, and succeeds if one answers.
         if !self.subscription.mirrors.places.is_empty() {

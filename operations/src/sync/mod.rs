@@ -16,6 +16,7 @@ mod retention;
 mod round;
 mod sizes;
 mod stand_in;
+mod wanted;
 
 use std::{
     path::Path,
@@ -49,7 +50,7 @@ use crate::{
 /// Delays between the attempts of [`keep_up`] to reach a server.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
-/// Interval at which [`keep_up`] records that the log is still complete.
+/// Interval at which [`keep_up`] records that the log is still complete, and asks the mirrors again for what the server has lost.
 const RECORD_INTERVAL: Duration = Duration::from_secs(300);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -109,7 +110,10 @@ pub struct Received {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Caller {
     Command,
-    Agent,
+    Agent {
+        /// See [`Receiver::retries`].
+        retries: bool,
+    },
 }
 
 type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
@@ -171,12 +175,17 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
     let mut last_error = None;
     let mut cautions = Cautions::new();
     let mut rounds = 0;
+    let mut retried: Option<Instant> = None;
     while subscription.reload(home.path())? && subscription.addresses == addresses {
         if routes != subscription.routes() {
             routes = subscription.routes();
             client = Client::new(&home, &subscription, session.progress.stop.clone())?;
         }
         let keys = subscribed_keys::wanted(&home, &subscription);
+        let retries = retried.is_none_or(|time| time.elapsed() >= RECORD_INTERVAL);
+        if retries {
+            retried = Some(Instant::now());
+        }
         let (began, done) = (
             Instant::now(),
             once(
@@ -185,7 +194,7 @@ pub fn keep_up(session: &Session, origin: &str, on_event: OnEvent<'_>) -> Result
                 &mut subscription,
                 &client,
                 &mut cautions,
-                Caller::Agent,
+                Caller::Agent { retries },
                 on_event,
             ),
         );
@@ -261,7 +270,7 @@ fn accept_newest(
             "the earlier losses",
         ),
         (
-            !subscription.before_gaps(&history).is_empty(),
+            !subscription.before_gaps(home.path(), &history).is_empty(),
             "the gaps between the deliveries",
         ),
     ];
@@ -322,6 +331,7 @@ fn once(
                 is_last: true,
                 may_ask,
             },
+            retries: caller != Caller::Agent { retries: false },
             on_event,
         };
         done = session.logged(|| receiver.catch_up());
@@ -343,7 +353,7 @@ fn once(
         cautions.clear();
     }
     if session.stop_if_interrupted().is_ok() {
-        subscription.record_attempt(began_ms, caller == Caller::Agent);
+        subscription.record_attempt(began_ms, caller != Caller::Command);
         subscription.error = server_error.or_else(|| done.as_ref().err().map(ToString::to_string));
     }
     let saved = match *subscription == before {

@@ -19,7 +19,7 @@ use store::Store;
 
 use super::{
     Event, OnEvent, Received, live, news, retention,
-    stand_in::{self, Found},
+    stand_in::{self, Found, StandIns},
 };
 use crate::{
     Error, ErrorCode, Session,
@@ -38,6 +38,8 @@ pub(super) struct Receiver<'a, 'e> {
     pub(super) subscription: &'a mut Subscription,
     pub(super) client: &'a Client,
     pub(super) turn: Turn,
+    /// False while an agent lets the gaps between frequent deliveries wait. Otherwise a dead mirror would delay each new one.
+    pub(super) retries: bool,
     pub(super) on_event: OnEvent<'e>,
 }
 
@@ -151,17 +153,14 @@ impl Receiver<'_, '_> {
     /// Returns the number of deliveries that have arrived. One that the server cannot send does not hold up later ones.
     fn receive_all(&mut self, history: &History, from: u64) -> Result<usize, Error> {
         let missed = self.subscription.mirrors.missed.clone();
-        let is_wanted = |one: &&Delivery| one.seq >= from || missed.contains(&one.seq);
-        let mut wanted = Vec::from_iter(history.deliveries.iter().filter(is_wanted));
-        self.skip_absent(&mut wanted);
-        self.skip_thinned(&mut wanted);
+        let wanted = self.choose(history, from);
         let ahead = self.receive_newest(history, &wanted)?;
         let mut count = ahead.accepted.len();
         let mut gone = 0;
-        let mut stand_ins = self.stand_ins(history, &wanted);
+        let mut stand_ins = StandIns::default();
         for delivery in wanted {
             if ahead.accepted.contains(&delivery.seq) {
-                self.move_past(history, delivery, false);
+                self.subscription.move_past(delivery, false);
                 continue;
             }
             let is_newest = history
@@ -173,7 +172,7 @@ impl Receiver<'_, '_> {
             let mut may_be_elsewhere = !self.client.is_at_server();
             // For the newest one, the mirrors take the place of the server.
             if !is_newest && let Err(cause) = &fetched {
-                match self.ask_stand_ins(&mut stand_ins, &store, delivery, cause)? {
+                match self.ask_stand_ins(&mut stand_ins, history, &store, delivery, cause)? {
                     Found::Delivery(blocks, contents) => fetched = Ok((blocks, contents)),
                     Found::Unknown => may_be_elsewhere = true,
                     Found::Nowhere => {}
@@ -181,7 +180,7 @@ impl Receiver<'_, '_> {
             }
             let is_irreplaceable = fetched.is_err() && self.is_irreplaceable(history, delivery);
             let is_missed = is_irreplaceable || (fetched.is_err() && may_be_elsewhere);
-            let is_lost = fetched.is_err() && !is_missed && !delivery.is_frequent;
+            let is_lost = fetched.is_err() && !is_missed && !delivery.is_thinned;
             match fetched {
                 Ok((fetched, contents)) if self.accept(store, history, delivery, &contents)? => {
                     count += 1;
@@ -192,11 +191,11 @@ impl Receiver<'_, '_> {
                 Err(DeliveryError::Refused(Refusal::Gone))
                     if is_newest && self.may_be_lost(history, delivery) =>
                 {
-                    self.skip_lost(history, delivery)?;
+                    self.skip_lost(delivery)?;
                     continue;
                 }
                 Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest && is_irreplaceable => {
-                    self.skip_irreplaceable(history, delivery)?;
+                    self.skip_irreplaceable(delivery)?;
                     continue;
                 }
                 Err(
@@ -207,7 +206,9 @@ impl Receiver<'_, '_> {
                     && !is_irreplaceable
                     && !self.is_for_earlier_key(delivery) => {}
                 Err(DeliveryError::Refused(Refusal::Gone)) if !is_newest => {
-                    if !self.client.is_at_server() && stand_in::has_root(self.client, delivery) {
+                    if !self.client.is_at_server()
+                        && stand_in::lacks_only_list(self.client, self.home.path(), delivery)
+                    {
                         self.report_lost_list(delivery)?;
                     } else {
                         gone += 1;
@@ -224,7 +225,7 @@ impl Receiver<'_, '_> {
                 }
                 Err(error) => return Err(self.client.attribute(error).into()),
             }
-            self.move_past(history, delivery, is_missed);
+            self.subscription.move_past(delivery, is_missed);
             if is_lost {
                 self.subscription.mirrors.lost.insert(delivery.seq);
             }
@@ -240,14 +241,6 @@ impl Receiver<'_, '_> {
                 .note(format!("older deliveries that {lack}: {gone}"));
         }
         Ok(count)
-    }
-
-    fn move_past(&mut self, history: &History, delivery: &Delivery, is_missed: bool) {
-        if self.client.is_at_server() {
-            self.subscription.move_past(history, delivery, is_missed);
-        } else {
-            self.subscription.move_past_at_mirror(delivery, is_missed);
-        }
     }
 
     pub(super) fn fetch(

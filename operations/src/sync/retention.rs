@@ -58,7 +58,7 @@ pub(super) fn forget(
         ))?;
     }
     let store = session.open_store_to_read("sync")?;
-    let before_gaps = subscription.before_gaps(history);
+    let before_gaps = subscription.before_gaps(home.path(), history);
     if has_rules && !before_gaps.is_empty() {
         let mut held = catalog::listed(&store)?;
         held.retain(|own| before_gaps.iter().any(|one| one.root == own.root));

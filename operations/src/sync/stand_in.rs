@@ -1,28 +1,27 @@
 //! Asks the mirrors for an older delivery that the server cannot send, although it answers.
 
-use std::rc::Rc;
+use std::{mem, path::Path, rc::Rc};
 
 use cid::Cid;
 use delivery::{
     Contents, DeliveryError, History,
     client::Client,
     fetch::{self, Fetched},
+    follow,
     format::wire::{Ask, Refusal},
     history::Delivery,
     mirror,
     subscription::Mirror,
 };
+use snapshot::keys::Identities;
 use store::Store;
 
 use super::receive::Receiver;
 use crate::{Error, ErrorCode, further_keys::FurtherKeys, mirrors, text::Printable};
 
 /// The mirrors during one attempt at the server. They are opened at the first need.
-pub(super) struct StandIns {
-    /// False if the deliveries that were missed before wait for a later attempt.
-    retries: bool,
-    opened: Option<Vec<StandIn>>,
-}
+#[derive(Default)]
+pub(super) struct StandIns(Option<Vec<StandIn>>);
 
 struct StandIn {
     mirror: Mirror,
@@ -30,6 +29,8 @@ struct StandIn {
     client: Option<Client>,
     /// Failure that was not reported yet.
     error: Option<Error>,
+    /// True once a warning has named a delivery that it lacks.
+    is_reported: bool,
     /// Number of entries in its copy of the log, and the deliveries that it claims to have.
     size: u64,
     roots: Vec<Cid>,
@@ -43,47 +44,63 @@ pub(super) enum Found {
 }
 
 impl Receiver<'_, '_> {
-    pub(super) fn stand_ins(&self, history: &History, wanted: &[&Delivery]) -> StandIns {
-        let missed = &self.subscription.mirrors.missed;
-        // Otherwise an agent would wait for a dead mirror before each frequent delivery.
-        let is_news = |one: &&Delivery| !one.is_frequent && !missed.contains(&one.seq);
-        StandIns {
-            retries: self.turn.may_ask || !history.has_frequent() || wanted.iter().any(is_news),
-            opened: None,
-        }
-    }
-
     /// Fetches a delivery from the first mirror that has it, after the server has failed with this `cause`.
     pub(super) fn ask_stand_ins(
         &self,
         stand_ins: &mut StandIns,
+        history: &History,
         store: &Store,
         delivery: &Delivery,
         cause: &DeliveryError,
     ) -> Result<Found, Error> {
         let subscription = &*self.subscription;
-        // The server replaces frequent deliveries all day.
+        let is_gone = matches!(cause, DeliveryError::Refused(Refusal::Gone));
         if !self.client.is_at_server()
             || subscription.mirrors.places.is_empty()
-            || delivery.is_frequent
+            || delivery.is_thinned
             || !matches!(cause, DeliveryError::Refused(_) | DeliveryError::Invalid(_))
         {
             return Ok(Found::Nowhere);
         }
         let is_retry = subscription.mirrors.missed.contains(&delivery.seq);
-        if is_retry && !stand_ins.retries {
+        if self.may_wait(history, delivery) {
             return Ok(Found::Unknown);
+        }
+        if is_gone && !is_retry && self.is_thinned_by_now(delivery)? {
+            return Ok(Found::Nowhere);
         }
         // An agent does not repeat itself.
         let is_quiet = is_retry && (!self.turn.may_ask || subscription.has_accepted(delivery));
-        let (session, root) = (self.session, delivery.root);
-        let (mut is_unknown, mut has_data) = (false, false);
-        for one in stand_ins.opened.get_or_insert_with(|| self.open_mirrors()) {
-            let fetch = |client| {
-                fetch::snapshot(client, self.home.path(), store, delivery, &session.progress)
-            };
-            match one.client.as_ref().map(|client| (client, fetch(client))) {
-                Some((_, Ok((fetched, contents)))) => {
+        let mirrors = stand_ins.0.get_or_insert_with(|| self.open_mirrors());
+        let mut found = Found::Nowhere;
+        for one in &mut *mirrors {
+            match self.ask_stand_in(one, store, delivery, is_quiet)? {
+                Found::Nowhere => {}
+                Found::Unknown => found = Found::Unknown,
+                fetched @ Found::Delivery(..) => return Ok(fetched),
+            }
+        }
+        let mut clients = mirrors.iter().filter_map(|one| one.client.as_ref());
+        if !(is_quiet && matches!(found, Found::Unknown))
+            && clients.any(|client| lacks_only_list(client, self.home.path(), delivery))
+        {
+            self.report_lost_list(delivery)?;
+        }
+        Ok(found)
+    }
+
+    fn ask_stand_in(
+        &self,
+        one: &mut StandIn,
+        store: &Store,
+        delivery: &Delivery,
+        is_quiet: bool,
+    ) -> Result<Found, Error> {
+        let session = self.session;
+        let root = delivery.root;
+        if let Some(client) = &one.client {
+            match fetch::snapshot(client, self.home.path(), store, delivery, &session.progress) {
+                Ok((fetched, contents)) => {
                     let text = format!(
                         "the server cannot send the delivery {root}, so it comes from the mirror {}",
                         one.mirror
@@ -91,20 +108,20 @@ impl Receiver<'_, '_> {
                     session.caution("mirror-used", Printable(&text))?;
                     return Ok(Found::Delivery(fetched, contents));
                 }
-                Some((client, Err(DeliveryError::Refused(Refusal::Gone)))) => {
-                    has_data |= has_root(client, delivery);
-                    let may_get_it = one.size <= delivery.seq || one.roots.contains(&root);
-                    is_unknown |= may_get_it;
-                    if may_get_it && !is_quiet {
+                Err(DeliveryError::Refused(Refusal::Gone)) => {
+                    if one.size > delivery.seq && !one.roots.contains(&root) {
+                        return Ok(Found::Nowhere);
+                    }
+                    if !is_quiet && !mem::replace(&mut one.is_reported, true) {
                         let text = format!(
                             "the mirror {} is behind or incomplete: it lacks the delivery {root}, which the server cannot send",
                             one.mirror
                         );
                         session.caution("mirror-behind", Printable(&text))?;
                     }
-                    continue;
+                    return Ok(Found::Unknown);
                 }
-                Some((client, Err(error))) => {
+                Err(error) => {
                     let error = Error::from(client.attribute(error));
                     // Each further delivery would wait for it again.
                     if error.code() == ErrorCode::Unreachable {
@@ -112,27 +129,31 @@ impl Receiver<'_, '_> {
                     }
                     one.error = Some(error);
                 }
-                None => {}
-            }
-            is_unknown = true;
-            session.stop_if_interrupted()?;
-            if let Some(error) = one.error.take_if(|_| !is_quiet) {
-                let error = mirrors::failed(&one.mirror, error);
-                let text = format!("{error}; it could have a delivery that the server cannot send");
-                session.caution("mirror-skipped", text)?;
             }
         }
-        if has_data && !(is_unknown && is_quiet) {
-            self.report_lost_list(delivery)?;
+        session.stop_if_interrupted()?;
+        if let Some(error) = one.error.take_if(|_| !is_quiet) {
+            let error = mirrors::failed(&one.mirror, error);
+            let text = format!("{error}; it could have a delivery that the server cannot send");
+            session.caution("mirror-skipped", text)?;
         }
-        Ok(if is_unknown {
-            Found::Unknown
-        } else {
-            Found::Nowhere
-        })
+        Ok(Found::Unknown)
     }
 
-    /// Says how to get a delivery of which a mirror has only the blocks, as after a restore of the server.
+    /// Returns true if the server has thinned a delivery since the node has asked for the log.
+    fn is_thinned_by_now(&self, delivery: &Delivery) -> Result<bool, Error> {
+        if !delivery.is_frequent {
+            return Ok(false);
+        }
+        let home = self.home.path();
+        follow::update(home, self.subscription, self.client)?;
+        let all = self.subscription.history(home)?.deliveries;
+        Ok(all
+            .iter()
+            .all(|one| one.seq != delivery.seq || one.is_thinned))
+    }
+
+    /// Says how to get a delivery of which a mirror has only the blocks.
     pub(super) fn report_lost_list(&self, delivery: &Delivery) -> Result<(), Error> {
         let root = delivery.root;
         let text = format!(
@@ -142,41 +163,43 @@ impl Receiver<'_, '_> {
     }
 
     fn open_mirrors(&self) -> Vec<StandIn> {
-        let (session, home, subscription) = (self.session, self.home, &*self.subscription);
-        let identities = FurtherKeys::of(subscription).load_ready(home).map(Rc::new);
-        let open = |mut mirror: Mirror| {
-            let (origin, stop) = (subscription.origin(), session.progress.stop.clone());
-            let (mut size, mut roots) = (0, Vec::new());
-            let view = mirrors::open(session, home, origin, &mut mirror, identities.clone());
-            let opened = view.and_then(|view| {
-                (size, roots) = (view.head.size(), view.head.roots.clone());
-                Ok(mirror::client(home, subscription, view, stop)?)
-            });
-            let (client, error) = match opened {
-                Ok(client) => (Some(client), None),
-                Err(error) => (None, Some(error)),
+        let subscription = &*self.subscription;
+        let identities = FurtherKeys::of(subscription)
+            .load_ready(self.home)
+            .map(Rc::new);
+        let open = |mirror: &Mirror| {
+            let mut one = StandIn {
+                mirror: mirror.clone(),
+                client: None,
+                error: None,
+                is_reported: false,
+                size: 0,
+                roots: Vec::new(),
             };
-            StandIn {
-                mirror,
-                client,
-                error,
-                size,
-                roots,
-            }
+            one.error = self.connect(&mut one, identities.clone()).err();
+            one
         };
-        subscription
-            .mirrors
-            .places
-            .iter()
-            .cloned()
-            .map(open)
-            .collect()
+        subscription.mirrors.places.iter().map(open).collect()
+    }
+
+    fn connect(&self, one: &mut StandIn, identities: Option<Rc<Identities>>) -> Result<(), Error> {
+        let origin = self.subscription.origin();
+        let view = mirrors::open(self.session, self.home, origin, &mut one.mirror, identities)?;
+        one.size = view.head.size();
+        one.roots.clone_from(&view.head.roots);
+        let stop = self.session.progress.stop.clone();
+        one.client = Some(mirror::client(self.home, self.subscription, view, stop)?);
+        Ok(())
     }
 }
 
-/// Returns true if the other side has the first block of a delivery.
-pub(super) fn has_root(client: &Client, delivery: &Delivery) -> bool {
+/// Returns true if the other side has the first block of a delivery, but not its list of tables.
+pub(super) fn lacks_only_list(client: &Client, home: &Path, delivery: &Delivery) -> bool {
     let root = delivery.root;
     let cids = vec![root];
     client.ask(Ask::Blocks { root, cids }).is_ok()
+        && matches!(
+            fetch::contents(client, home, &delivery.contents),
+            Err(DeliveryError::Refused(Refusal::Gone))
+        )
 }
