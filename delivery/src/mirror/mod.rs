@@ -12,6 +12,7 @@ mod node;
 mod proof;
 mod publish;
 mod remote;
+mod rescue;
 mod route;
 mod stock;
 mod upload;

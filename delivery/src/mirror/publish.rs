@@ -15,6 +15,7 @@ use snapshot::keys::RecipientSet;
 use tlog::LogError;
 
 use super::{
+    rescue::{self, Rescued},
     stock::{Stock, full_tiles},
     upload::{Faults, Need, Upload},
 };
@@ -138,10 +139,15 @@ impl Publisher {
             );
         }
         let recipients = caller.home.default_recipients()?;
-        head.salt = sha256(&[&recipients.fingerprint()[..], &resumed].concat())
-            .to_vec()
-            .into();
-        write_encrypted(upload(&head.salt), &stock, &head, &recipients, tail)
+        let salt = |entry: &[u8]| sha256(&[&recipients.fingerprint()[..], entry].concat()).to_vec();
+        head.salt = salt(&resumed).into();
+        let upload = upload(&head.salt);
+        let mut former = Vec::new();
+        for seq in [0].iter().chain(&stock.history.resumed_before) {
+            former.push(salt(&stock.log.entry(*seq)?));
+        }
+        let rescued = rescue::lost_deliveries(&stock, upload.writer(), &mut head, former);
+        write_encrypted(upload, &stock, &head, &recipients, rescued, tail)
     }
 }
 
@@ -193,16 +199,16 @@ fn write_encrypted(
     stock: &Stock<'_>,
     head: &Head,
     recipients: &RecipientSet,
+    mut rescued: Rescued,
     tail: Vec<u8>,
 ) -> Result<Faults, DeliveryError> {
     let mut names = BTreeSet::from([ENCRYPTED_HEAD.to_owned(), tail::FILE.to_owned()]);
+    names.extend(rescued.former);
     for (item, need) in stock.items(head) {
         let name = head.blinded_name(item);
-        upload.provide(&name, need, || {
-            Ok(stock
-                .read(item)?
-                .map(|bytes| recipients.encrypt(&bytes))
-                .transpose()?)
+        upload.provide(&name, need, || match stock.read(item)? {
+            Some(bytes) => Ok(Some(recipients.encrypt(&bytes)?)),
+            None => Ok(rescued.lists.remove(&name)),
         })?;
         names.insert(name);
     }

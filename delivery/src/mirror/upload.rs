@@ -185,6 +185,10 @@ impl Upload {
             .filter(|name| !self.after.checksums.contains_key(*name))
     }
 
+    pub(super) fn writer(&self) -> &Writer {
+        &self.writer
+    }
+
     fn holder_has(&self, name: &str, sum: &str) -> bool {
         self.writer
             .read(name, FILE_SIZE_MAX)

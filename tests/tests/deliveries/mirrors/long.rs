@@ -14,7 +14,7 @@ use souverain_tests::{
     kubo::Kubo, namespace, program::Sandbox, running::RunningAgent, s3::S3, tools,
 };
 
-use super::{World, is_in_round, join, run, state, sync};
+use super::{World, is_in_round, join, notes, run, state, sync};
 
 impl World {
     /// Gives acme a bucket of its own, and returns the arguments of `--from` for it.
@@ -189,11 +189,15 @@ fn kubo_is_a_mirror_by_its_api_its_gateway_and_as_a_peer() {
     namespace::isolated(|| tools::go("kubo"), use_kubo);
 }
 
-fn use_kubo() {
-    let kubo = Kubo::configured(&[
+fn kubo_with_gateway() -> Kubo {
+    Kubo::configured(&[
         ("Addresses.Gateway", r#""/ip4/127.0.0.1/tcp/0""#),
         ("Gateway.NoFetch", "true"),
-    ]);
+    ])
+}
+
+fn use_kubo() {
+    let kubo = kubo_with_gateway();
     let api = format!("kubo:{}", kubo.api());
     let world = World::start(Some(&api));
     world.two_nights();
@@ -239,6 +243,52 @@ fn use_kubo() {
     );
 
     read_by_url(&world.acme, &url, &gateway, &peer);
+}
+
+/// Lets a mirror stand in for what a restore and then a lost store have taken from the server. `from` names it after that.
+fn stand_in(mut world: World, from: impl Fn() -> String) {
+    world.deliver();
+    sync(&world.acme);
+    let nightly = world.restore_after(|world| world.gain_and_lose());
+    world.go_on();
+    let frequent = world.frequently(World::hide_loss);
+    let line = format!("subscribe --from {} --keep-last 1", from());
+    run(&world.acme, &line).succeeded();
+    let synced = run(&world.acme, "sync").succeeded();
+    for cid in [&nightly, &frequent] {
+        synced.assert_stderr_has(&format!("{cid}, so it comes from"));
+    }
+    assert_eq!(notes(&world.acme, &nightly), "anvil axe awl");
+    run(&world.acme, "status").exited(0, "lost data of notes");
+}
+
+#[test]
+#[ignore = "long: starts S3, and restores a server"]
+fn bucket_of_the_tenant_stands_in_for_lost_deliveries() {
+    let s3 = S3::start();
+    let world = World::start(None);
+    let from = world.add_bucket(&s3);
+    stand_in(world, || from.clone());
+}
+
+#[test]
+#[ignore = "long: starts Kubo, and restores two servers"]
+fn kubo_and_its_gateway_stand_in_for_lost_deliveries() {
+    namespace::isolated(|| tools::go("kubo"), stand_in_at_kubo);
+}
+
+fn stand_in_at_kubo() {
+    for is_by_gateway in [false, true] {
+        let kubo = kubo_with_gateway();
+        let api = format!("kubo:{}", kubo.api());
+        stand_in(World::start(Some(&api)), || {
+            if !is_by_gateway {
+                return api.clone();
+            }
+            let root = kubo.ok(&["pin", "ls", "--quiet", "--name", "souverain-mirror"]);
+            format!("{}/ipfs/{}", kubo.gateway(), root.trim())
+        });
+    }
 }
 
 fn read_by_url(acme: &Sandbox, url: &str, gateway: &str, peer: &str) {

@@ -1,5 +1,6 @@
 //! Subscriptions at mirrors: other nodes, directories, buckets, Kubo and gateways.
 
+mod frequent;
 mod gaps;
 mod lies;
 mod long;

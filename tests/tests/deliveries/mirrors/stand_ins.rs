@@ -4,13 +4,13 @@ use std::fs;
 
 use souverain_tests::{federation::copy, packs};
 
-use super::World;
+use super::{World, files};
 use crate::deliveries::service::{notes, run, sync};
 
 const SERVER: [&str; 2] = ["home", "tenants"];
 
 /// Returns a node with a mirror and the first delivery.
-fn start() -> World {
+pub(super) fn start() -> World {
     let world = World::start(Some("./vault"));
     world.deliver();
     sync(&world.acme);
@@ -21,7 +21,7 @@ fn start() -> World {
 
 impl World {
     /// Delivers a new note, and then an empty table. Returns the first of these deliveries.
-    fn gain_and_lose(&self) -> String {
+    pub(super) fn gain_and_lose(&self) -> String {
         self.service.add_note("awl");
         self.deliver();
         let before_loss = self.deliveries().pop().expect("exists");
@@ -30,24 +30,30 @@ impl World {
         before_loss
     }
 
-    fn lose_store(&self) {
+    pub(super) fn lose_store(&self) {
         for part in ["packs", "index", "head"] {
             fs::rename(self.hosted().path().join(part), self.path(part)).expect("moves");
         }
         self.deliver();
     }
 
-    /// Puts the server back to a time before [`Self::gain_and_lose`].
     fn lose_two_nights(&mut self) -> String {
+        self.restore_after(|world| world.gain_and_lose())
+    }
+
+    /// Puts the server back to the time before some `rounds`.
+    pub(super) fn restore_after(&mut self, rounds: impl FnOnce(&mut Self) -> String) -> String {
         let backup = |world: &Self, name| world.service.operator.path(&format!("old-{name}"));
         self.service.server = None;
         for name in SERVER {
             copy(&self.service.operator.path(name), &backup(self, name));
         }
-        let before_loss = self.gain_and_lose();
+        let before_loss = rounds(self);
+        self.service.server = None;
         for name in SERVER {
             fs::remove_dir_all(self.path(name)).expect("removes");
             copy(&backup(self, name), &self.service.operator.path(name));
+            fs::remove_dir_all(backup(self, name)).expect("removes");
         }
         self.service.restart();
         run(&self.service.operator, "tenant confirm-restore --yes").exited(1, "may have entries");
@@ -55,7 +61,14 @@ impl World {
         before_loss
     }
 
-    fn assert_kept(&self, before_loss: &str) {
+    /// Lets a restored server deliver before the node has synced.
+    pub(super) fn go_on(&self) {
+        let line = "tenant confirm-restore acme --force --yes";
+        run(&self.service.operator, line).succeeded();
+        self.deliver();
+    }
+
+    pub(super) fn assert_kept(&self, before_loss: &str) {
         assert_eq!(notes(&self.acme, before_loss), "anvil axe awl");
         run(&self.acme, "status").exited(0, "the table notes has shrunk from 3 rows");
     }
@@ -92,15 +105,30 @@ fn deliveries_that_a_restore_has_lost_come_from_the_mirror() {
 }
 
 #[test]
-fn sync_names_a_lost_delivery_whose_list_the_restored_server_has_removed() {
+fn restored_server_leaves_the_lost_deliveries_at_the_mirror() {
     let mut world = start();
     let before_loss = world.lose_two_nights();
-    run(
-        &world.service.operator,
-        "tenant confirm-restore acme --force --yes",
-    )
-    .succeeded();
+    world.go_on();
     world.deliver();
+    // Each restore gives the files of the mirror new names.
+    let second = world.lose_two_nights();
+    world.go_on();
+    assert_eq!(sync(&world.acme).len(), 7);
+    assert_eq!(notes(&world.acme, &before_loss), "anvil axe awl");
+    assert_eq!(notes(&world.acme, &second), "awl");
+    run(&world.acme, "status").exited(0, "lost data of notes");
+}
+
+#[test]
+fn sync_names_a_lost_delivery_whose_list_is_nowhere() {
+    let mut world = start();
+    let before_loss = world.lose_two_nights();
+    for file in files(&world.folder()) {
+        if !file.ends_with("head") && !file.ends_with("tail") {
+            fs::remove_file(file).expect("deletes");
+        }
+    }
+    world.go_on();
     run(&world.acme, "sync").exited(0, &format!("`souverain import {before_loss} --from"));
     let vault = world.path("vault");
     let line = format!("import {before_loss} --from {vault} --into sqlite:old.db");
