@@ -76,6 +76,7 @@ impl Life {
             Event::LostServer => self.lose_server(),
             Event::Mirror => self.use_mirror(chosen),
             Event::GapAtMirror => self.bridge_gap(chosen),
+            Event::LostStore => self.lose_store(chosen),
         }
         self.expect_calm(0);
     }

@@ -64,6 +64,8 @@ events! {
     Mirror,
     /// The bucket lacks the one delivery that shows a loss of orders, and has it again later.
     GapAtMirror,
+    /// A hosted home loses its store with the last delivery before a loss of orders, which no node has yet.
+    LostStore,
 }
 
 impl Event {

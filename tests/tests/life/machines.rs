@@ -131,6 +131,51 @@ impl Life {
         self.expect_health();
     }
 
+    pub(super) fn lose_store(&mut self, position: usize) {
+        self.wake_nodes();
+        self.healthy_day();
+        let customer = self.model.customers[position].clone();
+        let node = &customer.nodes[0];
+        let mirror = self.world.holder.clone();
+        let options = self.world.bucket_options();
+        self.world
+            .ok(&node.home, &format!("subscribe --from {mirror} {options}"));
+        (0..ORDERS_LOST).for_each(|_| self.model.give(position, "order"));
+        self.pass(1);
+        self.world.ok(SERVER, "run nightly");
+        let before_loss = self.model.customers[position].data.clone();
+        let data = &mut self.model.customers[position].data;
+        data.retain(|name| !name.starts_with("order-"));
+        let orders = before_loss.len() - data.len();
+        self.pass(1);
+        self.world.ok(SERVER, "run nightly --accept-smaller");
+        self.world.shell(&format!(
+            "cd disk/tenants/{}; rm -r packs index head",
+            customer.name
+        ));
+        (0..orders).for_each(|_| self.model.give(position, "order"));
+        self.pass(1);
+        self.world.ok(SERVER, "run nightly");
+
+        self.world.ok(&node.home, "sync");
+        let held = list(&self.world, node);
+        let mut held = held.iter().map(|cid| restore(&self.world, &node.home, cid));
+        assert!(
+            held.any(|data| data == before_loss),
+            "all of its own: the delivery before the loss stays at the mirror"
+        );
+        let status = self.world.run(&node.home, "status");
+        assert!(
+            status.stderr.contains("lost data of orders"),
+            "green means arrived: the lost delivery shows a loss"
+        );
+        self.world
+            .ok(&node.home, &format!("subscribe --not-from {mirror}"));
+        self.world.ok(&node.home, "sync --accept-smaller");
+        self.healthy_day();
+        self.expect_calm(1);
+    }
+
     pub(super) fn leave_to_timer(&mut self, position: usize) {
         self.wake_nodes();
         self.healthy_day();
