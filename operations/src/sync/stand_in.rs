@@ -66,7 +66,9 @@ impl Receiver<'_, '_> {
         if self.may_wait(history, delivery) {
             return Ok(Found::Unknown);
         }
-        if is_gone && !is_retry && self.is_thinned_by_now(delivery)? {
+        // Once a loss is certain, no warning can be a false alarm.
+        let is_first = stand_ins.0.is_none() && !is_retry;
+        if is_gone && is_first && self.is_thinned_by_now(delivery)? {
             return Ok(Found::Nowhere);
         }
         // An agent does not repeat itself.
