@@ -2,8 +2,10 @@
 
 use std::rc::Rc;
 
+use cid::Cid;
 use delivery::{
     History,
+    format::mirror::SignedErasures,
     mirror::{Search, View},
     periods::{self, Horizon, time},
     subscription::Mirror,
@@ -77,13 +79,37 @@ pub(crate) fn failed(mirror: &Mirror, error: Error) -> Error {
     ))
 }
 
-/// Describes how a mirror with `size` entries is behind. Receipts do not count, because they follow each round.
-pub(crate) fn lag(mirror: &Mirror, size: u64, history: &History) -> Option<String> {
+/// How far the head of a mirror reaches.
+#[derive(Clone, Copy)]
+pub(crate) struct Reach {
+    /// Number of entries in its copy of the log.
+    size: u64,
+    erasures: Option<Cid>,
+}
+
+impl Reach {
+    pub(crate) fn of(view: &View) -> Self {
+        Self {
+            size: view.head.size(),
+            erasures: view
+                .head
+                .erasures
+                .as_ref()
+                .map(SignedErasures::digest_unverified),
+        }
+    }
+}
+
+/// Describes how a mirror is behind. Receipts do not count, because they follow each round.
+pub(crate) fn lag(mirror: &Mirror, reach: Reach, history: &History) -> Option<String> {
+    let Reach { size, erasures } = reach;
     let mirror = Printable(&mirror.to_string()).to_string();
     let is_later = |(seq, _)| seq >= size;
+    // A restored server logs the same list again.
+    let is_other_list = |(seq, digest)| seq >= size && Some(digest) != erasures;
     let lacking = if let Some(first) = history.deliveries.iter().find(|one| one.seq >= size) {
         format!("the deliveries since {}", time(first.time_ms))
-    } else if history.erasures.is_some_and(is_later) {
+    } else if history.erasures.is_some_and(is_other_list) {
         "the newest erasures".to_owned()
     } else if history.left.is_some_and(is_later)
         || history.promises.iter().any(|one| one.seq >= size)

@@ -162,6 +162,12 @@ impl SignedErasures {
         }
     }
 
+    /// Returns the digest that the mirror states.
+    #[must_use]
+    pub fn digest_unverified(&self) -> Cid {
+        self.digest
+    }
+
     /// Returns the digest, if this node has signed it.
     pub(crate) fn verify(&self, node: &str) -> Option<Cid> {
         has_signed(node, &Self::message(&self.digest), &self.signature).then_some(self.digest)

@@ -271,7 +271,7 @@ fn add(
             Ok(view) => {
                 if let Some(lag) = mirrors::lag(
                     &place,
-                    view.head.size(),
+                    mirrors::Reach::of(&view),
                     &subscription.history(home.path())?,
                 ) {
                     session.caution("mirror-behind", lag)?;

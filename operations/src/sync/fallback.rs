@@ -38,8 +38,8 @@ pub(super) struct Fallback<'a, 'e> {
 #[derive(Default)]
 struct Tally {
     deliveries: usize,
-    /// Number of entries at each mirror that has the log.
-    sizes: Vec<(Mirror, u64)>,
+    /// Each mirror that has the log.
+    reaches: Vec<(Mirror, mirrors::Reach)>,
     cautions: Cautions,
 }
 
@@ -83,11 +83,11 @@ impl Fallback<'_, '_> {
         let history = self.subscription.history(self.home.path())?;
         let Tally {
             deliveries,
-            sizes,
+            reaches,
             mut cautions,
         } = tally;
-        cautions.extend(sizes.iter().filter_map(|(mirror, size)| {
-            Some((Caution::Behind, mirrors::lag(mirror, *size, &history)?))
+        cautions.extend(reaches.iter().filter_map(|(mirror, reach)| {
+            Some((Caution::Behind, mirrors::lag(mirror, *reach, &history)?))
         }));
         // Only now, because a delivery from one mirror can show that one from another is the last before a loss.
         if deliveries > 0 && !used.is_empty() && !live::is_followed(self.home, self.subscription) {
@@ -108,7 +108,7 @@ impl Fallback<'_, '_> {
                     Caution::Used,
                     format!(
                         "{error}; asked the mirror {} for {tenant} instead",
-                        Printable(&used.join(" and "))
+                        Printable(&used.join(" and the mirror "))
                     ),
                 ));
                 None
@@ -145,7 +145,9 @@ impl Fallback<'_, '_> {
         let place = &mut self.subscription.mirrors.places[position];
         let view = mirrors::open(self.session, self.home, &origin, place, identities)?;
         let name = place.to_string();
-        tally.sizes.push((place.clone(), view.head.size()));
+        tally
+            .reaches
+            .push((place.clone(), mirrors::Reach::of(&view)));
         let client = &mirror::client(
             self.home,
             self.subscription,

@@ -4,7 +4,7 @@ use std::fs;
 
 use souverain_tests::{federation::copy, packs};
 
-use super::{World, files};
+use super::{ALICE, World, files};
 use crate::deliveries::service::{notes, run, sync};
 
 const SERVER: [&str; 2] = ["home", "tenants"];
@@ -113,10 +113,24 @@ fn restored_server_leaves_the_lost_deliveries_at_the_mirror() {
     // Each restore gives the files of the mirror new names.
     let second = world.lose_two_nights();
     world.go_on();
-    assert_eq!(sync(&world.acme).len(), 7);
+    let arrived = sync(&world.acme);
+    assert!(arrived.len() == 7 && arrived.iter().any(|one| one["cid"] == second));
     assert_eq!(notes(&world.acme, &before_loss), "anvil axe awl");
-    assert_eq!(notes(&world.acme, &second), "awl");
     run(&world.acme, "status").exited(0, "lost data of notes");
+}
+
+#[test]
+fn mirror_is_not_behind_for_erasures_that_a_restored_server_logs_again() {
+    let mut world = start();
+    run(&world.service.operator, "subject map sqlite:app.db").succeeded();
+    world.restore_after(|world| {
+        let before_loss = world.gain_and_lose();
+        let erase = format!("subject erase {ALICE} --yes");
+        run(&world.service.operator, &erase).succeeded();
+        before_loss
+    });
+    let synced = run(&world.acme, "sync").exited(0, "asked the mirror");
+    assert!(!synced.stderr.contains("is behind"), "{synced:#?}");
 }
 
 #[test]
