@@ -4,7 +4,7 @@
 //! operator invents, removes the delivery of an earlier day.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     path::Path,
 };
 
@@ -27,6 +27,8 @@ const LAST: usize = 30;
 const HOURS: usize = 24;
 /// Maximum number of frequent deliveries between two applications of the rules, which read all snapshots of the home.
 const BATCH_MAX: usize = 30;
+/// Number of the losses of one table on one day for which they keep deliveries. A table can fill and empty all day.
+const LOSSES_MAX: usize = 2;
 const HOUR_MS: u64 = 3_600_000;
 
 /// Describes the rules for the deliveries of a plan with `every`, which hold unless the user has given others.
@@ -110,6 +112,13 @@ impl Thinning {
         for class in classes.values() {
             thin(home, class, snapshots, &mut reasons)?;
         }
+        let mut plans = BTreeMap::<_, Vec<Placed<'_>>>::new();
+        for placed in self.newest_first(snapshots).into_iter().rev() {
+            plans.entry(&placed.0.plan).or_default().push(placed);
+        }
+        for plan in plans.values() {
+            keep_losses(home, plan, snapshots, &mut reasons)?;
+        }
         Ok(reasons)
     }
 
@@ -187,6 +196,49 @@ fn thin(
         hours += usize::from(is_new_hour);
         later = one;
         later_place = place;
+    }
+    Ok(())
+}
+
+/// Keeps the deliveries of a plan before and after a loss, even if new data has made up for it. A node that was away needs both
+/// to notice the loss. They come oldest first.
+fn keep_losses(
+    home: &Path,
+    plan: &[Placed<'_>],
+    snapshots: &[ListedSnapshot],
+    reasons: &mut [Vec<Reason>],
+) -> Result<(), Error> {
+    let surplus = plan.iter().filter(|(_, place)| reasons[*place].is_empty());
+    let days = HashSet::<_>::from_iter(surplus.map(|(one, _)| one.day()));
+    let mut counts = HashMap::<_, usize>::new();
+    for (&(earlier, before), &(later, after)) in plan.iter().zip(&plan[1..]) {
+        if !days.contains(&earlier.day()) && !days.contains(&later.day()) {
+            continue;
+        }
+        // `None` stands for the sources.
+        let mut lost = Vec::new();
+        if let Some(old) = kept_contents(home, &earlier.contents)?
+            && let Some(new) = kept_contents(home, &later.contents)?
+        {
+            let losses = new.compare(&old).lost.into_iter();
+            lost.extend(losses.map(|loss| Some(loss.table.name)));
+        }
+        if !snapshots[after].record.source_ids.is_empty()
+            && delivered::has_shrunk(&snapshots[after], &snapshots[before])
+        {
+            lost.push(None);
+        }
+        let mut stays = false;
+        for name in lost {
+            let count = counts.entry((later.day(), name)).or_default();
+            *count += 1;
+            stays |= *count <= LOSSES_MAX;
+        }
+        for (place, side) in [(before, "before"), (after, "after")] {
+            if stays && reasons[place].is_empty() {
+                reasons[place].push(Reason::Period(format!("{side} a loss")));
+            }
+        }
     }
     Ok(())
 }
