@@ -132,6 +132,10 @@ impl<'a> Retention<'a> {
     ) -> Result<(), Error> {
         rules.retired = spared::retired_sources(session, &self.plan.name, &self.plan.export)?;
         forget(session, &rules)?;
+        // The default rules keep each day and each loss for ever, and only the tenant can read what a lost delivery has.
+        if rules.rules.is_empty() {
+            return Ok(());
+        }
         // No data is at risk, and the next run tries again.
         if let Err(error) = copy::lost::forget(session, home, &self.plan.name) {
             tracing::info!(%error, "cannot forget the copies of lost deliveries");

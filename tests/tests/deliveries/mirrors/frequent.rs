@@ -205,3 +205,32 @@ fn heir_of_a_forgotten_one_stays_after_the_history_was_abridged() {
     }
     assert_eq!(notes(&world.acme, &heir), "anvil axe adze");
 }
+
+#[test]
+#[ignore = "long: makes many rounds"]
+fn default_rules_leave_the_lost_ones_at_the_mirror() {
+    let mut world = World::start(Some("./vault"));
+    run(&world.acme, "subscribe --keep-last 1").succeeded();
+    world.frequently(|world| world.round("adze"));
+    sync(&world.acme);
+    let before_loss = world.restore_after(|world| {
+        world.frequently(|world| {
+            let before_loss = world.gain_and_lose();
+            world.round("bit");
+            for _ in 0..4 {
+                world.round("brace");
+            }
+            before_loss
+        })
+    });
+    world.frequently(|world| {
+        world.go_on();
+        for _ in 0..95 {
+            world.round("chisel");
+        }
+    });
+    let line = format!("subscribe --from {}", world.path("vault"));
+    run(&world.acme, &line).succeeded();
+    run(&world.acme, "sync").exited(0, "further deliveries that the server cannot send");
+    world.assert_spared(&before_loss);
+}
