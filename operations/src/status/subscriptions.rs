@@ -168,6 +168,9 @@ pub(super) fn report(
             remember("earlier-loss", &text);
             session.caution("earlier-loss", Printable(&text))?;
         }
+        if let Some(text) = open_gaps(home, &subscription)? {
+            session.note(Printable(&text));
+        }
         if !health.has_left && !subscription.keys.are_wrong() {
             subscribed_keys::warn(session, home, &subscription)?;
         }
@@ -175,6 +178,19 @@ pub(super) fn report(
     }
     Ok(first
         .map(|Problem { what, hint }| Error::failed(Printable(&what)).with_hint(Printable(&hint))))
+}
+
+/// Describes the missing deliveries for which the rules wait.
+fn open_gaps(home: &Home, subscription: &Subscription) -> Result<Option<String>, Error> {
+    if subscription.mirrors.missed.is_empty() {
+        return Ok(None);
+    }
+    let history = subscription.history(home.path())?;
+    let gaps = subscription.before_gaps(home.path(), &history).len();
+    Ok((gaps > 0).then(|| format!(
+        "gaps between the deliveries for {}, which could hide a loss: {gaps}; `souverain sync` asks again, and `--accept-smaller` accepts them",
+        subscription.tenant
+    )))
 }
 
 /// Describes the last loss that later deliveries hide.

@@ -174,7 +174,7 @@ impl Receiver<'_, '_> {
             if !is_newest && let Err(cause) = &fetched {
                 match self.ask_stand_ins(&mut stand_ins, history, &store, delivery, cause)? {
                     Found::Delivery(blocks, contents) => fetched = Ok((blocks, contents)),
-                    Found::Unknown => may_be_elsewhere = true,
+                    Found::Unknown | Found::OnlyData => may_be_elsewhere = true,
                     Found::Nowhere => {}
                 }
             }
@@ -209,7 +209,7 @@ impl Receiver<'_, '_> {
                     if !self.client.is_at_server()
                         && stand_in::lacks_only_list(self.client, self.home.path(), delivery)
                     {
-                        self.report_lost_list(delivery)?;
+                        self.report_lost_list(&mut stand_ins, delivery)?;
                     } else {
                         gone += 1;
                     }

@@ -1,6 +1,6 @@
 //! Asks the mirrors for an older delivery that the server cannot send, although it answers.
 
-use std::{mem, path::Path, rc::Rc};
+use std::{cmp::Ordering, mem, path::Path, rc::Rc};
 
 use cid::Cid;
 use delivery::{
@@ -19,9 +19,17 @@ use store::Store;
 use super::receive::Receiver;
 use crate::{Error, ErrorCode, further_keys::FurtherKeys, mirrors, text::Printable};
 
+/// Number of deliveries that the warnings of one attempt name.
+const NAMED_MAX: usize = 5;
+
 /// The mirrors during one attempt at the server. They are opened at the first need.
 #[derive(Default)]
-pub(super) struct StandIns(Option<Vec<StandIn>>);
+pub(super) struct StandIns {
+    opened: Option<Vec<StandIn>>,
+    /// Number of deliveries that have come from them, and of which they have only the data.
+    used: usize,
+    incomplete: usize,
+}
 
 struct StandIn {
     mirror: Mirror,
@@ -29,7 +37,7 @@ struct StandIn {
     client: Option<Client>,
     /// Failure that was not reported yet.
     error: Option<Error>,
-    /// True once a warning has named a delivery that it lacks.
+    /// True once a warning has said that it cannot send a delivery.
     is_reported: bool,
     /// Number of entries in its copy of the log, and the deliveries that it claims to have.
     size: u64,
@@ -41,6 +49,8 @@ pub(super) enum Found {
     Nowhere,
     /// A mirror that has not answered can have it, or one that is behind can get it.
     Unknown,
+    /// A mirror has its blocks, but not its list of tables.
+    OnlyData,
 }
 
 impl Receiver<'_, '_> {
@@ -67,26 +77,25 @@ impl Receiver<'_, '_> {
             return Ok(Found::Unknown);
         }
         // Once a loss is certain, no warning can be a false alarm.
-        let is_first = stand_ins.0.is_none() && !is_retry;
+        let is_first = stand_ins.opened.is_none() && !is_retry;
         if is_gone && is_first && self.is_thinned_by_now(delivery)? {
             return Ok(Found::Nowhere);
         }
         // An agent does not repeat itself.
         let is_quiet = is_retry && (!self.turn.may_ask || subscription.has_accepted(delivery));
-        let mirrors = stand_ins.0.get_or_insert_with(|| self.open_mirrors());
         let mut found = Found::Nowhere;
-        for one in &mut *mirrors {
-            match self.ask_stand_in(one, store, delivery, is_quiet)? {
-                Found::Nowhere => {}
-                Found::Unknown => found = Found::Unknown,
-                fetched @ Found::Delivery(..) => return Ok(fetched),
+        for one in stand_ins.opened.get_or_insert_with(|| self.open_mirrors()) {
+            match (self.ask_stand_in(one, store, delivery, is_quiet)?, &found) {
+                (fetched @ Found::Delivery(..), _) => {
+                    self.report_use(&mut stand_ins.used, &one.mirror, delivery)?;
+                    return Ok(fetched);
+                }
+                (Found::Nowhere, _) | (_, Found::OnlyData) => {}
+                (other, _) => found = other,
             }
         }
-        let mut clients = mirrors.iter().filter_map(|one| one.client.as_ref());
-        if !(is_quiet && matches!(found, Found::Unknown))
-            && clients.any(|client| lacks_only_list(client, self.home.path(), delivery))
-        {
-            self.report_lost_list(delivery)?;
+        if matches!(found, Found::OnlyData) && !is_quiet {
+            self.report_lost_list(stand_ins, delivery)?;
         }
         Ok(found)
     }
@@ -99,29 +108,21 @@ impl Receiver<'_, '_> {
         is_quiet: bool,
     ) -> Result<Found, Error> {
         let session = self.session;
+        let home = self.home.path();
         let root = delivery.root;
+        let mut is_behind = false;
         if let Some(client) = &one.client {
-            match fetch::snapshot(client, self.home.path(), store, delivery, &session.progress) {
-                Ok((fetched, contents)) => {
-                    let text = format!(
-                        "the server cannot send the delivery {root}, so it comes from the mirror {}",
-                        one.mirror
-                    );
-                    session.caution("mirror-used", Printable(&text))?;
-                    return Ok(Found::Delivery(fetched, contents));
-                }
+            // Otherwise each attempt would fetch the blocks in vain.
+            if lacks_only_list(client, home, delivery) {
+                return Ok(Found::OnlyData);
+            }
+            match fetch::snapshot(client, home, store, delivery, &session.progress) {
+                Ok((fetched, contents)) => return Ok(Found::Delivery(fetched, contents)),
                 Err(DeliveryError::Refused(Refusal::Gone)) => {
-                    if one.size > delivery.seq && !one.roots.contains(&root) {
+                    is_behind = one.size <= delivery.seq || one.roots.contains(&root);
+                    if !is_behind {
                         return Ok(Found::Nowhere);
                     }
-                    if !is_quiet && !mem::replace(&mut one.is_reported, true) {
-                        let text = format!(
-                            "the mirror {} is behind or incomplete: it lacks the delivery {root}, which the server cannot send",
-                            one.mirror
-                        );
-                        session.caution("mirror-behind", Printable(&text))?;
-                    }
-                    return Ok(Found::Unknown);
                 }
                 Err(error) => {
                     let error = Error::from(client.attribute(error));
@@ -134,12 +135,42 @@ impl Receiver<'_, '_> {
             }
         }
         session.stop_if_interrupted()?;
-        if let Some(error) = one.error.take_if(|_| !is_quiet) {
+        if is_quiet || mem::replace(&mut one.is_reported, true) {
+            return Ok(Found::Unknown);
+        }
+        if is_behind {
+            let text = format!(
+                "the mirror {} is behind or incomplete: it lacks the delivery {root}, which the server cannot send",
+                one.mirror
+            );
+            session.caution("mirror-behind", Printable(&text))?;
+        } else if let Some(error) = one.error.take() {
             let error = mirrors::failed(&one.mirror, error);
-            let text = format!("{error}; it could have a delivery that the server cannot send");
+            let text =
+                format!("{error}; it could have a delivery that the server cannot send: {root}");
             session.caution("mirror-skipped", text)?;
         }
         Ok(Found::Unknown)
+    }
+
+    fn report_use(
+        &self,
+        used: &mut usize,
+        mirror: &Mirror,
+        delivery: &Delivery,
+    ) -> Result<(), Error> {
+        *used += 1;
+        let text = match (*used).cmp(&(NAMED_MAX + 1)) {
+            Ordering::Less => format!(
+                "the server cannot send the delivery {}, so it comes from the mirror {mirror}",
+                delivery.root
+            ),
+            Ordering::Equal => {
+                "further deliveries that the server cannot send come from a mirror too".to_owned()
+            }
+            Ordering::Greater => return Ok(()),
+        };
+        self.session.caution("mirror-used", Printable(&text))
     }
 
     /// Returns true if the server has thinned a delivery since the node has asked for the log.
@@ -156,11 +187,20 @@ impl Receiver<'_, '_> {
     }
 
     /// Says how to get a delivery of which a mirror has only the blocks.
-    pub(super) fn report_lost_list(&self, delivery: &Delivery) -> Result<(), Error> {
+    pub(super) fn report_lost_list(
+        &self,
+        stand_ins: &mut StandIns,
+        delivery: &Delivery,
+    ) -> Result<(), Error> {
         let root = delivery.root;
-        let text = format!(
-            "a mirror has the data of the delivery {root}, but not its list of tables, so `sync` skips it; `souverain import {root} --from MIRROR --into FOLDER` restores it"
-        );
+        stand_ins.incomplete += 1;
+        let text = match stand_ins.incomplete.cmp(&(NAMED_MAX + 1)) {
+            Ordering::Less => format!(
+                "a mirror has the data of the delivery {root}, but not its list of tables, so `sync` skips it; `souverain import {root} --from MIRROR --into FOLDER` restores it"
+            ),
+            Ordering::Equal => "further deliveries lack their lists of tables too; `souverain list --from MIRROR` shows all that a mirror has".to_owned(),
+            Ordering::Greater => return Ok(()),
+        };
         self.session.caution("mirror-incomplete", text)
     }
 

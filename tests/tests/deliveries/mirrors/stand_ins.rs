@@ -136,14 +136,22 @@ fn mirror_is_not_behind_for_erasures_that_a_restored_server_logs_again() {
 #[test]
 fn sync_names_a_lost_delivery_whose_list_is_nowhere() {
     let mut world = start();
+    let first = world.acme.snapshot_cids().remove(0);
     let before_loss = world.lose_two_nights();
     for file in files(&world.folder()) {
         if !file.ends_with("head") && !file.ends_with("tail") {
             fs::remove_file(file).expect("deletes");
         }
     }
+    for note in ["bit", "brace"] {
+        world.service.add_note(note);
+    }
     world.go_on();
-    run(&world.acme, "sync").exited(0, &format!("`souverain import {before_loss} --from"));
+    for _ in 0..2 {
+        run(&world.acme, "sync").exited(0, &format!("`souverain import {before_loss} --from"));
+    }
+    run(&world.acme, "status").exited(0, "could hide a loss: 1");
+    assert_eq!(notes(&world.acme, &first), "anvil axe");
     let vault = world.path("vault");
     let line = format!("import {before_loss} --from {vault} --into sqlite:old.db");
     run(&world.acme, &line).succeeded();
