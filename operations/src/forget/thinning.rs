@@ -27,8 +27,8 @@ const LAST: usize = 30;
 const HOURS: usize = 24;
 /// Maximum number of frequent deliveries between two applications of the rules, which read all snapshots of the home.
 const BATCH_MAX: usize = 30;
-/// Number of the losses of one table on one day for which they keep deliveries. A table can fill and empty all day.
-const LOSSES_MAX: usize = 2;
+/// Number of the latest losses of a table for which they keep deliveries, besides the first of each day. It can fill and empty all day.
+const LOSSES_MAX: usize = 7;
 const HOUR_MS: u64 = 3_600_000;
 
 /// Describes the rules for the deliveries of a plan with `every`, which hold unless the user has given others.
@@ -210,33 +210,38 @@ fn keep_losses(
 ) -> Result<(), Error> {
     let surplus = plan.iter().filter(|(_, place)| reasons[*place].is_empty());
     let days = HashSet::<_>::from_iter(surplus.map(|(one, _)| one.day()));
-    let mut counts = HashMap::<_, usize>::new();
+    // The day and the two places of each loss, by the table. `None` stands for the sources.
+    let mut losses = HashMap::<_, Vec<_>>::new();
     for (&(earlier, before), &(later, after)) in plan.iter().zip(&plan[1..]) {
         if !days.contains(&earlier.day()) && !days.contains(&later.day()) {
             continue;
         }
-        // `None` stands for the sources.
         let mut lost = Vec::new();
         if let Some(old) = kept_contents(home, &earlier.contents)?
             && let Some(new) = kept_contents(home, &later.contents)?
         {
-            let losses = new.compare(&old).lost.into_iter();
-            lost.extend(losses.map(|loss| Some(loss.table.name)));
+            let tables = new.compare(&old).lost.into_iter();
+            lost.extend(tables.map(|loss| Some(loss.table.name)));
         }
         if !snapshots[after].record.source_ids.is_empty()
             && delivered::has_shrunk(&snapshots[after], &snapshots[before])
         {
             lost.push(None);
         }
-        let mut stays = false;
         for name in lost {
-            let count = counts.entry((later.day(), name)).or_default();
-            *count += 1;
-            stays |= *count <= LOSSES_MAX;
+            losses
+                .entry(name)
+                .or_default()
+                .push((later.day(), before, after));
         }
-        for (place, side) in [(before, "before"), (after, "after")] {
-            if stays && reasons[place].is_empty() {
-                reasons[place].push(Reason::Period(format!("{side} a loss")));
+    }
+    for all in losses.values() {
+        let firsts = all.chunk_by(|a, b| a.0 == b.0).map(|day| &day[0]);
+        for &(_, before, after) in all.iter().rev().take(LOSSES_MAX).chain(firsts) {
+            for (place, side) in [(before, "before"), (after, "after")] {
+                if reasons[place].is_empty() {
+                    reasons[place].push(Reason::Period(format!("{side} a loss")));
+                }
             }
         }
     }

@@ -181,7 +181,7 @@ fn default_rules_keep_a_lost_table_for_a_node_that_is_away() {
 
 #[test]
 #[ignore = "long: makes many rounds"]
-fn default_rules_keep_the_first_losses_of_a_table_that_fills_again() {
+fn default_rules_keep_the_first_and_latest_losses_of_a_table_that_fills_again() {
     let (mut service, acme) = start("SELECT 1");
     run(&acme, "subscribe --keep-last 1").succeeded();
     let mut minutes = (0..).map(|minute| format!("01 {}:{:02}", 10 + minute / 60, minute % 60));
@@ -190,14 +190,15 @@ fn default_rules_keep_the_first_losses_of_a_table_that_fills_again() {
         round(&service, &minutes.next().expect("is endless"))
     };
     let fill = "INSERT INTO notes (tenant_id, text) SELECT 1, hex(randomblob(4)) FROM generate_series(1, 60)";
-    let losses = [(); 3].map(|()| [fill, "DELETE FROM notes"].map(&mut after));
+    let losses = [(); 10].map(|()| [fill, "DELETE FROM notes"].map(&mut after));
     after(fill);
     // The rules apply twice.
-    for _ in 0..90 {
+    for _ in 0..75 {
         after("SELECT 1");
     }
     let kept = hosted(&service);
-    for (pair, stays) in losses.iter().zip([true, true, false]) {
+    for (number, pair) in losses.iter().enumerate() {
+        let stays = !matches!(number, 1 | 2);
         assert_eq!(pair.each_ref().map(|one| kept.contains(one)), [stays; 2]);
     }
     resume(&mut service, &acme);

@@ -10,6 +10,7 @@ use std::{
 
 use delivery::{
     History,
+    history::Delivery,
     rollback::LostDeliveries,
     roster::{Cause, Tenant},
     state::refill,
@@ -171,7 +172,19 @@ impl<'a> Retention<'a> {
         } else {
             is_complete
         };
-        if !options.rules.is_empty() {
+        let lost = LostDeliveries::read(home)?.entries;
+        if options.rules.is_empty() {
+            let own = Vec::from_iter(history.deliveries.iter().filter(|one| one.plan == *name));
+            // Only the tenant can see whether data was lost with it.
+            let is_lost = |one: &Delivery| lost.contains(&one.seq);
+            let gaps = own
+                .windows(2)
+                .filter(|pair| !is_lost(pair[0]) && is_lost(pair[1]));
+            let reason = "the deliveries before those that a restore has lost";
+            options
+                .spared
+                .extend(gaps.map(|pair| (pair[0].root, reason.to_owned())));
+        } else {
             // Only the next pass gives the warnings that need all rows.
             let checked = (history.deliveries.iter())
                 .find(|one| one.plan == *name && one.time_ms >= self.premises.clean_ms);
@@ -197,7 +210,6 @@ impl<'a> Retention<'a> {
         for holder in Settings::names(home)? {
             held.extend(Records::read(home, &holder)?.copies().map(|(root, _)| root));
         }
-        let lost = LostDeliveries::read(home)?.entries;
         let is_partial = refill::is_needed(home);
         Ok(history.abridge(home, &log, name, |one| {
             is_partial || held.contains(&one.root) || lost.contains(&one.seq)

@@ -208,11 +208,12 @@ fn heir_of_a_forgotten_one_stays_after_the_history_was_abridged() {
 
 #[test]
 #[ignore = "long: makes many rounds"]
-fn default_rules_leave_the_lost_ones_at_the_mirror() {
+fn default_rules_keep_the_one_before_a_restore_and_leave_the_lost_ones_at_the_mirror() {
     let mut world = World::start(Some("./vault"));
     run(&world.acme, "subscribe --keep-last 1").succeeded();
     world.frequently(|world| world.round("adze"));
     sync(&world.acme);
+    let restored = world.frequently(|world| world.round("auger"));
     let before_loss = world.restore_after(|world| {
         world.frequently(|world| {
             let before_loss = world.gain_and_lose();
@@ -229,6 +230,7 @@ fn default_rules_leave_the_lost_ones_at_the_mirror() {
             world.round("chisel");
         }
     });
+    assert!(world.deliveries().contains(&restored));
     let line = format!("subscribe --from {}", world.path("vault"));
     run(&world.acme, &line).succeeded();
     run(&world.acme, "sync").exited(0, "further deliveries that the server cannot send");
