@@ -1,4 +1,4 @@
-//! Lets a server wait for a new entry or a new round, and list the deliveries that it still has.
+//! Lets a server wait for a new entry or a new round, list the deliveries that it still has, and say which entries it may lack.
 
 use std::path::{Path, PathBuf};
 
@@ -9,6 +9,7 @@ use system::Status;
 use crate::{
     DeliveryError, files,
     format::wire::{ANSWER_FILL, Answer, Refusal, Sizes},
+    pause::own_log,
     rounds::RoundLog,
     state::refill,
 };
@@ -86,4 +87,12 @@ pub(crate) fn kept(home: &Path) -> Result<Answer, DeliveryError> {
         return Err(Refusal::TooMany.into());
     }
     Ok(Answer::Kept(listed.iter().map(|one| one.root).collect()))
+}
+
+/// Names the next entry of a paused home. A node can then look for it at mirrors that the server cannot read.
+pub(crate) fn awaited(home: &Path) -> Result<Answer, DeliveryError> {
+    if !tlog::hosted::is_paused(home)? {
+        return Ok(Answer::Done);
+    }
+    Ok(Answer::Wanted(own_log(home)?.head().size))
 }

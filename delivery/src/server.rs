@@ -382,6 +382,7 @@ impl Server {
             }
             Ask::News(_) => Ok(Answer::News(Watch::with_rounds(&admitted.home).sizes()?)),
             Ask::Clock => Ok(Answer::Clock(tlog::now_ms())),
+            Ask::Awaited => news::awaited(&admitted.home),
             Ask::Kept => news::kept(&admitted.home),
             Ask::Restore(offer) => sender.offers(offer),
             Ask::Rounds(part) => {

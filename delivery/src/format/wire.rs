@@ -50,6 +50,8 @@ pub enum Ask {
     Kept,
     /// The time by the clock that dates the rounds.
     Clock,
+    /// Whether the server waits for entries that it may have lost.
+    Awaited,
     Blocks {
         root: Cid,
         cids: Vec<Cid>,

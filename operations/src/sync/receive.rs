@@ -58,8 +58,15 @@ impl Receiver<'_, '_> {
 
     fn attempt(&mut self) -> Result<(), Error> {
         let (home, asked_ms) = (self.home.path(), now_ms());
-        let (log, since) = follow::update(home, self.subscription, self.client)
-            .inspect_err(|error| self.give_back_rounds(error))?;
+        let update = || {
+            follow::update(home, self.subscription, self.client)
+                .inspect_err(|error| self.give_back_rounds(error))
+        };
+        let mut updated = update()?;
+        if self.take_awaited_entries()? {
+            updated = update()?;
+        }
+        let (log, since) = updated;
         let source = (self.home, &mut *self.subscription, self.client);
         shown_keys::try_untried(self.session, source, (&log, since), self.turn)?;
         let history = follow::history(home, self.subscription, &log, self.client)?;

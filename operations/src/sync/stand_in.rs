@@ -1,4 +1,4 @@
-//! Asks the mirrors for an older delivery that the server cannot send, although it answers.
+//! Asks the mirrors for what a server has lost, although it answers: older deliveries, and entries of its logs.
 
 use std::{cmp::Ordering, mem, path::Path, rc::Rc};
 
@@ -8,9 +8,10 @@ use delivery::{
     client::Client,
     fetch::{self, Fetched},
     follow,
-    format::wire::{Ask, Refusal},
+    format::wire::{Answer, Ask, Refusal},
     history::Delivery,
     mirror,
+    rounds::standing,
     subscription::Mirror,
 };
 use snapshot::keys::Identities;
@@ -54,6 +55,40 @@ pub(super) enum Found {
 }
 
 impl Receiver<'_, '_> {
+    /// Copies the logs from the mirrors if a restored server waits for entries, so that the node can return these.
+    ///
+    /// Returns true if a mirror had any. The server itself can read only the end of its log there.
+    pub(super) fn take_awaited_entries(&self) -> Result<bool, Error> {
+        let subscription = &*self.subscription;
+        if !self.client.is_at_server() || !self.retries || subscription.mirrors.places.is_empty() {
+            return Ok(false);
+        }
+        let Ok(Answer::Wanted(next)) = self.client.ask(Ask::Awaited) else {
+            return Ok(false);
+        };
+        let home = self.home.path();
+        let mut has_any = false;
+        for mut one in self.open_mirrors() {
+            if let Some(client) = one.client.as_ref().filter(|_| one.size > next) {
+                match follow::update(home, subscription, client) {
+                    Ok(_) => {
+                        standing::give_back(home, subscription, client);
+                        has_any = true;
+                    }
+                    Err(error @ DeliveryError::Forked) => return Err(error.into()),
+                    Err(error) => one.error = Some(error.into()),
+                }
+            }
+            self.session.stop_if_interrupted()?;
+            if let Some(error) = one.error.filter(|_| self.turn.may_ask) {
+                let error = mirrors::failed(&one.mirror, error);
+                let text = format!("{error}; it could have entries that the restored server lacks");
+                self.session.caution("mirror-skipped", text)?;
+            }
+        }
+        Ok(has_any)
+    }
+
     /// Fetches a delivery from the first mirror that has it, after the server has failed with this `cause`.
     pub(super) fn ask_stand_ins(
         &self,

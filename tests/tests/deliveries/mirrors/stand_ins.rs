@@ -120,6 +120,19 @@ fn restored_server_leaves_the_lost_deliveries_at_the_mirror() {
 }
 
 #[test]
+fn node_returns_entries_from_its_mirror_that_the_server_cannot_read_there() {
+    let mut world = start();
+    let before_loss = world.restore_after(|world| {
+        world.fill_log();
+        world.gain_and_lose()
+    });
+    assert_eq!(sync(&world.acme).len(), 2);
+    world.assert_kept(&before_loss);
+    world.deliver();
+    assert_eq!(sync(&world.acme).len(), 1);
+}
+
+#[test]
 fn mirror_is_not_behind_for_erasures_that_a_restored_server_logs_again() {
     let mut world = start();
     run(&world.service.operator, "subject map sqlite:app.db").succeeded();
