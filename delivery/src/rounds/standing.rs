@@ -165,6 +165,7 @@ impl Check<'_> {
             time_ms,
             entries: log.head().size,
             rounds,
+            is_behind,
         };
         self.standing.last = (!is_behind).then_some(sight);
         // A server that is behind can get rounds back, but it cannot prove them.
@@ -256,6 +257,8 @@ impl Check<'_> {
         self.standing
             .uncovered
             .filter(|sight| round > sight.rounds)
+            // A mirror can still prove a round that a restore has taken from the server.
+            .filter(|sight| self.client.is_at_server() || !sight.is_behind)
             .map_or(0, |sight| sight.entries)
     }
 

@@ -57,6 +57,9 @@ pub(crate) struct Sight {
     pub(crate) time_ms: u64,
     pub(crate) entries: u64,
     pub(crate) rounds: u64,
+    /// True if the server may have lacked rounds. One of these is older than the sight, although its index is higher.
+    #[serde(default)]
+    pub(crate) is_behind: bool,
 }
 
 impl Standing {
