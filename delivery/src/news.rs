@@ -89,9 +89,11 @@ pub(crate) fn kept(home: &Path) -> Result<Answer, DeliveryError> {
     Ok(Answer::Kept(listed.iter().map(|one| one.root).collect()))
 }
 
-/// Names the next entry of a paused home. A node can then look for it at mirrors that the server cannot read.
+/// Names the next entry of a home if it or the log of rounds is paused. A node can then read mirrors that the server cannot.
 pub(crate) fn awaited(home: &Path) -> Result<Answer, DeliveryError> {
-    if !tlog::hosted::is_paused(home)? {
+    let rounds = RoundLog::of_hosted(home).ok().flatten();
+    let lacks_rounds = rounds.is_some_and(|log| log.is_paused().unwrap_or(false));
+    if !lacks_rounds && !tlog::hosted::is_paused(home)? {
         return Ok(Answer::Done);
     }
     Ok(Answer::Wanted(own_log(home)?.head().size))

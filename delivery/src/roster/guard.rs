@@ -64,7 +64,7 @@ pub(crate) fn stop(home: &Path, name: &str) -> Result<Option<Stop>, DeliveryErro
         )
     } else if pause.is_confirmed || kind == StopKind::Claim {
         format!(
-            "let the tenant's nodes sync, or pass a bundle of their log with --bundle; if no node has more entries, {force} continues without them, which otherwise forks the log"
+            "let the tenant's nodes sync, if need be with a holder as their mirror (`subscribe --from`), or pass a bundle of their log with --bundle; if no node has more entries, {force} continues without them, which otherwise forks the log"
         )
     } else {
         HINT.to_owned()

@@ -69,11 +69,12 @@ impl Receiver<'_, '_> {
         let home = self.home.path();
         let mut has_any = false;
         for mut one in self.open_mirrors() {
-            if let Some(client) = one.client.as_ref().filter(|_| one.size > next) {
+            if let Some(client) = &one.client {
                 match follow::update(home, subscription, client) {
                     Ok(_) => {
+                        // The rounds go on while the log of an idle tenant does not.
                         standing::give_back(home, subscription, client);
-                        has_any = true;
+                        has_any |= one.size > next;
                     }
                     Err(error @ DeliveryError::Forked) => return Err(error.into()),
                     Err(error) => one.error = Some(error.into()),

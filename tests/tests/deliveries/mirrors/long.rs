@@ -43,7 +43,7 @@ impl World {
     }
 
     /// Signs rounds until their log has this size.
-    fn fill_rounds(&self, size: u64) {
+    pub(super) fn fill_rounds(&self, size: u64) {
         let server = self.service.operator.home();
         let log = RoundLog::open_or_create(&server, self.session()).expect("opens");
         let roster = Roster::open(&server).expect("opens");

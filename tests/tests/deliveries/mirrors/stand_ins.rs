@@ -4,7 +4,7 @@ use std::fs;
 
 use souverain_tests::{federation::copy, packs};
 
-use super::{ALICE, World, files};
+use super::{ALICE, World, files, state};
 use crate::deliveries::service::{notes, run, sync};
 
 const SERVER: [&str; 2] = ["home", "tenants"];
@@ -130,6 +130,37 @@ fn node_returns_entries_from_its_mirror_that_the_server_cannot_read_there() {
     world.assert_kept(&before_loss);
     world.deliver();
     assert_eq!(sync(&world.acme).len(), 1);
+}
+
+/// Restores a server that has lost more rounds than it can read at the mirror.
+fn lose_rounds() -> World {
+    let mut world = start();
+    world.restore_after(|world| {
+        world.fill_rounds(40);
+        world.gain_and_lose()
+    });
+    world
+}
+
+#[test]
+fn node_returns_rounds_from_its_mirror_that_the_server_cannot_read_there() {
+    let world = lose_rounds();
+    assert_eq!(sync(&world.acme).len(), 2);
+    world.deliver();
+    sync(&world.acme);
+    assert!(state(&world.acme)["standing"]["round"].as_u64() > Some(41));
+    run(&world.service.operator, "status").succeeded();
+}
+
+#[test]
+fn lost_round_at_a_mirror_does_not_accuse_the_restored_server() {
+    let mut world = lose_rounds();
+    fs::rename(world.path("vault"), world.path("away")).expect("moves");
+    run(&world.acme, "sync").exited(1, "cannot use the mirror");
+    fs::rename(world.path("away"), world.path("vault")).expect("moves");
+    world.stop_server();
+    assert_eq!(sync(&world.acme).len(), 2);
+    run(&world.acme, "status").succeeded();
 }
 
 #[test]
