@@ -41,6 +41,8 @@ pub enum Hold {
     Behind,
     #[error("the log of rounds has two histories; the next run begins a new one")]
     Forked,
+    #[error("a new log of rounds has begun during this run; the next run signs a round in it")]
+    Replaced,
 }
 
 impl RoundLog {

@@ -43,6 +43,10 @@ pub fn seal_with(
     session: [u8; 16],
 ) -> Result<Sealed, DeliveryError> {
     let _lock = log.lock()?;
+    // The labels depend on the origin, and a wrong one would stay in all later rounds.
+    if RoundLog::open(log.server())?.is_none_or(|present| present.origin() != log.origin()) {
+        return Ok(Sealed::Held(Hold::Replaced));
+    }
     let time_ms = now_ms();
     recall_short_promises(roster)?;
     let tenants = roster.tenants()?;

@@ -6,7 +6,7 @@ use delivery::{
     client::Client,
     format::wire::Ask,
     roster::Roster,
-    rounds::{self, RoundLog, guard::Hold},
+    rounds::{self, RoundLog, Sealed, guard::Hold},
     subscription,
 };
 use snapshot::home::Home;
@@ -40,6 +40,25 @@ fn lose_rounds(service: &mut Service, count: usize) -> (u64, Vec<u8>) {
     service.ok(&format!("{RECOVER} ./vault"));
     service.ok("tenant confirm-restore --yes");
     (index, entry)
+}
+
+#[test]
+fn run_that_began_with_the_former_log_signs_no_round_in_the_new_one() {
+    let service = Service::start();
+    let acme = service.acme();
+    service.deliver();
+    let former = log(&service);
+    log(&service).replace(SESSION).expect("replaces");
+    let roster = Roster::open(&service.operator.home()).expect("opens");
+    let sealed = rounds::seal(&former, &roster, SESSION).expect("holds");
+    assert!(matches!(sealed, Sealed::Held(Hold::Replaced)), "{sealed:?}");
+    drop(roster);
+    for _ in 0..3 {
+        service.deliver();
+        sync(&acme);
+    }
+    let standing = &subscription::list(&acme.home()).expect("reads")[0].standing;
+    assert_eq!(standing.round, Some(3));
 }
 
 #[test]
