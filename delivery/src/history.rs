@@ -41,7 +41,7 @@ pub struct History {
     pub left: Option<(u64, Cid)>,
     /// Index of the first entry after the last restore of the server.
     pub resumed: Option<u64>,
-    /// The same of each earlier restore.
+    /// Index of the first entry after each earlier restore.
     #[serde(default)]
     pub(crate) resumed_before: Vec<u64>,
     /// Key of each log of rounds that the operator has named.

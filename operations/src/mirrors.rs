@@ -79,7 +79,7 @@ pub(crate) fn failed(mirror: &Mirror, error: Error) -> Error {
     ))
 }
 
-/// How far the head of a mirror reaches.
+/// Size of the log and digest of the erasures in the head of a mirror.
 #[derive(Clone, Copy)]
 pub(crate) struct Reach {
     /// Number of entries in its copy of the log.

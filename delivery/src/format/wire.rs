@@ -50,7 +50,7 @@ pub enum Ask {
     Kept,
     /// The time by the clock that dates the rounds.
     Clock,
-    /// Whether the server waits for entries that it may have lost.
+    /// Asks whether the server waits for entries that it may have lost.
     Awaited,
     Blocks {
         root: Cid,

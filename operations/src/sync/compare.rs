@@ -22,7 +22,9 @@ impl Receiver<'_, '_> {
         delivery: &Delivery,
         contents: &Contents,
     ) -> Result<bool, Error> {
-        let (session, home, root) = (self.session, self.home, &delivery.root);
+        let session = self.session;
+        let home = self.home;
+        let root = &delivery.root;
         let good = self.subscription.good_before(history, delivery);
         let gaps = self.describe(&store, delivery, good)?;
         let is_readable = gaps.is_some();
