@@ -1,5 +1,5 @@
 -- The database of the service that make-service archives. Only map.toml says who owns a row of `notes`, `comments` or `events`.
-CREATE TABLE tenants (id INTEGER PRIMARY KEY);
+CREATE TABLE tenants (id INTEGER PRIMARY KEY, name TEXT);
 CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT, motto TEXT);
 CREATE TABLE invoices (id INTEGER PRIMARY KEY, user_id INT NOT NULL REFERENCES users, issued DATE);
 CREATE TABLE notes (id INTEGER PRIMARY KEY, writer INT, checker INT, text TEXT);
@@ -9,7 +9,7 @@ CREATE TABLE colours (name TEXT);
 CREATE TABLE steps (number INT);
 CREATE TABLE margins (tenant_id INT REFERENCES tenants, percent INT);
 
-INSERT INTO tenants VALUES (1), (2), (3), (4), (5);
+INSERT INTO tenants VALUES (1, 'Acme'), (2, 'Birch'), (3, 'Cedar'), (4, 'Dune'), (5, 'Elm');
 INSERT INTO users VALUES (1, 1, 'ann@acme.test', 'onward'), (2, 1, 'bob@acme.test', 'upward'), (3, 1, 'eve@acme.test', 'inward'),
     (4, 2, 'joe@birch.test', NULL), (5, 3, 'kim@cedar.test', NULL);
 INSERT INTO invoices VALUES (1, 3, '2026-01-31');
