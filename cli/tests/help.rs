@@ -24,6 +24,7 @@ const PAGES: &[&str] = &[
     "subject requests extend",
     "run",
     "plan",
+    "plan accept",
     "plan add",
     "plan set",
     "plan remove",

@@ -121,7 +121,7 @@ fn exports_are_consistent_with_a_live_writer() {
                 "export sqlite:app/shop.db app",
                 "export link sqlite:app/shop.db",
                 "export sqlite:app/shop.db app sqlite:app/shop.db",
-                "export app sqlite:app/shop.db --tenant tenants.id=1 --files app/**",
+                "export app sqlite:app/shop.db --tenant tenants.id=1 --shared-files app/**",
                 "anonymize sqlite:app/shop.db --rules rules.toml",
                 "run nightly",
             ] {

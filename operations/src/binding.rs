@@ -14,6 +14,7 @@ use snapshot::home::Home;
 
 use crate::{
     Error, ErrorCode, Session,
+    export::binding::forget_sample,
     plan::{self, Plan},
     text::{Printable, tenants},
 };
@@ -95,6 +96,8 @@ struct Change<'a> {
     tenant: &'a Tenant,
     binding: Binding,
     decided: Decided,
+    /// Name of the database in which the row was lost.
+    database: String,
     /// True if the row has other names than the tenant has in another database.
     is_stranger: bool,
 }
@@ -328,6 +331,7 @@ impl<'a> Search<'a> {
             tenant,
             binding,
             decided,
+            database: loss.database,
             is_stranger,
         })
     }
@@ -389,14 +393,13 @@ fn apply(
         "accepted"
     };
     session.log_entry.add_detail("row", verb);
-    for Change {
-        tenant, decided, ..
-    } in changes
-    {
-        session.log_entry.add_detail("tenants", &tenant.name);
+    for change in changes {
+        session.log_entry.add_detail("tenants", &change.tenant.name);
+        let home = Home::open(&change.tenant.path)?;
         session
-            .account(&Home::open(&tenant.path)?)
-            .decide_row(verb, &decided.id)?;
+            .account(&home)
+            .decide_row(verb, &change.decided.id)?;
+        forget_sample(&home, &change.database)?;
     }
     let moved = changes
         .iter()

@@ -87,6 +87,7 @@ pub mod peer;
 pub mod pin;
 pub mod place;
 pub mod plan;
+mod plan_files;
 mod plans_file;
 #[doc(hidden)]
 pub mod portal_zip;

@@ -108,6 +108,7 @@ fn sentence(kind: OmittedKind, list: &str) -> String {
         OmittedKind::Rows => "rows that also concern others are withheld",
         OmittedKind::OwnerlessRows => "rows without a tenant are withheld from these tables",
         OmittedKind::Links => "links to withheld rows are empty in these columns",
+        OmittedKind::Code => "the operator withholds this code of the schema",
         OmittedKind::HiddenObjects => {
             "the operator's export may not see all triggers, routines or events"
         }
@@ -148,7 +149,7 @@ fn labels(omitted: &Omitted, examples_max: usize) -> Vec<String> {
         return items.clone();
     }
     if items.is_empty() {
-        return vec![format!("rows or columns of the table {name}")];
+        return vec![name.clone()];
     }
     let label = |item: &String| match kind {
         OmittedKind::Undecided => format!("the rows of {name} with the type {item}"),

@@ -3,7 +3,10 @@
 use std::{borrow::Cow, fmt, str::FromStr};
 
 use serde_json::value::RawValue;
-use tables::{json::object::Members, rows::Value};
+use tables::{
+    json::object::Members,
+    rows::{Array, Value},
+};
 
 use crate::{Problem, spelling::letters::is_accent};
 
@@ -139,7 +142,7 @@ impl Step<'_> {
 }
 
 /// Pattern for places in JSON: `$.a.b`, `$["a.b"]`, `$.a[0]`, `$.a[*]`, `$.*`, and `$..a` for any depth.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct JsonPath(Vec<Selector>);
 
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -174,6 +177,30 @@ impl JsonPath {
                         .all(fits)
             }
         }
+    }
+
+    /// Passes the keys at the path to `visit`: each single value, and each element of an array there. With `is_array`, the text is
+    /// an array of PostgreSQL. Returns `None` if it is malformed.
+    pub(crate) fn keys(
+        &self,
+        text: &str,
+        is_array: bool,
+        mut visit: impl FnMut(&Value<'_>),
+    ) -> Option<()> {
+        if is_array {
+            for element in Array::parse(text)?.elements() {
+                visit(&Value::text(element));
+            }
+            return Some(());
+        }
+
+        Json::parse(text)?.scalars(&mut Vec::new(), &mut |place, key| {
+            let is_element = matches!(place, [array @ .., Step::Element(_)] if self.matches(array));
+            if is_element || self.matches(place) {
+                visit(key);
+            }
+        });
+        Some(())
     }
 
     /// Returns the number of names and indexes in the path.

@@ -24,6 +24,7 @@ pub mod map;
 mod model;
 mod name_lists;
 mod output;
+mod path_field;
 pub mod report;
 pub mod rules;
 pub mod schema;

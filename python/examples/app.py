@@ -10,7 +10,7 @@ from flask.typing import ResponseReturnValue
 from models import User, engine, seed
 from sqlalchemy import select
 from sqlalchemy.orm import Session
-from werkzeug.security import check_password_hash
+from werkzeug.security import check_password_hash, generate_password_hash
 
 from souverain import Client
 from souverain.flask import create_blueprint
@@ -90,3 +90,15 @@ def seed_command() -> None:
     """Create the tables, two tenants and four users."""
     for address in seed("atelier"):
         click.echo(f"{address} has the password atelier")
+
+
+@app.cli.command("password")
+@click.argument("email")
+@click.password_option()
+def password_command(email: str, password: str) -> None:
+    """Give a user a new password."""
+    with Session(engine) as database, database.begin():
+        user = database.scalar(select(User).where(User.email == email))
+        if user is None:
+            raise click.ClickException(f"no user has the address {email}")
+        user.password_hash = generate_password_hash(password)

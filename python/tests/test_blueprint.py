@@ -92,12 +92,13 @@ def test_ten_lines_of_the_manual_work_with_flask_login_and_flask_wtf(server, add
     assert orders(member) == 0 and browser.get().status_code == 401
 
 
-def test_trial_of_the_manual_finds_a_table_that_would_fail_the_deliveries(server, database, add_member):
+def test_trial_of_the_manual_names_a_table_that_would_stay_behind(server, database, add_member):
     command = documented("sh", "--dry-run").replace("id=1", f"id={add_member().tenant_id}")
     server.shell(command)
     database.execute("CREATE TABLE playlists AS SELECT 'jazz' AS name")
     try:
-        assert "playlists" in server.shell(f"! {command.strip()} 2>&1")
+        said = server.shell(f"{command.strip()} 2>&1").splitlines()
+        assert any("stay behind" in line and "playlists" in line for line in said)
     finally:
         database.execute("DROP TABLE playlists")
 

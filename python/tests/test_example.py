@@ -86,6 +86,9 @@ def test_example_runs_on_a_sqlite_copy_of_a_delivery(provider, tmp_path):
     tenant = Server(tmp_path, DATABASE_URL=f"sqlite:///{tmp_path}/acme.sqlite", **VARIABLES)
     (tenant.folder / "visit.py").write_text(VISIT)
     tenant.shell(f"souverain import '{provider.folder}/delivery.car' -i '{provider.folder}/acme.key' --into sqlite:acme.sqlite")
+    assert tenant.shell("python3 visit.py").splitlines()[0] == "sqlite 401 401"
+    tenant.shell("sqlite3 acme.sqlite \"DELETE FROM orders WHERE item = 'Stool'\"")
+    tenant.shell("python3 -m flask password alice@acme.example --password atelier")
     assert tenant.shell("python3 visit.py").splitlines() == [
         "sqlite 401 302",
         "('Oak desk', 'Alice') ('Desk lamp', 'Alice') ('Swivel chair', 'Bob') ('Stool', 'Alice')",

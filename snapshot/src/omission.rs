@@ -6,7 +6,7 @@
 use protocol::manifest::{SourceWarning, WarningKind};
 
 /// Start of the record of each kind.
-const STARTS: [(OmissionKind, &str); 8] = [
+const STARTS: [(OmissionKind, &str); 9] = [
     (OmissionKind::Tables, "the operator withholds tables: "),
     (
         OmissionKind::Undecided,
@@ -27,6 +27,7 @@ const STARTS: [(OmissionKind, &str); 8] = [
     ),
     (OmissionKind::Links, "links to withheld rows are empty: "),
     (OmissionKind::Files, "files of the tenant are missing: "),
+    (OmissionKind::Code, "the operator withholds code: "),
 ];
 
 /// Maximum number of characters of a recorded key, type or path. These are values of rows, and a manifest has a limited size.
@@ -54,6 +55,8 @@ pub enum OmissionKind {
     Links,
     /// The items are some paths of a source that rows of the tenant name, and that were not found.
     Files,
+    /// The items are pieces of the schema, such as `trigger orders.audit`, or only their kinds. The name is empty.
+    Code,
 }
 
 /// Something that the snapshot of a tenant lacks.

@@ -34,6 +34,11 @@ pub trait Source: Send {
         identity
     }
 
+    /// Returns the names of the tables whose rows are deleted routinely. Their size does not count when exports are compared.
+    fn purged_tables(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Makes [`read`](Self::read) also measure the directories at which disks were mounted in the last export.
     fn watch_mounts(&mut self, _former: &[Mount]) {}
 

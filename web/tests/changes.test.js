@@ -255,6 +255,7 @@ test('placeholders in the rows of others are no changes, whatever their type', a
     CREATE TABLE uses (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, app_id INT NOT NULL REFERENCES apps);
     INSERT INTO apps VALUES (2, 1, 2, x'02', 'sk-2'), (3, 2, 3, x'03', 'sk-3'); INSERT INTO uses VALUES (1, 1, 3)`);
   service.write('map.toml', `tenant = "tenants.id"
+    secret = ["apps.token", "apps.api_token"]
     owners = { tenants.column = "id", apps.column = "tenant_id", uses.column = "tenant_id" }
     links."uses.app_id" = { to = "apps.id", foreign = "key" }`);
   const deliver = (car) => service.export(car, service.url, '--tenant', 'tenants.id=1', '--map', 'map.toml');

@@ -117,7 +117,14 @@ test('leaves a person out of each delivery that has the person as a row of anoth
     INSERT INTO customers VALUES (7, 1, '${ALICE}', 'Archer'), (8, 2, 'bob@example.org', 'Baker');
     INSERT INTO copies VALUES (1, 1), (2, 2);
     INSERT INTO rentals VALUES (1, 7, 1), (2, 7, 2), (3, 8, 2);`);
-  service.setMap("tenant = 'stores.id'\nnot-personal = ['stores', 'copies']\npersonal.customers.identifiers = ['email']\npersonal.rentals.via = ['customer_id']");
+  service.setMap(`tenant = 'stores.id'
+    not-personal = ['stores', 'copies']
+    personal.customers.identifiers = ['email']
+    personal.rentals.via = ['customer_id']
+    owners.stores.column = 'id'
+    owners.customers.column = 'store_id'
+    owners.copies.column = 'store_id'
+    owners.rentals = { via = ['customer_id', 'copy_id'], joint = true }`);
   const deliveries = service.deliver(['1', '2'], '--each-tenant', 'stores.id', '--foreign-rows', 'include');
   service.erase(ALICE, '--all-tenants');
   assert.deepEqual(await compareAll(service, deliveries), [[3, 0], [2, 0]]);

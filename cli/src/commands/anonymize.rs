@@ -5,6 +5,7 @@ use operations::{
     anonymize::{self, Event, Options},
 };
 use serde_json::json;
+use serve::hosted;
 
 use super::export::print_dialect;
 use crate::context::Context;
@@ -22,6 +23,9 @@ use crate::context::Context;
 pub(crate) struct Args {
     #[command(flatten)]
     pub(super) options: Options,
+    /// Let the tenant of this hosted home have all rows of a database that other tenants use too
+    #[arg(long)]
+    pub(super) whole_database: bool,
 }
 
 impl Args {
@@ -36,6 +40,10 @@ impl Args {
             _ => Ok(()),
         };
         if !self.options.draft {
+            if !self.whole_database {
+                let sources = std::slice::from_ref(&self.options.input);
+                hosted::admit_export(context, sources, &self.options.rows)?;
+            }
             return anonymize::run(context, &self.options, print).map(drop);
         }
         let rules = anonymize::draft(context, &self.options, print)?;

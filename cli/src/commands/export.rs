@@ -11,9 +11,10 @@ use operations::{
 };
 use serde::Serialize;
 use serde_json::json;
+use serve::hosted;
 
 use super::{each_tenant, pin};
-use crate::{context::Context, input::map_advice};
+use crate::context::Context;
 
 /// Export data into an encrypted snapshot, and print its CID
 ///
@@ -39,6 +40,9 @@ pub(crate) struct Args {
     pub(super) options: Options,
     #[command(flatten)]
     pub(super) file: FileOptions,
+    /// Let the tenant of this hosted home have all rows of a database that other tenants use too
+    #[arg(long, help_heading = "One tenant")]
+    pub(super) whole_database: bool,
 }
 
 #[derive(Serialize)]
@@ -65,11 +69,6 @@ struct JsonDialect<'a> {
 
 impl Args {
     pub(crate) fn run(self, context: &Context) -> Result<(), Error> {
-        self.export(context)
-            .map_err(|error| map_advice::add(error, &self.options))
-    }
-
-    fn export(&self, context: &Context) -> Result<(), Error> {
         let options = &self.options;
         if self.file.output.is_some() {
             return self.write_file(context);
@@ -84,6 +83,9 @@ impl Args {
             return deliver::export(context, options, &mut |event| {
                 each_tenant::print(context, event)
             });
+        }
+        if !self.whole_database {
+            hosted::admit_export(context, &options.sources, &options.tenant.rows)?;
         }
         let is_streaming = options
             .car

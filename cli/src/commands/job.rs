@@ -33,6 +33,8 @@ fn perform(context: &Context, work: Work, is_resumable: &mut bool) -> Result<(),
         Work::Export(options) => Command::Export(Box::new(export::Args {
             options: *options,
             file: Default::default(),
+            // The server has admitted the job.
+            whole_database: true,
         })),
         Work::Run(options) => Command::Run(run::Args {
             options,
@@ -45,7 +47,10 @@ fn perform(context: &Context, work: Work, is_resumable: &mut bool) -> Result<(),
         Work::Pin(options) => Command::Pin(pin::Command::Add(options)),
         Work::Forget(options) => Command::Forget(forget::Args { options, yes: true }),
         Work::Prune(options) => Command::Prune(prune::Args { options }),
-        Work::Anonymize(options) => Command::Anonymize(anonymize::Args { options }),
+        Work::Anonymize(options) => Command::Anonymize(anonymize::Args {
+            options,
+            whole_database: true,
+        }),
         Work::Subject(options) => return super::subject::relayed::run(context, &options),
         Work::Prove(options) => Command::Log(log::Command::Prove(options)),
         Work::ArchiveLog(options) => Command::Log(log::Command::Archive(options)),

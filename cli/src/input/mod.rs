@@ -1,7 +1,6 @@
 //! Everything that the program reads from its arguments, its environment and the terminal.
 
 pub(crate) mod exposed;
-pub(crate) mod map_advice;
 mod usage_error;
 
 pub(crate) use usage_error::usage_error;

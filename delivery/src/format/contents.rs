@@ -26,6 +26,9 @@ pub struct Contents {
     pub tables: Vec<Table>,
     /// Names of the tables of which the tenant gets no rows.
     pub withheld: Vec<String>,
+    /// Names of the tables whose rows the application deletes routinely.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub purged: Vec<String>,
     /// All that is withheld or missing, without keys and paths.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub omissions: Vec<Omitted>,
@@ -124,13 +127,15 @@ impl Contents {
     #[must_use]
     pub fn compare(&self, earlier: &Self) -> Shrinkage {
         let losses = self.losses(earlier);
-        let lasting = losses.iter().filter(|loss| !loss.is_turnover());
+        let is_turnover =
+            |loss: &Loss| loss.is_turnover() || self.purged.contains(&loss.table.name);
+        let lasting = losses.iter().filter(|loss| !is_turnover(loss));
         let missing = lasting.map(Loss::missing).fold(0, u64::saturating_add);
         let all = earlier.tables.iter().map(|table| table.rows);
         let is_little = missing.saturating_mul(3) < all.fold(0, u64::saturating_add);
         let (routine, lost) = losses.into_iter().partition(|loss| {
             loss.rows.is_some()
-                && (loss.is_turnover() || (is_little && loss.missing() <= ROUTINE_ROWS_MAX))
+                && (is_turnover(loss) || (is_little && loss.missing() <= ROUTINE_ROWS_MAX))
         });
         Shrinkage { lost, routine }
     }
@@ -220,6 +225,21 @@ mod tests {
             new.extend(now.map(|rows| (name, rows)));
             let Shrinkage { lost, routine } = contents(&new).compare(&old);
             assert_eq!((lost.len(), routine.len()), lost_and_routine, "{name}");
+        }
+    }
+
+    #[test]
+    fn purged_table_may_shrink_but_not_disappear() {
+        let old = contents(&[("events", 50_000), ("orders", 40)]);
+        for (tables, lost_and_routine) in [
+            (&[("events", 0), ("orders", 40)][..], (0, 1)),
+            (&[("events", 0), ("orders", 2)], (1, 1)),
+            (&[("orders", 40)], (1, 0)),
+        ] {
+            let mut new = contents(tables);
+            new.purged.push("events".to_owned());
+            let Shrinkage { lost, routine } = new.compare(&old);
+            assert_eq!((lost.len(), routine.len()), lost_and_routine, "{tables:?}");
         }
     }
 

@@ -31,6 +31,7 @@ pub enum OmittedKind {
     HiddenObjects,
     LostFolder,
     OwnerlessFiles,
+    Code,
     /// Kind of a later version.
     #[serde(other)]
     Other,
@@ -75,6 +76,7 @@ impl From<Omission> for Omitted {
             OmissionKind::OwnerlessRows => OmittedKind::OwnerlessRows,
             OmissionKind::Links => OmittedKind::Links,
             OmissionKind::Files => OmittedKind::Files,
+            OmissionKind::Code => OmittedKind::Code,
         };
         Self {
             kind,

@@ -50,7 +50,7 @@ pub(super) fn includes(name: &str, is_hosted: bool) -> bool {
         // These are caches, and the stamps have the seeds of placeholders.
         ["plans", file, ..]
             if file.contains(".stamps")
-                || ["mirrored", "sums", "clean", "orphans"].contains(&extension) =>
+                || ["mirrored", "sums", "clean", "orphans", "sample"].contains(&extension) =>
         {
             false
         }

@@ -43,11 +43,6 @@ pub trait Explain: Error {
     fn code(&self) -> Option<ErrorCode> {
         None
     }
-
-    /// Returns true if the export of a tenant lacks a decision that a drafted map has.
-    fn needs_map(&self) -> bool {
-        false
-    }
 }
 
 /// Advice for a failure whose message says everything.

@@ -38,7 +38,6 @@ pub struct Error {
     causes: Causes,
     hint: Option<String>,
     shortage: Option<Shortage>,
-    needs_map: bool,
 }
 
 impl Error {
@@ -59,7 +58,6 @@ impl Error {
             causes: Causes::default(),
             hint: None,
             shortage: None,
-            needs_map: false,
         }
     }
 
@@ -192,22 +190,6 @@ impl Error {
         self.kind == ErrorKind::OverQuota
     }
 
-    /// Returns true if the export of a tenant lacks a decision that a drafted map has.
-    pub fn needs_map(&self) -> bool {
-        self.needs_map
-    }
-
-    /// Shortens a message that lists items below its first line.
-    pub fn with_items_max(mut self, count: usize) -> Self {
-        let lines = Vec::from_iter(self.message.lines());
-        if let Some((shown, rest)) = lines.split_at_checked(count.saturating_add(1))
-            && rest.len() > 1
-        {
-            self.message = format!("{}\n  and {} more", shown.join("\n"), rest.len());
-        }
-        self
-    }
-
     pub(crate) fn shortage(&self) -> Option<Shortage> {
         self.shortage
     }
@@ -265,7 +247,6 @@ impl<E: Explain> From<E> for Error {
             Some(cause) => Self::new(kind, &error).with_cause(cause),
             None => Self::new(kind, &error),
         };
-        converted.needs_map = error.needs_map();
         converted.code = error.code().unwrap_or(converted.code);
         match hint {
             Some(hint) => converted.with_hint(hint),

@@ -14,6 +14,7 @@ use super::{
     Options, TenantOptions,
     binding::{Bindings, Doubts, database_name},
     databases,
+    plan_map::Occasion,
     tenant_files::NO_FILES,
 };
 use crate::{Error, ErrorCode, Session, text::Printable};
@@ -142,8 +143,9 @@ impl Options {
         let tenant = &self.tenant;
         let options = self.table_options();
         let example = self.example(session, &tenant.known_ids(session)?)?;
-        tenant.with_database(session, &example.sources, &options, |database, _| {
-            let (request, _) = tenant.request(session, &*database, &options)?;
+        tenant.with_database(session, &example.sources, &options, |mut database, _| {
+            let occasion = Occasion::dry(example.id.as_slice());
+            let request = tenant.mapped_request(session, &mut *database, &options, occasion)?;
             tenant.survey(session, database, request, example.id.clone())
         })
     }
@@ -165,7 +167,7 @@ impl Options {
         )
     }
 
-    fn table_options(&self) -> SourceOptions {
+    pub(super) fn table_options(&self) -> SourceOptions {
         SourceOptions {
             tables: self.selection.tables(),
             ..SourceOptions::default()
@@ -242,7 +244,9 @@ impl Options {
             &example.sources,
             &options,
             |mut database, trees| {
-                let (mut request, _) = tenant.request(session, &*database, &options)?;
+                let occasion = Occasion::dry(example.id.as_slice());
+                let mut request =
+                    tenant.mapped_request(session, &mut *database, &options, occasion)?;
                 request.map.is_lenient &= !trial.is_new;
                 let of_any = each.request(request.clone(), "");
                 let claims =
@@ -343,7 +347,7 @@ impl TenantOptions {
     }
 }
 
-fn require_decisions(session: &Session, survey: Survey) -> Result<(), Error> {
+pub(crate) fn require_decisions(session: &Session, survey: Survey) -> Result<(), Error> {
     for note in &survey.notes {
         session.note(Printable(note));
     }

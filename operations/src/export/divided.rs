@@ -1,6 +1,6 @@
 //! Exports the share of each tenant into the home of that tenant.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::borrow::Cow;
 
 use cid::Cid;
 use connectors::SourceOptions;
@@ -15,7 +15,7 @@ use store::Store;
 
 use super::{
     Content, Digest, ExportReport, ForeignRowsAction, Options, Tracking,
-    binding::Bindings,
+    binding::{Bindings, SampleMode, Succession, database_name},
     databases::Databases,
     gaps::{self, Folders, MissingFiles},
     one_time::AcceptedLosses,
@@ -95,14 +95,6 @@ impl Divided<'_> {
         }
     }
 
-    /// See [`Division::tenantless`].
-    pub(crate) fn tenantless(&self) -> BTreeMap<String, u64> {
-        match &self.shares {
-            Shares::Rows(division) => division.tenantless(),
-            Shares::Databases(_) => BTreeMap::new(),
-        }
-    }
-
     /// Lists the files of all tenants again.
     pub(crate) fn list_files(&self) -> Result<FileIndex, Error> {
         Ok(FileIndex::read(self.trees, &self.claims)?)
@@ -141,24 +133,35 @@ impl Divided<'_> {
         let recipients = options.encryption.recipients(session, Some(home))?;
         let seed = tracking.map(|tracking| &tracking.seed);
         let (mut source, own_sum) = self.select(position, session, home, seed)?;
+        let mode = match tracking {
+            _ if options.dry_run => SampleMode::Read,
+            Some(tracking) if !tracking.is_new_day => SampleMode::Keep,
+            _ => SampleMode::Renew,
+        };
+        Succession {
+            session,
+            home,
+            plan,
+            database: &database_name(&self.identity),
+            location: &self.bindings.location,
+            mode,
+        }
+        .check(&mut source)?;
         let mut files = source.select_files(self.trees, &self.claims)?;
         session.progress.reset();
-        let has_files = !files.sources.is_empty() || files.withheld > 0;
+        let has_files = !files.sources.is_empty() || files.has_withheld;
         let found = std::mem::take(&mut files.folders);
         let folders = Folders::compare(home, plan, &found);
         let mut lost = folders.lost();
-        let withheld = files.withheld;
+        let has_withheld = files.has_withheld;
         folders.record(&mut source);
-        if withheld > 0 {
-            source.record_gap(connectors::gaps::withheld_files());
-        }
         gaps::record_hidden(session, &mut source);
         // The state of each tenant then names the privilege.
         if let (Shares::Rows(_), Some(hidden)) = (&self.shares, gaps::hidden_objects(&source)) {
             session.warn(hidden.kind.code(), Printable(&hidden))?;
         }
         let files_sum = tracking.and_then(|one| one.files.sum_of_selected(self.trees, &files));
-        let depends_on_others = withheld > 0 || !files.disputes.is_empty();
+        let depends_on_others = has_withheld || !files.disputes.is_empty();
         let watch = match tracking.filter(|_| !depends_on_others) {
             Some(tracking) => {
                 source.watch_files(self.trees, &self.claims, tracking.files, &files)?
@@ -166,7 +169,7 @@ impl Divided<'_> {
             None => None,
         };
         let directories = files.watch_directories(self.trees);
-        let files = super::tenant_files::undisputed(session, files)?;
+        let files = super::tenant_files::undisputed(session, &mut source, &mut files)?;
         for warning in source.warnings() {
             session.warn(warning.kind.code(), Printable(&warning))?;
         }
@@ -264,7 +267,7 @@ impl Divided<'_> {
                 session,
                 &store,
                 plan,
-                withheld,
+                has_withheld,
                 self.accepted_losses,
             )?;
             // After the loss of a whole folder, all deliveries stay.
@@ -374,7 +377,11 @@ fn content_key(home: &Home) -> [u8; 32] {
 /// Lists the tables for the tenant. Unlike the counts for the operator, they name no schema or partition of others.
 fn contents_of(source: &TenantSource<'_>) -> Contents {
     let mut contents = Contents::default();
+    let purged = source.purged_tables();
     for table in source.tables() {
+        if purged.contains(&table.name) {
+            contents.purged.push(table.name.clone());
+        }
         if table.is_withheld {
             contents.withheld.push(table.name);
         } else {

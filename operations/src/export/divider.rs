@@ -118,8 +118,7 @@ impl Divider<'_> {
         let plan = &self.options.plan;
         let is_clean = division.warnings().is_empty()
             && division.ownerless_tables().is_empty()
-            && division.strays().is_empty()
-            && division.tenantless().is_empty();
+            && division.strays().is_empty();
         let is_run = !plan.is_empty() && !self.request.reads_all;
         if is_run && !is_clean {
             last_round::unset_clean(self.home, plan)?;
@@ -128,14 +127,6 @@ impl Divider<'_> {
         }
         if matches!(reading, Reading::Few) && !is_clean && !division.is_whole() {
             return Ok(false);
-        }
-        if let Some(map) = &self.options.rows.map_file() {
-            last_round::refuse_emptied_map(
-                self.home,
-                &self.options.plan,
-                map,
-                &division.exportable(),
-            )?;
         }
         for warning in division.warnings() {
             session.warn(warning.kind.code(), Printable(&warning))?;

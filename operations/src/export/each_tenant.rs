@@ -13,7 +13,7 @@ use snapshot::{home::Home, location};
 
 use super::{
     Choice, Divided, KeyMode, Options, Reading, RowOptions, TenantOptions, binding::Bindings,
-    divided::Shares, divider::Divider, leftovers, strays::Findings,
+    divided::Shares, divider::Divider, leftovers, plan_map::Occasion, strays::Findings,
 };
 use crate::{
     Error, Session,
@@ -73,8 +73,9 @@ impl Options {
     ) -> Result<Vec<ExportableTable>, Error> {
         let (tenant, options) = (&self.tenant, self.source_options(session, Some(home))?);
         let example = self.example(session, &tenant.hosted_ids(home)?)?;
-        tenant.with_database_and_trees(session, &example.sources, &options, |database, _| {
-            let (request, _) = tenant.request(session, &*database, &options)?;
+        tenant.with_database_and_trees(session, &example.sources, &options, |mut database, _| {
+            let occasion = Occasion::dry(example.id.as_slice());
+            let request = tenant.mapped_request(session, &mut *database, &options, occasion)?;
             let (each, progress) = (tenant.each(), &session.progress);
             Ok(tenant::describe(
                 database,
@@ -152,7 +153,16 @@ impl Options {
         let example = example?;
         let sources = &example.sources;
         tenant.with_database_and_trees(session, sources, source_options, |mut database, trees| {
-            let (request, _) = tenant.request(session, &*database, source_options)?;
+            let occasion = Occasion {
+                ids: if example.pattern.is_some() {
+                    example.id.as_slice()
+                } else {
+                    ids
+                },
+                saves: !self.dry_run,
+            };
+            let request =
+                tenant.mapped_request(session, &mut *database, source_options, occasion)?;
             let identity = database.description().identity.clone();
             let of_any = tenant.each().request(request.clone(), "");
             let mut claims = tenant.file_claims(session, &of_any)?;

@@ -160,7 +160,7 @@ impl Folders {
         session: &Session,
         store: &Store,
         plan: &str,
-        withheld: usize,
+        has_withheld: bool,
         consent: AcceptedLosses,
     ) -> Result<MissingFiles, Error> {
         let mut missing = BTreeMap::new();
@@ -173,7 +173,7 @@ impl Folders {
                 unreported.extend(folder.losses.last().map(|loss| loss.describe(name)));
             }
         }
-        if withheld > 0 {
+        if has_withheld {
             missing.insert(
                 "the files that seem to be those of others".to_owned(),
                 false,

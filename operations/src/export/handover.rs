@@ -2,7 +2,7 @@
 //!
 //! A worker reads the map and opens the files itself. It refuses to help if they differ from those of the leader.
 
-use std::{collections::BTreeSet, fs, sync::Arc};
+use std::{collections::BTreeSet, fs};
 
 use delivery::{OrphanCheck, roster::Roster};
 use privacy::tenant::{Division, FrameReader, FrameWriter, Tree};
@@ -82,15 +82,8 @@ impl<'a> Divided<'a> {
         })?;
         frames.write_value(&self.claims)?;
         frames.write_value(&self.strays.arrivals)?;
-        match &self.shares {
-            Shares::Rows(division) => division.send(frames)?,
-            // The round has replaced the record of these columns since it began.
-            Shares::Databases(databases) => frames.write_value(
-                &databases
-                    .requests
-                    .first()
-                    .and_then(|one| one.map.delivered.as_deref()),
-            )?,
+        if let Shares::Rows(division) = &self.shares {
+            division.send(frames)?;
         }
         Ok(())
     }
@@ -207,12 +200,8 @@ impl Options {
         // The leader has compared the tenants with their rows, and offers only those that it has admitted.
         let bindings = Bindings::of(session, Roster::open(home.path())?, self, Vec::new())?;
         let shares = if let Some(pattern) = self.database_pattern() {
-            let mut databases =
+            let databases =
                 self.databases(session, pattern, &head.ids, source_options, Vec::new())?;
-            let delivered = frames.read_value::<Option<_>>()?.map(Arc::new);
-            for request in &mut databases.requests {
-                request.map.delivered.clone_from(&delivered);
-            }
             Shares::Databases(databases)
         } else {
             Shares::Rows(Box::new(Division::receive(

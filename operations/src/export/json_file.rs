@@ -18,7 +18,7 @@ use protocol::{
 use serde::Serialize;
 use snapshot::{export::ExportReport, home::Home, source::Source, target::TableFormat};
 
-use super::{Event, OnEvent, Options, report, tenant::OpenSources};
+use super::{Event, OnEvent, Options, plan_map::Occasion, report, tenant::OpenSources};
 use crate::{
     Error, Session,
     input::{KeyOptions, SnapshotInput},
@@ -311,9 +311,10 @@ impl Options {
             });
         }
         tenant.add_to_log(session);
-        tenant.with_database(session, &self.sources, &options, |database, _| {
+        tenant.with_database(session, &self.sources, &options, |mut database, _| {
             let engine = database.description().source.engine.clone();
-            let (mut request, _) = tenant.request(session, &*database, &options)?;
+            let mut request =
+                tenant.mapped_request(session, &mut *database, &options, Occasion::dry(&[]))?;
             request.reads_all = self.dry_run;
             let OpenSources {
                 mut sources,

@@ -1,20 +1,12 @@
 //! Compares a round with the tables, columns and sums of the one before it.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    io::ErrorKind,
-    path::Path,
-};
+use std::{fs, io::ErrorKind, path::Path};
 
-use privacy::{
-    map::Map,
-    tenant::{ExportableTable, changes::Sums},
-};
+use privacy::tenant::{EarlierColumns, changes::Sums};
 use snapshot::{clock::now_ms, disk::durable_file};
 
 use super::Digest;
-use crate::Error;
+use crate::{Error, plan_files};
 
 /// Treatment of a table whose rows no tenant gets.
 const WITHHELD: &str = "withheld";
@@ -32,33 +24,34 @@ struct Table {
     has_owner_line: bool,
 }
 
-/// Returns the columns of each table that the last round of a plan delivered.
-pub(super) fn delivered_columns(
-    home: &Path,
-    plan: &str,
-) -> Option<BTreeMap<String, BTreeSet<String>>> {
+/// Returns the columns of each table of which the last round of a plan delivered rows.
+pub(super) fn columns(home: &Path, plan: &str) -> Option<EarlierColumns> {
     let delivered = |table: Table| {
         let names = table.columns.into_iter().map(|(name, _)| name);
-        (
-            table.name,
-            names
-                .filter(|name| table.rows != WITHHELD && !table.withheld_columns.contains(name))
-                .collect(),
-        )
+        let names = names.filter(|name| !table.withheld_columns.contains(name));
+        (table.name, names.collect())
     };
-    Some(read(home, plan)?.into_iter().map(delivered).collect())
+    let tables = read(home, plan)?.into_iter();
+    Some(
+        tables
+            .filter(|table| table.rows != WITHHELD)
+            .map(delivered)
+            .collect(),
+    )
 }
 
-/// Fails if a map has been emptied or cut, as by `> map.toml`, and the round would deliver what the last one withheld.
+/// Fails if a map without owners has been emptied or cut, as by `> map.toml`, so that its translation would lack decisions.
 pub(super) fn refuse_emptied_map(
     home: &Path,
     plan: &str,
     map: &Path,
-    now: &[ExportableTable],
+    is_translated: bool,
 ) -> Result<(), Error> {
-    if now.iter().any(|table| table.has_owner_line) {
-        return Ok(());
-    }
+    let had_owners = fs::read(plan_files::path(home, plan, "owners")).is_ok_and(|path| {
+        path == store::backing::portable_path(map)
+            .as_os_str()
+            .as_encoded_bytes()
+    });
     let is_empty = fs::read_to_string(map).is_ok_and(|text| {
         text.lines()
             .all(|line| line.trim().is_empty() || line.starts_with('#'))
@@ -66,30 +59,26 @@ pub(super) fn refuse_emptied_map(
     let is_disclosed = |then: &Table| {
         (is_empty || then.has_owner_line)
             && (then.rows == WITHHELD || !then.withheld_columns.is_empty())
-            && now
-                .iter()
-                .any(|table| table.name == then.name && table.rows != WITHHELD)
     };
-    let is_lost = match read(home, plan) {
-        Some(tables) => tables.iter().any(is_disclosed),
-        None => {
-            fs::read(home.join(format!("plans/{plan}.owners"))).is_ok_and(|path| {
-                path == store::backing::portable_path(map)
-                    .as_os_str()
-                    .as_encoded_bytes()
-            }) && !Map::read(map)?.has_owners()
-        }
+    let earlier = if is_translated {
+        None
+    } else {
+        read(home, plan)
     };
-    if !is_lost {
+    if !had_owners && !earlier.iter().flatten().any(is_disclosed) {
         return Ok(());
     }
+    Err(emptied_map(map))
+}
+
+pub(super) fn emptied_map(map: &Path) -> Error {
     let error = format!(
         "the map {} is empty or has lost its [owners], so tenants would get withheld data",
         map.display()
     );
-    Err(Error::failed(error).with_hint(
+    Error::failed(error).with_hint(
         "restore the map, or draft a new one; to do without it, remove the plan and add it again",
-    ))
+    )
 }
 
 /// Returns the sums of an earlier round. They name the state that they hold for, so any age does.

@@ -23,6 +23,7 @@ mod mounts;
 mod one_time;
 mod options;
 mod orphans;
+pub(crate) mod plan_map;
 mod report;
 mod reread;
 mod rows;
@@ -53,6 +54,7 @@ use store::Store;
 use self::tenant::OpenSources;
 use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, text::Printable};
 
+pub(crate) use self::census::require_decisions;
 pub(crate) use self::{
     before_import::{UNDO_TAG, save_before_import},
     divided::{Divided, TenantExport},

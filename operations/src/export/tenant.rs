@@ -16,7 +16,7 @@ use privacy::{
 use snapshot::source::Source;
 use tables::database::Database;
 
-use super::{RowOptions, binding};
+use super::{RowOptions, binding, plan_map::Occasion};
 use crate::{
     Error, Session,
     erasures::ErasureOptions,
@@ -55,7 +55,7 @@ pub struct TenantOptions {
     #[arg(long, value_name = "PATTERN", requires = "any_tenant")]
     #[serde(deserialize_with = "text::list")]
     pub shared_files: Vec<FilePattern>,
-    /// True for the options of a saved plan, in which a pattern that names no tenant only gives a warning.
+    /// True for the options of a saved plan, which goes on without a pattern that names no tenant.
     #[arg(skip)]
     #[serde(skip)]
     pub(crate) is_of_plan: bool,
@@ -154,8 +154,12 @@ impl TenantOptions {
             });
         }
         self.add_to_log(session);
-        self.with_database_and_trees(session, given, options, |database, trees| {
-            let (mut request, _) = self.request(session, &*database, options)?;
+        self.with_database_and_trees(session, given, options, |mut database, trees| {
+            let occasion = Occasion {
+                ids: &[],
+                saves: !is_dry_run,
+            };
+            let mut request = self.mapped_request(session, &mut *database, options, occasion)?;
             // A dry run also counts the rows that no tenant gets.
             request.reads_all = is_dry_run;
             f(self.select(session, database, request, trees)?)
@@ -304,13 +308,8 @@ impl TenantOptions {
             ..Map::default()
         });
         let mut request = self.rows.request(map)?;
-        request.map.is_lenient = self.is_of_plan && self.each_tenant.is_some();
-        if request.map.is_lenient
-            && let Ok(home) = session.home()
-        {
-            request.map.delivered =
-                super::last_round::delivered_columns(&home, &self.plan).map(Into::into);
-        }
+        request.map.is_lenient = self.is_of_plan;
+        self.add_stored(session, &mut request.map, file.as_deref())?;
         let uploads = super::tenant_files::uploads(&request.map, file.as_deref())?;
         // A plain file takes only rows, and a draft repeats the patterns as they are.
         if self.is_for_file {
@@ -379,16 +378,20 @@ impl TenantOptions {
         let bar = session.step("selecting rows");
         claims.read(&mut *database, &request, trees, &session.progress)?;
         let is_dry_run = request.reads_all;
+        let name = binding::database_name(&database.description().identity);
         let mut source = TenantSource::select(database, request, &session.progress)?;
+        if self.from.is_none() {
+            binding::admit_rows(session, &name, &mut source)?;
+        }
         let owners = if is_dry_run {
             source.owner_counts()?
         } else {
             Vec::new()
         };
         super::gaps::record_hidden(session, &mut source);
-        let files = source.select_files(trees, &claims)?;
+        let mut files = source.select_files(trees, &claims)?;
         drop(bar);
-        let mut sources = super::tenant_files::undisputed(session, files)?;
+        let mut sources = super::tenant_files::undisputed(session, &mut source, &mut files)?;
         session.progress.reset();
         source
             .warnings()

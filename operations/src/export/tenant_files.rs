@@ -6,7 +6,7 @@ use connectors::is_bucket;
 use privacy::{
     map::Map,
     subset::Request,
-    tenant::{FileClaims, FilePattern, SelectedFiles},
+    tenant::{FileClaims, FilePattern, SelectedFiles, TenantSource},
 };
 use snapshot::source::Source;
 use tables::database::Database;
@@ -44,45 +44,39 @@ impl TenantOptions {
         self.file_patterns().next().is_some()
     }
 
-    /// Fails if a pattern gives the same files to each tenant, unless the `earlier` options of the plan have done so too.
+    /// Fails if a pattern gives the same files to each tenant, unless the `earlier` options of the plan have it too.
     pub(crate) fn refuse_unnamed_files(&self, earlier: Option<&Self>) -> Result<(), Error> {
-        let earlier = earlier.filter(|earlier| earlier.each_tenant.is_some());
         let known = Vec::from_iter(earlier.into_iter().flat_map(Self::unnamed_files));
         match self.unnamed_files().find(|one| !known.contains(one)) {
-            Some(pattern) if self.each_tenant.is_some() => {
-                Err(Error::usage(describe(pattern)).with_hint(UNNAMED_HINT))
-            }
-            _ => Ok(()),
+            Some(pattern) => Err(Error::usage(describe(pattern)).with_hint(UNNAMED_HINT)),
+            None => Ok(()),
         }
     }
 
-    /// Warns of the patterns that name no tenant. Returns claims that know nothing of other tenants yet.
+    /// Returns claims that know nothing of other tenants yet. A saved plan goes on without the patterns that name no tenant.
     pub(super) fn file_claims(
         &self,
         session: &Session,
         request: &Request,
     ) -> Result<FileClaims, Error> {
-        let value = self.rows.tenant.iter().map(|tenant| &tenant.value);
-        let own = Vec::from_iter(value.chain(&self.rows.tenant_schema));
-        for pattern in self.unnamed_files() {
-            if !pattern
-                .split('/')
-                .any(|name| own.iter().any(|id| *id == name))
-            {
-                session.caution(
-                    "tenant-files",
-                    format!("{}; {UNNAMED_HINT}", describe(pattern)),
-                )?;
-            }
+        if !self.is_of_plan {
+            self.refuse_unnamed_files(None)?;
         }
-        let claims = FileClaims::new(&self.files, request).with_shared(&self.shared_files);
-        Ok(claims
-            .tolerating_unnamed(self.is_of_plan)
-            .for_all(self.each_tenant.is_some()))
+        for pattern in self.unnamed_files() {
+            let text = format!("{}; no tenant gets them; {UNNAMED_HINT}", describe(pattern));
+            session.warn("disputed-file", text)?;
+        }
+        Ok(FileClaims::new(&self.files, request).with_shared(&self.shared_files))
     }
 
     fn unnamed_files(&self) -> impl Iterator<Item = &str> {
-        let unnamed = self.files.iter().filter(|pattern| pattern.is_unnamed());
+        let value = self
+            .rows
+            .tenant
+            .as_ref()
+            .map(|tenant| tenant.value.as_str());
+        let own = value.or(self.rows.tenant_schema.as_deref());
+        let unnamed = self.files.iter().filter(move |one| one.is_unnamed(own));
         unnamed.map(FilePattern::as_str)
     }
 }
@@ -94,7 +88,7 @@ pub(crate) fn uploads(map: &Map, file: Option<&Path>) -> Result<Vec<FilePattern>
         let pattern = text
             .parse::<FilePattern>()
             .ok()
-            .filter(|one| !one.is_unnamed());
+            .filter(|one| !one.is_unnamed(None));
         let pattern = pattern.ok_or_else(|| {
             Error::usage(format!(
                 "the pattern '{}' in `uploads` of the map names no tenant",
@@ -127,23 +121,19 @@ pub(super) fn skip_dropped(
     Ok(())
 }
 
-/// Warns of the disputed and the withheld files, and returns the others.
+/// Warns of the disputed files, tells the tenant of the withheld ones, and returns the others.
 pub(super) fn undisputed<'a>(
     session: &Session,
-    files: SelectedFiles<'a>,
+    source: &mut TenantSource<'_>,
+    files: &mut SelectedFiles<'a>,
 ) -> Result<Vec<Box<dyn Source + 'a>>, Error> {
     for text in &files.disputes {
         session.warn("disputed-file", Printable(text))?;
     }
-    if files.withheld > 0 {
-        // The tenant may read this warning, so it has no path.
-        let text = format!(
-            "files that are left out because they seem to be those of other tenants: {}; {UNNAMED_HINT}",
-            files.withheld
-        );
-        session.caution("tenant-files", text)?;
+    if files.has_withheld {
+        source.record_gap(connectors::gaps::withheld_files());
     }
-    Ok(files.sources)
+    Ok(std::mem::take(&mut files.sources))
 }
 
 fn describe(pattern: &str) -> String {

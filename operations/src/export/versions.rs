@@ -4,7 +4,6 @@ use std::{fmt::Debug, fs};
 
 use delivery::OrphanCheck;
 use privacy::{
-    map::Map,
     subset::Request,
     tenant::{BrokenKeys, FileClaims, FileIndex, FileWatch, changes::Basis},
 };
@@ -118,9 +117,7 @@ impl Digest {
 
     pub(super) fn of_request(request: &Request) -> Self {
         let mut request = request.clone();
-        // The lines of the file decide on nothing, and the delivered columns follow from the map and the schema.
-        request.map.places = Map::default().places;
-        request.map.delivered = None;
+        request.map = request.map.without_text();
         Self::of(&request)
     }
 

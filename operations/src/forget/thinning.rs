@@ -259,14 +259,16 @@ fn has_lost_rows(home: &Path, delivery: &Delivery, later: &[&Delivery]) -> Resul
             *known = rows.max(*known);
         }
     }
+    let own = contents(delivery)?;
     let fullest = Contents {
+        purged: own.purged.clone(),
         tables: most
             .into_iter()
             .map(|(name, rows)| Table { name, rows })
             .collect(),
         ..Contents::default()
     };
-    Ok(!fullest.compare(&contents(delivery)?).lost.is_empty())
+    Ok(!fullest.compare(&own).lost.is_empty())
 }
 
 fn period(delivery: &Delivery, format: &str) -> Reason {

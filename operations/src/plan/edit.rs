@@ -8,7 +8,6 @@ use std::{
 use privacy::map::Map;
 use snapshot::{disk::durable_file, name::Name};
 use store::{backing, file_lock::FileLock};
-use system::access;
 use toml_edit::{Document, DocumentMut, Item, TableLike};
 
 use super::{
@@ -188,11 +187,9 @@ impl Planned {
         let saved = select(super::parse(&self.text)?, &self.plan.name)?;
         // No round has shown yet what the map withholds, so the first one must at least find its owners.
         if let Some(map) = &saved.export.tenant.rows.map_file()
-            && self.plan.delivers()
             && Map::read(map).is_ok_and(|map| map.has_owners())
         {
             let home = self.path.with_file_name("");
-            access::create_private_directories(home.join("plans"))?;
             state::keep(
                 &home,
                 &self.plan.name,
@@ -211,15 +208,6 @@ impl Planned {
 
     /// Warns of settings that are valid, but probably a mistake.
     pub fn warn_of_doubts(&self, session: &Session) -> Result<(), Error> {
-        self.warn_with_advice(session, &|error| error)
-    }
-
-    /// Does the same as [`Planned::warn_of_doubts`], and lets `advise` change the hint of each reason why the plan cannot deliver.
-    pub fn warn_with_advice(
-        &self,
-        session: &Session,
-        advise: &dyn Fn(Error) -> Error,
-    ) -> Result<(), Error> {
         let paths = self
             .plan
             .sources
@@ -228,8 +216,7 @@ impl Planned {
         let missing = Vec::from_iter(paths.filter(|(_, path)| !Path::new(path).exists()));
         // The snapshot of `from` usually comes later.
         if missing.is_empty() && self.plan.delivers() && self.plan.export.tenant.from.is_none() {
-            let mut trial = self.plan.export.first_trial(session, &session.open_home()?);
-            trial.problems = trial.problems.into_iter().map(advise).collect();
+            let trial = self.plan.export.first_trial(session, &session.open_home()?);
             trial.report(session)?;
         }
         for (_, path) in missing {

@@ -2,6 +2,7 @@
 //!
 //! Each table of a plan has the options of the use case with its name. [`crate::run`] executes a plan.
 
+mod accept;
 mod deliveries;
 mod edit;
 mod entry;
@@ -31,6 +32,7 @@ use protocol::manifest::WarningKind;
 pub use self::intake::Intake;
 pub(crate) use self::owners::UNDECIDED;
 pub use self::{
+    accept::{Acceptance, prepare_accept},
     deliveries::DatabaseTenant,
     edit::{Planned, prepare_add, prepare_set},
     frequent::Changes,

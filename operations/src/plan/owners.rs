@@ -1,15 +1,13 @@
 //! The owners of the tables of a plan, and the decisions that its map leaves open.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use privacy::{map::Map, tenant::EachTenant};
 
-use super::Plan;
+use super::{Plan, state};
 use crate::{
     Error, Session,
-    export::{self, RowOptions},
-    shared_state::hint_to_edit,
-    text::shell_quoted,
+    export::{self, RowOptions, plan_map},
 };
 
 /// Code of the warning about an open decision.
@@ -120,29 +118,32 @@ impl Plan {
         })
     }
 
+    /// Stores the map of a plan with tenants, and what its operator has seen, unless the plan has both.
+    pub fn store_map(&self, session: &Session) -> Result<(), Error> {
+        // The snapshot of `from` usually comes later.
+        if !self.has_tenants() || self.export.tenant.from.is_some() {
+            return Ok(());
+        }
+        self.export.store_map(session)
+    }
+
+    /// Returns the file with the owners that the home keeps for this plan, if its own map has none.
+    pub(crate) fn stored_map(&self, home: &Path) -> Option<PathBuf> {
+        Some(state::path(home, &self.name, plan_map::MAP)).filter(|path| path.exists())
+    }
+
+    /// Fails if the map of a plan that delivers leaves a decision open.
+    pub fn require_decisions(&self, session: &Session) -> Result<(), Error> {
+        if !self.delivers() {
+            return Ok(());
+        }
+        export::require_decisions(session, self.export.survey(session)?)
+    }
+
     pub(crate) fn hint_to_decide(&self) -> String {
         let name = &self.name;
-        let tenant = &self.export.tenant;
-        if let Some(path) = &tenant.rows.map {
-            let hint = format!(
-                "decide in the map {} who owns these rows; `souverain plan check {name}` lists the open decisions",
-                store::backing::portable_path(path).display()
-            );
-            return match hint_to_edit(&hint) {
-                Some(more) => format!("{hint}; {more}"),
-                None => hint,
-            };
-        }
-        let mut words = self.sources.clone();
-        words.extend(
-            tenant
-                .each_tenant
-                .iter()
-                .flat_map(|each| ["--each-tenant".to_owned(), each.to_string()]),
-        );
-        let words = Vec::from_iter(words.iter().map(|word| shell_quoted(word))).join(" ");
         format!(
-            "decide in a map who owns these rows: `souverain export {words} --draft > map.toml` drafts one, and `souverain plan set {name} export.map=map.toml` uses it"
+            "`souverain plan accept {name}` proposes the decisions, and writes them into the map"
         )
     }
 }

@@ -11,7 +11,7 @@ use delivery::{
 use super::Plan;
 use crate::{
     Error, Session,
-    export::binding::{Bindings, Bound, Predecessors, strangers},
+    export::binding::{Bindings, Bound, Predecessors, doubtful},
 };
 
 /// Binds the tenants that have no row yet, or `only` one of them. Stops nobody.
@@ -67,8 +67,8 @@ pub fn bind_tenants(session: &Session, only: Option<&str>) -> Result<(), Error> 
             Some(one.vote(row, &plan.name, &database, &census))
         });
         let has_moved = votes.sum::<i64>() > 0;
-        // The first run of the plan stops these tenants.
-        let foreign = strangers(served.iter().copied(), &census, |one| {
+        // The next run of the plan decides about these tenants.
+        let foreign = doubtful(served.iter().copied(), &census, |one| {
             let mut others = found
                 .get(one.tenant.name.as_str())
                 .unwrap_or(&one.binding)

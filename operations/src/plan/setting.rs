@@ -5,6 +5,7 @@ use std::path;
 use toml_edit::{Item, TableLike, Value};
 
 use super::{
+    Plan,
     entry::hint_for_unknown,
     file::KEYS,
     split_source,
@@ -102,7 +103,7 @@ impl Setting {
     fn item(&self, key: &Key, value: &str) -> String {
         match value {
             "true" | "false" if key.kind == Kind::Flag => value.to_owned(),
-            _ if key.name == "sources" => quoted(&absolute_source(value)),
+            _ if key.name == "sources" => quoted(&Plan::absolute_source(value)),
             _ if is_path(self.stage, key, value) => quoted(&absolute(value)),
             _ => quoted(value),
         }
@@ -164,12 +165,15 @@ pub(super) fn spelling(table: &dyn TableLike, key: &str) -> Option<String> {
     found.map(str::to_owned)
 }
 
-/// Makes the paths in a source absolute. `-` for standard input stays as it is.
-fn absolute_source(source: &str) -> String {
-    match split_source(source) {
-        Some((prefix, path)) if source != "-" => format!("{prefix}{}", absolute(path)),
-        _ => (connectors::servers().find_map(|server| server.with_absolute_paths(source)))
-            .unwrap_or_else(|| source.to_owned()),
+impl Plan {
+    /// Makes the paths in a source absolute, as a plan stores them. `-` for standard input stays as it is.
+    #[must_use]
+    pub fn absolute_source(source: &str) -> String {
+        match split_source(source) {
+            Some((prefix, path)) if source != "-" => format!("{prefix}{}", absolute(path)),
+            _ => (connectors::servers().find_map(|server| server.with_absolute_paths(source)))
+                .unwrap_or_else(|| source.to_owned()),
+        }
     }
 }
 

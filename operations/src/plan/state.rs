@@ -26,10 +26,13 @@ use store::{
 };
 use system::access;
 
-use crate::{Error, Session, error::without_cache};
+pub(crate) use crate::plan_files::{keep, path};
+use crate::{Error, Session, error::without_cache, export::plan_map};
 
 /// Extensions of the files with results of runs.
-pub(super) const RESULTS: [&str; 11] = [
+pub(super) const RESULTS: [&str; 13] = [
+    plan_map::MAP,
+    plan_map::SEEN,
     "json",
     "dialects",
     "tables",
@@ -264,20 +267,4 @@ pub(crate) fn lock_continuous(
 fn create_directory(home: &Path) -> io::Result<()> {
     // With `recursive`, the directory may exist.
     access::create_private_directories(home.join("plans"))
-}
-
-/// Replaces a file of a plan, unless it has this content. Durable on return.
-pub(crate) fn keep(home: &Path, plan: &str, extension: &str, content: &[u8]) -> Result<(), Error> {
-    let path = path(home, plan, extension);
-    if fs::read(&path).is_ok_and(|kept| kept == content) {
-        return Ok(());
-    }
-    durable_file::replace(&path, content).map_err(|cause| {
-        Error::failed(format!("cannot write {}", path.display())).with_cause(&cause)
-    })
-}
-
-/// Returns the path of a file of a plan, whose name is a valid tag.
-pub(crate) fn path(home: &Path, plan: &str, extension: &str) -> PathBuf {
-    home.join("plans").join(format!("{plan}.{extension}"))
 }

@@ -16,7 +16,7 @@ use privacy::{
     map::Map,
     subject::StoredMap,
     subset::{Request, Tenant},
-    tenant::put_back::{Plan, Wanted, Written},
+    tenant::put_back::{Credentials, Plan, Wanted, Written},
 };
 use tables::database::{Database, Intent, Location, Triggers, Writer};
 
@@ -205,6 +205,7 @@ impl<'a> Run<'a> {
             wanted,
             stored,
             (intent, self.triggers()),
+            self.credentials(),
             &session.progress,
         )?;
         drop(step);
@@ -262,6 +263,14 @@ impl<'a> Run<'a> {
             Triggers::Skip
         } else {
             Triggers::Run
+        }
+    }
+
+    pub(crate) fn credentials(&self) -> Credentials {
+        if self.options.with_credentials {
+            Credentials::Restore
+        } else {
+            Credentials::Leave
         }
     }
 

@@ -36,9 +36,7 @@ struct Claim<'a> {
 /// Question that only the comparison of all rows can settle.
 pub(super) enum Doubt {
     /// The row of the tenant has another name, and no better sign of its identity.
-    Renamed,
-    /// The row of the tenant has several new names. Without foreign keys, a new customer inherits the rows of a deleted one.
-    Unrecognizable,
+    Renamed { has_several_new_names: bool },
     /// The live table of tenants cannot be read. If it has changed, the comparison fails with a better message.
     Unread(Error),
 }
@@ -47,13 +45,12 @@ impl Doubt {
     pub(super) fn settle(&self, session: &Session, plan: &Plan<'_>) -> Result<(), Error> {
         match self {
             Self::Unread(error) => Err(refusal(&format!("cannot be checked: {error}"))),
-            Self::Unrecognizable if plan.discards_data() => Err(refusal(
-                "seems to belong to another row, which has other names and addresses, and data that would be lost",
-            )),
-            Self::Renamed | Self::Unrecognizable if plan.has_little_in_common() => Err(refusal(
-                "seems to belong to another row, which has another name or address, and little of its data",
-            )),
-            Self::Renamed | Self::Unrecognizable => session.caution(
+            Self::Renamed {
+                has_several_new_names,
+            } if plan.overlap().shows_successor(*has_several_new_names) => {
+                Err(refusal(binding::SUCCESSOR_SIGNS))
+            }
+            Self::Renamed { .. } => session.caution(
                 "put-back",
                 "the tenant has another name or address than in the snapshot, and gets its former one back; if it is another customer, undo the import",
             ),
@@ -158,12 +155,8 @@ impl Run<'_> {
             }
         }
         let renamed = now.find(id).filter(|row| row.mark.is_renamed(&mark));
-        Ok(renamed.map(|row| {
-            if row.mark.has_several_new_names(&mark) {
-                Doubt::Unrecognizable
-            } else {
-                Doubt::Renamed
-            }
+        Ok(renamed.map(|row| Doubt::Renamed {
+            has_several_new_names: row.mark.has_several_new_names(&mark),
         }))
     }
 

@@ -55,6 +55,9 @@ pub struct PutBackOptions {
     /// With --put-back, also delete rows that can have come from another tenant
     #[arg(long, requires = "put_back")]
     pub delete_older_rows: bool,
+    /// With --put-back, also restore the passwords, tokens and keys that were deleted or changed since the snapshot
+    #[arg(long, requires = "put_back")]
+    pub with_credentials: bool,
     /// With --new-ids, set references to rows of other tenants or of excluded tables to NULL
     #[arg(long, requires = "new_ids")]
     pub unlink_foreign_rows: bool,

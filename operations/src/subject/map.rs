@@ -52,11 +52,13 @@ pub fn run(
         references: options.references.clone(),
     };
     let update = session.logged(|| {
+        let plan = super::plans::map_for(session, home, &options.database, None)?;
         Ok(StoredMap::update(
             home,
             &AllEngines,
             &options.database,
             &decisions,
+            plan.as_ref(),
         )?)
     })?;
     session.log_entry.record_success()?;
@@ -74,6 +76,9 @@ pub fn run(
             .map(|doubt| format!("unclear reference {doubt}")),
     ) {
         session.note(Printable(&line));
+    }
+    if update.lacks_identifiers {
+        session.note("no column identifies persons: add `identifiers` to the map, or name a person by her row, as in users.id=7");
     }
     if !update.unclassified.is_empty() {
         session.warn("unclassified-tables", format!(

@@ -10,6 +10,7 @@ pub mod export;
 mod forward;
 pub mod map;
 mod mirrors;
+mod plans;
 pub mod relayed;
 pub mod requests;
 
@@ -97,7 +98,7 @@ impl<'a> Search<'a> {
         Ok(Self {
             session,
             person,
-            maps: person.maps(&home)?,
+            maps: person.maps(session, &home)?,
             home,
             tenants: person.tenants(),
             censor: None,
@@ -153,7 +154,7 @@ impl PersonOptions {
     }
 
     /// Returns the maps of the databases to search, at least one.
-    fn maps(&self, home: &Home) -> Result<Vec<StoredMap>, Error> {
+    fn maps(&self, session: &Session, home: &Home) -> Result<Vec<StoredMap>, Error> {
         let missing = |what: String, database: &str| {
             Error::failed(what)
                 .with_code(ErrorCode::NotFound)
@@ -181,6 +182,13 @@ impl PersonOptions {
             map.given = found.and_then(|(_, given)| given.clone());
             chosen.is_empty() || found.is_some()
         });
+        for map in &mut maps {
+            if let Some(plan) =
+                plans::map_for(session, home, &map.database, self.tenant.name().as_ref())?
+            {
+                map.follow(&plan);
+            }
+        }
         match maps.is_empty() {
             true => Err(missing(
                 "this home has no map of personal data".to_owned(),

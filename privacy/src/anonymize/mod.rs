@@ -132,7 +132,8 @@ impl<'a> Plan<'a> {
         }
         let (input, schema) = (&mut self.input, &self.schema);
         let model = Model::new(schema, &self.request.map)?;
-        let mut concealment = Concealment::new(input, schema, &model, subset, None)?;
+        let mut concealment =
+            Concealment::new(input, schema, &model, &self.request.map, subset, None)?;
         concealment.sequences.read(input, schema, subset)?;
         concealment.remove_keys(&mut self.schema);
         for table in subset.hidden_tables() {

@@ -75,9 +75,11 @@ impl<'a> Plan<'a> {
             &rules.not_identifiers,
         )?;
         request.map.extend(rules.map());
-        let (mut map, mut problems) = (request.map.resolve(&schema)?, Vec::new());
+        request.is_masked = true;
         let has_large_objects = database.description().has_large_objects;
         let mut input = Input::new(database, progress);
+        let request = request.completed(&mut input, &schema)?.into_owned();
+        let (mut map, mut problems) = (request.map.resolve(&schema)?, Vec::new());
         if request.tenant_schema.is_some() {
             exclude_other_schemas(&mut input, &schema, &mut map, &request)?;
         }

@@ -10,6 +10,7 @@ use super::{Key, Reference, ReferenceKind};
 use crate::{
     Problem,
     error::printable,
+    json::JsonPath,
     toml_file::{OneOrMany, Scalar},
 };
 
@@ -20,7 +21,7 @@ pub struct DeclaredReference {
     pub(crate) from: OneOrMany<String>,
     pub(crate) to: OneOrMany<String>,
     /// Place of the key, if the column contains JSON.
-    path: Option<String>,
+    pub(super) path: Option<String>,
     /// Values of other columns in the rows that have this reference.
     #[serde(default)]
     when: BTreeMap<String, Scalar>,
@@ -113,11 +114,15 @@ impl DeclaredReference {
                     TypeKind::Array(_) | TypeKind::Json
                 )
             };
-            if self.path.is_none() && child.columns.iter().any(is_compound) {
-                return Err(Problem::new(
-                    format!("{} is not a single value", from[0]),
-                    "for JSON, add `path`; references in arrays of PostgreSQL are not supported",
-                ));
+            let mut path = self.path.as_deref().map(str::parse).transpose()?;
+            if path.is_none() && child.columns.iter().any(is_compound) {
+                if self.kind != ReferenceKind::TenantColumn {
+                    return Err(Problem::new(
+                        format!("{} is not a single value", from[0]),
+                        "for JSON, add `path`; an array of PostgreSQL can only be the `column` of a line of [owners]",
+                    ));
+                }
+                path = Some(JsonPath::default());
             }
             let when = self
                 .when
@@ -125,7 +130,7 @@ impl DeclaredReference {
                 .map(|(column, value)| Ok((table.column(column)?, value.to_string())));
             Ok(Reference {
                 kind: self.kind,
-                path: self.path.as_deref().map(str::parse).transpose()?,
+                path,
                 when: when.collect::<Result<_, Problem>>()?,
                 is_owned: self.owned.unwrap_or(true),
 

@@ -1,40 +1,56 @@
-//! Finds the names of a map that a migration has dropped or renamed.
+//! Finds the names of a map that the database lacks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use tables::schema::{Schema, Table};
+use tables::{database::Description, schema::Schema};
 
 use super::{DeclaredReference, Map, Owner, ReferenceKind, links};
 use crate::{
-    Problem,
+    PrivacyError,
     detect::column_name::{singular, words},
 };
 
 /// Maximum number of wrong letters in a misspelled name.
 const TYPOS_MAX: usize = 2;
 
-/// A schema does not show if a name was dropped or renamed. So whatever may be withheld data under a new name waits for a
-/// decision.
+/// Maximum number of names in a note.
+const NAMES_MAX: usize = 20;
+
 #[derive(Debug, Default)]
 pub(crate) struct Drift {
     gone: BTreeSet<String>,
     /// Missing tables of which tenants did not get all rows or columns.
     pub(crate) hidden_tables: BTreeSet<String>,
-    /// Tables that may be one of these.
-    pub(crate) suspect_tables: BTreeMap<usize, Problem>,
-    /// Columns of a table that may be a missing withheld or secret one.
-    pub(crate) suspect_columns: Vec<(usize, Vec<usize>, Problem)>,
 }
 
 impl Drift {
     pub(crate) fn note(&self) -> Option<String> {
-        let names = Vec::from_iter(self.gone.iter().map(String::as_str)).join(", ");
+        let mut names = Vec::from_iter(self.gone.iter().take(NAMES_MAX).cloned());
+        let rest = self.gone.len() - names.len();
+        names.extend((rest > 0).then(|| format!("and {rest} more")));
+        let names = names.join(", ");
         (!names.is_empty())
             .then(|| format!("the map names what the database lacks; correct or remove: {names}"))
     }
 }
 
 impl Map {
+    /// Returns true if each table of a database has an owner, and has the columns that its line names.
+    pub fn fits(&self, database: &Description) -> Result<bool, PrivacyError> {
+        let schema = Schema::read(database)?;
+        let lists = [&self.shared, &self.exclude, &self.framework].into_iter();
+        let listed = lists.flatten().flat_map(|name| schema.matching(name));
+        let listed: BTreeSet<usize> = listed.map(|table| table.index).collect();
+
+        let lines = self.owner_lines(&schema);
+        Ok(schema.user_tables().all(|table| match lines[table.index] {
+            Some((_, line)) => {
+                (line.column.iter().chain(&line.via)).all(|name| table.has_column(name))
+            }
+            None => table.is_shadow || listed.contains(&table.index),
+        }))
+    }
+
     pub(crate) fn drift(&self, schema: &Schema) -> Drift {
         let mut drift = Drift::default();
         let lines = self.owners.iter().flatten();
@@ -51,89 +67,27 @@ impl Map {
             drift.gone.insert(name.clone());
             drift.hidden_tables.extend(is_hidden.then(|| name.clone()));
         }
-        let mut columns = [&self.not_secret[..], &self.not_tenant].concat();
-        for (key, names) in [("withhold", &self.withhold), ("secret", &self.secret)] {
-            for name in names
-                .iter()
-                .filter(|name| schema.columns_named(name).is_empty())
-            {
-                let table = table_of(name);
-                let problem = Problem::new(
-                    format!("`{key}` names {name}, which is gone or has another name"),
-                    "correct or remove the entry; until then, tenants get no column that can be the same",
-                );
-                let problem = self.places.locate(key, name, problem);
-                let tables = schema.matching(table);
-                for table in &tables {
-                    let old = name.rsplit('.').next().unwrap_or_default();
-                    let known = self.delivered_columns(table);
-                    let is_listed = |column: usize| {
-                        [&self.withhold, &self.secret, &self.not_secret]
-                            .iter()
-                            .any(|names| names.contains(&table.label(column)))
-                    };
-                    let is_suspect = |&column: &usize| {
-                        let own = &table.columns[column];
-                        !own.is_rowid
-                            && !is_listed(column)
-                            && (is_similar(old, &own.name)
-                                || known.is_none_or(|known| !known.contains(&own.name)))
-                    };
-                    let suspects = Vec::from_iter((0..table.columns.len()).filter(is_suspect));
-                    if suspects.is_empty() {
-                        drift.gone.insert(name.clone());
-                    } else {
-                        let mut problem = problem.clone();
-                        problem.hint = format!(
-                            "{}: {}",
-                            problem.hint,
-                            Vec::from_iter(suspects.iter().map(|&column| table.label(column)))
-                                .join(", ")
-                        );
-                        drift.suspect_columns.push((table.index, suspects, problem));
-                    }
-                }
-                if key == "withhold" && !tables.is_empty() {
-                    drift.suspect_columns.extend(
-                        self.namesakes(schema, name)
-                            .map(|(table, column)| (table, vec![column], problem.clone())),
-                    );
-                }
-                // A dropped table would still have its line, so this name can be wrong.
-                if tables.is_empty()
-                    && key == "withhold"
-                    && self
-                        .owners
-                        .as_ref()
-                        .is_none_or(|lines| !lines.contains_key(table))
-                {
-                    for other in schema.user_tables() {
-                        let is_new = |own: &String| {
-                            self.has_owners()
-                                && self
-                                    .delivered_columns(other)
-                                    .is_none_or(|known| !known.contains(own))
-                        };
-                        let is_suspect = |&column: &usize| {
-                            let own = &other.columns[column];
-                            !own.is_rowid
-                                && !self.withhold.contains(&other.label(column))
-                                && (name.ends_with(&format!(".{}", own.name)) || is_new(&own.name))
-                        };
-                        let suspects = Vec::from_iter((0..other.columns.len()).filter(is_suspect));
-                        drift.suspect_columns.extend(
-                            (!suspects.is_empty())
-                                .then(|| (other.index, suspects, problem.clone())),
-                        );
-                    }
-                }
-                if tables.is_empty() {
-                    drift.gone.insert(table.to_owned());
-                    drift.hidden_tables.insert(table.to_owned());
-                }
+        for name in self.withhold.iter().chain(&self.secret) {
+            let table = table_of(name);
+            if schema.matching(table).is_empty() {
+                drift.gone.insert(table.to_owned());
+                drift.hidden_tables.insert(table.to_owned());
             }
         }
-        for reference in &self.references {
+
+        let lists = [
+            &self.withhold,
+            &self.secret,
+            &self.not_secret,
+            &self.not_tenant,
+        ];
+        let mut columns: Vec<String> = lists.into_iter().flatten().cloned().collect();
+        // A `column` can be generated. If it is gone, its table waits for a decision.
+        let links = self
+            .references
+            .iter()
+            .filter(|one| one.kind != ReferenceKind::TenantColumn);
+        for reference in links {
             columns.extend([reference.from.as_slice(), reference.to.as_slice()].concat());
         }
         for name in self.links.keys() {
@@ -152,63 +106,7 @@ impl Map {
         });
         drift.gone.extend(columns);
         drift.gone.extend(self.unused_labels(schema));
-        // A table without a line of `[owners]` waits for a decision anyway.
-        let is_listed = |old: &&String| {
-            self.is_lenient
-                && self
-                    .owners
-                    .as_ref()
-                    .is_none_or(|lines| !lines.contains_key(*old))
-        };
-        for old in drift.hidden_tables.iter().filter(is_listed) {
-            let is_new = |table: &Table| {
-                !self.has_owners()
-                    && self.delivered.is_some()
-                    && self.delivered_columns(table).is_none_or(BTreeSet::is_empty)
-                    && !schema.inherits.contains_key(table.name())
-            };
-            for table in schema
-                .user_tables()
-                .filter(|table| is_similar(old, table.name()) || is_new(table))
-            {
-                let problem = Problem::new(
-                    format!(
-                        "there is no table {old}, and {} may be the same",
-                        table.name()
-                    ),
-                    format!("correct or remove {old} in the map or the plan"),
-                );
-                drift.suspect_tables.insert(table.index, problem);
-            }
-        }
         drift
-    }
-
-    /// Iterates over the columns with the name of a missing one that no tenant has got yet. It may have moved there.
-    fn namesakes<'a>(
-        &'a self,
-        schema: &'a Schema,
-        name: &'a str,
-    ) -> impl Iterator<Item = (usize, usize)> {
-        let old = name.rsplit('.').next().unwrap_or_default();
-        schema.user_tables().filter_map(move |table| {
-            let column = table.column(old).ok()?;
-            let is_hidden = self.withhold.contains(&table.label(column))
-                || self
-                    .owner_of(schema, table)
-                    .is_some_and(|line| matches!(line.owner, Owner::Person | Owner::Operator));
-            let is_new = self
-                .delivered_columns(table)
-                .is_none_or(|known| !known.is_empty() && !known.contains(old));
-            (is_new && !is_hidden).then_some((table.index, column))
-        })
-    }
-
-    pub(crate) fn delivered_columns(&self, table: &Table) -> Option<&BTreeSet<String>> {
-        let tables = self.delivered.as_ref()?;
-        tables
-            .get(table.name())
-            .or_else(|| tables.get(&format!("*.{}", table.name().split_once('.')?.1)))
     }
 
     /// Returns true if a reference does not fit the schema only because of a missing name, and no tenant gains rows without it.
@@ -238,7 +136,7 @@ fn table_of(column: &str) -> &str {
 }
 
 /// Returns true if a name has all words of an old one, or nearly its letters.
-fn is_similar(old: &str, name: &str) -> bool {
+pub(crate) fn is_similar(old: &str, name: &str) -> bool {
     let stems = |name: &str| BTreeSet::from_iter(words(name).iter().map(|word| singular(word)));
     stems(old).is_subset(&stems(name))
         || strsim::damerau_levenshtein(old, name) <= TYPOS_MAX.min(old.len() / 4)

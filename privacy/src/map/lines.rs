@@ -73,6 +73,7 @@ impl Map {
             if let Some(from) = from.filter(|from| from != key) {
                 let mut reference = DeclaredReference::new(from, key.clone());
                 reference.kind = ReferenceKind::TenantColumn;
+                reference.path.clone_from(&line.path);
                 reference.place = self.places.of("owners", table);
                 self.references.push(reference);
             }

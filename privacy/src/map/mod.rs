@@ -2,6 +2,7 @@
 
 mod check;
 mod declared;
+pub(crate) mod document;
 mod drift;
 mod labels;
 mod lines;
@@ -10,10 +11,13 @@ mod owners;
 mod personal;
 mod places;
 mod reference;
+pub(crate) mod seen;
+mod summary;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     path::Path,
+    sync::Arc,
 };
 
 use protocol::manifest::ForeignKey;
@@ -25,7 +29,7 @@ pub use self::personal::PersonalTable;
 pub(crate) use self::personal::Treatment;
 pub use self::places::Places;
 pub(crate) use self::{
-    drift::Drift,
+    drift::is_similar,
     labels::Labelled,
     links::NO_TABLE,
     reference::{Key, Reference, ReferenceKind, has_values},
@@ -34,6 +38,7 @@ pub use self::{
     labels::LabelLine,
     links::{Foreign, LinkLine},
     owners::{Missing, Owner, OwnerLine},
+    seen::{CodeLine, New, Seen},
 };
 use crate::{PrivacyError, Problem, schema::by_table, toml_file};
 
@@ -59,6 +64,9 @@ pub struct Map {
     /// Links by their `TABLE.COLUMN`. Parsing adds them to `references`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub links: BTreeMap<String, LinkLine>,
+    /// Treatment of the links to other tenants that have none of their own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub foreign: Option<Foreign>,
     /// Columns of which no tenant gets the values.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub withhold: Vec<String>,
@@ -94,12 +102,20 @@ pub struct Map {
     /// Names for the reader, by `TABLE`, `TABLE.COLUMN` or `TABLE.COLUMN=VALUE`.
     #[serde(skip_serializing)]
     pub labels: Option<BTreeMap<String, LabelLine>>,
+    /// Decisions on code, by names such as `function price`.
+    #[serde(skip_serializing)]
+    pub code: BTreeMap<String, CodeLine>,
+    /// `None` if nothing counts as new.
+    #[serde(skip_serializing)]
+    pub seen: Option<Seen>,
+    #[serde(skip_serializing)]
+    pub new: New,
     /// A migration must not stop the command: missing names give a note, and undecided tables are withheld.
     #[serde(skip)]
     pub is_lenient: bool,
-    /// Columns of each table that the last round delivered. They show which names are new. A withheld table has none.
+    /// Text of the file with the owners.
     #[serde(skip)]
-    pub delivered: Option<std::sync::Arc<BTreeMap<String, BTreeSet<String>>>>,
+    pub text: Arc<str>,
     #[serde(skip)]
     pub places: Places,
 }
@@ -124,6 +140,10 @@ pub(crate) struct ResolvedMap {
 }
 
 impl ResolvedMap {
+    pub(crate) fn is_ordinary(&self, table: &Table) -> bool {
+        self.roles[table.index] == Role::Ordinary
+    }
+
     /// Returns for each table the positions of the references that start at it.
     pub(crate) fn by_child(&self) -> Vec<Vec<usize>> {
         let children = self
@@ -156,6 +176,7 @@ impl Map {
             toml_file::from_toml(text).map_err(|problem| problem.at(path.display()))?;
         map.record_lines(text, &path.display().to_string());
         map.expand_lines();
+        map.text = text.into();
         if let Some(name) = map.withhold.iter().find(|name| !name.contains('.')) {
             let problem = Problem::new(
                 format!("{name:?} is not the name of a column"),
@@ -181,15 +202,43 @@ impl Map {
         self.open.extend(other.open);
         if let Some(owners) = other.owners {
             self.owners.get_or_insert_default().extend(owners);
+            self.text = other.text;
         }
         if let Some(labels) = other.labels {
             self.labels.get_or_insert_default().extend(labels);
         }
         self.links.extend(other.links);
+        self.foreign = other.foreign.or(self.foreign);
         self.withhold.extend(other.withhold);
         self.uploads.extend(other.uploads);
+        self.code.extend(other.code);
+        self.seen = other.seen.or(self.seen.take());
+        if other.new == New::Deliver {
+            self.new = New::Deliver;
+        }
         self.is_lenient |= other.is_lenient;
         self.places.extend(other.places);
+    }
+
+    /// Returns the map without its text and the lines of its entries, which decide on nothing.
+    #[must_use]
+    pub fn without_text(self) -> Self {
+        Self {
+            text: Arc::default(),
+            places: Places::default(),
+            ..self
+        }
+    }
+
+    pub(crate) fn document(&self) -> toml_edit::DocumentMut {
+        self.text
+            .parse()
+            .expect("the map was parsed from this text")
+    }
+
+    /// Returns the line with this key.
+    pub(crate) fn line(&self, table: &str) -> Option<&OwnerLine> {
+        self.owners.as_ref()?.get(table)
     }
 
     /// Finds the names of the map in a schema, and fails if the map does not fit it.
@@ -215,7 +264,9 @@ impl Map {
         schema: &Schema,
         roles: Vec<Role>,
     ) -> Result<ResolvedMap, PrivacyError> {
-        let constraints = constraints(schema, &roles).collect::<Result<_, _>>()?;
+        // The lines decide on the owners, and the copy of a tenant lacks the foreign keys of generated columns.
+        let usable = constraints(schema, &roles).filter(|key| key.is_ok() || !self.has_owners());
+        let constraints = usable.collect::<Result<_, _>>()?;
         self.with_constraints(schema, roles, constraints)
     }
 

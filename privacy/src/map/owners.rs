@@ -1,13 +1,21 @@
 //! The `[owners]` of a map: one line for each table. `docs/owners.md` describes the keys.
 
-use std::{fmt, marker::PhantomData};
+use std::{collections::BTreeMap, fmt, marker::PhantomData};
 
 use serde::{
     Deserialize, Deserializer, Serialize,
     de::{self, IntoDeserializer, value::MapAccessDeserializer},
 };
+use tables::schema::Table;
 
-use crate::toml_file::one_or_many;
+use super::reference::NULL;
+use crate::{
+    Problem,
+    toml_file::{OneOrMany, Scalar, one_or_many},
+};
+
+/// Accepted values of each column.
+type Values = BTreeMap<String, Vec<String>>;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -41,6 +49,12 @@ pub struct OwnerLine {
     pub owner: Owner,
     /// Column with the key of the tenant. It outranks `via` and `part_of`.
     pub column: Option<String>,
+    /// Place of the key, if that column has JSON.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
+    /// Values of the tenants in a table whose other rows are persons.
+    #[serde(deserialize_with = "values", skip_serializing_if = "Values::is_empty")]
+    pub when: Values,
     /// Value of that column, such as 0, that means the same as NULL.
     pub no_tenant: Option<String>,
     /// Columns that refer to the owning row.
@@ -52,11 +66,17 @@ pub struct OwnerLine {
     /// Columns of memberships, as `TABLE.COLUMN`, that refer to a person.
     #[serde(deserialize_with = "one_or_many")]
     pub members: Vec<String>,
+    /// Values of the memberships that have not ended.
+    #[serde(deserialize_with = "values", skip_serializing_if = "Values::is_empty")]
+    pub members_when: Values,
     /// A row with several tenants goes to each of them.
     pub joint: bool,
     pub missing: Option<Missing>,
     /// Columns that a tenant gets of a row that it refers to, but does not own.
     pub columns: Option<Vec<String>>,
+    /// The application deletes rows routinely, so fewer rows are no sign of a loss.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub purged: bool,
 }
 
 impl Owner {
@@ -92,6 +112,37 @@ impl From<Owner> for OwnerLine {
 }
 
 impl OwnerLine {
+    /// Stands for NULL in `when` and `members_when`.
+    pub const NULL: &str = "NULL";
+
+    /// Returns true if rows of the table are persons, or theirs.
+    #[must_use]
+    pub fn has_persons(&self) -> bool {
+        self.owner == Owner::Person || !self.when.is_empty()
+    }
+
+    /// Returns a condition for [`has_values`](super::has_values).
+    pub(crate) fn condition(
+        values: &Values,
+        table: &Table,
+    ) -> Result<Vec<(usize, String)>, Problem> {
+        let mut wanted = Vec::new();
+        for (name, accepted) in values {
+            let column = table.column(name)?;
+            for text in accepted {
+                // Engines and frameworks spell truth values differently.
+                let spellings: &[&str] = match text.as_str() {
+                    Self::NULL => &[NULL],
+                    "true" => &["true", "t", "1"],
+                    "false" => &["false", "f", "0"],
+                    text => &[text],
+                };
+                wanted.extend(spellings.iter().map(|&text| (column, text.to_owned())));
+            }
+        }
+        Ok(wanted)
+    }
+
     /// Returns the value of the line in TOML.
     pub(crate) fn to_toml(&self) -> toml_edit::Value {
         if *self == self.owner.into() {
@@ -100,6 +151,8 @@ impl OwnerLine {
         let mut table = toml_edit::InlineTable::new();
         table.extend((self.owner != Owner::Tenant).then(|| ("owner", self.owner.word())));
         table.extend(self.column.iter().map(|name| ("column", name)));
+        table.extend(self.path.iter().map(|path| ("path", path)));
+        table.extend(values_to_toml(&self.when).map(|values| ("when", values)));
         table.extend(self.no_tenant.iter().map(|value| ("no-tenant", value)));
         for (key, names) in [
             ("via", &self.via),
@@ -108,6 +161,7 @@ impl OwnerLine {
         ] {
             table.extend((!names.is_empty()).then(|| (key, short_list(names))));
         }
+        table.extend(values_to_toml(&self.members_when).map(|values| ("members-when", values)));
         table.extend(self.joint.then_some(("joint", true)));
         table.extend(self.missing.map(|missing| ("missing", missing.word())));
         table.extend(
@@ -115,6 +169,7 @@ impl OwnerLine {
                 .iter()
                 .map(|names| ("columns", toml_edit::Value::from_iter(names))),
         );
+        table.extend(self.purged.then_some(("purged", true)));
         table.into()
     }
 
@@ -128,16 +183,47 @@ impl OwnerLine {
             Some(
                 "`column`, `via`, `part-of`, `joint` and `missing` are only for the rows of tenants: remove them, or `owner`",
             )
-        } else if self.no_tenant.is_some() && self.column.is_none() {
-            Some("`no-tenant` needs `column`")
-        } else if self.owner != Owner::Person && !self.members.is_empty() {
-            Some("`members` needs `owner = \"person\"`")
+        } else if self.column.is_none()
+            && (self.no_tenant.is_some() || self.path.is_some() || !self.when.is_empty())
+        {
+            Some("`no-tenant`, `path` and `when` need `column`")
+        } else if !self.when.is_empty() && self.missing.is_some() {
+            Some("the rows that `when` leaves out are persons: remove `missing`")
+        } else if !self.has_persons() && !self.members.is_empty() {
+            Some("`members` needs `owner = \"person\"`, or `when`")
+        } else if self.members.is_empty() && !self.members_when.is_empty() {
+            Some("`members-when` needs `members`")
         } else if self.owner == Owner::Everybody && self.columns.is_some() {
             Some("a table for everybody has no `columns`: list the other columns in `withhold`")
         } else {
             None
         }
     }
+}
+
+fn values<'de, D: Deserializer<'de>>(table: D) -> Result<Values, D::Error> {
+    let mut values = Values::new();
+    for (name, accepted) in BTreeMap::<String, OneOrMany<Scalar>>::deserialize(table)? {
+        let accepted = accepted.as_slice();
+        if accepted.is_empty() {
+            return Err(de::Error::custom(format!("{name} has no value")));
+        }
+        values.insert(name, accepted.iter().map(Scalar::to_string).collect());
+    }
+    Ok(values)
+}
+
+fn values_to_toml(values: &Values) -> Option<toml_edit::Value> {
+    let scalar = |text: &String| match (text.parse::<i64>(), text.parse::<bool>()) {
+        (Ok(number), _) if number.to_string() == *text => number.into(),
+        (_, Ok(truth)) => truth.into(),
+        _ => toml_edit::Value::from(text),
+    };
+    let entries = values.iter().map(|(name, accepted)| match &accepted[..] {
+        [only] => (name, scalar(only)),
+        all => (name, all.iter().map(scalar).collect()),
+    });
+    (!values.is_empty()).then(|| entries.collect())
 }
 
 /// Returns a single name without brackets.

@@ -29,6 +29,9 @@ pub struct PersonalTable {
     pub(crate) until: Option<String>,
     pub(crate) years: Option<u8>,
     pub(crate) since: Option<String>,
+    /// `when` of the line in `[owners]`, for a stored erasure, whose map has no owners.
+    #[serde(skip)]
+    pub(crate) tenants_when: BTreeMap<String, Vec<String>>,
 }
 
 /// Effect of an erasure on the rows of a table.

@@ -4,14 +4,14 @@ use protocol::manifest::ForeignKey;
 use tables::{
     rows::Value,
     schema::{Schema, Table},
+    values::Type,
 };
 
 use super::Foreign;
-use crate::{
-    PrivacyError, Problem,
-    input::Row,
-    json::{Json, JsonPath},
-};
+use crate::{PrivacyError, Problem, input::Row, json::JsonPath};
+
+/// Stands for NULL in a condition. The word itself can be the type of a polymorphic pair.
+pub(super) const NULL: &str = "\0";
 
 /// Reference from the rows of one table to a key of another.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -21,7 +21,7 @@ pub(crate) struct Reference {
     pub(crate) parents: Vec<Key>,
     pub(crate) path: Option<JsonPath>,
     pub(crate) when: Vec<(usize, String)>,
-    /// Values that the parents have, in a [`ReferenceKind::Part`] of a polymorphic pair.
+    /// Values that the parents have, such as the memberships that have not ended.
     pub(crate) parent_when: Vec<(usize, String)>,
     pub(crate) kind: ReferenceKind,
     pub(crate) foreign: Option<Foreign>,
@@ -32,6 +32,10 @@ pub(crate) struct Reference {
     pub(crate) is_cut: bool,
     /// A row can belong to several tenants through this reference.
     pub(crate) is_joint: bool,
+    /// The reference leads from a tenant column to a table that has both tenants and persons.
+    pub(crate) may_name_person: bool,
+    /// A row with malformed JSON has no keys, and stops no round.
+    pub(crate) is_lenient: bool,
     /// File and line of a declared reference.
     pub(crate) place: Option<String>,
 }
@@ -72,6 +76,8 @@ impl Reference {
             is_constraint: false,
             is_cut: false,
             is_joint: false,
+            may_name_person: false,
+            is_lenient: false,
             place: None,
         }
     }
@@ -86,6 +92,10 @@ impl Reference {
         if parents.is_empty() {
             return Ok(None);
         }
+        let generated = match &foreign.columns[..] {
+            [name] => Self::source_of_generated(schema, table, name),
+            _ => None,
+        };
         let unusable = || {
             Problem::new(
                 format!(
@@ -117,14 +127,48 @@ impl Reference {
         let parents = parents
             .into_iter()
             .map(|parent| key(parent, &foreign.references));
+        let parents = parents.collect::<Result<_, _>>()?;
+        if let Some((column, path)) = generated {
+            let child = Key {
+                table: table.index,
+                columns: vec![column],
+            };
+            return Ok(Some(Self {
+                path,
+                is_joint: true,
+                ..Self::new(child, parents)
+            }));
+        }
         Ok(Some(Self {
             is_constraint: true,
             is_joint: true,
-            ..Self::new(
-                key(table, &foreign.columns)?,
-                parents.collect::<Result<_, _>>()?,
-            )
+            ..Self::new(key(table, &foreign.columns)?, parents)
         }))
+    }
+
+    /// Returns the column and the place in its JSON, if a generated column only copies a value from there.
+    pub(crate) fn source_of_generated(
+        schema: &Schema,
+        table: &Table,
+        name: &str,
+    ) -> Option<(usize, Option<JsonPath>)> {
+        let mut generated = schema.generated(table);
+        let expression = generated
+            .find(|one| one.name == name)?
+            .expression
+            .as_ref()?;
+        let column = table.column(expression.json_source()?).ok()?;
+        let mut path = String::from("$");
+        for text in expression.texts() {
+            if let Some(steps) = text.strip_prefix('$') {
+                path += steps;
+            } else {
+                for member in text.trim_matches(['{', '}']).split(',') {
+                    path += &format!("[\"{member}\"]");
+                }
+            }
+        }
+        Some((column, Some(path.parse().ok()?)))
     }
 
     /// Returns the end whose types decide which values are equal.
@@ -191,6 +235,24 @@ impl Reference {
         )
     }
 
+    /// Does the same as [`has_values`] for a row of which `read` returns the type and the value of a column.
+    pub(crate) fn accepts<'a, E>(
+        wanted: &[(usize, String)],
+        read: impl Fn(usize) -> Result<(&'a Type, Option<Value<'a>>), E>,
+    ) -> Result<bool, E> {
+        for accepted in wanted.chunk_by(|a, b| a.0 == b.0) {
+            let (domain, value) = read(accepted[0].0)?;
+            let value = domain.canonical(value.as_ref().map_or(NULL, |value| &value.text));
+            if !accepted
+                .iter()
+                .any(|(_, text)| domain.canonical(text) == value)
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Returns the keys that a row has at the path of this reference.
     pub(crate) fn keys_in_json(
         &self,
@@ -208,25 +270,21 @@ impl Reference {
                     ),
                 )
             };
-            let json = Json::parse(&value.text).ok_or_else(invalid)?;
-            json.scalars(&mut Vec::new(), &mut |place, key| {
-                keys.extend(path.matches(place).then(|| key.clone().into_owned()))
+            let is_array = row.table.columns[column].domain.is_array();
+            let found = path.keys(&value.text, is_array, |key| {
+                keys.push(key.clone().into_owned())
             });
+            if found.is_none() && !self.is_lenient {
+                return Err(invalid());
+            }
         }
         Ok(keys)
     }
 }
 
-/// Returns true if a row has these values in these columns.
+/// Returns true if a row has one of the wanted values in each column. The entries of a column follow each other.
 pub(crate) fn has_values(row: Row<'_>, wanted: &[(usize, String)]) -> Result<bool, PrivacyError> {
-    for (column, text) in wanted {
-        let domain = &row.table.columns[*column].domain;
-        if row
-            .value(*column)?
-            .is_none_or(|value| domain.canonical(&value.text) != domain.canonical(text))
-        {
-            return Ok(false);
-        }
-    }
-    Ok(true)
+    Reference::accepts(wanted, |column| {
+        Ok((&row.table.columns[column].domain, row.value(column)?))
+    })
 }

@@ -246,7 +246,7 @@ pub(super) fn can_be_key(domain: &Type) -> bool {
 }
 
 /// Returns true if the values of a key would be stored in a column of this type.
-fn fits(child: &Type, key: &Type) -> bool {
+pub(super) fn fits(child: &Type, key: &Type) -> bool {
     match (&child.kind, &key.kind) {
         (TypeKind::Mixed, _) | (_, TypeKind::Mixed) => true,
         (TypeKind::Text { .. } | TypeKind::Uuid, TypeKind::Text { .. } | TypeKind::Uuid) => true,

@@ -26,6 +26,8 @@ pub(super) struct Index<'a> {
     conventions: Vec<Vec<Applied>>,
     /// Names of the columns of each first partition, in lower case with underscores.
     pub(super) columns: Vec<Vec<String>>,
+    /// Words in the name of each first partition, in the singular.
+    pub(super) stems: Vec<Vec<String>>,
     /// Tables by their [`entity`].
     exact: HashMap<Scoped<'a>, Vec<&'a Table>>,
     /// Tables by their [`entity`], in all schemas.
@@ -52,6 +54,7 @@ impl<'a> Index<'a> {
             firsts: schema.tables.iter().map(first).collect(),
             conventions: vec![Vec::new(); schema.tables.len()],
             columns: vec![Vec::new(); schema.tables.len()],
+            stems: vec![Vec::new(); schema.tables.len()],
             exact: HashMap::new(),
             anywhere: HashMap::new(),
             endings: HashMap::new(),
@@ -76,6 +79,7 @@ impl<'a> Index<'a> {
         let columns: Vec<String> = table.columns.iter().map(|own| snake(&own.name)).collect();
         self.conventions[table.index] = conventions::of_table(&words.join("_"), &columns);
         self.columns[table.index] = columns;
+        self.stems[table.index] = super::purposes::stems(short_name(table));
         self.tables.push(table);
         let name = entity(&words);
         self.anywhere.entry(name.clone()).or_default().push(table);

@@ -86,7 +86,18 @@ fn by_names(table: &Table) -> Option<(TableKind, String)> {
     let is_telling =
         || columns().any(|column| describes_person(table, column) || is_password(column));
     let stands_alone = table.description.keys.foreign.is_empty();
-    let is_account = is_named(table, "user person") && stands_alone && table.primary.len() == 1;
+    // Without foreign keys, only such a column shows that `team_user` joins two tables.
+    let refers_to_user = columns().any(|column| {
+        has_word(
+            "userid uid personid",
+            &words(&table.columns[column].name).concat(),
+        ) && table.columns[column].domain.is_number()
+            && table.primary != [column]
+    });
+    let is_account = is_named(table, "user person")
+        && stands_alone
+        && !refers_to_user
+        && table.primary.len() == 1;
     let (kind, reason) = if is_named(table, GROUPS) {
         (TableKind::Tenants, "its name means organisations")
     } else if (is_named(table, PERSONS) && (is_plain || is_account || is_telling()))

@@ -2,10 +2,12 @@
 //!
 //! The sources, from the strongest to the weakest: the map, foreign keys, the conventions of frameworks, and names.
 
+mod abbreviations;
 mod conventions;
 mod guess;
 mod index;
 mod kinds;
+mod mixed;
 pub(crate) mod names;
 mod polymorphic;
 pub(crate) mod purposes;

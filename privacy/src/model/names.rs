@@ -43,6 +43,22 @@ pub(super) fn entity(words: &[String]) -> String {
     words.iter().map(|word| singular(word)).collect()
 }
 
+/// Returns true if a word can stand for a table whose name has these `stems`: `repo`, `msg`, `hook` or `pull`.
+pub(crate) fn abbreviates(word: &str, stems: &[String]) -> bool {
+    let (Some(first), Some(last)) = (stems.first(), stems.last()) else {
+        return false;
+    };
+    if word.chars().count() < 3 {
+        return last == word;
+    }
+
+    let mut letters = last.chars();
+    let is_contraction = last.chars().next() == word.chars().next()
+        && !word.chars().skip(1).any(|letter| "aeiou".contains(letter))
+        && word.chars().all(|letter| letters.any(|own| own == letter));
+    is_contraction || last.starts_with(word) || last.ends_with(word) || first == word
+}
+
 pub(crate) fn short_name(table: &Table) -> &str {
     table.name().rsplit('.').next().unwrap_or_default()
 }
@@ -138,4 +154,29 @@ pub(crate) fn emails(table: &Table) -> Vec<String> {
             domain.is_text() || domain.details.is_some() && domain.kind == TypeKind::Binary;
         is_email && is_text && qualifiers.all(is_own)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::abbreviates;
+    use crate::model::purposes::stems;
+
+    #[test]
+    fn knows_the_usual_abbreviations() {
+        for (word, table, expected) in [
+            ("repo", "repositories", true),
+            ("msg", "app_messages", true),
+            ("hook", "webhook", true),
+            ("pull", "pull_request", true),
+            ("re", "repositories", false),
+            ("rest", "repositories", false),
+            ("msg", "settings", false),
+        ] {
+            assert_eq!(
+                abbreviates(word, &stems(table)),
+                expected,
+                "{word}, {table}"
+            );
+        }
+    }
 }

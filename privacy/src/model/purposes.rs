@@ -4,6 +4,11 @@ use tables::{schema::Table, values::TypeKind};
 
 use super::names::{short_name, singular, words};
 
+/// Words in the names of tables or columns with credentials that can open the operator's service.
+const LIVE: &[&str] = &[
+    "token", "password", "passwd", "api", "otp", "totp", "passcode", "grant", "db", "database",
+];
+
 /// Words for what an operator notes about its tenants.
 const OPERATORS: &[&str] = &[
     "fraud",
@@ -170,6 +175,19 @@ pub(crate) fn is_operators(table: &Table) -> bool {
 
 pub(crate) fn is_operators_column(table: &Table, column: usize) -> bool {
     is_judgement(&table.columns[column].name)
+}
+
+/// Returns true for the operator's judgement of a tenant. Outside the `central` tables of tenants and persons, most notes are the tenant's.
+pub(crate) fn is_note_on_tenant(table: &Table, column: usize, is_central: bool) -> bool {
+    let name = &table.columns[column].name;
+    is_judgement(name) && (is_central || has_any(name, &["fraud", "risk", "abuse", "operator"]))
+}
+
+/// Returns true if the names suggest that a secret opens the operator's service, and not one of the tenant.
+pub(crate) fn may_open_service(table: &Table, column: usize) -> bool {
+    has_any(&table.columns[column].name, LIVE)
+        || has_any(short_name(table), LIVE)
+        || ends_with(short_name(table), &["key", "factor"])
 }
 
 pub(crate) fn is_private(table: &Table) -> bool {

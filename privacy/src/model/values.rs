@@ -1,10 +1,10 @@
 //! Hashes of the values that can be keys, from which a draft finds references. No run does so.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use tables::{
     database::Scan,
-    schema::Table,
+    schema::{Schema, Table},
     values::{Type, TypeKind},
 };
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -24,6 +24,12 @@ const SAMPLE_LEN: u64 = 2000;
 
 /// Lengths of a value that does not equal a key by chance.
 const DISTINCT_LENS: std::ops::RangeInclusive<usize> = 12..=80;
+
+/// Values that applications write instead of NULL in a reference.
+pub(crate) const NO_ROW: [&str; 3] = ["0", "-1", "00000000-0000-0000-0000-000000000000"];
+
+/// Maximum number of texts that are kept of a column with types.
+const TYPES_MAX: usize = 2000;
 
 /// Memory holds 8 bytes for each key. All partitions of a table count as the first.
 #[derive(Default)]
@@ -46,7 +52,51 @@ pub(crate) fn hash(domain: &Type, text: &str) -> u64 {
     }
 }
 
+/// Returns true for the hash of NULL, or of a value that stands for it.
+pub(crate) fn is_blank(value: u64) -> bool {
+    value == NULL || NO_ROW.iter().any(|text| xxh3_64(text.as_bytes()) == value)
+}
+
+/// Returns the texts of a column with types, by their hashes.
+pub(crate) fn texts(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    (table, column): ColumnId,
+) -> Result<BTreeMap<u64, String>, PrivacyError> {
+    let mut texts = BTreeMap::new();
+    for (table, column) in schema.find_column(&schema.tables[table].label(column))? {
+        input.rows(table, &[column], |row| {
+            if let Some(value) = row.value(column)?
+                && !value.text.is_empty()
+                && texts.len() < TYPES_MAX
+            {
+                texts
+                    .entry(hash(&table.columns[column].domain, &value.text))
+                    .or_insert_with(|| value.text.into_owned());
+            }
+            Ok(())
+        })?;
+    }
+    Ok(texts)
+}
+
 impl Values {
+    /// Reads all rows of only these columns.
+    pub(super) fn read_columns(
+        input: &mut Input<'_>,
+        model: &Model<'_>,
+        wanted: &BTreeSet<ColumnId>,
+    ) -> Result<Self, PrivacyError> {
+        let mut values = Self::default();
+        let wanted: Vec<ColumnId> = wanted.iter().copied().collect();
+        for ids in wanted.chunk_by(|a, b| a.0 == b.0) {
+            let table = &model.index.schema.tables[ids[0].0];
+            let columns: Vec<usize> = ids.iter().map(|id| id.1).collect();
+            values.read_table(input, model, table, &columns, None)?;
+        }
+        Ok(values)
+    }
+
     /// Reads all rows of the `wanted` columns and of those with values such as UUIDs, and the first rows of the others.
     pub(crate) fn read(
         input: &mut Input<'_>,
@@ -152,6 +202,13 @@ impl Values {
 
     pub(crate) fn of(&self, column: ColumnId) -> &[u64] {
         self.columns.get(&column).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the different values of a column that can name a row.
+    pub(crate) fn set(&self, column: ColumnId) -> HashSet<u64> {
+        let mut set: HashSet<u64> = self.of(column).iter().copied().collect();
+        set.retain(|value| !is_blank(*value));
+        set
     }
 
     /// Returns the hash of a key in each row, or [`NULL`] if a part of it is NULL.
@@ -270,20 +327,23 @@ impl Model<'_> {
         }
         let guessed = BTreeSet::from_iter(self.guesses.iter().map(|guess| guess.child));
         let values = Values::read(input, self, &tables, |_, _| false)?;
-        let label = |(table, column): ColumnId| self.index.schema.tables[table].label(column);
         for (child, key) in values.matches(self, |id| {
             guessed.contains(&id) || self.index.declared.contains_key(&id)
         }) {
-            let reference = DeclaredReference::new(label(child), label(key));
-            self.guesses.push(Guess {
-                reference,
-                child,
-                parent: key.0,
-                reason: "its values are keys there".to_owned(),
-            });
+            self.guesses.push(self.guess(child, key));
             self.open.retain(|open| (open.table, open.column) != child);
         }
         Ok(())
+    }
+
+    pub(super) fn guess(&self, child: ColumnId, key: ColumnId) -> Guess {
+        let label = |(table, column): ColumnId| self.index.schema.tables[table].label(column);
+        Guess {
+            reference: DeclaredReference::new(label(child), label(key)),
+            child,
+            parent: key.0,
+            reason: "its values are keys there".to_owned(),
+        }
     }
 }
 

@@ -10,7 +10,7 @@ use super::{
     files::{self, Pattern},
     person::{self, Person},
     refusal,
-    search::{Positions, Search},
+    search::{Positions, Search, all_columns},
     tenants::Coverage,
 };
 use crate::{
@@ -47,6 +47,13 @@ impl Inquiry<'_> {
         }
         for text in self.files {
             files::add_to_all(&Pattern::new(text)?, &mut searches)?;
+        }
+        if self.who.column().is_none() && self.maps.iter().all(StoredMap::lacks_identifiers) {
+            return Err(refusal(
+                Reason::NoPersonalColumn,
+                "cannot search for the person: no table of the map has `identifiers`",
+                "add the column with the e-mail address to the map, or name the row as TABLE.COLUMN=VALUE",
+            ));
         }
         let count = |column| {
             searches
@@ -85,7 +92,8 @@ impl Inquiry<'_> {
     /// Returns the directories of the files that the maps name. A path below them can name a person.
     #[must_use]
     pub fn file_roots(&self) -> Vec<PathBuf> {
-        let texts = self.maps.iter().flat_map(|stored| &stored.map.files);
+        let texts =
+            (self.maps.iter()).flat_map(|stored| stored.map.files.iter().chain(stored.uploads()));
         let patterns = texts.chain(self.files).flat_map(|text| Pattern::new(text));
         patterns.map(|pattern| pattern.root().to_owned()).collect()
     }
@@ -219,10 +227,14 @@ impl Search<'_> {
         let mut is_foreign = false;
         for (table, column) in self.schema.find_column(name)? {
             let domain = &table.columns[column].domain;
-            self.input.rows(table, &[column], |row| {
+            let rule = self.map.rules[table.index].as_ref();
+            self.input.rows(table, &all_columns(table), |row| {
                 let Some(value) = row.value(column)? else {
                     return Ok(());
                 };
+                if rule.map_or(Ok(false), |rule| rule.is_tenant(row))? {
+                    return Ok(());
+                }
                 let (text, wanted) = (domain.canonical(&value.text), domain.canonical(wanted));
                 if composed(&text) != composed(&wanted) {
                     return Ok(());

@@ -34,9 +34,8 @@ impl Ownership {
             .filter(|one| rules[one.table].is_some());
         PrivacyError::check(undecided.map(|one| one.problem.clone()).collect())?;
         // An erasure deletes the membership, so the account is not the tenant's by itself.
-        map.references.retain(|one| {
-            one.kind != ReferenceKind::Part || scope.owner(one.child.table) != Some(Owner::Person)
-        });
+        map.references
+            .retain(|one| one.kind != ReferenceKind::Part || !scope.has_persons(one.child.table));
         for reference in &mut map.references {
             let child = &reference.child;
             let line = &lines[child.table];

@@ -43,6 +43,10 @@ pub(super) struct Search<'a> {
     /// Tables in which each row makes a person a member.
     pub(super) memberships: BTreeSet<usize>,
     pub(super) patterns: Vec<TablePattern>,
+    /// Tables and columns of the uploads that no request can reach, such as those in a bucket.
+    pub(super) remote_uploads: Vec<(usize, usize)>,
+    /// Columns in which the person has files.
+    pub(super) missed_uploads: BTreeSet<String>,
     /// Names of the tables that the map does not classify. A restore knows none.
     unclassified: BTreeSet<String>,
     /// Reasons for which a search can miss rows, besides these tables.
@@ -77,6 +81,7 @@ impl<'a> Search<'a> {
         }));
         search.unclassified.extend(left);
         search.read_tenants(&stored.map, scope)?;
+        search.add_uploads(stored);
         Ok(search)
     }
 
@@ -89,6 +94,8 @@ impl<'a> Search<'a> {
             tenants: Tenants::default(),
             memberships: BTreeSet::new(),
             patterns: Vec::new(),
+            remote_uploads: Vec::new(),
+            missed_uploads: BTreeSet::new(),
             unclassified: BTreeSet::new(),
             omissions: Vec::new(),
             warnings: Vec::new(),
@@ -158,7 +165,14 @@ impl<'a> Search<'a> {
                 format!("run `souverain subject map`, with `--not-personal TABLE`, `--identifier TABLE.COLUMN` or `--reference TABLE.COLUMN=TABLE.COLUMN` for the tables that it cannot classify, and {again}"),
             )
         });
-        self.omissions.iter().map(problem).chain(tables).collect()
+        let files = self.missed_uploads.iter().map(|column| {
+            Problem::new(
+                format!("the files that {column} names are in no folder of this machine"),
+                "handle them yourself, and run `souverain subject requests close ID`",
+            )
+        });
+        let omissions = self.omissions.iter().map(problem);
+        omissions.chain(tables).chain(files).collect()
     }
 
     /// Returns true for a reference from a table that the map does not classify.
@@ -278,7 +292,7 @@ impl<'a> Search<'a> {
                 .maybe_via
                 .iter()
                 .any(|&at| references[at].child.table == table.index);
-            let columns = if has_rows {
+            let columns = if has_rows || rule.has_tenants() {
                 all_columns(table)
             } else {
                 rule.identifiers.clone()
@@ -295,6 +309,7 @@ impl<'a> Search<'a> {
                 }
                 let is_known = person.has_row(row, &telling)?;
                 if (!is_known && naming.is_empty())
+                    || rule.is_tenant(row)?
                     || self.tenants.is_foreign((table.index, row.number))?
                 {
                     return Ok(());

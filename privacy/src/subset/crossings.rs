@@ -37,16 +37,15 @@ impl Crossings {
 }
 
 impl Subset {
-    /// Unlinks or refuses each reference that leads out of the selection.
+    /// Unlinks or refuses each reference that leads out of a masked copy, which has no owners to follow.
     pub(super) fn check_references(
         &mut self,
         input: &mut Input<'_>,
         schema: &Schema,
         graph: &mut Graph,
-        foreign: &RowSet,
         policy: ForeignRows,
     ) -> Result<(), PrivacyError> {
-        let (mut refused, mut included) = (Crossings::default(), Crossings::default());
+        let mut refused = Crossings::default();
         let (mut unlinked, mut dangling) = (
             BTreeMap::<usize, RowSet>::new(),
             BTreeMap::<usize, u64>::new(),
@@ -55,33 +54,21 @@ impl Subset {
         for row in self.selected.iter() {
             graph.to_parents.neighbours(row, |parent| {
                 let reference = &self.map.references[parent.reference];
-                // Without this reference, the row of another tenant would look like one of this tenant.
-                let is_evidence = policy != ForeignRows::Tolerate
-                    && (self.shows_other_owner(row, parent)
-                        || (self.owners.disputed.contains(row)
-                            && self.gives_away(parent, foreign)));
-                let is_nullable = self.nullable[parent.reference].is_some() && !is_evidence;
-                // A key needs no children, and each of several tenants gets only its own.
-                let is_spare = self.is_reverse[parent.reference]
-                    && !self.selected.contains(parent.row)
-                    && (reference.is_joint || !foreign.contains(parent.row));
-                if reference.is_cut || is_spare {
+                // A key needs no children.
+                let is_spare = reference.is_cut || self.is_reverse[parent.reference];
+                if is_spare || self.selected.contains(parent.row) {
                     return;
                 }
-                if self.selected.contains(parent.row) {
-                    if foreign.contains(parent.row) {
-                        included.add(row, parent);
-                    }
-                } else if parent.row == ABSENT && !self.leads_to_excluded(reference) {
+
+                let is_nullable = self.nullable[parent.reference].is_some();
+                if parent.row == ABSENT && !self.leads_to_excluded(reference) {
                     *dangling.entry(parent.reference).or_default() += 1;
-                } else if is_nullable
-                    && matches!(policy, ForeignRows::Unlink | ForeignRows::Tolerate)
-                {
+                } else if is_nullable && policy == ForeignRows::Unlink {
                     unlinked
                         .entry(parent.reference)
                         .or_default()
                         .insert(row - graph.rows[reference.child.table].start);
-                } else if policy != ForeignRows::Tolerate {
+                } else {
                     can_unlink &= is_nullable;
                     refused.add(row, parent);
                 }
@@ -94,16 +81,6 @@ impl Subset {
                 can_unlink,
             });
         }
-        self.warn(
-            included.count,
-            "references that bring in rows of other tenants".to_owned(),
-        );
-        let examples = self.describe(input, schema, graph, &included)?;
-        self.warnings.extend(
-            examples
-                .into_iter()
-                .map(|text| WarningKind::Other.with(text)),
-        );
         for (index, count) in dangling {
             (self.dangling).insert(self.map.references[index].label(schema));
             self.warn(
@@ -116,13 +93,6 @@ impl Subset {
         }
         self.unlink(schema, unlinked);
         Ok(())
-    }
-
-    fn shows_other_owner(&self, row: u64, parent: Neighbour) -> bool {
-        self.owners
-            .evidence
-            .get(&parent.reference)
-            .is_some_and(|rows| rows.contains(row))
     }
 
     fn unlink(&mut self, schema: &Schema, unlinked: BTreeMap<usize, RowSet>) {
@@ -181,15 +151,8 @@ impl Subset {
             );
             let reference = &self.map.references[parent.reference];
             let place = (reference.place.as_ref()).map(|place| format!(", {place}"));
-            let doubt = if self.owners.disputed.contains(*child) {
-                "; its references give it to two tenants"
-            } else if self.shows_other_owner(*child, *parent) {
-                "; that row may give it to another tenant"
-            } else {
-                ""
-            };
             format!(
-                "{} refers to {target} ({}{}){doubt}",
+                "{} refers to {target} ({}{})",
                 names[child],
                 reference.label(schema),
                 place.unwrap_or_default()

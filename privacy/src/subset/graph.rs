@@ -2,7 +2,7 @@
 //!
 //! Each key becomes a keyed hash with the number of its row. Sorting brings the children of a key behind their parent.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::ops::Range;
 
 use snapshot::progress::Progress;
 use tables::schema::Schema;
@@ -33,17 +33,15 @@ pub(crate) struct Graph {
     pub(crate) rows: Vec<Range<u64>>,
     pub(crate) to_parents: Edges,
     pub(crate) to_children: Edges,
-    /// References with `when` or `path` that no row has, although their table has rows.
-    pub(crate) unused: BTreeSet<String>,
 }
 
 impl Graph {
-    /// Reads the keys of all tables. Also passes each row to `visit`, with its number and the column that `extra` has for its table.
+    /// Reads the keys of all tables. Also passes each row to `visit`, with its number and the columns that `extra` has for its table.
     pub(crate) fn read(
         input: &mut Input<'_>,
         schema: &Schema,
         map: &ResolvedMap,
-        extra: &[Option<usize>],
+        extra: &[impl IntoIterator<Item = usize> + Clone],
         mut visit: impl FnMut(u64, Row<'_>) -> Result<(), PrivacyError>,
     ) -> Result<Self, PrivacyError> {
         let references = &map.references[..];
@@ -61,7 +59,7 @@ impl Graph {
             let start = end;
             if map.roles[table.index] != Role::Excluded {
                 let mut uses = reader.uses_of(table);
-                uses.columns.extend(extra[table.index]);
+                uses.columns.extend(extra[table.index].clone());
                 end += input.rows(table, &uses.columns, |row| {
                     reader.read(&uses, row, |key| keys.add(start + row.number, key))?;
                     visit(start + row.number, row)
@@ -69,11 +67,9 @@ impl Graph {
             }
             rows.push(start..end);
         }
-        let unused = reader.unused(references.len(), |table| !rows[table].is_empty());
         let [to_parents, to_children] = keys.join(&input.progress)?;
         Ok(Self {
             rows,
-            unused,
             to_parents,
             to_children,
         })
@@ -84,7 +80,6 @@ impl Graph {
             rows,
             to_parents: Edges::default(),
             to_children: Edges::default(),
-            unused: BTreeSet::new(),
         }
     }
 

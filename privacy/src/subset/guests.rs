@@ -101,8 +101,12 @@ impl Guests {
                     )
                 })
                 .chain(tenant.map(|own| (own, true)));
+            // The map says which of these memberships count.
+            let can_end =
+                |one: &Reference| one.parents[0] == reference.child && !one.parent_when.is_empty();
             if has_persons(parent)
                 && !is_actor()
+                && !map.references.iter().any(can_end)
                 && ways.any(|(way, is_group)| {
                     is_named(table, MEMBERSHIPS)
                         || (is_group && only_links(table, [way, columns[0]]))

@@ -1,6 +1,6 @@
 //! Reads the keys of rows in a form that is equal for a child and its parents.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 use tables::{
     rows::Value,
@@ -36,7 +36,6 @@ pub(crate) struct KeyReader<'a> {
     pub(crate) targets: Vec<usize>,
     /// Positions of the references that start or end at each table.
     by_table: Vec<Vec<usize>>,
-    is_used: Vec<bool>,
     /// For each reference, the part of its key that is a period.
     period_parts: Vec<Option<usize>>,
     /// Result of [`KeyReader::read_periods`], by target.
@@ -68,7 +67,6 @@ impl<'a> KeyReader<'a> {
                 schema.tables.len(),
                 references.iter().map(Reference::tables),
             ),
-            is_used: vec![false; references.len()],
             period_parts: references.iter().map(|own| own.period(schema)).collect(),
             periods: HashMap::new(),
             buffer: Vec::new(),
@@ -168,25 +166,6 @@ impl<'a> KeyReader<'a> {
         Ok(())
     }
 
-    /// Returns the labels of those of the first `count` references with `when` or `path` that no row has, although their
-    /// table has rows.
-    pub(crate) fn unused(
-        &self,
-        count: usize,
-        has_rows: impl Fn(usize) -> bool,
-    ) -> BTreeSet<String> {
-        // Each partition has the reference once.
-        let labels = |is_used: bool| -> BTreeSet<String> {
-            let all = self.references[..count].iter().zip(&self.is_used);
-            all.filter(|(reference, used)| {
-                **used == is_used && !reference.is_plain() && has_rows(reference.child.table)
-            })
-            .map(|(reference, _)| reference.label(self.schema))
-            .collect()
-        };
-        &labels(false) - &labels(true)
-    }
-
     fn encode<'v>(
         &mut self,
         reference: usize,
@@ -203,7 +182,6 @@ impl<'a> KeyReader<'a> {
         let domain = |key: &Key, part: usize| {
             &self.schema.tables[key.table].columns[key.columns[part]].domain
         };
-        self.is_used[reference] |= is_child;
         self.buffer.clear();
         let mut period = None;
         for (part, value) in values.enumerate() {

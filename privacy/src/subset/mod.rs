@@ -5,7 +5,6 @@
 pub(crate) mod columns;
 mod crossings;
 pub(crate) mod edges;
-mod excluded;
 pub(crate) mod graph;
 mod guests;
 mod homonyms;
@@ -19,6 +18,7 @@ mod ownership;
 pub(crate) mod paths;
 mod periods;
 pub(crate) mod placeholders;
+mod renames;
 mod request;
 mod row_set;
 pub(crate) mod row_tenants;
@@ -30,8 +30,8 @@ pub(crate) mod settled;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transient;
-
-mod undeclared;
+pub(crate) mod translation;
+pub(crate) mod waiting;
 pub(crate) mod withheld;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -122,8 +122,6 @@ impl Subset {
         if request.has_tenant() || !request.filters.is_empty() || may_dangle {
             subset.graph = Some(subset.close(input, schema, request)?);
         }
-        let undeclared = undeclared::find(input, schema, &subset.paths, request)?;
-        subset.refuse_undeclared(input, schema, &undeclared)?;
         subset.withhold(input, schema, request)?;
         Ok(subset)
     }
@@ -221,19 +219,20 @@ impl Subset {
             .unlinked
             .range((table.index, 0)..(table.index + 1, 0))
             .collect();
+        let absent: Vec<usize> = self.scope.absent_columns(table.index).collect();
         let (mut fields, mut changed) = (Vec::new(), Vec::new());
         let mut replaced = 0;
         let count = input.lines(scan, |number, line| {
             if !self.selected.contains(rows.start + number) {
                 return Ok(());
             }
-            if unlinked.is_empty() && placeholders.is_none() {
+            if unlinked.is_empty() && absent.is_empty() && placeholders.is_none() {
                 return visit(number, line);
             }
             let references = unlinked.iter().filter(|(_, rows)| rows.contains(number));
             let nulls =
                 references.flat_map(|((_, index), _)| self.nullable[*index].iter().flatten());
-            let mut changes: Changes = nulls.map(|&column| (column, None)).collect();
+            let mut changes: Changes = nulls.chain(&absent).map(|&column| (column, None)).collect();
             if changes.is_empty() && placeholders.is_none() {
                 return visit(number, line);
             }

@@ -1,6 +1,6 @@
-//! Finds the rows of the tenant and those of others, and the references that contradict each other about them.
+//! Finds the rows of the tenant, and those of others.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::ops::Range;
 
 use tables::{
     schema::{Schema, Table},
@@ -30,6 +30,10 @@ pub(crate) struct Owners {
     /// These rows, and the joint ones that it does not get.
     pub(super) left_out: RowSet,
     pub(super) unowned: Unowned,
+    /// Rows in the tables of persons, whoever owns them.
+    pub(super) persons: RowSet,
+    /// Rows whose `column` names a person. They are no tenant's, even if she is a member.
+    pub(super) personal: RowSet,
     /// Rows that belong only to other tenants.
     pub(crate) foreign: RowSet,
     /// Rows of the tenant that belong to another one too.
@@ -38,14 +42,8 @@ pub(crate) struct Owners {
     pub(super) disputed: RowSet,
     /// Rows whose secrets are not the tenant's alone, even if they are not joint.
     pub(super) common: RowSet,
-    /// For each reference, the rows that it gives to a second tenant if excluded tables count.
-    pub(super) evidence: BTreeMap<usize, RowSet>,
     /// Rows whose tenant differs from this one only in its spelling.
     similar: RowSet,
-    /// Number of the joint rows that each declared reference causes without `joint = true`.
-    pub(crate) conflicts: BTreeMap<usize, u64>,
-    /// Tables in which foreign keys contradict the tenant column in most rows, with the number of these rows.
-    pub(crate) contradicted: BTreeMap<usize, u64>,
 }
 
 impl Subset {
@@ -57,6 +55,7 @@ impl Subset {
         policy: ForeignRows,
     ) -> Result<Graph, PrivacyError> {
         let (mut graph, mut owners) = self.read_tenant_columns(input, schema)?;
+        self.find_persons(&mut graph, &mut owners)?;
         if policy != ForeignRows::Tolerate || owners.own.first_from(0).is_some() {
             self.check_tenant(schema, &graph, &owners)?;
         }
@@ -66,15 +65,19 @@ impl Subset {
                 .extend(rows.clone().filter(|_| *path == Path::Schema));
         }
         let named = owners.own.clone();
-        let Owners { own, foreign, .. } = &mut owners;
+        let Owners {
+            own,
+            foreign,
+            personal,
+            ..
+        } = &mut owners;
         (graph.to_children).spread(own, |child| {
-            self.owns(child) && !foreign.contains(child.row)
+            self.owns(child) && !foreign.contains(child.row) && !personal.contains(child.row)
         })?;
         (graph.to_children).spread(foreign, |child| {
-            self.owns(child) && !own.contains(child.row)
+            self.owns(child) && !own.contains(child.row) && !personal.contains(child.row)
         })?;
         self.find_joint_rows(&mut graph, &mut owners, &named)?;
-        self.compare_with_keys(schema, &mut graph, &mut owners)?;
         owners.named.clone_from(&named);
         if policy != ForeignRows::Tolerate {
             owners.common = self.find_guests(&mut graph, &owners, named)?;
@@ -109,17 +112,20 @@ impl Subset {
         let wanted = columns.iter().enumerate().map(|(table, column)| {
             let references = (by_child[table].iter()).map(|&index| &self.map.references[index]);
             let domain = key_domain(schema, references, table, (*column)?);
-            Some(((*column)?, domain, self.scope.value_in(table)?))
+            Some(((*column)?, domain, self.scope.value()?))
         });
         let wanted: Vec<_> = wanted.collect();
         let mut owners = Owners::default();
         let clues = Clues::of_tables(&self.map, &self.scope, &self.paths);
-        let graph = Graph::read(input, schema, &self.map, &columns, |number, row| {
+        let naming: Vec<_> = (0..columns.len())
+            .map(|table| self.scope.naming_columns(table, columns[table]))
+            .collect();
+        let graph = Graph::read(input, schema, &self.map, &naming, |number, row| {
             owners
                 .unowned
                 .read(&self.scope, &clues[row.table.index], number, row)?;
             if let Some((column, domain, tenant)) = wanted[row.table.index]
-                && let Some(text) = self.scope.tenant_in(row, column)?
+                && let Some(text) = self.scope.named_tenant(row, column)?
             {
                 if domain.canonical(&text) == domain.canonical(tenant) {
                     owners.own.insert(number);
@@ -184,103 +190,24 @@ impl Subset {
         named: &RowSet,
     ) -> Result<(), PrivacyError> {
         for row in owners.own.iter().filter(|&row| !named.contains(row)) {
-            // For the other tenants, and for the own one: a foreign key leads to it; a declared reference does.
-            let (mut by_key, mut declared, mut is_accepted) = ([false; 2], [None; 2], false);
+            let mut has_other = false;
+            let mut is_accepted = false;
             graph.to_parents.neighbours(row, |parent| {
                 let is_own = owners.own.contains(parent.row);
-                if !((is_own && self.owns(parent)) || self.gives_away(parent, &owners.foreign)) {
-                    return;
-                }
-                let (reference, side) =
-                    (&self.map.references[parent.reference], usize::from(is_own));
-                if reference.is_constraint && self.scope.rules.is_none() {
-                    by_key[side] = true;
-                } else {
-                    declared[side] = Some(parent.reference);
-                    is_accepted |= reference.is_joint;
+                if (is_own && self.owns(parent)) || self.gives_away(parent, &owners.foreign) {
+                    has_other |= !is_own;
+                    is_accepted |= self.map.references[parent.reference].is_joint;
                 }
             })?;
-            if by_key[0] || declared[0].is_some() {
+            if has_other {
                 owners.joint.insert(row);
                 owners.disputed.extend((!is_accepted).then_some(row));
-                let cause = (0..2).find_map(|side| declared[side].filter(|_| !by_key[side]));
-                if let Some(cause) = cause.filter(|_| !is_accepted && self.scope.rules.is_none()) {
-                    *owners.conflicts.entry(cause).or_default() += 1;
-                }
             }
         }
         let Owners { own, joint, .. } = owners;
         graph.to_children.spread(joint, |child| {
             self.owns(child) && own.contains(child.row) && !named.contains(child.row)
         })
-    }
-
-    /// Compares each tenant column that only its name identifies with the foreign keys of its table.
-    fn compare_with_keys(
-        &mut self,
-        schema: &Schema,
-        graph: &mut Graph,
-        owners: &mut Owners,
-    ) -> Result<(), PrivacyError> {
-        // For each table: its first partition, and the numbers of rows that agree, that are claimed, and that are lost.
-        let mut counts = BTreeMap::<&str, (usize, [u64; 3])>::new();
-        for &table in &self.scope.columns.unproven {
-            let entry = counts.entry(schema.tables[table].name());
-            let (_, [agreeing, claimed, lost]) = entry.or_insert((table, [0; 3]));
-            for row in (graph.rows[table].clone()).filter(|row| !owners.similar.contains(*row)) {
-                let (mut has_own, mut has_foreign) = (false, false);
-                graph.to_parents.neighbours(row, |parent| {
-                    let reference = &self.map.references[parent.reference];
-                    let is_other = reference.parents.iter().all(|key| key.table != table);
-                    if reference.is_constraint && is_other {
-                        has_own |= owners.own.contains(parent.row);
-                        has_foreign |= owners.foreign.contains(parent.row);
-                    }
-                })?;
-                *agreeing += u64::from(owners.own.contains(row) && has_own);
-                *claimed += u64::from(owners.own.contains(row) && has_foreign && !has_own);
-                *lost += u64::from(owners.foreign.contains(row) && has_own && !has_foreign);
-            }
-        }
-        for (table, [agreeing, claimed, lost]) in counts.into_values() {
-            if claimed + lost >= agreeing.max(1) {
-                owners.contradicted.insert(table, claimed + lost);
-            } else if let Some(column) = self.paths[table].column().filter(|_| lost > 0) {
-                self.cautions.push(format!(
-                    "rows that {} gives to other tenants, although their foreign keys lead to this one: {lost}",
-                    schema.tables[table].label(column)
-                ));
-            }
-        }
-        Ok(())
-    }
-
-    /// Fails if a tenant column or a declared reference gives rows to another tenant than other references do.
-    pub(super) fn refuse_contradictions(&self, schema: &Schema) -> Result<(), PrivacyError> {
-        let columns = self.owners.contradicted.iter().filter_map(|(&table, count)| {
-            let label = schema.tables[table].label(self.paths[table].column()?);
-            Some(Problem::new(
-                format!(
-                    "cannot tell if {label} names the tenant: the foreign keys of its table lead to another one (rows: {count})"
-                ),
-                "if it does, declare its [[reference]] to the table of tenants in `--map FILE`; otherwise list it in `not-tenant`",
-            ))
-        });
-        let references = self.owners.conflicts.iter().map(|(&index, count)| {
-            let reference = &self.map.references[index];
-            let problem = Problem::new(
-                format!(
-                    "the reference {} makes two tenants own one row (rows: {count})",
-                    reference.label(schema)
-                ),
-                "add `owned = false` to a reference that does not decide on the tenant, or `joint = true` if each of the tenants may have these rows",
-            );
-            match &reference.place {
-                Some(place) => problem.at(place),
-                None => problem,
-            }
-        });
-        PrivacyError::check(columns.chain(references).collect())
     }
 }
 

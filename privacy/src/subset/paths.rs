@@ -7,7 +7,7 @@ use tables::schema::{Schema, Table};
 use super::{Scope, columns::is_unique};
 use crate::{
     PrivacyError,
-    map::{Key, Reference, ReferenceKind, ResolvedMap, Role},
+    map::{Key, Map, Reference, ReferenceKind, ResolvedMap, Role},
     schema::by_table,
 };
 
@@ -166,6 +166,35 @@ pub(super) fn spread<T, I: IntoIterator<Item = (usize, T)>>(
             }
         }
     }
+}
+
+/// Returns for each table without a way to a tenant if it has one through an excluded table. Its rows can then be any tenant's.
+pub(crate) fn behind_exclusions(
+    schema: &Schema,
+    declared: &Map,
+    scope: &Scope,
+    is_excluded: impl Fn(usize) -> bool,
+    has_way: impl Fn(usize) -> bool,
+) -> Result<Vec<bool>, PrivacyError> {
+    let tables = schema.tables.iter();
+    let names: HashSet<&str> = (tables.clone().zip(&scope.columns.by_table))
+        .filter_map(|(table, column)| Some((table, (*column)?)))
+        .filter(|(table, column)| table.primary != [*column])
+        .map(|(table, column)| &*table.columns[column].name)
+        .collect();
+    let names_tenant = |table: &Table| names.iter().any(|name| table.has_column(name));
+
+    let mut behind: Vec<Option<()>> = tables
+        .map(|table| (is_excluded(table.index) && names_tenant(table)).then_some(()))
+        .collect();
+    let all = declared.all_references(schema)?;
+    extend(&mut behind, &all.references, |behind, _, reference| {
+        let (child, parent) = (&reference.child, reference.parents[0].table);
+        let leads = behind[parent].is_some() || (is_excluded(child.table) && has_way(parent));
+        (leads && reference.is_owned && !has_way(child.table))
+            .then_some((std::slice::from_ref(child), ()))
+    });
+    Ok(behind.iter().map(Option::is_some).collect())
 }
 
 /// Returns for each table if references lead to it from the given ones.

@@ -26,6 +26,9 @@ pub struct Request {
     /// The rows go to a database with other tenants, where no key may lead outside them.
     #[serde(skip)]
     pub is_moving: bool,
+    /// The rules for masking decide on each column.
+    #[serde(skip)]
+    pub is_masked: bool,
     /// Without a seed, random placeholders differ in each export.
     #[serde(skip)]
     pub seed: Option<Seed>,
@@ -48,7 +51,7 @@ pub struct Filter {
 /// Treatment of references to rows of other tenants, and of excluded tables.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub enum ForeignRows {
-    /// Each link of a map with `[owners]` decides. Another map refuses.
+    /// The map decides.
     #[default]
     #[serde(rename = "Refuse")]
     Unspecified,
@@ -65,6 +68,11 @@ pub enum ForeignRows {
 impl Request {
     pub(crate) fn has_tenant(&self) -> bool {
         self.tenant.is_some() || self.tenant_schema.is_some()
+    }
+
+    /// Returns true if the rows go to the tenant as they are, so that nothing may leave that the operator has not seen.
+    pub(crate) fn is_delivery(&self) -> bool {
+        !self.skips_unlinked_tables && !self.is_masked
     }
 
     /// Returns a short hash that differs for other requests.

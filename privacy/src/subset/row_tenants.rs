@@ -18,6 +18,8 @@ use crate::{
 
 /// Number of a row that names no tenant.
 const NONE: u32 = u32::MAX;
+/// Number of a row that names a person instead.
+const PERSONAL: u32 = NONE - 1;
 
 /// The tenants of all rows. Memory holds four bytes for each row of a table that has tenants.
 pub(crate) struct RowTenants {
@@ -78,8 +80,11 @@ impl RowTenants {
         }
         let domain = domain.unwrap_or_default();
         let (mut numbers, mut keys, mut named) = (HashMap::new(), Vec::new(), Vec::new());
-        let graph = Graph::read(input, schema, &map, &columns, |_, row| {
-            let value = columns[row.table.index].map(|column| scope.tenant_in(row, column));
+        let naming: Vec<_> = (0..columns.len())
+            .map(|table| scope.naming_columns(table, columns[table]))
+            .collect();
+        let mut graph = Graph::read(input, schema, &map, &naming, |_, row| {
+            let value = columns[row.table.index].map(|column| scope.named_tenant(row, column));
             named.push(value.transpose()?.flatten().map_or(NONE, |value| {
                 let key = domain.canonical(&value);
                 numbers.get(&*key).copied().unwrap_or_else(|| {
@@ -90,6 +95,17 @@ impl RowTenants {
             }));
             Ok(())
         })?;
+        for table in (0..paths.len()).filter(|&at| scope.mixes_persons(at)) {
+            for row in graph.rows[table].clone() {
+                if named[row as usize] == NONE {
+                    graph.to_children.neighbours(row, |child| {
+                        if map.references[child.reference].may_name_person {
+                            named[child.row as usize] = PERSONAL;
+                        }
+                    })?;
+                }
+            }
+        }
         Ok(Self {
             graph,
             has_tenants: (0..paths.len()).map(has_owners).collect(),
@@ -131,6 +147,7 @@ impl RowTenants {
                         pending.push(parent.row);
                     }
                 })?,
+                PERSONAL => {}
                 tenant => drop(tenants.insert(tenant as usize)),
             }
         }

@@ -3,30 +3,26 @@
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet, HashSet},
-    sync::Arc,
+    sync::{Arc, LazyLock},
 };
 
-use tables::{
-    database::Scan,
-    schema::{Schema, Table},
-};
+use tables::schema::{Schema, Table};
 
 use super::{
     Request, Tenant,
     columns::{Groups, Search, TenantColumns},
-    excluded::ExcludedOwners,
     guests::Guests,
     mentioned::{self, MentionedKeys},
     owners::{TableRule, decisions::Undecided},
     paths,
     schemas::{Registry, Schemas},
-    transient,
+    waiting::{Review, Waiting},
     withheld::ColumnRules,
 };
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
-    map::{Owner, ReferenceKind, ResolvedMap, Role},
+    map::{Foreign, Owner, ReferenceKind, ResolvedMap, Role},
     model::{Model, TableKind, names::short_name},
 };
 
@@ -39,8 +35,6 @@ pub(crate) struct Scope {
     /// Schemas of the other tenants, if the tenant has one.
     pub(crate) other_schemas: BTreeSet<String>,
     pub(crate) registry: Option<Registry>,
-    /// The table of `registry`, if `--tenant` does not select its rows.
-    pub(crate) by_schema_name: Option<usize>,
     /// Schema of each table.
     pub(crate) schemas: Vec<String>,
     /// True if the database has no schema but `public`.
@@ -49,14 +43,17 @@ pub(crate) struct Scope {
     pub(crate) reasons: BTreeMap<usize, String>,
     /// Tables that [`Request::skips_unlinked_tables`] has excluded.
     pub(crate) unlinked: Vec<usize>,
-    pub(crate) excluded_owners: ExcludedOwners,
-    /// Rule of each table, if the map has `[owners]`.
+    /// Rule of each table. A masked copy of all tenants has none.
     #[serde(with = "crate::serde_forms::optional_arc")]
     pub(crate) rules: Option<Arc<[TableRule]>>,
     /// `None` if the tenant gets all columns.
     #[serde(with = "crate::serde_forms::optional_arc")]
     pub(crate) column_rules: Option<Arc<ColumnRules>>,
+    /// Treatment of the links to other tenants that have none of their own.
+    pub(crate) foreign: Option<Foreign>,
     pub(crate) undecided: Vec<Undecided>,
+    /// Open decisions that withhold no rows: those on columns and on code.
+    pub(crate) open: Vec<Problem>,
     /// Tables with rows that have no tenant, and that the map does not explain.
     pub(crate) unexplained: BTreeSet<usize>,
     pub(crate) guests: Guests,
@@ -65,8 +62,8 @@ pub(crate) struct Scope {
 }
 
 impl Scope {
-    /// Finds the tables and the columns of a tenant. Excludes the tables in the schemas of other tenants.
-    pub(crate) fn find(
+    /// Finds the schemas of the tenants, and excludes the tables in those of others.
+    pub(crate) fn locate(
         input: &mut Input<'_>,
         schema: &Schema,
         model: &Model<'_>,
@@ -79,6 +76,7 @@ impl Scope {
             own_schema: request.tenant_schema.clone(),
             schemas: schemas.of_tables.clone(),
             has_one_schema: schemas.is_empty(),
+            foreign: request.map.foreign,
             ..Self::default()
         };
         scope.columns.by_table = vec![None; schema.tables.len()];
@@ -89,6 +87,18 @@ impl Scope {
                 (0..schema.tables.len()).filter(|&t| scope.is_of_other(t)),
             );
         }
+        Ok(scope)
+    }
+
+    /// Does the same as [`Scope::locate`], and finds the tenant columns: in the lines of the map, or else by keys and names.
+    pub(crate) fn find(
+        input: &mut Input<'_>,
+        schema: &Schema,
+        model: &Model<'_>,
+        map: &mut ResolvedMap,
+        request: &Request,
+    ) -> Result<Self, PrivacyError> {
+        let mut scope = Self::locate(input, schema, model, map, request)?;
         if request.map.has_owners() {
             scope.apply_lines(schema, model, &request.map, map)?;
             return Ok(scope);
@@ -117,15 +127,10 @@ impl Scope {
             );
             return Err(Problem::new(what, "leave out `--tenant-schema`").into());
         }
-        if let Some((table, column)) = scope.registry.as_ref().map(|found| found.column)
-            && scope.columns.by_table[table].is_none()
-        {
-            (scope.columns.by_table[table], scope.by_schema_name) = (Some(column), Some(table));
-        }
         Ok(scope)
     }
 
-    /// Does the same as [`Scope::find`], applies the conventions, and fails if anything is undecided.
+    /// Applies a map with owners, and keeps out what it leaves undecided.
     pub(crate) fn settle(
         input: &mut Input<'_>,
         schema: &Schema,
@@ -137,22 +142,15 @@ impl Scope {
         }
         request.map.refuse_open()?;
         let model = Model::new(schema, &request.map)?;
-        let mut scope = Self::find(input, schema, &model, map, request)?;
-        if scope.rules.is_none() {
-            scope.check_map(schema, map, request)?;
-            scope.refuse_pairs(input, schema, &model, request)?;
-            let doubts = scope.columns.doubts.values();
-            PrivacyError::check(doubts.map(|doubt| doubt.problem.clone()).collect())?;
-            scope.refuse_choices(schema, &model, map)?;
-            scope.apply_conventions(input, schema, &model, map)?;
+        let mut scope = Self::locate(input, schema, &model, map, request)?;
+
+        let mut waiting = Waiting::default();
+        if request.is_delivery() {
+            waiting = Review::new(schema, &model, &request.map, map, &scope).waiting();
         }
-        scope.decide(input, schema, map, request)?;
-        if request.skips_unlinked_tables && scope.rules.is_none() {
-            let paths = paths::trace(map, &scope);
-            scope.unlinked = Vec::from_iter((0..paths.len()).filter(|&at| paths[at].is_none()));
-            exclude(map, scope.unlinked.iter().copied());
-        }
-        scope.excluded_owners = ExcludedOwners::find(input, schema, &model, map, &scope, request)?;
+        let declared = scope.hold_back(schema, &request.map, map, &waiting);
+        scope.apply_lines(schema, &model, &declared, map)?;
+        scope.decide(input, schema, map, request, &waiting)?;
         scope.mentioned_keys = mentioned::find(input, schema, &scope.columns, map)?;
         scope.guests = Guests::find(schema, &model, &request.map, map, &scope);
         Ok(scope)
@@ -197,7 +195,25 @@ impl Scope {
 
     /// Returns the owner that a line of `[owners]` gives a table.
     pub(crate) fn owner(&self, table: usize) -> Option<Owner> {
-        self.rules.as_ref()?[table].owner
+        self.rule(table).owner
+    }
+
+    pub(crate) fn rule(&self, table: usize) -> &TableRule {
+        static NONE: LazyLock<TableRule> = LazyLock::new(TableRule::default);
+        self.rules.as_ref().map_or(&NONE, |rules| &rules[table])
+    }
+
+    /// Returns the name of a table in a map that serves each tenant.
+    pub(crate) fn name_in_map(&self, schema: &Schema, table: &Table) -> String {
+        let is_private = self.is_own(table.index) || self.is_of_other(table.index);
+        let short = short_name(table);
+        // Other letters have a meaning in a pattern.
+        let is_plain = short.chars().all(|one| one.is_alphanumeric() || one == '_');
+        if is_private && is_plain && schema.syntax.features().has_schemas {
+            format!("*.{short}")
+        } else {
+            table.name().to_owned()
+        }
     }
 
     /// Returns the tenant that a row names in a column, without the padding of its type.
@@ -216,27 +232,21 @@ impl Scope {
 
     /// Returns the value that means the same as NULL in a tenant column.
     pub(crate) fn no_tenant(&self, table: usize, column: usize) -> Option<&str> {
-        let (own, value) = self.rules.as_ref()?[table].no_tenant.as_ref()?;
+        let (own, value) = self.rule(table).no_tenant.as_ref()?;
         (*own == column).then_some(value)
     }
 
     pub(crate) fn lists_columns(&self, table: usize) -> bool {
-        self.rules
-            .as_ref()
-            .is_some_and(|rules| rules[table].listed.is_some())
+        self.rule(table).listed.is_some()
     }
 
     /// Returns true if nothing says that the reference at a position may lead from one tenant to another.
     pub(crate) fn should_stay_inside(&self, map: &ResolvedMap, position: usize) -> bool {
         let reference = &map.references[position];
-        let is_silent = if self.rules.is_some() {
-            reference.foreign.is_none()
-                && reference.kind != ReferenceKind::Part
-                && !self.lists_columns(reference.parents[0].table)
-        } else {
-            reference.is_owned && (reference.is_constraint || !reference.is_joint)
-        };
-        is_silent && !self.guests.memberships.contains(&position)
+        reference.foreign.is_none()
+            && reference.kind != ReferenceKind::Part
+            && !self.lists_columns(reference.parents[0].table)
+            && !self.guests.memberships.contains(&position)
     }
 
     /// Returns true if a tenant was chosen.
@@ -261,67 +271,9 @@ impl Scope {
             || (self.registry.as_ref()).is_some_and(|found| found.column.0 == table.index)
     }
 
-    /// Returns the value that the tenant has in the tenant column of a table.
-    pub(crate) fn value_in(&self, table: usize) -> Option<&str> {
-        match self.by_schema_name == Some(table) {
-            true => self.own_schema.as_deref(),
-            false => self.tenant.as_ref().map(|tenant| tenant.value.as_str()),
-        }
-    }
-
-    /// Decides on the tables that nothing links to the tenant, as far as conventions say enough about them.
-    fn apply_conventions(
-        &mut self,
-        input: &mut Input<'_>,
-        schema: &Schema,
-        model: &Model<'_>,
-        map: &mut ResolvedMap,
-    ) -> Result<(), PrivacyError> {
-        let paths = paths::trace(map, self);
-        let shareable = shareable(schema, model, map);
-        let transient = transient::find(schema, model, map, self);
-        let own = schema
-            .tables
-            .iter()
-            .filter(|table| self.is_own(table.index));
-        let own: BTreeMap<&str, &Table> = own.map(|table| (short_name(table), table)).collect();
-        let (mut excluded, mut unused) = (Vec::new(), BTreeSet::new());
-        for table in (schema.tables.iter()).filter(|table| paths[table.index].is_none()) {
-            let reason = match (model.kind(table), own.get(short_name(table))) {
-                (Some(kind), _) if shareable[table.index] => {
-                    map.roles[table.index] = Role::Shared;
-                    format!("shared: the same for all tenants: {}", kind.reason)
-                }
-                (Some(kind), _) if transient[table.index] => {
-                    excluded.push(table.index);
-                    format!("excluded: sessions, jobs or a cache: {}", kind.reason)
-                }
-                (_, Some(twin)) => {
-                    if !has_rows(input, twin)? && has_rows(input, table)? {
-                        unused.insert(table.name());
-                    }
-                    excluded.push(table.index);
-                    "excluded: the schema of the tenant has a table with this name".to_owned()
-                }
-                _ => continue,
-            };
-            self.reasons.insert(table.index, reason);
-        }
-        let left_out = excluded.iter().copied().filter(|&table| transient[table]);
-        self.cautions.extend(transient::caution(
-            schema,
-            model,
-            &paths,
-            &left_out.collect(),
-        ));
-        exclude(map, excluded);
-        if !unused.is_empty() {
-            self.cautions.push(format!(
-                "the rows of these tables are left out, because the schema of the tenant has empty tables with their names; pass `--shared TABLE` if all tenants use one: {}",
-                Vec::from_iter(unused).join(", ")
-            ));
-        }
-        Ok(())
+    /// Returns the value that the tenant has in the tenant columns.
+    pub(crate) fn value(&self) -> Option<&str> {
+        self.tenant.as_ref().map(|tenant| tenant.value.as_str())
     }
 }
 
@@ -363,13 +315,4 @@ pub(super) fn exclude(map: &mut ResolvedMap, tables: impl IntoIterator<Item = us
     }
     let roles = &map.roles;
     (map.references).retain(|reference| roles[reference.child.table] != Role::Excluded);
-}
-
-pub(crate) fn has_rows(input: &mut Input<'_>, table: &Table) -> Result<bool, PrivacyError> {
-    let scan = Scan {
-        table: table.index,
-        columns: Some(&[]),
-        limit: Some(1),
-    };
-    Ok(input.lines(scan, |_, _| Ok(()))? > 0)
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use protocol::manifest::{SourceWarning, WarningKind};
+use protocol::manifest::WarningKind;
 use tables::schema::{Condition, Schema, Table};
 
 use super::{
@@ -20,20 +20,9 @@ use crate::{PrivacyError, Problem, input::Input};
 pub(crate) const SIMILAR_ROWS: &str =
     "rows that are left out although their tenant differs only in case, spaces or decimals";
 
-pub(crate) fn unused_reference(label: &str) -> SourceWarning {
-    WarningKind::Other.with(format!(
-        "no row has the reference {label}; check its `when` and `path`"
-    ))
-}
-
 pub(crate) fn shared_rows(table: &Table) -> String {
     let name = table.own_name();
     format!("rows of {name} that are shared although they name their tenant")
-}
-
-pub(crate) fn ownerless_rows(table: &Table) -> String {
-    let name = table.own_name();
-    format!("rows of {name} that are left out because they belong to no tenant")
 }
 
 impl Subset {
@@ -49,12 +38,7 @@ impl Subset {
             .map(|filter| rejected_rows(input, schema, filter));
         let filters = filters.collect::<Result<Vec<_>, _>>()?;
         let mut graph = self.find_owners(input, schema, request.foreign_rows)?;
-        self.refuse_contradictions(schema)?;
-        self.consult_excluded(input, schema, &graph)?;
         self.select_roots(&graph);
-        if self.extent == Extent::Whole && self.scope.rules.is_none() {
-            (self.warnings).extend(graph.unused.iter().map(|label| unused_reference(label)));
-        }
         let mut rejected = RowSet::default();
         for filter in &filters {
             let mut rows = numbered(&graph, filter);
@@ -62,41 +46,29 @@ impl Subset {
             self.add_dependent_rows(&mut graph, filter, &mut rows)?;
             self.selected.remove_all(&rows);
         }
-        if self.scope.rules.is_some() {
+        if self.scope.is_limited() {
             self.follow_links(input, schema, &mut graph, request)?;
-            return Ok(graph);
+        } else {
+            let references = &self.map.references;
+            graph.to_parents.spread(&mut self.selected, |parent| {
+                !references[parent.reference].is_cut
+            })?;
+            self.check_references(input, schema, &mut graph, request.foreign_rows)?;
         }
-        let foreign = std::mem::take(&mut self.owners.foreign);
-        let (references, includes) = (
-            &self.map.references,
-            request.foreign_rows == ForeignRows::Include,
-        );
-        graph.to_parents.spread(&mut self.selected, |parent| {
-            !references[parent.reference].is_cut && (includes || !foreign.contains(parent.row))
-        })?;
+
         let is_share = self.extent == Extent::Share;
         for table in schema.user_tables().filter(|_| !is_share) {
-            let (rows, name) = (graph.rows[table.index].clone(), table.own_name());
+            let rows = graph.rows[table.index].clone();
             let needed = rows
                 .clone()
                 .filter(|&row| rejected.contains(row) && self.selected.contains(row))
                 .count();
+            let name = table.own_name();
             self.warn(needed as u64, format!("rows of {name} that do not match `--where`, but are included because others refer to them"));
-            if self.paths[table.index] == Path::Whole && self.scope.names_tenants(table) {
+            if self.is_shared(table.index) && self.scope.names_tenants(table) {
                 self.warn(rows.end - rows.start, shared_rows(table));
             }
-            if self.paths[table.index].has_owners() && filters.is_empty() {
-                let ownerless = rows
-                    .filter(|&row| !self.selected.contains(row) && !foreign.contains(row))
-                    .count();
-                self.scope
-                    .unexplained
-                    .extend((ownerless > 0).then_some(table.index));
-                self.warn(ownerless as u64, ownerless_rows(table));
-            }
         }
-        self.check_references(input, schema, &mut graph, &foreign, request.foreign_rows)?;
-        self.owners.foreign = foreign;
         Ok(graph)
     }
 
@@ -156,13 +128,7 @@ impl Subset {
                 && !self.map.references[child.reference].is_cut
         })?;
         self.selected.remove_all(&removed);
-        self.check_references(
-            input,
-            schema,
-            &mut graph,
-            &RowSet::default(),
-            ForeignRows::Unlink,
-        )?;
+        self.check_references(input, schema, &mut graph, ForeignRows::Unlink)?;
         self.graph = Some(graph);
         Ok(())
     }

@@ -2,20 +2,19 @@
 //!
 //! An excerpt gives the same selection and the same refusals as the whole database if it has:
 //! 1. the rows that name the tenant, and their children over owning references, except for those that name another tenant;
-//! 2. in tables whose tenant column is unproven, also the children that name another tenant; and all memberships of its persons;
+//! 2. all memberships of its persons;
 //! 3. the shared tables, the built-in rows, and the table of [`Settled::labels`];
-//! 4. all parents of its rows, also over undeclared references and in excluded owners. Only the labels of other tenants need none.
+//! 4. all parents of its rows. Only the labels of other tenants need none.
 
 use std::ops::Range;
 
 use tables::{schema::Schema, values::Type};
 
 use super::{
-    ForeignRows, Request, RowSet, Scope, Subset,
+    Request, RowSet, Scope, Subset,
     graph::Graph,
     ownership::key_domain,
     paths::{self, Path},
-    undeclared,
 };
 use crate::{
     PrivacyError,
@@ -38,8 +37,6 @@ pub(crate) struct Settled {
     pub(crate) map: ResolvedMap,
     pub(crate) scope: Scope,
     pub(crate) paths: Vec<Path>,
-    /// Polymorphic pairs that the map does not declare. They bring in no rows, but must not lead to other tenants.
-    undeclared: Vec<Reference>,
     /// The table of tenants, if partitions or schemas can be named after its rows.
     pub(crate) labels: Option<usize>,
 }
@@ -60,13 +57,13 @@ impl Settled {
         schema: &Schema,
         request: &Request,
     ) -> Result<Self, PrivacyError> {
+        let request = request.completed(input, schema)?;
         let mut map = request.map.resolve(schema)?;
-        let scope = Scope::settle(input, schema, &mut map, request)?;
+        let scope = Scope::settle(input, schema, &mut map, &request)?;
         let paths = paths::find(schema, &map, &scope)?;
         let has_labels = schema.syntax.objects().is_some()
             && (schema.tables.iter().any(|table| table.names.len() > 1) || !scope.has_one_schema);
         Ok(Self {
-            undeclared: undeclared::find(input, schema, &paths, request)?,
             labels: scope.columns.key.filter(|_| has_labels).map(|key| key.0),
             map,
             scope,
@@ -74,23 +71,9 @@ impl Settled {
         })
     }
 
-    /// Returns the references of the map, and then those that bring in no rows: undeclared ones, and those of excluded owners.
-    pub(crate) fn all_references(&self) -> Vec<Reference> {
-        let undeclared = self
-            .undeclared
-            .iter()
-            .chain(&self.scope.excluded_owners.references)
-            .map(|reference| Reference {
-                is_owned: false,
-                ..reference.clone()
-            });
-        (self.map.references.iter().cloned().chain(undeclared)).collect()
-    }
-
     /// Returns true if an excerpt needs some rows of a table, but not all.
     pub(crate) fn is_partial(&self, table: usize) -> bool {
         !matches!(self.paths[table], Path::Whole | Path::Excluded)
-            || self.scope.excluded_owners.tables.contains(&table)
     }
 
     /// Returns true if the children of a reference belong to the tenants of their parents.
@@ -119,10 +102,7 @@ impl Settled {
     ) -> Result<Subset, PrivacyError> {
         let mut subset = self.subset(schema, request, extent)?;
         subset.graph = Some(subset.close(input, schema, request)?);
-        if request.foreign_rows != ForeignRows::Tolerate {
-            subset.refuse_undeclared(input, schema, &self.undeclared)?;
-        }
-        subset.withhold(input, schema, request)?;
+        subset.fill_or_withhold(input, schema, request)?;
         Ok(subset)
     }
 
@@ -135,18 +115,13 @@ impl Settled {
         rows: Undisputed,
     ) -> Result<Subset, PrivacyError> {
         let mut subset = self.subset(schema, request, Extent::Share)?;
-        if self.scope.rules.is_some() {
-            let lent = rows
-                .rows
-                .iter()
-                .zip(&self.paths)
-                .filter(|(_, path)| matches!(path, Path::Parent(_)));
-            subset.reduced.listed = lent.flat_map(|(rows, _)| rows.clone()).collect();
-        }
+        let tables = rows.rows.iter().zip(&self.paths);
+        let lent = tables.filter(|(_, path)| matches!(path, Path::Parent(_)));
+        subset.reduced.listed = lent.flat_map(|(rows, _)| rows.clone()).collect();
         subset.graph = Some(Graph::without_edges(rows.rows));
         subset.selected = rows.selected;
         (subset.owners.own, subset.owners.foreign) = (rows.own, rows.foreign);
-        subset.withhold(input, schema, request)?;
+        subset.fill_or_withhold(input, schema, request)?;
         Ok(subset)
     }
 

@@ -1,4 +1,4 @@
-//! Compares selections on random schemas with a closure by brute force.
+//! Compares the rows that a translated map selects on random schemas with a closure by brute force.
 
 use std::collections::BTreeSet;
 
@@ -134,6 +134,34 @@ impl Model {
         (sql, map)
     }
 
+    /// Returns each row with each of its parents.
+    fn edges(&self) -> Vec<(RowId, RowId)> {
+        let edges = self.references.iter().flat_map(|(child, parent, _, ids)| {
+            (0..ROWS).filter_map(|id| Some(((*child, id), (*parent, ids[id]?))))
+        });
+        edges.collect()
+    }
+
+    /// Returns the rows whose own column names a tenant.
+    fn of_tenant(&self, tenant: usize) -> BTreeSet<RowId> {
+        let tables = (0..self.tenants.len()).filter(|&table| Some(table) != self.shared);
+        let rows = tables.flat_map(|table| (0..ROWS).map(move |id| (table, id)));
+        rows.filter(|&(table, id)| self.tenants[table].is_some_and(|all| all[id] == Some(tenant)))
+            .collect()
+    }
+
+    /// Returns the rows that lead to a tenant, and do not name the other one.
+    fn reached(&self, tenant: usize) -> BTreeSet<RowId> {
+        let of_other = self.of_tenant(1 - tenant);
+        closure(self.of_tenant(tenant), &reversed(&self.edges()), |row| {
+            Some(row.0) != self.shared && !of_other.contains(&row)
+        })
+    }
+
+    fn has_dispute(&self) -> bool {
+        !self.reached(0).is_disjoint(&self.reached(1))
+    }
+
     /// Returns the selected rows, or the kind of the error.
     fn expected(&self, policy: ForeignRows) -> Result<BTreeSet<RowId>, &'static str> {
         let (tables, is_ordinary) = (0..self.tenants.len(), |table: usize| {
@@ -152,21 +180,10 @@ impl Model {
         if closure(reached, &links, |_| true).len() < tables.len() {
             return Err("no path");
         }
-        let edges = self.references.iter().flat_map(|(child, parent, _, ids)| {
-            (0..ROWS).filter_map(|id| Some(((*child, id), (*parent, ids[id]?))))
-        });
-        let edges: Vec<(RowId, RowId)> = edges.collect();
+        let edges = self.edges();
         let rows_of = |table: usize| (0..ROWS).map(move |id| (table, id));
-        let of_tenant = |tenant| {
-            keyed
-                .clone()
-                .flat_map(rows_of)
-                .filter(|(table, id)| self.tenants[*table].unwrap()[*id] == Some(tenant))
-                .collect::<BTreeSet<_>>()
-        };
-        let mut own = closure(of_tenant(1), &reversed(&edges), |row| {
-            is_ordinary(row.0) && !of_tenant(0).contains(&row)
-        });
+        let of_tenant = |tenant| self.of_tenant(tenant);
+        let mut own = self.reached(1);
         let foreign = closure(of_tenant(0), &reversed(&edges), |row| {
             is_ordinary(row.0) && !own.contains(&row)
         });
@@ -220,7 +237,8 @@ fn select(url: &str, request: &Request) -> Result<BTreeSet<RowId>, PrivacyError>
         &Progress::default(),
     );
     let schema = Schema::read(input.database.description())?;
-    let subset = Subset::select(&mut input, &schema, request.map.resolve(&schema)?, request)?;
+    let request = request.completed(&mut input, &schema)?;
+    let subset = Subset::select(&mut input, &schema, request.map.resolve(&schema)?, &request)?;
     let mut rows = BTreeSet::new();
     for table in &schema.tables {
         subset.rows(&mut input, table, &[0], |row| {
@@ -234,6 +252,7 @@ fn select(url: &str, request: &Request) -> Result<BTreeSet<RowId>, PrivacyError>
 #[test]
 fn random_schemas_give_the_closure_of_a_brute_force_search() {
     let mut outcomes = BTreeMap::<_, u32>::new();
+    let mut equal = 0;
     let seeds = part::size(200, 1000);
     for seed in 0..u64::from(seeds) {
         let (model, file) = (
@@ -261,20 +280,38 @@ fn random_schemas_give_the_closure_of_a_brute_force_search() {
             let found =
                 select(&format!("sqlite:{}", file.path().display()), &request).map_err(|error| {
                     match error {
-                        PrivacyError::NoPath(_) => "no path",
+                        PrivacyError::Rules(_) if error.to_string().contains("no owner") => {
+                            "no path"
+                        }
                         PrivacyError::ForeignRows { .. } => "foreign",
                         error => panic!("seed {seed}: {error}"),
                     }
                 });
-            assert_eq!(
-                found,
-                model.expected(foreign_rows),
-                "seed {seed}, {foreign_rows:?}: {sql}\n{map}"
-            );
+            let context = format!("seed {seed}, {foreign_rows:?}: {sql}\n{map}");
+            let expected = model.expected(foreign_rows);
+            equal += u32::from(found == expected);
+            if let Ok(rows) = &found {
+                // Rows of two tenants stay behind, and a row that is not the tenant's brings fewer parents.
+                let least = if model.has_dispute() {
+                    model.of_tenant(1)
+                } else {
+                    model.reached(1)
+                };
+                let most = expected.or_else(|_| model.expected(ForeignRows::Include));
+                assert!(rows.is_superset(&least), "{context}");
+                assert!(rows.is_subset(&most.unwrap()), "{context}");
+                assert!(
+                    foreign_rows == ForeignRows::Include || rows.is_disjoint(&model.of_tenant(0)),
+                    "{context}"
+                );
+            } else {
+                assert_eq!(found, expected, "{context}");
+            }
             *outcomes.entry(found.err()).or_default() +=
                 u32::from(foreign_rows == ForeignRows::Refuse);
         }
     }
+    assert!(equal > seeds * 3 * 4 / 5, "{equal}");
     assert!(
         outcomes.len() == 3 && outcomes.values().all(|count| *count > seeds / 10),
         "{outcomes:?}"

@@ -1,7 +1,5 @@
 //! Finds the sessions, caches and queues that no tenant needs. A way to a tenant outranks the name of such a table.
 
-use std::collections::BTreeSet;
-
 use tables::schema::{Schema, Table};
 
 use super::{
@@ -84,22 +82,6 @@ fn suggested(model: &Model<'_>) -> impl Iterator<Item = ((usize, usize), usize)>
             .map(|parent| ((open.table, open.column), *parent))
     });
     guessed.chain(open)
-}
-
-/// Names the logins that are left out although a column may lead to a tenant.
-pub(super) fn caution(
-    schema: &Schema,
-    model: &Model<'_>,
-    paths: &[Option<Path>],
-    left_out: &BTreeSet<usize>,
-) -> Option<String> {
-    let labels: BTreeSet<String> = suggested(model)
-        .filter(|((table, _), parent)| {
-            left_out.contains(table) && paths[*parent].is_some_and(Path::has_owners)
-        })
-        .map(|((table, column), _)| schema.tables[table].label(column))
-        .collect();
-    (!labels.is_empty()).then(|| format!("tables that look like logins are left out, although these columns may lead to a tenant; declare their [[reference]] in the map, or exclude the tables: {}", Vec::from_iter(labels).join(", ")))
 }
 
 /// Returns for each table if it has a way to a tenant through none of the `avoided` ones.

@@ -6,13 +6,16 @@ use snapshot::omission::OmissionKind;
 use tables::schema::{ConstraintKind, Schema, Table};
 
 use super::{
-    ForeignRows, Request, Scope, Subset, columns::ColumnId, nullable_columns,
-    owners::decisions::Undecided, placeholders::Placeholders,
+    ForeignRows, Request, Scope, Subset,
+    columns::ColumnId,
+    nullable_columns,
+    placeholders::Placeholders,
+    waiting::{Waiting, is_structural},
 };
 use crate::{
     PrivacyError, Problem,
     input::Input,
-    map::{Drift, Reference, ReferenceKind, ResolvedMap, Role},
+    map::{Reference, ReferenceKind, ResolvedMap, Role},
 };
 
 /// Part of a row that a tenant gets, apart from the columns in `withhold`.
@@ -29,6 +32,8 @@ pub(crate) struct ColumnRules {
     /// Columns without which the copy would not load.
     fixed: BTreeSet<ColumnId>,
     pub(crate) withheld: BTreeSet<ColumnId>,
+    /// Withheld columns that wait for a decision. The copy lacks them, so they need no placeholder.
+    absent: BTreeSet<ColumnId>,
 }
 
 /// Returns the keys, and the other columns that can have no placeholder.
@@ -78,17 +83,19 @@ impl Scope {
         schema: &Schema,
         map: &ResolvedMap,
         request: &Request,
-        drift: Drift,
+        waiting: &Waiting,
     ) -> Result<(), PrivacyError> {
         let declared = &request.map;
-        if request.is_moving
-            || (self.rules.is_none()
-                && declared.withhold.is_empty()
-                && drift.suspect_columns.is_empty())
-        {
+        if request.is_moving {
             return Ok(());
         }
-        let fixed = fixed_columns(schema, map, &self.columns.by_table);
+        let mut fixed = fixed_columns(schema, map, &self.columns.by_table);
+        // A placeholder could turn a person into a tenant.
+        for table in 0..schema.tables.len() {
+            let tested = self.tenant_values(table).iter();
+            fixed.extend(tested.map(|(column, _)| (table, *column)));
+        }
+        let keys = map.key_columns();
         let mut needed = fixed.clone();
         needed.extend(
             map.references
@@ -123,15 +130,33 @@ impl Scope {
             }
         }
         PrivacyError::check(problems)?;
-        for (table, columns, problem) in drift.suspect_columns {
-            if map.roles[table] != Role::Excluded {
-                let columns = columns.into_iter().map(|column| (table, column));
-                withheld.extend(columns.filter(|id| !needed.contains(id)));
-                self.undecided.push(Undecided::table(table, problem));
+
+        let mut absent = BTreeSet::new();
+        for (&id, doubt) in &waiting.columns {
+            let table = &schema.tables[id.0];
+            let is_needed = is_structural(schema, table, id.1) || keys.contains(&id);
+            // Only the table of tenants can need a waiting column, and its key is no secret.
+            if map.roles[id.0] == Role::Excluded || (is_needed && needed.contains(&id)) {
+                continue;
             }
+            withheld.insert(id);
+            absent.extend((!is_needed).then_some(id));
+            self.open.push(doubt.problem(&table.label(id.1)));
         }
-        self.column_rules = Some(ColumnRules { fixed, withheld }.into());
+        let rules = ColumnRules {
+            fixed,
+            withheld,
+            absent,
+        };
+        self.column_rules = Some(rules.into());
         Ok(())
+    }
+
+    /// Iterates over the columns of a table that the copy lacks.
+    pub(crate) fn absent_columns(&self, table: usize) -> impl Iterator<Item = usize> {
+        let rules = self.column_rules.iter();
+        let own = rules.flat_map(move |rules| rules.absent.range((table, 0)..(table + 1, 0)));
+        own.map(|(_, column)| *column)
     }
 
     /// Returns true if a column has a placeholder in the rows of which a tenant gets this much.
@@ -140,10 +165,8 @@ impl Scope {
             return false;
         };
         let is_listed = || {
-            self.rules
-                .iter()
-                .flat_map(|rules| &rules[table].listed)
-                .any(|listed| listed.contains(&column))
+            let listed = self.rule(table).listed.as_ref();
+            listed.is_some_and(|listed| listed.contains(&column))
         };
         columns.withheld.contains(&(table, column))
             || !(detail == Detail::All
@@ -171,8 +194,10 @@ impl Subset {
             let Some(least) = selected.map(|row| self.reduced.detail(row)).min() else {
                 continue;
             };
-            let columns = (0..table.columns.len())
-                .filter(|&column| self.scope.hides(table.index, column, least));
+            let absent: Vec<usize> = self.scope.absent_columns(table.index).collect();
+            let columns = (0..table.columns.len()).filter(|&column| {
+                self.scope.hides(table.index, column, least) && !absent.contains(&column)
+            });
             let columns = Vec::from_iter(
                 columns.map(|column| (column, self.scope.hides(table.index, column, Detail::All))),
             );

@@ -26,8 +26,10 @@ pub(super) struct Analysis {
 impl Analysis {
     pub(super) fn new(schema: Schema, map: &Map) -> Result<Self, PrivacyError> {
         let modelled = Modelled::try_new(Arc::new(schema), |schema| Model::new(schema, map))?;
+        let mut common_edits = modelled.borrow_owner().common_edits();
+        common_edits.extend(modelled.borrow_owner().drop_generated_keys());
         Ok(Self {
-            common_edits: modelled.borrow_owner().common_edits(),
+            common_edits,
             persons: PersonColumns::all(modelled.borrow_owner(), modelled.borrow_dependent(), map)
                 .into(),
             modelled,

@@ -1,10 +1,12 @@
 //! Exports the rows, large objects and files of one tenant.
 
+mod absent;
 mod analysis;
 mod census;
 pub mod changes;
 pub(crate) mod conceal;
 mod content;
+mod decisions;
 mod division;
 mod draft;
 mod files;
@@ -38,6 +40,7 @@ use tables::{
 };
 
 pub use census::{Census, CensusRequest, Likeness, RowMark, RowState, TenantRow};
+pub use decisions::{EarlierColumns, draft_for_plan, newly_seen, translate};
 pub use division::{
     Division, EachTenant, ExportableTable, FrameReader, FrameWriter, RowKeys, StrayGroup, Strays,
     Survey, TableOwner, describe, survey,
@@ -106,6 +109,7 @@ impl<'a> TenantSource<'a> {
         let schema = Schema::read(database.description())?;
         let input = Input::new(database, progress);
         let (input, mut subset) = lookup::select(input, &schema, &request, lookup::SIZE_MIN)?;
+        subset.scope.add_waiting_code(&schema, &request);
         subset.warnings.extend(subset.scope.undecided_warnings());
         subset.find_referrers(&schema)?;
         Self::alone(input, schema, subset, &request)
@@ -148,10 +152,19 @@ impl<'a> TenantSource<'a> {
         let schema = Arc::clone(analysis.schema());
         let model = analysis.model();
         let cache = is_divided.then_some(&analysis.removals);
-        let concealment = Concealment::new(&mut input, &schema, model, &mut subset, cache)?;
+        let concealment =
+            Concealment::new(&mut input, &schema, model, &request.map, &mut subset, cache)?;
         let blanks = Blanks::new(&mut input, &schema, model, request, &mut subset)?;
-        let descriptions = concealment.descriptions(&schema);
-        let edits = [&analysis.common_edits[..], &concealment.edits[..]].concat();
+        let mut descriptions = concealment.descriptions(&schema);
+        absent::describe(&schema, &subset.scope, &mut descriptions);
+        let mut edits = absent::edits(&schema, &subset.scope);
+        edits.extend(
+            analysis
+                .common_edits
+                .iter()
+                .chain(&concealment.edits)
+                .cloned(),
+        );
         let mut scripts = schema.edited(edits);
         if let Err(error) = subset
             .legend(&schema, &request.map)
@@ -168,7 +181,10 @@ impl<'a> TenantSource<'a> {
             .iter()
             .filter_map(|text| Omission::parse(text));
         let omissions = Vec::from_iter(BTreeSet::from_iter(
-            earlier.chain(subset.omissions(&schema)),
+            earlier
+                .chain(subset.omissions(&schema))
+                .chain(absent::omissions(&schema, &subset.scope))
+                .chain(concealment.omission()),
         ));
         let mut source = Self {
             omissions,
@@ -439,6 +455,20 @@ impl Source for TenantSource<'_> {
 
     fn part_identity(&self) -> Vec<u8> {
         self.identity()
+    }
+
+    fn purged_tables(&self) -> Vec<String> {
+        let rules = self
+            .subset
+            .scope
+            .rules
+            .iter()
+            .flat_map(|rules| rules.iter());
+        let tables = self.schema.tables.iter().zip(rules);
+        tables
+            .filter(|(table, rule)| rule.is_purged && self.subset.has_table(table))
+            .flat_map(|(table, _)| table.names.clone())
+            .collect()
     }
 
     fn selection(&self) -> Selection {

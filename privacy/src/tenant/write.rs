@@ -2,9 +2,9 @@
 
 use protocol::manifest::StreamKind;
 use snapshot::writing::StreamWriter;
-use tables::schema::Table;
+use tables::{rows::RowCodec, schema::Table};
 
-use super::{TenantSource, conceal::Sequences, secrets::Blanks};
+use super::{TenantSource, absent, conceal::Sequences, secrets::Blanks};
 use crate::{
     PrivacyError,
     input::{Input, Row},
@@ -31,6 +31,8 @@ impl TenantSource<'_> {
                     subset: &self.subset,
                     blanks: &self.blanks,
                     sequences: &mut self.sequences,
+                    codec: (description.columns.len() < table.description.columns.len())
+                        .then(|| RowCodec::new(self.schema.syntax, description)),
                 };
                 rows.write(&mut self.input, table, stream)
             })?;
@@ -58,6 +60,8 @@ struct Rows<'a> {
     subset: &'a Subset,
     blanks: &'a Blanks,
     sequences: &'a mut Sequences,
+    /// Form of the rows, if the copy lacks columns.
+    codec: Option<RowCodec>,
 }
 
 impl Rows<'_> {
@@ -71,18 +75,33 @@ impl Rows<'_> {
         let is_plain = !has_secrets && !self.sequences.concern(table);
         let mut fields = Vec::new();
         let mut blanked = Vec::new();
+        let mut narrowed = Vec::new();
+        let mut spans = Vec::new();
+        let mut write = |number, line: &[u8]| {
+            let Some(codec) = &self.codec else {
+                return Ok(stream.write(line)?);
+            };
+            narrowed.clear();
+            absent::write(
+                Row::split(table, number, line, &mut spans)?,
+                codec,
+                &mut narrowed,
+            );
+            Ok(stream.write(&narrowed)?)
+        };
+
         let read = self.subset.read(input, table, None, |number, line| {
             if is_plain {
-                return Ok(stream.write(line)?);
+                return write(number, line);
             }
             let row = Row::split(table, number, line, &mut fields)?;
             self.sequences.add(row)?;
             if !has_secrets || self.subset.owns_secrets(table, number) {
-                return Ok(stream.write(line)?);
+                return write(number, line);
             }
             blanked.clear();
             self.blanks.write(row, &mut blanked)?;
-            Ok(stream.write(&blanked)?)
+            write(number, &blanked)
         });
         read.map(drop)
     }

@@ -14,7 +14,10 @@ pub(crate) fn data_sizes(sources: &[SourceMeta], streams: &[Stream]) -> Vec<u64>
 }
 
 /// Returns the size of each source in bytes, and true if it has any data.
-pub(crate) fn measure(sources: &[SourceMeta], streams: &[Stream]) -> Vec<(u64, bool)> {
+pub(crate) fn measure<'a>(
+    sources: &[SourceMeta],
+    streams: impl IntoIterator<Item = &'a Stream>,
+) -> Vec<(u64, bool)> {
     let mut measured = vec![(0_u64, false); sources.len()];
     for Stream { meta, .. } in streams {
         if let Some((bytes, is_filled)) = measured.get_mut(meta.source as usize) {

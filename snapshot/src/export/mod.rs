@@ -398,6 +398,7 @@ struct RecordedSource {
     series: Series,
     /// Empty until the source was read.
     files: FileSizes,
+    purged_tables: Vec<String>,
 }
 
 impl RecordedSource {
@@ -415,6 +416,7 @@ impl RecordedSource {
             part,
             series,
             files: FileSizes::default(),
+            purged_tables: source.purged_tables(),
         })
     }
 }

@@ -23,7 +23,11 @@ pub(super) fn compare(
     store: Option<&Store>,
     listed: &[ListedSnapshot],
 ) -> Result<(Vec<String>, Vec<ExportedSize>), CatalogError> {
-    let measured = measure(&manifest.sources, &manifest.streams);
+    let lasting = manifest.streams.iter().filter(|stream| {
+        let purged = &recorded[stream.meta.source as usize].purged_tables;
+        !purged.contains(&stream.meta.name)
+    });
+    let measured = measure(&manifest.sources, lasting);
     let (mut warnings, mut sizes) = (Vec::new(), Vec::new());
     for ((source, recorded), (bytes, has_data)) in
         manifest.sources.iter().zip(recorded).zip(measured)

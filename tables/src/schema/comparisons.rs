@@ -1,6 +1,6 @@
-//! Finds the constants that a statement compares a column with. These only lead to warnings, so in doubt a constant counts.
+//! Finds the constants that code compares a column with. These only make the code wait, so in doubt a constant counts.
 
-use super::{Fragment, Object, Schema, Statement};
+use super::{Code, Object, Schema};
 use crate::sql::{Cursor, Name, Token, TokenKind};
 
 /// Function that recognises the wanted column by its name.
@@ -42,13 +42,9 @@ const WRAPPERS_MAX: usize = 6;
 
 impl Schema {
     /// Returns all values that a column is tested to equal, or to differ from.
-    pub fn compared_with<'a>(
-        &self,
-        statement: &'a Statement,
-        is_column: IsColumn<'_>,
-    ) -> Vec<&'a str> {
-        let tokens = statement.tokens();
-        if statement.is_comment() || !tokens.iter().any(|token| is_column(&token.text)) {
+    pub fn compared_with<'a>(&self, code: &'a Code<'_>, is_column: IsColumn<'_>) -> Vec<&'a str> {
+        let tokens = &*code.tokens;
+        if !tokens.iter().any(|token| is_column(&token.text)) {
             return Vec::new();
         }
         let mut values = Vec::new();
@@ -79,8 +75,8 @@ impl Schema {
 
     /// Returns the constant with which a default begins.
     #[must_use]
-    pub fn default_constant<'a>(&self, default: &'a Fragment) -> Option<&'a str> {
-        match &default.0[..] {
+    pub fn default_constant<'a>(&self, default: &'a Code<'_>) -> Option<&'a str> {
+        match &*default.tokens {
             // SQLite takes a word for a text.
             [word] if !self.syntax.features().is_strict && !word.is("NULL") => Some(&word.text),
             tokens => self.constant(tokens),

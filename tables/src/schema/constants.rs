@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, collections::HashSet};
 
-use super::{Object, Schema, Statement};
+use super::{Fragment, Statement};
 use crate::sql::{Cursor, Token, TokenKind, span};
 
 /// Keywords that begin a clause.
@@ -55,46 +55,10 @@ pub enum Meaning {
 }
 
 /// Tokens of a view, a trigger, a routine or the like.
+#[derive(Clone)]
 pub struct Code<'a> {
-    tokens: Cow<'a, [Token]>,
-    comments: Cow<'a, [Token]>,
-}
-
-impl Schema {
-    /// Returns `None` for a statement that neither reads nor writes rows.
-    #[must_use]
-    pub fn code<'a>(&self, statement: &'a Statement) -> Option<Code<'a>> {
-        let tokens = statement.tokens();
-        if statement.creates(Object::Function) || statement.creates(Object::Procedure) {
-            let is_body = |pair: &&[Token]| pair[0].is("AS") && pair[1].is_literal();
-            let bodies = tokens
-                .windows(2)
-                .filter(is_body)
-                .flat_map(|pair| self.syntax.tokens(&pair[1].text, 0..pair[1].text.len()));
-            let heading = tokens
-                .windows(2)
-                .filter(|pair| !is_body(pair))
-                .map(|pair| pair[1].clone());
-            let (comments, tokens): (Vec<_>, Vec<_>) = heading
-                .chain(bodies)
-                .chain(statement.comments.clone())
-                .partition(|token| token.kind == TokenKind::Comment);
-            return Some(Code {
-                tokens: tokens.into(),
-                comments: comments.into(),
-            });
-        }
-        let has_code = statement.creates(Object::Domain)
-            || statement.is_creation()
-                && !statement.defines_columns()
-                && statement
-                    .body
-                    .has_any(&["VIEW", "TRIGGER", "EVENT", "POLICY", "RULE", "WHERE"]);
-        has_code.then(|| Code {
-            tokens: tokens.into(),
-            comments: statement.comments[..].into(),
-        })
-    }
+    pub(super) tokens: Cow<'a, [Token]>,
+    pub(super) comments: Cow<'a, [Token]>,
 }
 
 impl Statement {
@@ -136,6 +100,11 @@ impl Statement {
 }
 
 impl Code<'_> {
+    #[must_use]
+    pub fn fragment(&self) -> Fragment {
+        Fragment::of(&self.tokens)
+    }
+
     /// Iterates over the names, and over the words of the texts, which can be SQL too.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.tokens.iter().flat_map(names)

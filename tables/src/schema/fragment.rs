@@ -6,6 +6,33 @@ use crate::{
     sql::{Cursor, Token, span},
 };
 
+/// Symbols and words of the expressions that take a key out of JSON, in all engines.
+const JSON_ACCESS: &[&str] = &[
+    "(",
+    ")",
+    "[",
+    "]",
+    ",",
+    ":",
+    "-",
+    "#",
+    ">",
+    "json_extract",
+    "json_unquote",
+    "json_value",
+    "_utf8mb4",
+    "cast",
+    "as",
+    "text",
+    "int",
+    "integer",
+    "smallint",
+    "bigint",
+    "uuid",
+    "signed",
+    "unsigned",
+];
+
 /// Expression, list of expressions, or any other part of a statement. Names in it compare without regard to case.
 #[derive(Clone, Debug, Default)]
 pub struct Fragment(pub(super) Vec<Token>);
@@ -55,6 +82,22 @@ impl Fragment {
                 token.is_name() && !has(at + 1, "(") && !has(at.wrapping_sub(1), ":")
             })
             .map(|(_, token)| token.text.as_str())
+    }
+
+    /// Returns the name of a column if the expression only takes a member out of its JSON, and converts it. [`Fragment::texts`]
+    /// then has the steps to that member.
+    #[must_use]
+    pub fn json_source(&self) -> Option<&str> {
+        let mut others = self
+            .0
+            .iter()
+            .filter(|token| !token.is_literal() && !token.is_any(JSON_ACCESS));
+        let column = others.next().filter(|token| token.is_name())?;
+        // The operator `-` alone subtracts, or removes a member.
+        let mut pairs = self.0.iter().zip(&self.0[1..]);
+        let subtracts = pairs.any(|(a, b)| a.is("-") && !b.is(">"));
+        let has_steps = self.texts().next().is_some();
+        (has_steps && !subtracts && others.next().is_none()).then_some(&column.text)
     }
 
     /// Iterates over the constants in quotes.

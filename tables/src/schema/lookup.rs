@@ -75,6 +75,12 @@ impl Schema {
             return named;
         }
         let pattern = text.strip_prefix("public.").unwrap_or(text);
+        // To compile a pattern takes far longer than to compare names.
+        if !pattern.contains(['*', '?', '[', '{', '\\']) {
+            let is_same = |name: &String| name.eq_ignore_ascii_case(pattern);
+            let tables = self.user_tables();
+            return tables.filter(|own| own.names.iter().any(is_same)).collect();
+        }
         let Ok(pattern) = pattern.parse::<TablePattern>() else {
             return named;
         };

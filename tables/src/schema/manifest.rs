@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use protocol::manifest::{Column, ForeignKey, TableKeys};
 
-use super::Schema;
+use super::{Edit, Schema};
 use crate::{
     database::Description,
     rows::{RowSyntax, TableDescription},
@@ -215,6 +215,38 @@ impl Schema {
                 name.clone_from(&column.name);
             }
         }
+    }
+}
+
+impl Schema {
+    /// Returns the edits that remove the foreign keys from and to generated columns, where they have statements of their own.
+    /// Rows lack these values, so a selection cannot be sure to have the parents.
+    #[must_use]
+    pub fn drop_generated_keys(&self) -> Vec<Edit> {
+        let has_generated = |table: &str, columns: &[String]| {
+            let mut found = columns.iter().filter_map(|name| self.column(table, name));
+            found.any(|column| column.expression.is_some())
+        };
+        self.drop_statements(|statement| {
+            if !statement.is_change() {
+                return false;
+            }
+            let Definition::Change {
+                table,
+                change: Change::Add(element),
+            } = self.syntax.parse(statement.tokens())
+            else {
+                return false;
+            };
+            let key = element.clauses().find_map(|clause| match clause.kind {
+                ClauseKind::Foreign(reference) => foreign_key(self.syntax, reference),
+                _ => None,
+            });
+            key.is_some_and(|key| {
+                has_generated(&table.plain(), &key.columns)
+                    || has_generated(&self.syntax.plain_name(&key.table), &key.references)
+            })
+        })
     }
 }
 

@@ -188,7 +188,7 @@ impl Mentions {
     }
 }
 
-fn plain(schema: &str, name: &str) -> String {
+pub(super) fn plain(schema: &str, name: &str) -> String {
     match schema {
         "public" => name.to_owned(),
         _ => format!("{schema}.{name}"),

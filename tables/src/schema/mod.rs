@@ -13,11 +13,13 @@ mod constraint;
 mod editor;
 mod fragment;
 mod generated;
+mod labelled;
 mod limits;
 mod lookup;
 mod manifest;
 mod mentions;
 mod partitions;
+mod pieces;
 mod properties;
 mod read;
 mod removals;
@@ -39,9 +41,11 @@ pub use self::{
     editor::Editor,
     fragment::Fragment,
     generated::GeneratedColumn,
+    labelled::LabelledText,
     lookup::UnknownName,
     mentions::{Mentions, Word},
     partitions::{Attachment, Bound, End, ListedValue, Partitions},
+    pieces::Piece,
     properties::Usage,
     script::{Edit, MalformedSchema},
     sequence_calls::SequenceCall,

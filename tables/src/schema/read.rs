@@ -343,6 +343,6 @@ impl Reader<'_> {
     }
 }
 
-fn nulled(value: &[Token]) -> Edit {
+pub(super) fn nulled(value: &[Token]) -> Edit {
     Edit::new(span(value), " NULL ")
 }

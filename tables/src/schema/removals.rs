@@ -82,7 +82,7 @@ impl Schema {
 }
 
 /// Returns the positions of the clauses `COMMENT 'text'` in a table, or before the body of a routine or an event.
-fn comment_clauses(statement: &Statement) -> Vec<Range<usize>> {
+pub(super) fn comment_clauses(statement: &Statement) -> Vec<Range<usize>> {
     let is_table =
         statement.starts_with("CREATE TABLE") || statement.starts_with("CREATE SEQUENCE");
     let begins_body = |token: &Token| {

@@ -157,14 +157,6 @@ impl Statement {
             .take_any(syntax.features().own_statements)
     }
 
-    /// Returns true if the statement only gives an object its comment, its rights or its content.
-    #[must_use]
-    pub fn only_describes(&self) -> bool {
-        self.body
-            .cursor()
-            .take_any(&["COMMENT", "REVOKE", "REFRESH", "SELECT"])
-    }
-
     #[must_use]
     pub fn defines_columns(&self) -> bool {
         self.creates(Object::Table) || self.alters_table("ALTER COLUMN")
@@ -269,7 +261,7 @@ impl Statement {
 }
 
 impl<'a> Content<'a> {
-    fn of(token: &'a Token) -> Self {
+    pub(super) fn of(token: &'a Token) -> Self {
         Self {
             text: &token.text,
             is_free_text: matches!(token.kind, TokenKind::Literal | TokenKind::Comment),

@@ -22,7 +22,7 @@ static START_MS: LazyLock<u64> = LazyLock::new(tlog::now_ms);
 fn start(sql: &str) -> (Service, Sandbox) {
     let mut service = Service::start();
     service.operator.write("uploads/1/scan.bin", "small");
-    service.operator.sqlite("app.db", sql);
+    service.migrate(sql);
     let acme = service.acme();
     service.deliver();
     sync(&acme);

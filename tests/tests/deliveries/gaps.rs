@@ -53,10 +53,13 @@ fn lost_folder_is_noticed_by_a_node_that_has_missed_the_first_night() {
 #[test]
 fn tenant_is_told_of_withheld_files() {
     let service = Service::start();
-    let acme = subscribed(&service, "sqlite:app.db --shared-files uploads/all/**");
+    let plan = "sqlite:app.db --shared-files uploads/all/** --shared-files uploads/{id}/**";
+    let acme = subscribed(&service, plan);
     let plans = service.operator.read("home/plans.toml");
     (service.operator).write("home/plans.toml", plans.replace("shared-files", "files"));
-    assert_kept_until_accepted(&acme, "some files are left out", || service.deliver());
+    assert_kept_until_accepted(&acme, "some files are left out", || {
+        run(&service.operator, "run nightly").exited(1, "`--shared-files`");
+    });
 }
 
 #[test]

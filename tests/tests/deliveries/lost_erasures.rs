@@ -13,7 +13,7 @@ use super::{
 fn recovered(before_last_run: impl FnOnce(&Sandbox)) -> Service {
     let mut service = Service::copying_to("./vault");
     service.server = None;
-    service.operator.sqlite("app.db", "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id REFERENCES tenants, email TEXT); INSERT INTO users VALUES (1, 1, 'a@example.org'), (2, 1, 'b@example.org'), (3, 1, 'c@example.org')");
+    service.migrate("CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id REFERENCES tenants, email TEXT); INSERT INTO users VALUES (1, 1, 'a@example.org'), (2, 1, 'b@example.org'), (3, 1, 'c@example.org')");
     service.ok("tenant add acme --id 1 --to home/recipients.txt");
     service.ok("subject map sqlite:app.db");
     service.deliver();
@@ -107,7 +107,7 @@ fn mirror_returns_its_entries_and_lost_erasures_are_reported() {
 fn erasure_before_the_confirmation_is_offered_with_it() {
     let mut service = Service::copying_to("./vault");
     service.server = None;
-    service.operator.sqlite("app.db", "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id REFERENCES tenants, email TEXT); INSERT INTO users VALUES (1, 1, 'a@example.org')");
+    service.migrate("CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id REFERENCES tenants, email TEXT); INSERT INTO users VALUES (1, 1, 'a@example.org')");
     service.ok("tenant add acme --id 1 --to home/recipients.txt");
     service.ok("subject map sqlite:app.db");
     service.deliver();

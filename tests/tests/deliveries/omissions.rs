@@ -98,10 +98,7 @@ fn decision_is_noted_once_and_an_open_one_fails_only_the_operator() {
     run(operator, "status").exited(1, "decide in the map");
     run(operator, "plan check").exited(1, "coupons");
     for command in ["sync", "status"] {
-        run(&acme, command).exited(
-            0,
-            "decides whose it is: rows or columns of the table coupons",
-        );
+        run(&acme, command).exited(0, "decides whose it is: coupons");
     }
     assert_eq!(notes(&acme, "latest"), "anvil axe awl");
 
@@ -119,8 +116,8 @@ fn round_says_once_what_is_equal_for_its_tenants() {
         ALTER TABLE notes ADD user_id INT REFERENCES users; UPDATE notes SET user_id = id");
     service.acme();
     service.subscribe(&Sandbox::empty(), "birch --id 2");
-    let said = run(operator, "run nightly").succeeded().stderr;
-    assert_eq!(said.matches("users.password").count(), 1, "{said}");
+    let said = run(operator, "run nightly").exited(1, "2 warnings").stderr;
+    assert_eq!(said.matches("notes.user_id").count(), 1, "{said}");
 }
 
 #[test]
@@ -144,7 +141,7 @@ fn check_of_a_migration_needs_no_home_rows_or_sources() {
 }
 
 #[test]
-fn first_command_without_a_map_gives_the_commands_that_work() {
+fn first_command_without_a_map_says_in_a_few_lines_what_stays() {
     let operator = Sandbox::empty();
     operator.ok(&["init"]);
     let tables =
@@ -153,32 +150,18 @@ fn first_command_without_a_map_gives_the_commands_that_work() {
         "app.db",
         &format!("BEGIN; {SCHEMA} INSERT INTO tenants VALUES (1); {tables}; COMMIT"),
     );
-    for (first, file) in [
-        (
-            "plan add nightly sqlite:app.db --each-tenant tenants.id --keep-last 2",
-            "map.toml",
-        ),
-        (
-            "export sqlite:app.db --tenant tenants.id=1 --car one.car",
-            "map-2.toml",
-        ),
+    for first in [
+        "plan add nightly sqlite:app.db --each-tenant tenants.id --keep-last 2",
+        "export sqlite:app.db --tenant tenants.id=1 --car one.car",
     ] {
-        let said = run(&operator, first).stderr.replace('\'', "");
+        let said = run(&operator, first).succeeded().stderr;
         assert!(said.lines().count() <= 12, "{said}");
-        let commands = Vec::from_iter(
-            said.lines()
-                .filter_map(|line| line.strip_prefix("  souverain ")),
-        );
-        let draft = commands[0]
-            .strip_suffix(&format!(" > {file}"))
-            .expect("names a free file");
-        operator.write(file, run(&operator, draft).succeeded().stdout);
-        run(&operator, commands[1]).succeeded();
+        assert!(said.contains("these tables stay behind: "), "{said}");
     }
     run(&operator, "plan check").succeeded();
     run(
         &operator,
-        "plan add nightly sqlite:app.db --each-tenant tenants.id --map map-2.toml",
+        "plan add nightly sqlite:app.db --each-tenant tenants.id",
     )
     .failed(1, "already a plan");
 }

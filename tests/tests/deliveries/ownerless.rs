@@ -26,6 +26,8 @@ const WITH_MAP: &str = "--map map.toml --keep-last 1";
 const ORPHAN: &str = "DELETE FROM notes WHERE id = 2;";
 const STRAY: &str = "UPDATE notes SET tenant_id = 77 WHERE id = 2;";
 const REKEYED: &str = "UPDATE notes SET id = 900, tenant_id = 2 WHERE id = 2;";
+const REMARKS: &str =
+    "CREATE TABLE remarks (id INTEGER PRIMARY KEY, note_id INT NOT NULL REFERENCES notes)";
 const WARNING: &str = "an id that no tenant has";
 const UNCHECKED: &str = "SET session_replication_role = replica;";
 
@@ -34,8 +36,10 @@ fn last_delivery_with_the_rows_stays_until_they_have_an_owner_again() {
     let service = Service::start();
     service.operator.write("uploads/1/scan.bin", "small");
     let sql = |text: &str| service.operator.sqlite("app.db", text);
-    sql("CREATE TABLE remarks (id INTEGER PRIMARY KEY, note_id INT NOT NULL REFERENCES notes);
-         INSERT INTO remarks (note_id) VALUES (1), (1), (1), (1), (1), (1), (1), (1), (1), (1), (1), (1)");
+    service.migrate(REMARKS);
+    sql(
+        "INSERT INTO remarks (note_id) VALUES (1), (1), (1), (1), (1), (1), (1), (1), (1), (1), (1), (1)",
+    );
     let acme = service.acme();
     run(&acme, "subscribe --keep-last 1").succeeded();
     service.deliver();
@@ -57,8 +61,10 @@ fn earlier_stray_row_does_not_hide_a_later_loss() {
     let service = Service::start();
     service.operator.write("uploads/1/scan.bin", "small");
     let sql = |text: &str| service.operator.sqlite("app.db", text);
-    sql("CREATE TABLE remarks (id INTEGER PRIMARY KEY, note_id INT NOT NULL REFERENCES notes);
-         INSERT INTO remarks (note_id) VALUES (1), (1), (1), (1), (1), (1), (1), (1), (1), (1), (1), (99)");
+    service.migrate(REMARKS);
+    sql(
+        "INSERT INTO remarks (note_id) VALUES (1), (1), (1), (1), (1), (1), (1), (1), (1), (1), (1), (99)",
+    );
     let acme = service.acme();
     run(&acme, "subscribe --keep-last 1").succeeded();
     let deliver = || {
@@ -86,10 +92,8 @@ fn later_loss_counts_in_a_growing_table_and_only_for_its_tenant() {
         sync(&acme);
         acme.snapshot_cids()
     };
-    deliver(
-        "CREATE TABLE remarks (id INTEGER PRIMARY KEY, note_id INT NOT NULL REFERENCES notes);
-         INSERT INTO remarks (note_id) VALUES (1), (1), (1), (1), (1), (3), (99)",
-    );
+    service.migrate(REMARKS);
+    deliver("INSERT INTO remarks (note_id) VALUES (1), (1), (1), (1), (1), (3), (99)");
     assert_eq!(deliver("DELETE FROM remarks WHERE id = 2").len(), 1);
     let complete = deliver("UPDATE remarks SET note_id = 99 WHERE note_id = 3");
     assert_eq!(complete.len(), 1);

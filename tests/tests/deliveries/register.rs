@@ -98,6 +98,7 @@ fn audit_compares_the_register_with_the_last_run() {
     let changes = "ALTER TABLE orders ADD note TEXT;
         CREATE TABLE invoices (id INTEGER PRIMARY KEY, tenant_id INTEGER REFERENCES tenants)";
     server.sqlite("shop.sqlite", changes);
+    run(&server, &["plan", "accept", "nightly", "--yes"]).succeeded();
     run(&server, &["run", "nightly"]).succeeded();
     let texts = ["lacks the table invoices", "rows of the table orders"];
     assert_finding(&server, "fail", &texts);

@@ -532,8 +532,7 @@ fn new_name_stops_a_tenant_only_after_a_restore() {
     for runs_before_the_confirmation in [false, true] {
         let mut service = Service::without_files();
         let sql = |service: &Service, sql: &str| service.operator.sqlite("app.db", sql);
-        sql(
-            &service,
+        service.migrate(
             "ALTER TABLE tenants ADD firma TEXT DEFAULT 'Acme'; ALTER TABLE tenants ADD plan_name TEXT DEFAULT 'free'",
         );
         let acme = service.acme();

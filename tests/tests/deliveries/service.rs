@@ -80,6 +80,12 @@ impl Service {
         self.operator.ok(&["run", "nightly"]);
     }
 
+    /// Changes the schema, and accepts what is new.
+    pub(super) fn migrate(&self, sql: &str) {
+        self.operator.sqlite("app.db", sql);
+        self.operator.ok(&["plan", "accept", "nightly", "--yes"]);
+    }
+
     pub(super) fn add_note(&self, text: &str) {
         let sql = format!("INSERT INTO notes (tenant_id, text) VALUES (1, '{text}')");
         self.operator.sqlite("app.db", &sql);

@@ -49,7 +49,7 @@ fn deliveries_work_with_the_service_gone() {
     let acme = service.acme();
     let scans = "CREATE TABLE scans (tenant_id INT REFERENCES tenants, scan BLOB);
         INSERT INTO scans VALUES (1, randomblob(100000))";
-    service.operator.sqlite("app.db", scans);
+    service.migrate(scans);
     service.deliver();
     service.add_note("awl");
     service.deliver();
@@ -177,7 +177,7 @@ fn kept_nights(nights: &[(u32, &str)]) -> (Vec<usize>, bool) {
     run(&acme, "subscribe --keep-last 1").succeeded();
     // So that the source keeps its size.
     let ballast = "ALTER TABLE tenants ADD logo; UPDATE tenants SET logo = randomblob(50000)";
-    service.operator.sqlite("app.db", ballast);
+    service.migrate(ballast);
     let cids = Vec::from_iter(nights.iter().map(|(rows, text)| {
         let sql = format!(
             "DELETE FROM notes; INSERT INTO notes SELECT value, 1, {text} FROM generate_series(1, {rows})"

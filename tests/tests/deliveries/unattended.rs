@@ -102,10 +102,11 @@ fn emptied_cart_and_dropped_empty_table_do_not_stop_the_rules() {
     };
     // The cart is most of the database.
     let fill = "INSERT INTO carts VALUES (1, randomblob(5000))";
-    let full = night(&format!(
-        "CREATE TABLE carts (tenant_id INT REFERENCES tenants, items BLOB); {fill};
-        CREATE TABLE unused (tenant_id INT REFERENCES tenants)"
-    ));
+    service.migrate(
+        "CREATE TABLE carts (tenant_id INT REFERENCES tenants, items BLOB);
+        CREATE TABLE unused (tenant_id INT REFERENCES tenants)",
+    );
+    let full = night(fill);
     night("DELETE FROM carts");
     let kept = night("DROP TABLE unused");
     assert!(kept.len() == 2 && kept.contains(&full[0]), "{kept:?}");

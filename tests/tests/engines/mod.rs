@@ -10,6 +10,7 @@ mod plain;
 mod put_back;
 mod subjects;
 mod tenants;
+mod waiting;
 
 use std::{
     process::Command,

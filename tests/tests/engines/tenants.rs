@@ -53,7 +53,7 @@ pub(super) fn assert_lacks(text: &str, secrets: &[&str]) {
 }
 
 /// Adds tenants whose deliveries the identity of the sandbox opens.
-fn host(sandbox: &Sandbox, tenants: &[[&str; 2]]) {
+pub(super) fn host(sandbox: &Sandbox, tenants: &[[&str; 2]]) {
     fs::create_dir(sandbox.path("tenants")).expect("creates");
     for [name, id] in tenants {
         sandbox.ok(&words(&format!(
@@ -62,7 +62,7 @@ fn host(sandbox: &Sandbox, tenants: &[[&str; 2]]) {
     }
 }
 
-fn delivery(name: &str) -> String {
+pub(super) fn delivery(name: &str) -> String {
     format!("latest --home tenants/{name} -i home/identity.txt")
 }
 
@@ -106,7 +106,8 @@ fn reuse_between_two_runs_stops_a_tenant_and_a_migration_does_not() {
         };
         sandbox.ok(&["run", "nightly"]);
         run_after("ALTER TABLE tenants ADD created_at timestamp DEFAULT '2020-01-02 03:04:05'")
-            .succeeded();
+            .exited(1, "created_at is new");
+        sandbox.ok(&words("plan accept nightly --yes"));
         run_after(match engine {
             Engine::Sqlite => "UPDATE tenants SET created_at = strftime('%s', created_at)",
             Engine::Postgres => "SET timezone = 'Asia/Kolkata'; ALTER TABLE tenants ALTER created_at TYPE timestamptz",
@@ -279,14 +280,14 @@ fn rows_and_erasures_reach_a_tenant_under_each_spelling_of_its_key() {
 }
 
 #[test]
-fn view_with_any_key_of_another_tenant_is_named() {
+fn view_with_any_key_of_a_tenant_stays_behind() {
     for engine in Engine::ALL {
         let sandbox = Sandbox::new();
         let database = engine.create(&sandbox, "CREATE TABLE tenants (id {id}, slug varchar(9) NOT NULL); INSERT INTO tenants VALUES (1, 'acme'), (2, 'bolt');
             CREATE TABLE orders (id {id}, tenant_id integer, FOREIGN KEY (tenant_id) REFERENCES tenants (id));
             CREATE VIEW by_id AS SELECT id FROM orders WHERE tenant_id <> 2;
             CREATE VIEW by_slug AS SELECT id FROM tenants WHERE slug <> 'bolt';
-            CREATE VIEW ours AS SELECT id FROM tenants WHERE slug = 'acme' AND id = 1;");
+            CREATE VIEW of_all AS SELECT id FROM tenants WHERE slug <> '';");
         let part = if engine == Engine::Mariadb {
             "slug"
         } else {
@@ -305,10 +306,27 @@ fn view_with_any_key_of_another_tenant_is_named() {
                 .succeeded()
                 .stderr;
             assert!(
-                warnings.contains("may name other tenants: by_id, by_slug")
-                    && !warnings.contains(", ours"),
+                warnings.contains("stays behind: view by_id, view by_slug")
+                    && !warnings.contains("of_all"),
                 "{warnings}"
             );
         }
+    }
+}
+
+#[test]
+fn copy_restores_without_the_code_that_stays_behind() {
+    for engine in Engine::ALL {
+        let sandbox = Sandbox::new();
+        let source = engine.create(&sandbox, "CREATE TABLE orders (id {id}, tenant_id integer NOT NULL DEFAULT 2, total integer,
+                price integer GENERATED ALWAYS AS (CASE WHEN tenant_id = 2 THEN 618 ELSE total END) STORED, CHECK (tenant_id <> 2 OR total > 618));
+            INSERT INTO orders (tenant_id, total) VALUES (1, 5), (2, 700);
+            CREATE VIEW hooks AS SELECT 'https://op:letmein@hooks.test' AS url;
+            CREATE VIEW all_hooks AS SELECT url FROM hooks;
+            CREATE VIEW totals AS SELECT total FROM orders;");
+        let export = format!("export {} --tenant tenant_id=1", source.with_prefix());
+        let copy = copy_by(&sandbox, engine, &export);
+        assert_eq!(copy.query("SELECT total FROM totals"), "5");
+        assert_lacks(&copy.dump(), &["letmein", "hooks", "618"]);
     }
 }

@@ -48,7 +48,7 @@ fn parent_without_a_tenant_makes_the_next_round_read_all_rows() {
     service.sql(LARGE);
     service.begin("");
     service.sql("UPDATE notes SET tenant_id = NULL WHERE id = 1");
-    assert_eq!(service.round(0), "acme");
+    assert_eq!(service.round(1), "acme");
     assert!(service.is_told_of_orphans("acme"));
     service.round(1);
     service.assert_status(1);

@@ -287,12 +287,12 @@ fn leftovers_and_links_in_the_target_go_to_no_tenant() {
     new.assert_refuses("to others");
     new.database.execute("UPDATE docs SET copy_id = 2");
     new.assert_refuses("have lost their parents");
-    // Without owners, nothing says that a tenant may use a parent.
+    // A translation knows only the foreign keys.
     new.home.write(
         "map.toml",
         "shared = ['plans', 'roles']\nuploads = ['media/{docs.file}']",
     );
-    new.assert_refuses("neither to it nor to everybody");
+    new.assert_refuses("does not say what they refer to:\n  docs.copy_id");
 }
 
 #[test]

@@ -90,6 +90,7 @@ fn added_tenant_is_bound_before_its_first_run() {
     let host = start("('1', 'acme'), ('2', 'birch')");
     let change = |sql| host.sandbox.sqlite("shop.db", sql);
     change("ALTER TABLE tenants ADD created_at TEXT; UPDATE tenants SET created_at = '2020-01-01'");
+    host.cli("plan accept nightly --yes");
     host.cli("tenant add --from-plan nightly");
     host.shell("cp home/recipients.txt tenants/acme && cp home/recipients.txt tenants/birch");
     change("REPLACE INTO tenants VALUES ('2', 'other', '2021-02-03')");

@@ -5,6 +5,7 @@ mod format1;
 mod format1_keys;
 mod interface;
 mod long;
+mod plans;
 mod rounds;
 mod service;
 mod shared_state;
@@ -83,10 +84,10 @@ fn repository() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// Returns the home of each release in the changelog. A missing archive fails the test.
+/// Returns the home of each release in the changelog, and that of a later build. A missing archive fails the test.
 fn old_homes() -> Vec<OldHome> {
     let changelog = fs::read_to_string(repository().join("CHANGELOG.md")).expect("reads");
-    let homes: Vec<_> = changelog
+    let mut homes: Vec<_> = changelog
         .lines()
         .filter_map(|line| line.strip_prefix("## ")?.split(' ').next())
         .filter(|version| version.starts_with(|c: char| c.is_ascii_digit()))
@@ -96,6 +97,7 @@ fn old_homes() -> Vec<OldHome> {
         })
         .collect();
     assert!(!homes.is_empty());
+    homes.push(OldHome::unpack("0.2.0-55f0600f"));
     homes
 }
 

@@ -2,7 +2,7 @@
 
 use super::OldHome;
 
-const SERVE: &str = r#"/proc/self/fd/9 serve --tenants tenants --listen 127.0.0.1:0 --p2p /ip4/127.0.0.1/tcp/0 > started &
+pub(super) const SERVE: &str = r#"/proc/self/fd/9 serve --tenants tenants --listen 127.0.0.1:0 --p2p /ip4/127.0.0.1/tcp/0 > started &
     trap 'kill $! && wait' EXIT
     until grep -qs ready started; do kill -0 $!; sleep 0.1; done
     souverain --home acme subscribe --address "$(sed -n 's/^listening //p' started)" >&2"#;

@@ -9,20 +9,23 @@ use super::OldHome;
 /// Takes over five seconds, because it starts PostgreSQL, SeaweedFS and a server.
 #[test]
 fn opens_and_continues_the_shared_state_of_an_earlier_release() {
-    let home = OldHome::unpack("shared-state-1");
     let s3 = S3::start();
-    fill_bucket(&home, &s3);
     let postgres = PostgresServer::start();
-    let state = postgres.create_database("state");
-    postgres.load(&state, &home.0.path("state.sql"));
     let credentials = fs::read_to_string(s3.credentials()).unwrap();
-    home.shell(&format!(
-        "export STATE_URL='{state}' PORT={} AWS_ENDPOINT_URL={} {}\n{}",
-        ports::reserve(),
-        s3.endpoint(),
-        credentials.replace('\n', " "),
-        include_str!("shared_state.sh"),
-    ));
+
+    for number in 1..=2 {
+        let home = OldHome::unpack(&format!("shared-state-{number}"));
+        fill_bucket(&home, &s3);
+        let state = postgres.create_database(&format!("state{number}"));
+        postgres.load(&state, &home.0.path("state.sql"));
+        home.shell(&format!(
+            "export STATE_URL='{state}' PORT={} AWS_ENDPOINT_URL={} {}\n{}",
+            ports::reserve(),
+            s3.endpoint(),
+            credentials.replace('\n', " "),
+            include_str!("shared_state.sh"),
+        ));
+    }
 }
 
 /// Uploads the objects to the bucket and the prefix that the state remembers.

@@ -7,7 +7,7 @@ use operations::{
     plan::{self, Setting, Stage},
 };
 
-use crate::{context::Context, input::map_advice};
+use crate::context::Context;
 
 /// Settings that are not options of another command.
 #[derive(Debug, Args)]
@@ -159,8 +159,7 @@ impl FromArgMatches for AddArgs {
 impl AddArgs {
     pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let planned = plan::prepare_add(context, &self.name, &self.settings)?;
-        let advise = |error| map_advice::add(error, &planned.plan().export);
-        super::edit::apply(context, &planned, self.dry_run, "plan_added", &advise)?;
+        super::edit::apply(context, &planned, self.dry_run, "plan_added")?;
         let (path, name) = (planned.path.display(), &self.name);
         context.note(match (self.dry_run, &planned.plan().schedule) {
             (true, _) => "nothing was changed".to_owned(),

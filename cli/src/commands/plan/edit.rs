@@ -59,7 +59,7 @@ impl SetArgs {
     pub(super) fn run(self, context: &Context) -> Result<(), Error> {
         let settings = Setting::parse_all(&self.settings)?;
         let planned = plan::prepare_set(context, &self.name, &settings, &self.unset)?;
-        apply(context, &planned, self.dry_run, "plan_set", &|error| error)?;
+        apply(context, &planned, self.dry_run, "plan_set")?;
         context.note(match self.dry_run {
             true => "nothing was changed".to_owned(),
             false => format!("changed {}", planned.path.display()),
@@ -118,15 +118,16 @@ pub(super) fn apply(
     planned: &Planned,
     dry_run: bool,
     kind: &str,
-    advise: &dyn Fn(Error) -> Error,
 ) -> Result<(), Error> {
     let (home, name) = (context.home()?, &planned.plan().name);
     hosted::admit(&home, &planned.text)?;
     if !dry_run {
         planned.apply()?;
+        // The warnings name a database that cannot be read, and the first run then stores the map.
+        let _ = planned.plan().store_map(context);
     }
     // Warn first, because a new binding replaces the rows with which the database is compared.
-    let warned = planned.warn_with_advice(context, advise);
+    let warned = planned.warn_of_doubts(context);
     if !dry_run && planned.plan().delivers() {
         // The warnings name a database that cannot be read, and the first run binds the rest.
         let _ = plan::bind_tenants(context, None);

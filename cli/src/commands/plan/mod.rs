@@ -1,5 +1,6 @@
 //! `souverain plan`: manages the named exports in `plans.toml`.
 
+mod accept;
 mod add;
 mod edit;
 mod timer;
@@ -19,6 +20,7 @@ use crate::context::Context;
 pub(crate) enum Command {
     Add(Box<add::AddArgs>),
     Set(edit::SetArgs),
+    Accept(accept::AcceptArgs),
     Remove(edit::RemoveArgs),
     List(ListArgs),
     Check(CheckArgs),
@@ -31,7 +33,7 @@ pub(crate) struct ListArgs {}
 
 /// Check plans.toml, and that the sources of the plans can be opened
 ///
-/// Also fails if the map of a plan for all tenants gives a table no owner.
+/// Also fails if a table, a column or code waits for a decision in the map of a plan for all tenants.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example, for the CI of an application:\n  \
     souverain plan check --database postgres://ci@localhost/test --map map.toml")]
@@ -54,6 +56,7 @@ impl Command {
         match self {
             Self::Add(args) => args.run(context),
             Self::Set(args) => args.run(context),
+            Self::Accept(args) => args.run(context),
             Self::Remove(args) => args.run(context),
             Self::List(ListArgs {}) => {
                 for plan in plan::read(context.open_home()?.path())? {

@@ -50,10 +50,6 @@ impl Explain for PrivacyError {
         }
     }
 
-    fn needs_map(&self) -> bool {
-        matches!(self, Self::NoPath(_) | Self::ForeignRows { .. })
-    }
-
     fn code(&self) -> Option<ErrorCode> {
         match self {
             Self::Source(error) => error.code(),

@@ -95,6 +95,10 @@ impl Bound {
             return None;
         }
         let rows = binding.rows.iter().filter(|(name, _)| !is_trial(name));
+        // A schema can lack a row that marks it, and then only another database raises a doubt.
+        if rows.clone().all(|(_, row)| row.database == database) {
+            return None;
+        }
         census.likeness(&self.id, rows.map(|(_, row)| &row.mark))
     }
 

@@ -55,7 +55,7 @@ impl Doubts {
             (
                 &self.unconfirmed,
                 "cannot tell whether it reads the right customers",
-                "the rows there have too little in common with those in the other database, which does not stop a delivery",
+                "the rows there have too little in common with those in the other database, so the first delivery waits for `souverain tenant resume --accept-row`",
             ),
         ];
         let found = kinds.into_iter().filter(|(names, ..)| !names.is_empty());
@@ -81,10 +81,23 @@ impl Doubts {
     }
 }
 
+/// Returns the ids of the [`strangers`], and those whose rows do not show that they are the same customers.
+pub(crate) fn doubtful<'a>(
+    tenants: impl Iterator<Item = &'a Bound> + Clone,
+    census: &Census,
+    likeness: impl Fn(&Bound) -> Option<Likeness>,
+) -> BTreeSet<&'a str> {
+    let mut ids = strangers(tenants.clone(), census, &likeness);
+    let is_open =
+        |one: &&Bound| matches!(likeness(one), Some(Likeness::Unknown | Likeness::Unclear));
+    ids.extend(tenants.filter(is_open).map(|one| one.id.as_str()));
+    ids
+}
+
 /// Returns the ids that belong to other customers in a database. If most do, the others need proof, because rows can be alike by chance.
 ///
 /// `likeness` returns `None` for a tenant to which the database is not new.
-pub(crate) fn strangers<'a>(
+pub(super) fn strangers<'a>(
     tenants: impl IntoIterator<Item = &'a Bound>,
     census: &Census,
     likeness: impl Fn(&Bound) -> Option<Likeness>,

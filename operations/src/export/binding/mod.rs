@@ -6,6 +6,7 @@ mod bound;
 mod doubts;
 mod own_export;
 mod round;
+mod successor;
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -20,11 +21,14 @@ use tables::database::Database;
 
 pub(crate) use self::{
     bound::{Bound, Predecessors},
-    doubts::{Doubts, OTHER_CUSTOMERS, strangers},
+    doubts::{Doubts, OTHER_CUSTOMERS, doubtful},
     own_export::{admit_database, warn_if_unbound},
     round::Bindings,
+    successor::{SUCCESSOR_SIGNS, SampleMode, Succession, admit_rows, forget_sample},
 };
 use crate::{Error, Session};
+
+const UNDECIDED_HINT: &str = "the operator decides: after the next deliveries, `souverain status` in the home of the server says how";
 
 /// Fails if a command in a hosted home would select rows by an id that is no longer that of its tenant.
 pub(crate) fn admit(
@@ -45,7 +49,7 @@ pub(crate) fn admit(
     if binding.former_ids.iter().any(|former| former == id) {
         return Err(refusal.with_hint("select them by its new id, which `souverain tenant list` prints in the home of the server"));
     }
-    let refusal = refusal.with_hint("the operator decides: after the next deliveries, `souverain status` in the home of the server says how");
+    let refusal = refusal.with_hint(UNDECIDED_HINT);
     if binding.loss.is_some() {
         return Err(refusal);
     }

@@ -11,7 +11,7 @@ use tables::database::Database;
 use super::{OTHER_CUSTOMERS, column_of, database_name, tenant_of};
 use crate::{Error, Session};
 
-/// Fails if the id of the tenant belongs to another customer in a new database, and warns if that stays open.
+/// Fails if the id of the tenant belongs to another customer in a new database, or can.
 pub(crate) fn admit_database(
     session: &Session,
     database: &mut dyn Database,
@@ -51,22 +51,20 @@ pub(crate) fn admit_database(
     let hint = format!(
         "check the address of the database; if it is right, use a plan that has {OTHER_CUSTOMERS} in `accept-warnings`"
     );
-    match census.likeness(id, rows.values().map(|row| &row.mark)) {
-        // As in a round, new names at an old address can be those of the same customer.
-        Some(Likeness::Stranger) if has_exported(session, database, request)? => session.caution(
-            "other-customers",
-            format!("in this database, the id {id:?} belongs to a row with another name than the server knows, which can be another customer; {hint}"),
-        ),
-        Some(Likeness::Stranger) => Err(Error::failed(format!(
-            "cannot select the rows of this tenant: in this database, the id {id:?} belongs to a row with another name"
-        ))
-        .with_hint(hint)),
-        Some(Likeness::Unknown | Likeness::Unclear) => session.caution(
-            "other-customers",
-            format!("nothing shows that the id {id:?} belongs to this tenant in this database too; {hint}"),
-        ),
-        Some(Likeness::Alike | Likeness::Proven) | None => Ok(()),
+    let doubt = match census.likeness(id, rows.values().map(|row| &row.mark)) {
+        Some(Likeness::Stranger) => "belongs to a row with another name than the server knows",
+        Some(Likeness::Unknown | Likeness::Unclear) => {
+            "can belong to a row with another name, because nothing shows the same customer"
+        }
+        Some(Likeness::Alike | Likeness::Proven) | None => return Ok(()),
+    };
+    let text = format!("in this database, the id {id:?} {doubt}");
+
+    // As in a round, new names at an old address can be those of the same customer.
+    if has_exported(session, database, request)? {
+        return session.caution("other-customers", format!("{text}; {hint}"));
     }
+    Err(Error::failed(format!("cannot select the rows of this tenant: {text}")).with_hint(hint))
 }
 
 /// Warns if a plan selects the rows of a hosted tenant that is bound to no row.

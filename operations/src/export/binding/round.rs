@@ -15,7 +15,10 @@ use delivery::{
 use privacy::tenant::Census;
 use snapshot::home::Home;
 
-use super::{Bound, Doubts, Predecessors};
+use super::{
+    Bound, Doubts, Predecessors,
+    doubts::{doubtful, strangers},
+};
 use crate::{Error, Session, export::Options, text::shell_quoted};
 
 /// The bindings of all tenants in the directory of a plan, also of those that get no delivery in this round.
@@ -25,7 +28,7 @@ pub(crate) struct Bindings {
     session: [u8; 16],
     plan: String,
     /// Option by which a command in a hint finds the tenants, if it needs one.
-    location: String,
+    pub(crate) location: String,
     tenants: Vec<Bound>,
     /// Errors of the tenants that must get nothing, by their ids.
     refusals: Mutex<BTreeMap<String, Error>>,
@@ -123,7 +126,7 @@ impl Bindings {
     ) -> Result<(), Error> {
         let strangers = match only {
             Some(_) => BTreeSet::new(),
-            None => self.strangers(database, census),
+            None => self.strangers(database, census, !self.has_consent(database)),
         };
         let mut changed = Vec::new();
         let mut stops = Vec::new();
@@ -220,7 +223,7 @@ impl Bindings {
 
     /// Returns the doubts about all tenants. Changes nothing.
     pub(crate) fn doubts(&self, database: &str, census: &Census) -> Doubts {
-        let mut strangers = self.strangers(database, census);
+        let mut strangers = self.strangers(database, census, false);
         strangers.extend(self.renamed_together(database, census));
         Doubts::find(
             self.tenants.iter(),
@@ -245,7 +248,7 @@ impl Bindings {
     /// Returns the ids with new names at the same address, if most have them. That is a migration, or another database.
     fn renamed_together(&self, database: &str, census: &Census) -> BTreeSet<&str> {
         let open = self.tenants.iter().filter(|one| one.binding.loss.is_none());
-        let renamed = super::strangers(open.clone(), census, |one| {
+        let renamed = strangers(open.clone(), census, |one| {
             let own = one
                 .binding
                 .rows
@@ -260,15 +263,38 @@ impl Bindings {
         }
     }
 
-    fn strangers(&self, database: &str, census: &Census) -> BTreeSet<&str> {
+    /// Returns true if the plan delivers from a database beside another one, and the operator has decided about each doubt.
+    ///
+    /// The consent is for the database, or else each new tenant would wait for it again.
+    fn has_consent(&self, database: &str) -> bool {
+        let has_both = |one: &Bound| {
+            one.has_delivery_from(&self.plan, database)
+                && one
+                    .binding
+                    .rows
+                    .values()
+                    .any(|row| row.database != database)
+        };
+        let is_open = |one: &Bound| {
+            let loss = one.binding.loss.as_ref();
+            !one.tenant.has_left && loss.is_some_and(|loss| loss.database == database)
+        };
+        self.tenants.iter().any(has_both) && !self.tenants.iter().any(is_open)
+    }
+
+    /// With `needs_evidence`, also returns the ids whose rows do not show that they are the same customers.
+    fn strangers(&self, database: &str, census: &Census, needs_evidence: bool) -> BTreeSet<&str> {
         // A tenant that has lost its row elsewhere says nothing about this database.
         let voters = self.tenants.iter().filter(|one| {
             let loss = one.binding.loss.as_ref();
             loss.is_none_or(|loss| loss.database == database)
         });
-        super::strangers(voters, census, |one| {
-            one.likeness(&one.binding, &self.plan, database, census)
-        })
+        let likeness = |one: &Bound| one.likeness(&one.binding, &self.plan, database, census);
+        if needs_evidence {
+            doubtful(voters, census, likeness)
+        } else {
+            strangers(voters, census, likeness)
+        }
     }
 
     /// Returns the ids that are not stopped. With a `database`, only those that the plan has bound there before.
@@ -391,6 +417,6 @@ impl Bindings {
 
 fn stranger_reason(id: &str) -> String {
     format!(
-        "in a database at a new address, the id {id:?} seems to belong to another row, with another name or among other customers"
+        "in a database at a new address, nothing rules out that the id {id:?} belongs to another row, with another name or among other customers"
     )
 }

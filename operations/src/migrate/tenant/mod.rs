@@ -212,6 +212,7 @@ impl Move<'_> {
             &self.wanted,
             stored,
             (intent, run.triggers()),
+            run.credentials(),
             &session.progress,
         )?;
         let mut joining = std::mem::take(&mut plan.joining);
@@ -464,7 +465,7 @@ fn targets(snapshot: &OpenSnapshot, options: &Options) -> Result<(usize, String,
 
 /// Returns the patterns of the map and of the options, with absolute paths.
 fn patterns(options: &MoveOptions, map: &Map) -> Result<Vec<FilePattern>, Error> {
-    if options.files.iter().any(FilePattern::is_unnamed) {
+    if options.files.iter().any(|pattern| pattern.is_unnamed(None)) {
         return Err(Error::usage("a pattern of `--files` names no tenant")
             .with_hint("put {id} or a column in the pattern, as in 'uploads/{id}/**'"));
     }

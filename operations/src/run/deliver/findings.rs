@@ -31,8 +31,6 @@ impl Batch {
         ledger.stamps.change_day(|day| {
             day.has_warnings = !warnings.is_empty();
             day.ownerless = ownerless;
-            day.doubt_ms
-                .take_if(|time_ms| *time_ms <= self.seen.start.time_ms);
             if warnings.is_empty() && day.passed_ms.is_none() {
                 day.clean_ms = self.seen.day_ms;
             }
@@ -52,25 +50,6 @@ impl Batch {
             day.has_warnings |= !warnings.is_empty();
             day.ownerless.extend(tables);
         });
-    }
-
-    /// Makes a full pass due if more rows lack a tenant, and only that pass can tell whether anybody gets them. Returns true while
-    /// this is open.
-    pub(super) fn count_tenantless(&self, divided: &Divided<'_>) -> bool {
-        let counts = divided.tenantless();
-        let mut ledger = self.ledger();
-        let known = ledger.stamps.day();
-        let has_grown = |table: &String| {
-            !known.ownerless.contains(table) && counts.get(table) > known.tenantless.get(table)
-        };
-        let is_doubtful = !divided.has_all_rows() && divided.ownerless().iter().any(has_grown);
-        if counts != known.tenantless {
-            ledger.stamps.change_day(|day| {
-                day.tenantless = counts;
-                day.doubt_ms = is_doubtful.then(now_ms).or(day.doubt_ms);
-            });
-        }
-        ledger.stamps.day().doubt_ms.is_some()
     }
 
     /// Returns true if the export of a turn has found new content in files that seemed unchanged.

@@ -255,12 +255,10 @@ impl Observation {
     pub(super) fn is_pass_due(&self) -> bool {
         let ledger = self.start.ledger.lock();
         let day = ledger.stamps.day();
-        day.doubt_ms.is_some()
-            || day.passed_ms.is_none_or(|passed_ms| {
-                day.has_warnings
-                    && (ledger.warnings.is_empty()
-                        || self.start.time_ms.abs_diff(passed_ms) >= HOUR_MS)
-            })
+        day.passed_ms.is_none_or(|passed_ms| {
+            day.has_warnings
+                && (ledger.warnings.is_empty() || self.start.time_ms.abs_diff(passed_ms) >= HOUR_MS)
+        })
     }
 
     /// Returns true if rounds can go on without the result of a full pass.

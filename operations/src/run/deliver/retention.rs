@@ -40,7 +40,7 @@ pub(super) struct Premises {
     pub(super) knowledge: Knowledge,
     /// Start of the last daily pass without a warning, in a plan with `every`.
     pub(super) clean_ms: u64,
-    /// True until a full pass has checked new rows without a tenant.
+    /// True if the run has asked the indexes, which can miss rows without a tenant.
     pub(super) may_lack_rows: bool,
     /// True if the deliveries have a [`delivery::OrphanCheck`].
     pub(super) is_unchecked: bool,

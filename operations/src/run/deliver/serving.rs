@@ -125,10 +125,8 @@ impl Round<'_> {
         }
         let may_see_all = batch.is_none_or(|batch| batch.scope == Scope::Whole);
         pass.batch = batch;
-        pass.retention.premises.may_lack_rows = divided.is_some_and(|divided| match batch {
-            Some(batch) => batch.count_tenantless(divided),
-            None => divided.is_excerpt(),
-        });
+        pass.retention.premises.may_lack_rows =
+            batch.is_none() && divided.is_some_and(Divided::is_excerpt);
         pass.retention.premises.is_unchecked =
             divided.is_some_and(|one| one.orphan_check.is_some());
         pass.retention.premises.clean_ms = batch.map_or(0, Batch::clean_ms);

@@ -71,10 +71,6 @@ pub(super) struct Day {
     pub(super) ownerless: Vec<String>,
     /// Start of the last day whose first pass had no such warning.
     pub(super) clean_ms: u64,
-    /// Last result of [`crate::export::Divided::tenantless`].
-    pub(super) tenantless: BTreeMap<String, u64>,
-    /// Time at which these rows have grown, until a later full pass has checked them.
-    pub(super) doubt_ms: Option<u64>,
 }
 
 #[derive(Default)]

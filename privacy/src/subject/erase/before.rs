@@ -119,7 +119,8 @@ impl Before<'_> {
             by_table.retain(|table, _| tables.has(table));
         }
         let main = Erasure {
-            map: tables.reduce_map(&entry_map::encode(stored, &search)?)?,
+            map: tables.reduce_map(&entry_map::encode(stored, &search)?)?
+                + &entry_map::last_line(&stored.map),
             tables: tables.names(),
             person,
             exports: Exports::default(),

@@ -85,7 +85,7 @@ impl Columns<'_> {
     pub(super) fn paths(&self, patterns: &[TablePattern]) -> Vec<usize> {
         let own = patterns
             .iter()
-            .filter(|pattern| pattern.table == self.table.index);
+            .filter(|pattern| pattern.table == self.table.index && !pattern.only_protects);
         let is_path = |&column: &usize| {
             self.table.columns[column].domain.is_text()
                 && !self.is_fixed(column)

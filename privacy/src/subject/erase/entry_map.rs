@@ -7,24 +7,29 @@ use tables::schema::Schema;
 
 use crate::{
     PrivacyError,
+    detect::column_name::has_word,
     map::{Key, Map, Reference},
     model::Model,
     subject::{StoredMap, failure, map::all_references, ownership::Ownership, search::Search},
     toml_file::from_toml,
 };
 
-const LATER_KEYS: [&str; 5] = ["owners", "links", "withhold", "uploads", "labels"];
+const KNOWN_KEYS: &str = "database variable tenant not-tenant shared exclude framework reference secret not-secret open \
+                          personal not-personal files";
 /// Start of a line that older releases would refuse, and the comment in its place.
 const LATER_RULE: &str = "\npersonal-without = ";
 const HIDDEN_RULE: &str = "\n#+ personal-without = ";
+/// Start of a last line, which has the table with both persons and tenants, and its `when`, in JSON.
+const HIDDEN_WHEN: &str = "\n#+ when ";
 
 /// Returns the text for an entry. If the search is limited, the references in it give each row the same tenant as the owners.
 pub(super) fn encode(stored: &StoredMap, search: &Search<'_>) -> Result<String, PrivacyError> {
     let mut keys: Object<String, Value> = from_toml(&stored.text)?;
     let count = keys.len();
-    keys.retain(|key, _| !LATER_KEYS.contains(&key.as_str()));
+    keys.retain(|key, _| has_word(KNOWN_KEYS, key));
     let map = &stored.map;
     if keys.len() == count
+        && stored.plan.is_none()
         && map
             .personal
             .values()
@@ -37,7 +42,10 @@ pub(super) fn encode(stored: &StoredMap, search: &Search<'_>) -> Result<String, 
         .ownership
         .as_ref()
         .filter(|_| search.tenants.is_limited());
-    if map.has_owners() || !map.links.is_empty() {
+    if let Some(tenant) = &map.tenant {
+        keys.insert("tenant".to_owned(), json!(tenant));
+    }
+    if map.has_owners() || !map.links.is_empty() || stored.plan.is_some() {
         keys.insert(
             "reference".to_owned(),
             references(map, search, ownership)?.into(),
@@ -49,11 +57,26 @@ pub(super) fn encode(stored: &StoredMap, search: &Search<'_>) -> Result<String, 
             json!(namesakes(&search.schema, ownership)),
         );
     }
-    Ok(to_text(&keys)?.replace(LATER_RULE, HIDDEN_RULE))
+    Ok(to_text(&keys)?.replace(LATER_RULE, HIDDEN_RULE) + &last_line(map))
+}
+
+pub(super) fn last_line(map: &Map) -> String {
+    let mut lines = map.owners.iter().flatten();
+    match lines.find(|(_, line)| !line.when.is_empty()) {
+        Some((table, line)) => format!("{HIDDEN_WHEN}{}", json!([table, line.when])),
+        None => String::new(),
+    }
 }
 
 pub(super) fn decode(text: &str) -> Result<Map, PrivacyError> {
-    Ok(from_toml(&text.replace(HIDDEN_RULE, LATER_RULE))?)
+    let mut map: Map = from_toml(&text.replace(HIDDEN_RULE, LATER_RULE))?;
+    let json = text.rsplit_once(HIDDEN_WHEN).map(|(_, json)| json);
+    if let Some(Ok((table, when))) = json.map(serde_json::from_str::<(String, _)>)
+        && let Some(rule) = map.personal.get_mut(&table)
+    {
+        rule.tenants_when = when;
+    }
+    Ok(map)
 }
 
 /// Returns TOML with a line for each key of a rule.

@@ -178,8 +178,10 @@ impl<'a> PlannedErasure<'a> {
 
     fn survey(&mut self, mut searches: Vec<Search<'_>>) -> Result<(), PrivacyError> {
         let (mut surveys, mut all_files) = (Vec::new(), Files::new());
-        for (search, part) in searches.iter_mut().zip(&mut self.parts) {
+        let parts = self.parts.iter_mut().zip(self.inquiry.maps);
+        for (search, (part, stored)) in searches.iter_mut().zip(parts) {
             let mut survey = Survey::new(search, part.person.clone())?;
+            refuse_outdated_rules(stored, search, &survey.plan.steps)?;
             self.coverage
                 .found
                 .extend(survey.found.tenants(&mut search.tenants)?);
@@ -278,9 +280,10 @@ fn identify(
         pending
             .patterns
             .retain(|pattern| search.add_pattern(pattern).is_ok());
+        let declared = search.patterns.iter().filter(|known| !known.is_upload);
         pending
             .patterns
-            .extend(search.patterns.iter().map(|known| known.pattern.clone()));
+            .extend(declared.map(|known| known.pattern.clone()));
         parts.push(Part {
             person,
             recalled,
@@ -290,6 +293,27 @@ fn identify(
     }
     share_identifiers(parts.iter_mut().map(|part| &mut part.person).collect());
     Ok(parts)
+}
+
+fn refuse_outdated_rules(
+    stored: &super::StoredMap,
+    search: &Search<'_>,
+    steps: &[Step],
+) -> Result<(), PrivacyError> {
+    let outdated = stored.outdated_rules(&search.schema)?;
+    let mut erased = steps.iter().filter(|step| step.action.erases());
+    match erased.find(|step| outdated.contains(&step.table)) {
+        Some(Step { table, .. }) => Err(super::failure(
+            format!(
+                "the map of the plan gives the rows of {table} to tenants, but an older rule would erase them"
+            ),
+            format!(
+                "nothing was erased; `souverain subject map {}` renews the rule, and `erase = \"delete\"` under [personal.{table}] confirms it",
+                stored.database
+            ),
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Returns the action for each file. `named` are those that remaining rows name.

@@ -15,7 +15,7 @@ pub(super) use self::{
     disk::{Kind, OwnFile, delete},
     pattern::{Pattern, TablePattern},
 };
-use super::{found::Found, search::Search};
+use super::{StoredMap, found::Found, search::Search};
 use crate::{PrivacyError, Problem, subset::RowSet};
 
 /// Files by their absolute paths.
@@ -32,17 +32,66 @@ pub(super) fn add_to_all(pattern: &Pattern, searches: &mut [Search<'_>]) -> Resu
 
 impl Search<'_> {
     pub(super) fn add_pattern(&mut self, pattern: &Pattern) -> Result<(), Problem> {
-        if self.patterns.iter().all(|known| known.pattern != *pattern) {
+        if (self.patterns.iter()).all(|known| known.is_upload || known.pattern != *pattern) {
             let resolved = pattern.resolve(self)?;
             self.patterns.extend(resolved);
         }
         Ok(())
     }
 
+    /// Adds the uploads of the plan. Those in the records of tenants only keep their files from being erased.
+    pub(super) fn add_uploads(&mut self, stored: &StoredMap) {
+        let tenant = format!("{{{}}}", stored.map.tenant.as_deref().unwrap_or("id"));
+        for text in stored.uploads() {
+            let names = text.split('{').skip(1);
+            let names = names.filter_map(|rest| rest.split(['|', '}']).next());
+            let name = names.filter(|name| name.contains('.')).last();
+            let columns = name.iter().flat_map(|name| self.schema.columns_named(name));
+            let mut columns: Vec<_> = columns.map(|(table, at)| (table.index, at)).collect();
+            // The folder of a tenant is no person's, and protects none of her files in it.
+            if (columns.iter())
+                .all(|(table, _)| self.is_tenant_table[*table] && !self.has_own_files(*table))
+            {
+                continue;
+            }
+
+            let pattern = Pattern::new(&text.replace("{id}", &tenant));
+            let Ok(resolved) = pattern.and_then(|pattern| pattern.resolve(self)) else {
+                columns.retain(|(table, _)| self.has_own_files(*table));
+                self.remote_uploads.extend(columns);
+                continue;
+            };
+            for mut pattern in resolved {
+                pattern.is_upload = true;
+                pattern.only_protects = !self.has_own_files(pattern.table);
+                self.patterns.push(pattern);
+            }
+        }
+    }
+
+    /// Returns true if rows of a table can be a person's as a whole.
+    fn has_own_files(&self, table: usize) -> bool {
+        self.map.rules[table].as_ref().is_some_and(|rule| {
+            rule.treatment.is_some()
+                && rule.overwrite.is_empty()
+                && (!self.map.has_records(table) || rule.personal_without.is_some())
+        })
+    }
+
     /// Returns the existing files that some rows name.
     pub(super) fn files_of(&mut self, found: &Found, rows: &RowSet) -> Result<Files, PrivacyError> {
+        for &(table, column) in &self.remote_uploads {
+            let table = &self.schema.tables[table];
+            Self::read(&mut self.input, &found.graph, table, rows, |_, row| {
+                if row.value(column)?.is_some_and(|path| !path.text.is_empty()) {
+                    self.missed_uploads.insert(table.label(column));
+                }
+                Ok(())
+            })?;
+        }
+
         let (mut files, database) = (Files::new(), self.input.database.files());
-        for pattern in &self.patterns {
+        for pattern in self.patterns.iter().filter(|known| !known.only_protects) {
             let (table, mut targets) = (&self.schema.tables[pattern.table], Vec::new());
             Self::read(&mut self.input, &found.graph, table, rows, |_, row| {
                 targets.extend(pattern.targets(row, &mut self.tenants)?);
@@ -55,7 +104,9 @@ impl Search<'_> {
                     !database.contains(&file.path()) && refuse_home(&file.path()).is_ok()
                 });
                 missing += u64::from(named.is_empty() && !matches!(target, Target::Glob(_)));
-                for file in named {
+                for mut file in named {
+                    // Nobody has confirmed that users cannot write the column of an upload.
+                    file.is_exact &= !pattern.is_upload;
                     let known = files.entry(file.path()).or_insert(file.clone());
                     known.is_exact |= file.is_exact;
                 }

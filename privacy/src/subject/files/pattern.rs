@@ -13,6 +13,7 @@ use tables::schema::Table;
 use crate::{
     PrivacyError, Problem,
     input::Row,
+    path_field::Field,
     subject::{search::Search, tenants::Tenants},
 };
 
@@ -34,12 +35,16 @@ pub(in crate::subject) struct Pattern {
 pub(in crate::subject) struct TablePattern {
     pub(in crate::subject) pattern: Pattern,
     pub(in crate::subject) table: usize,
+    /// The pattern is among the `uploads` of a plan.
+    pub(in crate::subject) is_upload: bool,
+    /// The files are no person's, and stay even if her rows name them too.
+    pub(in crate::subject) only_protects: bool,
     pieces: Vec<Piece>,
 }
 
 enum Piece {
     Text(String),
-    Column(usize),
+    Column(usize, Field),
     /// The key of the row's tenant.
     Tenant,
 }
@@ -121,12 +126,18 @@ impl Pattern {
         let synonyms = search.tenants.synonyms();
         let column = names
             .iter()
-            .map(|(name, _)| *name)
+            .filter_map(|(field, _)| field.split('|').next())
             .rfind(|name| name.contains('.') && !synonyms.contains(*name));
         let column = column.ok_or_else(|| invalid("it names no column of the person's rows"))?;
         let resolve = |table: &Table| {
             let mut pieces = vec![Piece::Text(first.to_owned())];
-            for (name, after) in &names {
+            for (text, after) in &names {
+                let name = text.split('|').next().unwrap_or_default();
+                let field = if name == *text {
+                    Field::default()
+                } else {
+                    Field::parse(text).map_err(|what| invalid(&what))?.1
+                };
                 let own = match name.contains('.') {
                     true => search
                         .schema
@@ -137,8 +148,8 @@ impl Pattern {
                     false => table.column(name).ok(),
                 };
                 pieces.push(match own {
-                    Some(column) => Piece::Column(column),
-                    None if synonyms.contains(*name) => Piece::Tenant,
+                    Some(column) => Piece::Column(column, field),
+                    None if synonyms.contains(name) => Piece::Tenant,
                     None => {
                         return Err(invalid(&format!(
                             "{name} is neither the tenant nor a column of {}",
@@ -151,6 +162,8 @@ impl Pattern {
             Ok(TablePattern {
                 pattern: self.clone(),
                 table: table.index,
+                is_upload: false,
+                only_protects: false,
                 pieces,
             })
         };
@@ -167,47 +180,40 @@ impl Pattern {
 impl TablePattern {
     pub(in crate::subject) fn columns(&self) -> Vec<usize> {
         let columns = self.pieces.iter().filter_map(|piece| match piece {
-            Piece::Column(column) => Some(*column),
+            Piece::Column(column, _) => Some(*column),
             _ => None,
         });
         columns.collect()
     }
 
-    /// Returns one target, or one for each tenant of the row. Returns none if a value is NULL or empty.
+    /// Returns a target for each tenant of the row, and for each path in its values. Returns none if a value is NULL or empty.
     pub(super) fn targets(
         &self,
         row: Row<'_>,
         tenants: &mut Tenants,
     ) -> Result<Vec<Target>, PrivacyError> {
-        let mut keys = vec![String::new()];
-        if self
-            .pieces
-            .iter()
-            .any(|piece| matches!(piece, Piece::Tenant))
-        {
-            let own = tenants.of((self.table, row.number))?.into_iter();
-            keys = own
-                .map(|tenant| tenants.name(tenant).value().to_owned())
+        let mut paths = vec![Vec::new()];
+        for piece in &self.pieces {
+            let texts = match piece {
+                Piece::Text(text) => vec![text.clone()],
+                Piece::Tenant => {
+                    let own = tenants.of((self.table, row.number))?.into_iter();
+                    own.map(|tenant| tenants.name(tenant).value().to_owned())
+                        .collect()
+                }
+                Piece::Column(column, field) => {
+                    (row.value(*column)?).map_or_else(Vec::new, |value| field.paths(&value.text))
+                }
+            };
+
+            let is_value = !matches!(piece, Piece::Text(_));
+            let longer =
+                |start: &Vec<_>, text: &String| [start, &[(text.clone(), is_value)][..]].concat();
+            paths = (paths.iter())
+                .flat_map(|start| texts.iter().map(|text| longer(start, text)))
                 .collect();
         }
-        let mut targets = Vec::new();
-        for key in keys {
-            let mut parts = Vec::new();
-            for piece in &self.pieces {
-                parts.push(match piece {
-                    Piece::Text(text) => (text.clone(), false),
-                    Piece::Tenant => (key.clone(), true),
-                    Piece::Column(column) => {
-                        match row.value(*column)?.filter(|value| !value.text.is_empty()) {
-                            Some(value) => (value.text.into_owned(), true),
-                            None => return Ok(Vec::new()),
-                        }
-                    }
-                });
-            }
-            targets.push(self.target(&parts));
-        }
-        Ok(targets)
+        Ok(paths.iter().map(|parts| self.target(parts)).collect())
     }
 
     /// Joins texts, each with true if it is a value.

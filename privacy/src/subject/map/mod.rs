@@ -1,6 +1,7 @@
 //! The part of a map that describes personal data, and its meaning for one schema.
 
 pub(super) mod kept;
+mod of_plan;
 mod print;
 mod propose;
 mod stored;
@@ -19,7 +20,7 @@ pub(super) use crate::map::Treatment;
 use crate::{
     PrivacyError, Problem,
     input::{Input, Row},
-    map::{Map, Reference, ReferenceKind, ResolvedMap, Role},
+    map::{Map, OwnerLine, Reference, ReferenceKind, ResolvedMap, Role, has_values},
     model::Model,
     spelling::{DateStyle, WrittenDate},
 };
@@ -97,6 +98,8 @@ pub(super) struct TableRule {
     pub(super) about: Vec<usize>,
     /// Column that is NULL in the rows that belong to the person in `about`.
     pub(super) personal_without: Option<usize>,
+    /// Values of the rows that are tenants, in a table whose other rows are persons.
+    tenants_when: Vec<(usize, String)>,
     pub(super) is_shared: bool,
     /// The identifiers are those of the person whose row it is.
     pub(super) names_owner: bool,
@@ -115,6 +118,15 @@ pub(super) struct TableRule {
 }
 
 impl TableRule {
+    /// Returns true for a tenant in a table of persons. It is nobody, even with the address of a person.
+    pub(super) fn is_tenant(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
+        Ok(self.has_tenants() && has_values(row, &self.tenants_when)?)
+    }
+
+    pub(super) fn has_tenants(&self) -> bool {
+        !self.tenants_when.is_empty()
+    }
+
     /// Returns the columns through which a row without a tenant belongs to a person.
     pub(super) fn leading_to_person(&self) -> &Vec<usize> {
         if self.personal_without.is_some() {
@@ -144,13 +156,20 @@ impl SubjectMap {
         let mut links = all_references(map, schema)?;
         let mut rules: Vec<Option<TableRule>> = schema.tables.iter().map(|_| None).collect();
         let referring = referring_columns(&links);
+        let lines = map.owner_lines(schema);
         for (name, declared) in &map.personal {
             for table in schema.named(name) {
                 let rule = declared.resolve(table, &referring).map_err(|problem| {
                     let problem = problem.at(format_args!("[personal.{name}]"));
                     map.places.locate("personal", name, problem)
                 });
-                rules[table.index] = Some(rule?);
+                let when =
+                    lines[table.index].map_or(&declared.tenants_when, |(_, line)| &line.when);
+                rules[table.index] = Some(TableRule {
+                    // An older schema can lack the column.
+                    tenants_when: OwnerLine::condition(when, table).unwrap_or_default(),
+                    ..rule?
+                });
             }
         }
         let ends = |reference: &Reference| -> Vec<usize> {
@@ -236,6 +255,7 @@ impl PersonalTable {
                 .as_ref()
                 .map(|name| table.column(name))
                 .transpose()?,
+            tenants_when: Vec::new(),
             is_shared: self.shared,
             names_owner: self.names_owner,
             verified: (self.verified.iter().map(|name| table.column(name)).next()).transpose()?,

@@ -64,6 +64,9 @@ impl PersonalTable {
                 "shared: a row goes with the only person who refers to it".to_owned()
             }
             _ if self.shared => "shared: rows of persons refer to it".to_owned(),
+            (Some(via), columns) if self.names_owner => {
+                format!("rows of persons, via {via}, who are identified by {columns}")
+            }
             (Some(via), _) => format!("rows of persons, via {via}"),
             _ if !self.has_persons() => {
                 format!("rows that persons worked on, by {}", self.about.join(", "))

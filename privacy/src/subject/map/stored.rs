@@ -46,6 +46,8 @@ pub struct StoredMap {
     /// `env:NAME`, if the user has named the database so for this command.
     pub given: Option<String>,
     pub map: Map,
+    /// Map that [`StoredMap::follow`] has added to `map`, but not to `text`.
+    pub(in crate::subject) plan: Option<Map>,
     pub(in crate::subject) text: String,
     pub(in crate::subject) engines: &'static dyn Engines,
 }
@@ -71,6 +73,8 @@ pub struct MapUpdate {
     pub doubts: Vec<String>,
     /// Column that names the tenants, if the map did not have it before.
     pub tenant: Option<String>,
+    /// No column of the map names a person, so a request must name a row.
+    pub lacks_identifiers: bool,
 }
 
 /// State of one map, compared with the live schema.
@@ -160,12 +164,14 @@ impl StoredMap {
         Ok(Self::all(home, engines)?.into_iter().find(is_same))
     }
 
-    /// Creates the map of a database, or adds rules for its unclassified tables. Keeps all other lines of the file.
+    /// Creates the map of a database, or adds rules for its unclassified tables. Keeps all other lines of the file, but
+    /// for the rules that the map of the `plan` has outdated.
     pub fn update(
         home: &Home,
         engines: &'static dyn Engines,
         url: &str,
         decisions: &Decisions,
+        plan: Option<&Map>,
     ) -> Result<MapUpdate, PrivacyError> {
         let location = engines.locate(url)?;
         let mut input = Input::new(engines.open(url)?, &Progress::default());
@@ -185,8 +191,15 @@ impl StoredMap {
                 )?
             }
         };
+        if let Some(plan) = plan {
+            stored.follow(plan);
+        }
         stored.map.check_personal(&schema)?;
         stored.remember_variable(url)?;
+        for name in stored.outdated_rules(&schema)? {
+            stored.edit(|document| document["personal"][&name] = Item::None)?;
+        }
+
         let (named, mut added) = stored.decide(&schema, decisions)?;
         let model = Model::read(&mut input, &schema, &stored.map)?;
         let proposal = propose(&stored.map, &schema, &model, &named, Records::OfTenants)?;
@@ -199,14 +212,14 @@ impl StoredMap {
             extend_list(document, "not-personal", &proposal.not_personal);
             add_references(document, &proposal.references);
         })?;
-        let mut text = stored.text;
+        let mut text = stored.text.clone();
         for (name, rule) in &proposal.personal {
             text += &rule.to_toml(name);
             added.push((name.clone(), rule.summary()));
         }
         let others = proposal.not_personal.into_iter().chain(proposal.framework);
         added.extend(others.map(|name| (name, NOT_PERSONAL.to_owned())));
-        let stored = Self::parse(text, stored.path, engines)?;
+        stored.replace(text)?;
         stored.resolve(&schema)?;
         lock.write(&stored.path, stored.text.as_bytes())?;
         let left = unclassified(&stored.map, &schema);
@@ -221,10 +234,17 @@ impl StoredMap {
                 .map(|open| format!("{}: {}", label(open), open.reason))
                 .collect(),
             tenant: tenant.map(|tenant| tenant.value),
+            lacks_identifiers: stored.lacks_identifiers(),
             unclassified: left,
             path: stored.path,
             added,
         })
+    }
+
+    /// Returns true if the map has persons, but no column that names one.
+    pub(in crate::subject) fn lacks_identifiers(&self) -> bool {
+        let mut rules = self.map.personal.values();
+        rules.len() > 0 && rules.all(|rule| rule.identifiers.is_empty())
     }
 
     /// Opens the database for reading.
@@ -257,7 +277,7 @@ impl StoredMap {
                 start,
                 &format!("variable = {}\n", toml_edit::Value::from(name)),
             );
-            *self = Self::parse(text, self.path.clone(), self.engines)?;
+            self.replace(text)?;
         }
         Ok(())
     }
@@ -288,6 +308,7 @@ impl StoredMap {
             database,
             given: None,
             map,
+            plan: None,
             text,
             engines,
         })
@@ -386,7 +407,15 @@ impl StoredMap {
     fn edit(&mut self, change: impl FnOnce(&mut DocumentMut)) -> Result<(), PrivacyError> {
         let mut document: DocumentMut = self.text.parse().expect("the text was parsed as a map");
         change(&mut document);
-        *self = Self::parse(document.to_string(), self.path.clone(), self.engines)?;
+        self.replace(document.to_string())
+    }
+
+    fn replace(&mut self, text: String) -> Result<(), PrivacyError> {
+        let plan = self.plan.take();
+        *self = Self::parse(text, self.path.clone(), self.engines)?;
+        if let Some(plan) = plan {
+            self.follow(&plan);
+        }
         Ok(())
     }
 }

@@ -3,9 +3,10 @@ use rusqlite::Connection;
 use snapshot::home::{Home, InitOptions};
 
 use super::{Decisions, StoredMap, classification};
+use crate::{map::Map, tests::assert_parts};
 
 /// Returns a line for each table that the proposal for a schema classifies or leaves out.
-fn proposal(schema: &str) -> String {
+fn proposal(schema: &str, plan: Option<&Map>) -> String {
     let directory = tempfile::tempdir().unwrap();
     let home = Home::init(&directory.path().join("home"), &InitOptions::default()).unwrap();
     let file = directory.path().join("app.sqlite");
@@ -18,6 +19,7 @@ fn proposal(schema: &str) -> String {
         &AllEngines,
         &format!("sqlite:{}", file.display()),
         &Decisions::default(),
+        plan,
     )
     .unwrap();
     let added = update
@@ -76,6 +78,10 @@ fn proposes_no_link_that_would_erase_the_rows_of_others() {
             "patients (email TEXT, emergency_email TEXT, manager_email TEXT, contact_email TEXT, work_email TEXT)",
             "patients: persons, identified by email, work_email\n",
         ),
+        (
+            "email_addresses (user_id NOT NULL REFERENCES users, address TEXT)",
+            "email_addresses: rows of persons, via user_id, who are identified by address",
+        ),
         ("alerts (manager_email TEXT)", "alerts: ?"),
         ("tasks (assignee_id REFERENCES users)", "tasks: ?"),
         ("flags (user_id, user_type)", "flags: ?"),
@@ -85,9 +91,31 @@ fn proposes_no_link_that_would_erase_the_rows_of_others() {
         ),
     ] {
         let create = if table.is_empty() { "" } else { "CREATE TABLE" };
-        let proposed = proposal(&format!("{users} {create} {table}"));
+        let proposed = proposal(&format!("{users} {create} {table}"), None);
         assert!(proposed.contains(expected), "{proposed}");
     }
+}
+
+#[test]
+fn links_of_a_plan_lead_to_the_persons_among_tenants() {
+    let schema = "CREATE TABLE user (id INTEGER PRIMARY KEY, email TEXT, type INT);
+        CREATE TABLE org_user (id INTEGER PRIMARY KEY, uid INT, org_id INT, UNIQUE (uid, org_id));
+        CREATE TABLE email_address (id INTEGER PRIMARY KEY, uid INT NOT NULL, email TEXT)";
+    let plan = r#"tenant = "user.id"
+        [owners]
+        user = { column = "id", when = { type = 1 } }
+        org_user = { column = "org_id" }
+        email_address = "person"
+        [links]
+        "org_user.uid" = "user.id"
+        "email_address.uid" = "user.id""#;
+    let plan = Map::parse(plan, "map.toml".as_ref()).unwrap();
+    let expected = [
+        "user: persons",
+        "org_user: rows of persons, via uid",
+        "email_address: rows of persons, via uid",
+    ];
+    assert_parts(&proposal(schema, Some(&plan)), &expected, &[]);
 }
 
 #[test]
@@ -105,6 +133,7 @@ fn classification_compares_each_map_with_the_live_schema() {
         &AllEngines,
         &format!("sqlite:{}", file.display()),
         &Decisions::default(),
+        None,
     )
     .unwrap();
     database

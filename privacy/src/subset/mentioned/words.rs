@@ -12,8 +12,8 @@ const DISTINCT_LEN_MIN: usize = 4;
 /// Words in the texts and comments of a schema, and in the names that its tables do not use.
 #[derive(Default)]
 pub(super) struct Words {
-    /// Statement and words of each text.
-    texts: Vec<(usize, Vec<String>)>,
+    /// Title of the piece, and words, of each text.
+    texts: Vec<(String, Vec<String>)>,
     /// Positions in `texts`, by word.
     places: HashMap<String, Vec<usize>>,
 }
@@ -29,22 +29,14 @@ impl Words {
             .filter(|content| !content.is_free_text);
         let names = HashSet::<_>::from_iter(names.map(|content| content.text));
         let ordinary = HashSet::<_>::from_iter(names.iter().flat_map(|name| parts(name)));
-        // A copy loses the bounds that can have keys.
-        let partitioned = BTreeSet::from_iter(schema.partitions.keys().cloned());
+
         let mut all = Self::default();
-        for (at, statement) in schema
-            .statements()
-            .iter()
-            .enumerate()
-            .filter(|(_, statement)| !statement.is_of_export(schema.syntax))
-        {
-            for content in statement
-                .contents_without_partitions(&partitioned)
-                .filter(|content| !names.contains(content.text))
-            {
+        let statements = schema.statements().iter();
+        for piece in statements.flat_map(|statement| schema.pieces(statement)) {
+            for content in piece.contents() {
                 let is_keyword = !content.is_free_text
                     && content.text.bytes().all(|byte| byte.is_ascii_uppercase());
-                if is_keyword {
+                if is_keyword || names.contains(content.text) {
                     continue;
                 }
                 let words = parts(content.text);
@@ -57,7 +49,7 @@ impl Words {
                         .or_default()
                         .push(all.texts.len());
                 }
-                all.texts.push((at, words));
+                all.texts.push((piece.title(), words));
             }
         }
         all
@@ -67,7 +59,7 @@ impl Words {
         self.places.is_empty()
     }
 
-    pub(super) fn statements_with(&self, key: &str) -> Vec<usize> {
+    pub(super) fn pieces_with(&self, key: &str) -> Vec<&String> {
         if key.len() < DISTINCT_LEN_MIN || key.parse::<i64>().is_ok() {
             return Vec::new();
         }
@@ -86,7 +78,7 @@ impl Words {
             found.extend(
                 texts
                     .filter(|(_, words)| words.windows(wanted.len()).any(|run| run == wanted))
-                    .map(|(statement, _)| statement),
+                    .map(|(title, _)| title),
             );
         }
         found

@@ -83,10 +83,9 @@ impl Subset {
     /// Gives only the listed columns of a member of several tenants, and none of the rows that only she owns.
     fn reduce_persons(&mut self, graph: &mut Graph) -> Result<(), PrivacyError> {
         let owners = &self.owners;
-        let tables =
-            (0..graph.rows.len()).filter(|&at| self.scope.owner(at) == Some(Owner::Person));
-        let rows = tables.flat_map(|at| graph.rows[at].clone());
-        let persons: RowSet = rows
+        let persons: RowSet = owners
+            .persons
+            .iter()
             .filter(|&row| owners.joint.contains(row) || owners.common.contains(row))
             .collect();
         if persons.first_from(0).is_none() {
@@ -229,6 +228,7 @@ impl Subset {
         let mut unlinked = BTreeMap::<(usize, usize), RowSet>::new();
         let mut unexpected = BTreeMap::<usize, u64>::new();
         let mut dangling = RowSet::default();
+        let mut can_unlink = true;
         for row in self.selected.iter() {
             graph.to_parents.neighbours(row, |parent| {
                 if self.selected.contains(parent.row) {
@@ -247,7 +247,10 @@ impl Subset {
                         *unexpected.entry(parent.reference).or_default() +=
                             u64::from(crosses && link.foreign.is_none());
                     }
-                    Action::Refuse | Action::Omit => refused.add(row, parent),
+                    Action::Refuse | Action::Omit => {
+                        can_unlink &= self.nullable[parent.reference].is_some();
+                        refused.add(row, parent);
+                    }
                     _ if parent.row == ABSENT => dangling.insert(parent.reference as u64),
                     _ => {}
                 }
@@ -258,7 +261,7 @@ impl Subset {
             return Err(PrivacyError::ForeignRows {
                 count: refused.count,
                 examples,
-                can_unlink: false,
+                can_unlink,
             });
         }
         for (index, count) in unexpected {
@@ -294,9 +297,12 @@ impl Subset {
             return Action::Keep;
         }
         let target = link.parents[0].table;
-        let has_persons = self.scope.owner(target) == Some(Owner::Person);
+        let is_person = owners.persons.contains(parent.row);
+        // The listed columns are those of persons, and not of the tenants in the same table.
+        let is_lent =
+            self.scope.lists_columns(target) && (is_person || !self.scope.mixes_persons(target));
         let is_own = owners.own.contains(row) && detail == Detail::All;
-        let is_foreign = owners.foreign.contains(parent.row) && !has_persons;
+        let is_foreign = owners.foreign.contains(parent.row) && !is_person;
         let crosses = is_foreign || owners.omitted.contains(parent.row);
         let can_bring = exists && !(request.is_moving && crosses);
         let can_unlink = link.path.is_none() && self.nullable[parent.reference].is_some();
@@ -317,8 +323,14 @@ impl Subset {
         let option = match request.foreign_rows {
             ForeignRows::Include => Some(Foreign::Include),
             ForeignRows::Refuse if is_foreign => Some(Foreign::Refuse),
-            _ => None,
+            ForeignRows::Unlink if is_foreign => Some(Foreign::Unlink),
+            _ => self.scope.foreign.filter(|_| is_foreign),
         };
+        // A list that is for everybody keeps the labels that it needs.
+        let may_borrow = is_own
+            || detail == Detail::Listed
+            || (self.is_shared(link.child.table)
+                && self.scope.owner(target) == Some(Owner::Operator));
         match link.foreign.or(option) {
             Some(Foreign::Include) if can_bring && is_foreign && detail == Detail::All => {
                 Action::Bring(Detail::All)
@@ -328,10 +340,7 @@ impl Subset {
             Some(Foreign::Keep) if can_keep => Action::Keep,
             Some(Foreign::Omit) if can_omit => Action::Omit,
             Some(Foreign::Refuse) if is_own => Action::Refuse,
-            _ if can_bring
-                && self.scope.lists_columns(target)
-                && (is_own || detail == Detail::Listed) =>
-            {
+            _ if can_bring && is_lent && may_borrow && !(is_foreign && option.is_some()) => {
                 Action::Bring(Detail::Listed)
             }
             _ if can_keep && !(is_foreign && can_unlink) => Action::Keep,

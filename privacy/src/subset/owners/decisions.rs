@@ -1,6 +1,9 @@
 //! Finds what a map leaves undecided, as after a migration, and keeps it out of the selection.
 
-use std::collections::{BTreeSet, HashSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeSet, HashSet},
+};
 
 use protocol::manifest::{SourceWarning, WarningKind};
 use tables::{
@@ -17,6 +20,7 @@ use crate::{
         Request, Scope, nullable_columns,
         paths::{self, Path},
         scope::exclude,
+        waiting::Waiting,
     },
 };
 
@@ -26,8 +30,7 @@ const TYPES_MAX: usize = 20;
 /// Number of rows among which a tenant column has the key of a tenant.
 const SAMPLE_LEN: u64 = 100;
 
-const DRAFT_HINT: &str =
-    "decide in the map; `souverain export SOURCE --draft --map FILE` prints it with a proposal";
+pub(crate) const DRAFT_HINT: &str = "decide in the map; `souverain plan accept PLAN` proposes how, and so does `souverain export SOURCE --draft --map FILE`";
 
 /// Table, or some types of its rows, that waits for a decision.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -55,6 +58,27 @@ impl Undecided {
 }
 
 impl Scope {
+    /// Returns the map with the waiting tables as the operator's, so that tenants get at most the keys that their rows need.
+    pub(in crate::subset) fn hold_back<'m>(
+        &mut self,
+        schema: &Schema,
+        declared: &'m Map,
+        map: &mut ResolvedMap,
+        waiting: &Waiting,
+    ) -> Cow<'m, Map> {
+        let mut declared = Cow::Borrowed(declared);
+        for (&at, doubt) in &waiting.tables {
+            let table = &schema.tables[at];
+            let lines = declared.to_mut().owners.get_or_insert_default();
+            lines.retain(|name, _| schema.named(name).iter().all(|own| own.index != at));
+            lines.insert(table.name().to_owned(), Owner::Operator.into());
+            map.roles[at] = Role::Ordinary;
+            self.undecided
+                .push(Undecided::table(at, doubt.problem(table)));
+        }
+        declared
+    }
+
     /// Excludes the tables of which a tenant gets no rows. Fails if anything is undecided, unless the request allows that.
     pub(in crate::subset) fn decide(
         &mut self,
@@ -62,63 +86,46 @@ impl Scope {
         schema: &Schema,
         map: &mut ResolvedMap,
         request: &Request,
+        waiting: &Waiting,
     ) -> Result<(), PrivacyError> {
         let declared = &request.map;
-        let drift = declared.drift(schema);
-        self.cautions.extend(drift.note());
-        let suspects = Vec::from_iter(
-            drift
-                .suspect_tables
-                .iter()
-                .filter(|(at, _)| map.roles[**at] != Role::Excluded),
-        );
-        self.undecided.extend(
-            suspects
-                .iter()
-                .map(|&(&at, problem)| Undecided::table(at, problem.clone())),
-        );
-        exclude(map, suspects.iter().map(|(at, _)| **at));
-        if self.rules.is_some() {
-            if !request.skips_unlinked_tables {
-                self.find_new_types(input, schema, map, declared)?;
-                self.find_cycles(schema, map);
-                self.find_wrong_columns(input, schema, map)?;
-            }
-            self.exclude_unneeded(schema, map);
-        } else if declared.is_lenient && !request.skips_unlinked_tables {
-            let paths = paths::trace(map, self);
-            let lost = schema
-                .tables
-                .iter()
-                .filter(|table| paths[table.index].is_none());
-            self.undecided.extend(
-                lost.map(|table| Undecided::table(table.index, Undecided::no_owner(table))),
-            );
-            exclude(map, self.undecided.iter().map(|one| one.table));
+        self.cautions.extend(declared.drift(schema).note());
+        if !request.skips_unlinked_tables {
+            self.find_new_types(input, schema, map, declared)?;
+            self.find_cycles(schema, map);
+            self.find_wrong_columns(input, schema, map)?;
         }
-        self.choose_withheld(schema, map, request, drift)?;
+
+        // A link in a waiting column brings in no parent.
+        map.references.retain(|one| {
+            let waits = |&column: &usize| waiting.columns.contains_key(&(one.child.table, column));
+            one.is_owned || !one.child.columns.iter().any(waits)
+        });
+        self.exclude_unneeded(schema, map);
+        self.choose_withheld(schema, map, request, waiting)?;
+
         if request.skips_unlinked_tables {
             self.unlinked
                 .extend(self.undecided.iter().map(|one| one.table));
         } else if !declared.is_lenient {
-            PrivacyError::check(
-                self.undecided
-                    .iter()
-                    .map(|one| one.problem.clone())
-                    .collect(),
-            )?;
+            PrivacyError::check(self.open_decisions())?;
         }
         Ok(())
     }
 
+    pub(crate) fn open_decisions(&self) -> Vec<Problem> {
+        let of_tables = self.undecided.iter().map(|one| &one.problem);
+        let mut all: Vec<Problem> = of_tables.chain(&self.open).cloned().collect();
+        // The partitions of a table have the same.
+        let mut texts = HashSet::new();
+        all.retain(|one| texts.insert(one.what.clone()));
+        all
+    }
+
     pub(crate) fn undecided_warnings(&self) -> Vec<SourceWarning> {
-        let text = |one: &Undecided| {
-            format!(
-                "{}, so tenants do not get its data; {}",
-                one.problem.what, one.problem.hint
-            )
-        };
-        let texts = BTreeSet::from_iter(self.undecided.iter().map(text));
+        let text =
+            |one: &Problem| format!("{}, so tenants do not get its data; {}", one.what, one.hint);
+        let texts = BTreeSet::from_iter(self.open_decisions().iter().map(text));
         texts
             .into_iter()
             .map(|text| WarningKind::Undecided.with(text))
@@ -160,7 +167,7 @@ impl Scope {
         for reference in map
             .references
             .iter()
-            .filter(|one| one.kind == ReferenceKind::TenantColumn)
+            .filter(|one| one.kind == ReferenceKind::TenantColumn && one.path.is_none())
         {
             let table = &schema.tables[reference.child.table];
             let column = reference.child.columns[0];

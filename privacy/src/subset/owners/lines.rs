@@ -2,12 +2,16 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use tables::schema::{Schema, Table};
+use tables::{
+    schema::{Schema, Table},
+    values::TypeKind,
+};
 
 use super::{TableRule, decisions::Undecided};
 use crate::{
     PrivacyError, Problem,
-    map::{LinkLine, Map, Owner, OwnerLine, Reference, ReferenceKind, ResolvedMap, Role},
+    json::JsonPath,
+    map::{Key, LinkLine, Map, Owner, OwnerLine, Reference, ReferenceKind, ResolvedMap, Role},
     model::{Model, TableKind, names::short_name, purposes},
     subset::{Scope, columns::ColumnId, paths, scope::shareable},
 };
@@ -22,6 +26,8 @@ struct Translation<'a> {
     key: Option<ColumnId>,
     /// Another column of that table, such as a slug, by which the command names the tenant.
     alias: Option<String>,
+    /// Values of the tenants in that table, if its other rows are persons.
+    tenant_values: Vec<(usize, String)>,
 }
 
 impl Scope {
@@ -59,13 +65,7 @@ impl Scope {
                 (_, Some((_, line))) => Some(line.clone()),
                 _ if self.is_own(at) => Some(Owner::Tenant.into()),
                 _ if own.contains(short_name(table)) => Some(Owner::Operator.into()),
-                _ if !drift.hidden_tables.is_empty()
-                    || declared
-                        .delivered_columns(table)
-                        .is_some_and(BTreeSet::is_empty) =>
-                {
-                    None
-                }
+                _ if !drift.hidden_tables.is_empty() => None,
                 _ => {
                     let line = if shareable[at] {
                         Some(Owner::Everybody.into())
@@ -108,6 +108,23 @@ impl Scope {
     }
 }
 
+/// Returns a column by its name. For a generated one, returns the column and the place from which it has its value.
+fn stored_column(
+    schema: &Schema,
+    table: &Table,
+    name: &str,
+) -> Result<(usize, Option<JsonPath>), Problem> {
+    if schema.generated(table).all(|column| column.name != name) {
+        return Ok((table.column(name)?, None));
+    }
+    Reference::source_of_generated(schema, table, name).ok_or_else(|| {
+        Problem::new(
+            format!("cannot follow the generated column {}.{name}: it is not just a member of JSON", table.name()),
+            "name the column from which it is computed, with a line under [links] or a [[reference]]",
+        )
+    })
+}
+
 impl<'a> Translation<'a> {
     fn new(
         schema: &'a Schema,
@@ -128,9 +145,14 @@ impl<'a> Translation<'a> {
                 .find_map(|&column| links.get(&(child.table, column))?.foreign);
             reference.is_owned = false;
             reference.is_joint = false;
+            reference.is_lenient = declared.is_lenient;
         }
         let named = declared.tenant.as_ref().filter(|key| key.contains('.'));
         let key = named.map(|key| schema.find_column(key)).transpose()?;
+        let tenant_values = key.as_ref().and_then(|found| {
+            let line = declared.owner_of(schema, found[0].0)?;
+            Some(OwnerLine::condition(&line.when, found[0].0))
+        });
         Ok(Self {
             schema,
             by_child: map.by_child(),
@@ -138,6 +160,7 @@ impl<'a> Translation<'a> {
             links,
             key: key.map(|found| (found[0].0.index, found[0].1)),
             alias: None,
+            tenant_values: tenant_values.transpose()?.unwrap_or_default(),
         })
     }
 
@@ -192,36 +215,67 @@ impl<'a> Translation<'a> {
         table: &Table,
         line: &OwnerLine,
     ) -> Result<(TableRule, Option<usize>), Problem> {
-        let mut column = line
-            .column
-            .as_ref()
-            .map(|name| table.column(name))
-            .transpose()?;
-        let mut via = line
-            .via
-            .iter()
-            .map(|name| table.column(name))
-            .collect::<Result<Vec<_>, _>>()?;
+        let mut via = Vec::new();
         let mut owning = Vec::new();
-        for &column in &via {
-            owning.extend(self.starting_at(table, column)?);
+        for name in &line.via {
+            let (column, path) = stored_column(self.schema, table, name)?;
+            let mut found = self.starting_at(table, column)?;
+            found.retain(|&index| path.is_none() || self.map.references[index].path == path);
+            owning.extend(found);
+            via.push(column);
         }
-        via.extend(column);
-        if let Some(own) = column {
-            self.check_column(table, own)?;
-            match &self.alias {
-                Some(alias) if self.is_of_tenants(table) => column = Some(table.column(alias)?),
-                Some(_) => {
-                    owning.extend(self.starting_at(table, own)?);
-                    column = None;
-                }
-                None => {}
+
+        let when = OwnerLine::condition(&line.when, table)?;
+        if !when.is_empty() && !self.is_of_tenants(table) {
+            return Err(Problem::new(
+                format!(
+                    "the line of {} has `when`, but `tenant` names another table",
+                    table.name()
+                ),
+                "for rows with several kinds of owners, write `via` with a polymorphic link",
+            ));
+        }
+        via.extend(when.iter().map(|(column, _)| column));
+
+        let mut parts = Vec::new();
+        for name in &line.part_of {
+            parts.extend(self.reversed(table, name, line.joint)?);
+        }
+        for name in &line.members {
+            for mut part in self.reversed(table, name, true)? {
+                let memberships = &self.schema.tables[part.parents[0].table];
+                part.parent_when
+                    .extend(OwnerLine::condition(&line.members_when, memberships)?);
+                parts.push(part);
             }
         }
-        let mut parts = Vec::new();
-        for name in line.part_of.iter().chain(&line.members) {
-            parts.extend(self.reversed(table, name, line.joint || line.owner == Owner::Person)?);
+
+        let mut column = None;
+        let mut no_tenant = line.no_tenant.clone();
+        if let Some(name) = &line.column {
+            let (own, path) = self.find_tenants(table, name, line)?;
+            via.push(own);
+            if path.is_some() {
+                let is_array = table.columns[own].domain.is_array();
+                no_tenant.get_or_insert(if is_array { "{}" } else { "[]" }.to_owned());
+                // Each tenant in the list gets the row, and the persons in it do not count.
+                let parent_when = self.tenant_values.clone();
+                let reference = self.reference_to_tenants(table, own, path);
+                reference.parent_when = parent_when;
+                reference.is_owned = true;
+                reference.is_joint = true;
+            } else {
+                match &self.alias {
+                    Some(alias) if self.is_of_tenants(table) => column = Some(table.column(alias)?),
+                    Some(_) => owning.extend(self.starting_at(table, own)?),
+                    None => column = Some(own),
+                }
+                if !self.tenant_values.is_empty() && !self.is_of_tenants(table) {
+                    self.reference_to_tenants(table, own, None).may_name_person = true;
+                }
+            }
         }
+
         for index in owning {
             self.map.references[index].is_owned = true;
             self.map.references[index].is_joint = line.joint;
@@ -243,12 +297,80 @@ impl<'a> Translation<'a> {
                 .as_ref()
                 .map(listed)
                 .or((!line.members.is_empty()).then(Vec::new)),
-            no_tenant: via.last().copied().zip(line.no_tenant.clone()),
+            no_tenant: via.last().copied().zip(no_tenant),
             owner_columns: via,
+            when,
             is_part: !parts.is_empty(),
+            is_purged: line.purged,
         };
         self.map.references.extend(parts);
         Ok((rule, column))
+    }
+
+    /// Returns the `column` of a line, with the place of the tenants in it unless it is a single value.
+    fn find_tenants(
+        &self,
+        table: &Table,
+        name: &str,
+        line: &OwnerLine,
+    ) -> Result<(usize, Option<JsonPath>), Problem> {
+        let (column, generated) = stored_column(self.schema, table, name)?;
+        let domain = &table.columns[column].domain;
+        let is_compound = domain.is_array() || domain.kind == TypeKind::Json;
+        let written = line.path.as_deref().map(str::parse).transpose()?;
+        let path = generated
+            .or(written)
+            .or(is_compound.then(JsonPath::default));
+        if path.is_none() {
+            self.check_column(table, column)?;
+        } else if self.key.is_none()
+            || self.is_of_tenants(table)
+            || !line.via.is_empty()
+            || !line.part_of.is_empty()
+        {
+            return Err(Problem::new(
+                format!(
+                    "cannot take the tenants from the array or JSON in {}",
+                    table.label(column)
+                ),
+                "this needs another table of tenants, as in `tenant = \"tenants.id\"`, and a line without `via` and `part-of`",
+            ));
+        }
+        Ok((column, path))
+    }
+
+    /// Returns the reference from a `column` to the tenants. Adds it if the map lacks it, as for a pattern of tables.
+    fn reference_to_tenants(
+        &mut self,
+        table: &Table,
+        column: usize,
+        path: Option<JsonPath>,
+    ) -> &mut Reference {
+        let (tenants, key) = self.key.expect("the caller has found the table of tenants");
+        let end = |table: &Table, column| Key {
+            table: table.index,
+            columns: vec![column],
+        };
+        let partitions = self.schema.named(self.schema.tables[tenants].name());
+        let parents: Vec<Key> = partitions.into_iter().map(|one| end(one, key)).collect();
+        let child = end(table, column);
+
+        let references = &mut self.map.references;
+        let known = self.by_child[table.index].iter().copied().find(|&index| {
+            let one = &references[index];
+            one.child == child && one.parents == parents && one.path == path && one.when.is_empty()
+        });
+        let index = known.unwrap_or_else(|| {
+            references.push(Reference {
+                path,
+                kind: ReferenceKind::TenantColumn,
+                is_owned: false,
+                is_lenient: true,
+                ..Reference::new(child, parents)
+            });
+            references.len() - 1
+        });
+        &mut references[index]
     }
 
     /// Fails if a `column` holds the keys of another table, whose numbers would select the rows of others.

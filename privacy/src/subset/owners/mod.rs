@@ -5,8 +5,11 @@
 
 mod closure;
 pub(crate) mod decisions;
+mod idle;
 mod lines;
+mod persons;
 mod tally;
+mod unfillable;
 pub(crate) mod unowned;
 
 pub(crate) use self::closure::Reduced;
@@ -22,10 +25,13 @@ pub(crate) struct TableRule {
     pub(crate) missing: Option<Missing>,
     /// Columns that a tenant gets of a row that it refers to, but does not own.
     pub(crate) listed: Option<Vec<usize>>,
-    /// Columns of `column` and `via`.
+    /// Columns of `column`, `when` and `via`.
     pub(crate) owner_columns: Vec<usize>,
+    /// Values of the tenants in a table whose other rows are persons.
+    pub(crate) when: Vec<(usize, String)>,
     /// Tenant column, with the value that means the same as NULL.
     pub(crate) no_tenant: Option<(usize, String)>,
     /// Rows belong to those that refer to them.
     pub(crate) is_part: bool,
+    pub(crate) is_purged: bool,
 }

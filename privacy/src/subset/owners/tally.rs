@@ -72,7 +72,6 @@ impl Scope {
             (Path::Whole, _) => "everybody",
             (_, Some(Owner::Person)) => "personal",
             (_, Some(Owner::Operator)) | (Path::Excluded | Path::Parent(_), Some(_)) => "operator",
-            (Path::Parent(_), None) if self.rules.is_none() => "no-tenant",
             _ => "unexplained",
         }
     }
@@ -84,8 +83,7 @@ impl Scope {
         table: &Table,
         path: Path,
     ) -> Result<u64, PrivacyError> {
-        if path == Path::Excluded && self.rules.is_some() && self.reasons.contains_key(&table.index)
-        {
+        if path == Path::Excluded && self.reasons.contains_key(&table.index) {
             input.rows(table, &[], |_| Ok(()))
         } else {
             Ok(0)
@@ -174,7 +172,7 @@ impl Subset {
     /// Returns the tables of tenants in which a row can belong to one of a person or of the operator, in any number of steps.
     fn below_others(&self) -> BTreeSet<usize> {
         let mut found = BTreeSet::new();
-        while self.scope.rules.is_some() {
+        loop {
             let known = found.len();
             for reference in self
                 .map
@@ -211,11 +209,7 @@ impl Subset {
             let name = table.name();
             let column = |column: usize| table.columns[column].name.as_str();
             let undecided = self.scope.undecided.iter().filter(|one| one.table == at);
-            let missing = self
-                .scope
-                .rules
-                .as_ref()
-                .and_then(|rules| rules[at].missing);
+            let missing = self.scope.rule(at).missing;
             if undecided.clone().next().is_some() {
                 add(
                     OmissionKind::Undecided,
@@ -223,11 +217,7 @@ impl Subset {
                     &mut undecided.flat_map(|one| &one.types).map(String::as_str),
                     0,
                 );
-            } else if (self.scope.rules.is_some() || !self.has_table(table))
-                && !self.has_owners(at)
-                && !self.is_shared(at)
-                && self.count(table) == 0
-            {
+            } else if !self.has_owners(at) && !self.is_shared(at) && self.count(table) == 0 {
                 add(OmissionKind::Tables, "", &mut [name].into_iter(), 0);
             } else if missing.is_some_and(|kind| kind != Missing::BuiltIn)
                 || self.scope.unexplained.contains(&at)

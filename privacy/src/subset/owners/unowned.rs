@@ -97,6 +97,10 @@ impl Unowned {
         Ok(())
     }
 
+    pub(crate) fn add_personal(&mut self, rows: &RowSet) {
+        self.0[Missing::Personal as usize].extend(rows.iter());
+    }
+
     /// Explains all rows outside `with_tenant` that the map can explain. Returns the number of the others in each table.
     pub(crate) fn explain(
         &mut self,
@@ -110,12 +114,12 @@ impl Unowned {
         };
         let mut left = RowSet::default();
         let mut may_be_built_in = RowSet::default();
-        for ((path, rows), rule) in tables.iter().zip(rules.iter()) {
+        for (at, ((path, rows), rule)) in tables.iter().zip(rules.iter()).enumerate() {
             let rows = rows
                 .clone()
                 .filter(|&row| path.has_owners() && !with_tenant.contains(row));
             left.extend(rows.clone());
-            if rule.owner == Some(Owner::Person) {
+            if scope.has_persons(at) {
                 self.0[Missing::Personal as usize].extend(rows);
             } else if rule.missing == Some(Missing::BuiltIn) {
                 may_be_built_in.extend(rows);

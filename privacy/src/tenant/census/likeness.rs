@@ -44,10 +44,14 @@ impl Census {
         if is_uuid(id) {
             return Some(Likeness::Proven);
         }
-        marks.map(|other| self.likeness_of(&row.mark, other)).max()
+        let is_slug = !id.contains(|one: char| one.is_ascii_digit());
+        marks
+            .map(|other| self.likeness_of(&row.mark, other, is_slug))
+            .max()
     }
 
-    fn likeness_of(&self, mark: &RowMark, other: &RowMark) -> Likeness {
+    /// An id that `is_slug` counts as a name that both rows have.
+    fn likeness_of(&self, mark: &RowMark, other: &RowMark, is_slug: bool) -> Likeness {
         let common = self.commonplaces();
         let agrees = !mark.contradicts(other);
         let shared_us = mark
@@ -61,7 +65,8 @@ impl Census {
         }
         let names = mark.names().compare(other.names(), &common.names);
         // A single name can be a default, such as `tenant-2`, so it does not outweigh another key or time.
-        let has_evidence = shared_us.is_some() || names.kept > usize::from(!agrees);
+        let kept = names.kept + usize::from(is_slug);
+        let has_evidence = shared_us.is_some() || kept > usize::from(!agrees);
         if has_evidence && mark.names().agree_with(other.names()) {
             return Likeness::Alike;
         }

@@ -77,6 +77,11 @@ impl RowMark {
         self.names.count_replaced(&earlier.names) > 1
     }
 
+    /// Returns true if the row has names, and no better sign of a new customer.
+    pub(super) fn has_only_names(&self) -> bool {
+        !(self.names.is_empty() || self.has_sure_key || self.has_time())
+    }
+
     pub(super) fn names(&self) -> &Names {
         &self.names
     }
@@ -111,7 +116,7 @@ impl RowMark {
 
     /// Lets a row with another name count as another row. A server that went back in time can have forgotten that the row was gone.
     pub fn insist_on_names(&mut self) {
-        self.needs_names = !self.names.is_empty() && !self.has_sure_key && !self.has_time();
+        self.needs_names = self.has_only_names();
     }
 
     /// Returns true if the row lacks a name on which `earlier` [insists](Self::insist_on_names).

@@ -4,6 +4,7 @@ mod creation;
 mod likeness;
 mod mark;
 mod names;
+pub(super) mod overlap;
 
 use std::{
     collections::{BTreeSet, HashMap},

@@ -105,13 +105,7 @@ impl Marks {
     ) -> Result<(), PrivacyError> {
         let known = self.ids.len();
         self.add_ids(ids)?;
-        let references = self.rules.settled.all_references();
-        let routes = Routes::new(
-            &self.schema,
-            &self.rules.settled,
-            &references,
-            &self.identities,
-        );
+        let routes = Routes::new(&self.schema, &self.rules.settled, &self.identities);
         let mut walk = Walk::new(&routes, &mut self.filter);
         for (tenant, id) in (0..).zip(&self.ids).skip(known) {
             walk.add_tenant(tenant, id);
@@ -187,13 +181,7 @@ impl Marks {
     fn build_filter(&mut self, progress: &Progress) -> Result<(), PrivacyError> {
         self.filter = Filter::new();
         self.broken = BrokenKeys::default();
-        let references = self.rules.settled.all_references();
-        let routes = Routes::new(
-            &self.schema,
-            &self.rules.settled,
-            &references,
-            &self.identities,
-        );
+        let routes = Routes::new(&self.schema, &self.rules.settled, &self.identities);
         let mut walk = Walk::new(&routes, &mut self.filter);
         walk.want_all();
         for (tenant, id) in (0..).zip(&self.ids) {

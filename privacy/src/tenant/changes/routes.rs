@@ -69,13 +69,13 @@ pub(super) fn is_routed(settled: &Settled, table: usize) -> bool {
 }
 
 impl<'a> Routes<'a> {
-    /// `references` are those of [`Settled::all_references`], and `identities` those of all tables.
+    /// `identities` are those of all tables.
     pub(super) fn new(
         schema: &'a Schema,
         settled: &'a Settled,
-        references: &'a [Reference],
         identities: &'a [Vec<usize>],
     ) -> Self {
+        let references = &settled.map.references;
         let reader = KeyReader::new(schema, references);
         let columns = settled.tenant_columns(schema);
         let owning = references.iter().filter(|one| one.is_owned);
@@ -83,7 +83,7 @@ impl<'a> Routes<'a> {
         let route = |table: &'a Table| {
             let at = table.index;
             let identity = identities[at].as_slice();
-            let rule = settled.scope.rules.as_ref().map(|rules| &rules[at]);
+            let rule = settled.scope.rule(at);
             let tenant = columns[at].map(|(position, domain)| {
                 let alike = columns
                     .iter()
@@ -98,8 +98,7 @@ impl<'a> Routes<'a> {
             let mut uses = reader.uses_of(table);
             uses.columns.extend(identity);
             uses.columns.extend(tenant.map(|column| column.position));
-            uses.columns
-                .extend(rule.iter().flat_map(|rule| &rule.owner_columns));
+            uses.columns.extend(&rule.owner_columns);
             let same_key = references.iter().position(|one| {
                 one.parents
                     .iter()
@@ -114,7 +113,7 @@ impl<'a> Routes<'a> {
                 is_shared: settled.paths[at] == Path::Whole,
                 has_members: settled.scope.owner(at) == Some(Owner::Person)
                     && !owning.contains(&at),
-                has_built_in: rule.is_some_and(|rule| rule.missing == Some(Missing::BuiltIn)),
+                has_built_in: rule.missing == Some(Missing::BuiltIn),
             }
         };
         let mut steps = Vec::from_iter(references.iter().map(|reference| {
@@ -133,8 +132,11 @@ impl<'a> Routes<'a> {
             let is_always_named = columns[at].is_some_and(|(column, _)| {
                 schema.tables[at].columns[column].domain.is_required
                     && settled.scope.no_tenant(at, column).is_none()
+                    && !settled.scope.mixes_persons(at)
             });
-            if (steps[index].owns && !is_always_named) || testifies(settled, reference, index) {
+            if (steps[index].owns && !is_always_named)
+                || settled.scope.guests.memberships.contains(&index)
+            {
                 steps[reader.targets[index]].downward.push(index);
             }
         }
@@ -153,15 +155,13 @@ impl<'a> Routes<'a> {
 
     /// Returns true if the children of a reference concern the tenants of their parents, whichever tenant they name.
     pub(super) fn testifies(&self, reference: usize) -> bool {
-        testifies(self.settled, &self.references[reference], reference)
+        self.settled.scope.guests.memberships.contains(&reference)
     }
 
     /// Returns true if a row of a table with built-in rows names no owner.
     pub(super) fn is_built_in(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
         let scope = &self.settled.scope;
-        let Some(rule) = scope.rules.as_ref().map(|rules| &rules[row.table.index]) else {
-            return Ok(false);
-        };
+        let rule = scope.rule(row.table.index);
         for &column in &rule.owner_columns {
             if scope.tenant_in(row, column)?.is_some() {
                 return Ok(false);
@@ -169,14 +169,4 @@ impl<'a> Routes<'a> {
         }
         Ok(!rule.is_part)
     }
-}
-
-fn testifies(settled: &Settled, reference: &Reference, index: usize) -> bool {
-    settled.scope.guests.memberships.contains(&index)
-        || (settled.owns(reference)
-            && settled
-                .scope
-                .columns
-                .unproven
-                .contains(&reference.child.table))
 }

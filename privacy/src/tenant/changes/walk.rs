@@ -304,7 +304,7 @@ impl<'a> Walk<'a> {
         let mut found = Vec::new();
         let mut is_named = false;
         if let Some(column) = route.tenant
-            && let Some(id) = routes.settled.scope.tenant_in(row, column.position)?
+            && let Some(id) = routes.settled.scope.named_tenant(row, column.position)?
         {
             is_named = true;
             let hash = self

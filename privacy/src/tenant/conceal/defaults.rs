@@ -1,11 +1,10 @@
-//! Finds the defaults of columns and domains that take values from sequences, or name other tenants.
+//! Finds the defaults of columns and domains that take values from sequences, and the labels that name other tenants.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use tables::schema::{ColumnDefinition, Fragment, Schema, Table};
+use tables::schema::{Fragment, Schema, Table};
 
-use super::conditions::can_be_key;
-use crate::subset::Scope;
+use crate::subset::{Scope, mentioned::can_be_key};
 
 /// Columns, each as the position of its table and its own.
 #[derive(Default)]
@@ -52,46 +51,23 @@ impl Defaults {
     }
 }
 
-/// Returns a caution if the labels or the default of a tenant column have the key of another tenant.
+/// Returns a caution if the labels of a tenant column have the key of another tenant.
 pub(super) fn naming_others(schema: &Schema, scope: &Scope) -> Option<String> {
     let naming = schema.tables.iter().filter_map(|table| {
         let column = scope.columns.by_table[table.index]?;
-        let default = table
-            .description
-            .row_columns()
-            .nth(column)?
-            .default
-            .as_deref();
-        let default = Fragment::parse(schema.syntax, default.unwrap_or_default());
-        let inline = schema
-            .definition(table, column)
-            .filter(|_| schema.syntax.features().has_inline_definitions);
-        let words = inline
-            .into_iter()
-            .flat_map(ColumnDefinition::texts)
-            .filter(|text| text.contains(char::is_alphabetic));
-        let labels = table.columns[column]
-            .domain
-            .labels()
-            .iter()
-            .map(String::as_str);
-
-        let mut keys = words
-            .chain(labels)
-            .chain(schema.default_constant(&default))
-            .filter(|key| can_be_key(key));
-        keys.any(|key| is_of_other(scope, table, key))
+        let mut labels = table.columns[column].domain.labels().iter();
+        labels
+            .any(|key| can_be_key(key) && is_of_other(scope, table, key))
             .then(|| table.label(column))
     });
     let naming = Vec::from_iter(BTreeSet::from_iter(naming)).join(", ");
-    (!naming.is_empty()).then(|| {
-        format!("the labels or defaults of these columns may name other tenants: {naming}")
-    })
+    (!naming.is_empty())
+        .then(|| format!("the labels of these columns may name other tenants: {naming}"))
 }
 
 /// Returns true if a value in the tenant column of a table is not that of the tenant.
 pub(super) fn is_of_other(scope: &Scope, table: &Table, value: &str) -> bool {
-    let own = scope.columns.by_table[table.index].zip(scope.value_in(table.index));
+    let own = scope.columns.by_table[table.index].zip(scope.value());
     own.is_some_and(|(column, own)| {
         let domain = &table.columns[column].domain;
         domain.canonical(own) != domain.canonical(value)

@@ -1,6 +1,8 @@
-//! Removes from the schema of a copy what would tell a tenant of the others: their schemas and partitions, and global counts.
+//! Removes from the schema of a copy what a tenant must not learn: the schemas and partitions of others, global counts, and some code.
 
+pub(crate) mod code;
 mod conditions;
+mod credentials;
 mod defaults;
 mod inline;
 mod partitions;
@@ -8,20 +10,23 @@ mod removals;
 mod sequences;
 mod statements;
 mod unused;
+mod withheld;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::manifest::ForeignKey;
+use snapshot::omission::{Omission, OmissionKind};
 use tables::{
     rows::TableDescription,
-    schema::{Edit, Schema},
+    schema::{Edit, Schema, Table},
 };
 
-use self::removals::Removals;
 pub(crate) use self::{removals::RemovalCache, sequences::Sequences};
+use self::{removals::Removals, withheld::Withheld};
 use crate::{
     PrivacyError, Problem,
     input::Input,
+    map::Map,
     model::Model,
     subset::{
         Subset,
@@ -36,6 +41,7 @@ pub(crate) struct Concealment {
     pub(crate) edits: Vec<Edit>,
     pub(crate) sequences: Sequences,
     hidden: Hidden,
+    code: Withheld,
 }
 
 /// Objects of other tenants.
@@ -58,15 +64,25 @@ impl Concealment {
         input: &mut Input<'_>,
         schema: &Schema,
         model: &Model<'_>,
+        map: &Map,
         subset: &mut Subset,
         cache: Option<&RemovalCache>,
     ) -> Result<Self, PrivacyError> {
         let has_database = schema.name.is_some()
             && subset.scope.own_schema == schema.name
             && subset.scope.tenant.is_none();
-        if !schema.syntax.features().has_sql || has_database || !subset.scope.is_limited() {
+        if !schema.syntax.features().has_sql || !subset.scope.is_limited() {
             return Ok(Self::default());
         }
+        if has_database {
+            let Removals { edits, code, .. } = Removals::of_code(schema, map, &subset.scope)?;
+            return Ok(Self {
+                edits,
+                code,
+                ..Self::default()
+            });
+        }
+
         let unread = schema.unread_tables.iter().map(|table| {
             Problem::new(
                 format!("cannot hide other tenants: the definition of {table} has an unknown form"),
@@ -94,10 +110,9 @@ impl Concealment {
         subset
             .cautions
             .extend(defaults::naming_others(schema, &subset.scope));
-        let removals = match cache {
-            Some(cache) => cache.find(schema, &subset.scope, &hidden)?,
-            None => Removals::find(schema, &subset.scope, &hidden)?,
-        };
+        let own_cache = RemovalCache::default();
+        let cache = cache.unwrap_or(&own_cache);
+        let removals = cache.find(schema, map, &subset.scope, &hidden)?;
         subset.cautions.extend(removals.cautions);
         edits.extend(removals.edits);
         for table in &schema.tables {
@@ -111,10 +126,21 @@ impl Concealment {
             edits,
             sequences: removals.sequences,
             hidden,
+            code: removals.code,
         })
     }
 
-    /// Removes the foreign keys to the tables of other tenants from the descriptions for the manifest.
+    /// Returns the record that tells the tenant of the code that it lacks.
+    pub(crate) fn omission(&self) -> Option<Omission> {
+        (!self.code.labels.is_empty()).then(|| Omission {
+            kind: OmissionKind::Code,
+            name: String::new(),
+            items: self.code.labels.iter().cloned().collect(),
+            count: 0,
+        })
+    }
+
+    /// Removes the foreign keys to the tables of other tenants, and withheld code, from the descriptions for the manifest.
     pub(crate) fn remove_keys(&self, schema: &mut Schema) {
         for (table, description) in self.descriptions(schema) {
             schema.tables[table].description = description;
@@ -129,14 +155,29 @@ impl Concealment {
             self.hidden.tables.contains(&name) || self.hidden.schemas.contains(home)
         };
         let mut changed = BTreeMap::new();
-        if self.hidden.tables.is_empty() && self.hidden.schemas.is_empty() {
-            return changed;
+        if !(self.hidden.tables.is_empty() && self.hidden.schemas.is_empty()) {
+            for table in &schema.tables {
+                if table.description.keys.foreign.iter().any(is_hidden) {
+                    let mut description = table.description.clone();
+                    description.keys.foreign.retain(|key| !is_hidden(key));
+                    changed.insert(table.index, description);
+                }
+            }
         }
-        for table in &schema.tables {
-            if table.description.keys.foreign.iter().any(is_hidden) {
-                let mut description = table.description.clone();
-                description.keys.foreign.retain(|key| !is_hidden(key));
-                changed.insert(table.index, description);
+
+        for (owner, name) in &self.code.columns {
+            let inherits = |table: &&Table| schema.with_ancestors(table.own_name()).contains(owner);
+            for table in schema.tables.iter().filter(inherits) {
+                let description = changed
+                    .entry(table.index)
+                    .or_insert_with(|| table.description.clone());
+                for column in (description.columns.iter_mut()).filter(|one| one.name == *name) {
+                    column.default = None;
+                    if column.generated.is_some() {
+                        column.generated = Some("NULL".to_owned());
+                        column.required = false;
+                    }
+                }
             }
         }
         changed

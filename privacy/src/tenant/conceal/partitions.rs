@@ -175,7 +175,7 @@ impl<'a> Judge<'a> {
         let scope = &self.subset.scope;
         let is_tenant_column = scope.columns.by_table[table.index] == Some(column)
             || (!self.subset.has_table(table) && self.names.contains(&*table.columns[column].name));
-        scope.value_in(table.index).filter(|_| is_tenant_column)
+        scope.value().filter(|_| is_tenant_column)
     }
 
     /// Returns true if only rows of other tenants can have a value in a column.

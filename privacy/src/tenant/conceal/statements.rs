@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use tables::schema::{Content, Mentions, Object, Schema, Statement};
+use tables::schema::{Content, Mentions, Object, Piece, Schema, Statement};
 
-use super::{Hidden, conditions::TenantTest};
+use super::{Hidden, code::Verdicts, conditions::TenantTest, withheld::Withheld};
 use crate::{
     PrivacyError, Problem,
     subset::{Scope, mentioned::parts},
@@ -16,23 +16,13 @@ const DISTINCT_LEN_MIN: usize = 4;
 const WORDS_MAX: usize = 6;
 /// Maximum number of removed objects that a caution names. Each of thousands of tenants can have its own.
 const TITLES_MAX: usize = 20;
-/// Objects that the application can do without.
-const DISPENSABLE: [Object; 10] = [
-    Object::View,
-    Object::MaterializedView,
-    Object::Function,
-    Object::Procedure,
-    Object::Event,
-    Object::Type,
-    Object::Domain,
-    Object::Sequence,
-    Object::PlainIndex,
-    Object::Policy,
-];
+/// Objects that are no code, and that a copy can lose if no table needs them.
+const DISPENSABLE: [Object; 3] = [Object::Type, Object::Domain, Object::Sequence];
 
 pub(super) struct Removal {
     /// True for each statement that the copy must not have.
     pub(super) is_removed: Vec<bool>,
+    pub(super) code: Withheld,
     pub(super) cautions: Vec<String>,
 }
 
@@ -40,6 +30,7 @@ pub(super) fn remove(
     schema: &Schema,
     scope: &Scope,
     hidden: &Hidden,
+    verdicts: &Verdicts,
 ) -> Result<Removal, PrivacyError> {
     let mut graph = Dependencies::new(schema, hidden);
     graph.keep_tables()?;
@@ -48,54 +39,51 @@ pub(super) fn remove(
     (0..count)
         .filter(|&at| is_seed[at])
         .for_each(|at| graph.remove(at));
+
     let names = graph.distinct_names();
     let tenant = TenantTest::new(schema, scope);
-    let mut naming = BTreeSet::new();
-    // Objects come after those that they need.
-    for at in (0..count).rev() {
-        let statement = &graph.statements[at];
+    for (at, statement) in graph.statements.iter().enumerate() {
         let is_own = scope.own_schema.is_some() && graph.mentions[at].home == scope.own_schema;
-        if graph.is_removed[at] {
+        if graph.is_removed[at] || is_own {
             continue;
         }
-        if statement.reads_partitions_of(&hidden.unpartitioned) {
+        let is_dispensable = DISPENSABLE.iter().any(|&object| statement.creates(object));
+        if statement.reads_partitions_of(&hidden.unpartitioned)
+            || tenant.covers_only_others(statement)
+            || (is_dispensable && mentions_any(statement.contents(), &names))
+        {
             graph.remove(at);
-            continue;
-        }
-        let is_of_other = mentions_any(
-            statement.contents_without_partitions(&hidden.unpartitioned),
-            &names,
-        ) || tenant.covers_only_others(statement)
-            || statement.is_comment() && tenant.has_other_key(at);
-        if !is_of_other {
-            let may_name = tenant.has_other_key(at) || tenant.names_others(statement);
-            naming.extend(may_name.then(|| graph.title(at)));
-            continue;
-        }
-        if statement.is_comment() || (!is_own && graph.is_dispensable(at)) {
-            graph.remove(at);
-        } else {
-            naming.insert(graph.title(at));
         }
     }
-    graph.remove_roles();
     let lost = (0..count).filter(|&at| graph.is_removed[at] && !is_seed[at]);
     let lost = lost.filter(|&at| !graph.mentions[at].defines.is_empty());
+    let lost = lost.map(|at| graph.title(at)).collect();
+
+    let names_others =
+        |piece: &Piece<'_>| tenant.has_other_key(piece) || mentions_any(piece.contents(), &names);
+    let code = Withheld::find(schema, verdicts, names_others, &mut graph.is_removed)?;
+    graph.remove_roles();
+
     let lists = [
         (
             "left out of the schema, because they name other tenants or their objects",
-            abridged(lost.map(|at| graph.title(at)).collect()),
+            &lost,
+        ),
+        (
+            "code that stays behind until [code] in the map delivers it and all that it needs",
+            &code.undeclared,
         ),
         (
             "the copy needs these objects, although they may name other tenants",
-            Vec::from_iter(naming),
+            &code.naming,
         ),
     ];
     let lists = lists.into_iter().filter(|(_, titles)| !titles.is_empty());
-    let cautions = lists.map(|(what, titles)| format!("{what}: {}", titles.join(", ")));
+    let cautions = lists.map(|(what, titles)| format!("{what}: {}", abridged(titles).join(", ")));
     Ok(Removal {
         cautions: cautions.collect(),
         is_removed: graph.is_removed,
+        code,
     })
 }
 
@@ -218,21 +206,6 @@ impl<'a> Dependencies<'a> {
         }
     }
 
-    /// Returns true if a statement defines an object that no remaining one needs.
-    fn is_dispensable(&self, at: usize) -> bool {
-        let names = self.mentions[at].defines.iter();
-        let mut users = names.filter_map(|name| self.users.get(name)).flatten();
-        let only_describes = |user: usize| {
-            let statement = &self.statements[user];
-            statement.only_describes()
-                || (statement.is_creation()
-                    && self.mentions[user].subject == self.mentions[at].subject)
-        };
-        (DISPENSABLE.iter()).any(|&object| self.statements[at].creates(object))
-            && !self.is_needed[at]
-            && users.all(|&user| self.is_removed[user] || only_describes(user))
-    }
-
     /// Returns the names of the hidden schemas and partitions that are no ordinary words of the application.
     fn distinct_names(&self) -> HashSet<String> {
         let tables = (self.hidden.tables.iter()).filter_map(|name| name.rsplit('.').next());
@@ -297,11 +270,12 @@ fn phrases(text: &str) -> impl Iterator<Item = String> {
     runs.map(move |run| parts[run].join("_"))
 }
 
-fn abridged(titles: BTreeSet<String>) -> Vec<String> {
+fn abridged(titles: &BTreeSet<String>) -> Vec<String> {
     let more = titles.len().saturating_sub(TITLES_MAX);
     titles
-        .into_iter()
+        .iter()
         .take(TITLES_MAX)
+        .cloned()
         .chain((more > 0).then(|| format!("and {more} more")))
         .collect()
 }

@@ -54,9 +54,7 @@ impl Excerpts {
             &mut TenantNumbers::new(ids),
             Hashing::Nothing,
         )?;
-        if settled.scope.rules.is_some() {
-            links.explain(settled, &links.with_tenant())?;
-        }
+        links.explain(settled, &links.with_tenant())?;
         Ok(Self::new(links))
     }
 
@@ -108,10 +106,7 @@ fn tenants_of_rows(links: &Links) -> Vec<u32> {
     let mut of_rows = links.named.clone();
     let mut of_keys = vec![NOBODY; links.key_count];
     let mut pending = Vec::new();
-    for (root, _) in (0..)
-        .zip(&links.named)
-        .filter(|(_, tenant)| **tenant != NOBODY)
-    {
+    for root in links.roots() {
         pending.push(root);
         while let Some(row) = pending.pop() {
             for &key in links.own_keys.of(row) {

@@ -27,9 +27,6 @@ pub struct ExportableTable {
     /// Columns of which no tenant gets the values.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub withheld_columns: Vec<String>,
-    /// The map has `[owners]`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_owner_line: bool,
 }
 
 pub(super) fn list(
@@ -71,12 +68,11 @@ pub(super) fn list(
                     None => (column.name.clone(), public_type(&described.native_type)),
                 });
             let columns = columns.collect();
-            let detail =
-                if scope.rules.is_some() && matches!(settled.paths[table.index], Path::Parent(_)) {
-                    Detail::Listed
-                } else {
-                    Detail::All
-                };
+            let detail = if matches!(settled.paths[table.index], Path::Parent(_)) {
+                Detail::Listed
+            } else {
+                Detail::All
+            };
             let withheld =
                 (0..table.columns.len()).filter(|&column| scope.hides(table.index, column, detail));
             let withheld_columns = withheld
@@ -89,7 +85,6 @@ pub(super) fn list(
                     columns,
                     rows,
                     withheld_columns,
-                    has_owner_line: scope.rules.is_some(),
                 },
             );
         }

@@ -53,20 +53,20 @@ pub(super) struct Links {
     pub(super) own_keys: Lists,
     /// Rows that have each key.
     pub(super) parents: Lists,
-    /// Rows that belong to the tenants of each key, or that can contradict their unproven tenant column by it.
+    /// Rows that belong to the tenants of each key.
     pub(super) children: Lists,
     /// Memberships that refer to each key of a person.
     pub(super) memberships: HashMap<u32, Vec<u32>>,
-    /// Rows that only the rule for rows can judge: excluded ones, and possible guests.
+    /// Possible guests, which only the rule for rows can judge.
     pub(super) unclear: RowSet,
     pub(super) unowned: Unowned,
+    /// Rows whose `column` names a person. They count as those of a [`STRANGER`], so that no search takes them in.
+    pub(super) personal: RowSet,
     /// Names of the tables with [strays](super::strays), if all rows were read.
     pub(super) stray_tables: BTreeSet<String>,
     pub(super) named_ids: NamedIds,
     pub(super) lineage: Option<Lineage>,
     pub(super) key_count: usize,
-    /// See [`KeyReader::unused`].
-    pub(super) unused: BTreeSet<String>,
 }
 
 impl Links {
@@ -79,12 +79,10 @@ impl Links {
         tenants: &mut TenantNumbers<'s>,
         hashing: Hashing<'_>,
     ) -> Result<Self, PrivacyError> {
-        let (references, declared) = (settled.all_references(), settled.map.references.len());
+        let references = &settled.map.references;
         let flags = references.iter().enumerate().map(|(index, reference)| {
-            (u32::from(index >= declared || is_witness(settled, reference)) * WITNESS)
-                | (u32::from(
-                    index < declared && settled.scope.should_stay_inside(&settled.map, index),
-                ) * INSIDE)
+            (u32::from(is_witness(settled, reference)) * WITNESS)
+                | (u32::from(settled.scope.should_stay_inside(&settled.map, index)) * INSIDE)
                 | (u32::from(settled.owns(reference)) * DESCENDS)
         });
         let flags: Vec<u32> = flags.collect();
@@ -95,18 +93,17 @@ impl Links {
             } else {
                 Detail::All
             };
-            settled.scope.rules.is_some()
-                && child
-                    .columns
-                    .iter()
-                    .any(|&column| settled.scope.hides(child.table, column, detail))
+            child
+                .columns
+                .iter()
+                .any(|&column| settled.scope.hides(child.table, column, detail))
         }));
         let clues = Clues::of_tables(&settled.map, &settled.scope, &settled.paths);
         let mut unowned = Unowned::default();
-        let mut reader = KeyReader::new(schema, &references);
-        let (excluded, guests) = (&settled.scope.excluded_owners, &settled.scope.guests);
-        let roles = excluded.roles(&settled.map);
-        reader.read_periods(input, &roles)?;
+        let mut reader = KeyReader::new(schema, references);
+        let guests = &settled.scope.guests;
+        let roles = &settled.map.roles;
+        reader.read_periods(input, roles)?;
         let (mut memberships, mut unclear) = (HashMap::<u32, Vec<u32>>::new(), RowSet::default());
         let mut keys = KeyNumbers::new(references.len())?;
         let (mut wanted_keys, mut own_keys) = (Lists::new(), Lists::new());
@@ -116,13 +113,15 @@ impl Links {
         let mut lineage = tenant_key.and_then(|_| Lineage::new(schema.tables.len(), hashing));
         // Root of each tenant that the current table has named. Its further rows need no lookup.
         let mut seen = vec![None; ids.len()];
+        // Rows that may name a person, each with that key.
+        let mut candidates = Vec::new();
         for (table, column) in schema.tables.iter().zip(settled.tenant_columns(schema)) {
             let start = named.len() as u32;
             let column = column.map(|(column, domain)| (column, tenants.add_domain(domain, ids)));
-            let is_unproven = settled.scope.columns.unproven.contains(&table.index);
             let mut uses = reader.uses_of(table);
-            uses.columns.extend(column.map(|(column, _)| column));
-            let is_excluded = settled.paths[table.index] == Path::Excluded;
+            let position = column.map(|(column, _)| column);
+            uses.columns
+                .extend(settled.scope.naming_columns(table.index, position));
             let mut is_needed = roles[table.index] != Role::Excluded;
             if let Hashing::Tables(flags) = hashing {
                 is_needed &= flags[table.index];
@@ -132,11 +131,11 @@ impl Links {
                 );
             }
             if is_needed {
-                let read = input.rows(table, &uses.columns, |row| {
+                input.rows(table, &uses.columns, |row| {
                     let mut tenant = NOBODY;
                     let mut root = None;
                     if let Some((column, domain)) = column
-                        && let Some(text) = settled.scope.tenant_in(row, column)?
+                        && let Some(text) = settled.scope.named_tenant(row, column)?
                     {
                         tenant = tenants.number(domain, &text);
                         if let Some(key) = tenant_key {
@@ -153,18 +152,22 @@ impl Links {
                                 *seen[tenant as usize].get_or_insert_with(find)
                             });
                         }
+                    } else if let Some((key, column)) = tenant_key.zip(position)
+                        && let Some(id) = key.id_in(row, column)?
+                    {
+                        // The rows that name a person are no strays.
+                        named_ids.add(table.index, id);
                     }
                     if let Some(lineage) = &mut lineage {
-                        lineage.add(row, column.map(|(column, _)| column), root);
+                        lineage.add(row, position, root);
                     }
                     let own = named.len() as u32;
                     named.push(tenant);
                     if tenant == NOBODY && !matches!(hashing, Hashing::Tables(_)) {
                         unowned.read(&settled.scope, &clues[table.index], u64::from(own), row)?;
                     }
-                    unclear.extend(is_excluded.then_some(u64::from(own)));
                     // The parents of a row that names its tenant do not decide on it.
-                    let mask = !(u32::from(tenant != NOBODY && !is_unproven) * DESCENDS);
+                    let mask = !(u32::from(tenant != NOBODY) * DESCENDS);
                     reader.read(&uses, row, |key| {
                         let number = keys.number(key);
                         if key.is_child && guests.memberships.contains(&key.reference) {
@@ -173,6 +176,9 @@ impl Links {
                         if key.is_child && tenant == NOBODY && guests.weak.contains(&key.reference)
                         {
                             unclear.insert(u64::from(own));
+                        }
+                        if key.is_child && references[key.reference].may_name_person {
+                            candidates.push((own, number));
                         }
                         match key.is_child {
                             true if is_hidden[key.reference] => {}
@@ -186,13 +192,6 @@ impl Links {
                             .len()
                             .max(wanted_keys.end_list() + own_keys.end_list()),
                     )
-                });
-                read.map_err(|error| {
-                    if is_excluded {
-                        excluded.explain(schema, error)
-                    } else {
-                        error
-                    }
                 })?;
             }
             seen.fill(None);
@@ -200,9 +199,23 @@ impl Links {
         }
         let key_count = keys.len as usize;
         drop(keys);
+
+        let parents = own_keys.invert(key_count, |_| true);
+        let mut personal = RowSet::default();
+        for (row, key) in candidates {
+            if parents
+                .of(key)
+                .iter()
+                .any(|&owner| named[owner as usize] == NOBODY)
+            {
+                named[row as usize] = STRANGER;
+                personal.insert(row.into());
+            }
+        }
+        unowned.add_personal(&personal);
+
         Ok(Self {
-            unused: reader.unused(declared, |table| !rows[table].is_empty()),
-            parents: own_keys.invert(key_count, |_| true),
+            parents,
             children: wanted_keys.invert(key_count, |key| key & DESCENDS != 0),
             rows,
             named,
@@ -211,6 +224,7 @@ impl Links {
             memberships,
             unclear,
             unowned,
+            personal,
             stray_tables: tenant_key
                 .map(|key| key.stray_tables(&named_ids))
                 .unwrap_or_default(),
@@ -265,21 +279,22 @@ impl Links {
 
     /// Returns the rows that belong to any tenant, also to one outside the division.
     pub(super) fn with_tenant(&self) -> RowSet {
-        let named = (0..)
-            .zip(&self.named)
-            .filter(|(_, tenant)| **tenant != NOBODY);
-        let mut rows = named.map(|(row, _)| row).collect();
-        self.spread(&mut rows, &|_| true);
+        let mut rows = self.roots().map(u64::from).collect();
+        self.spread(&mut rows, &|row| !self.personal.contains(row));
         rows
+    }
+
+    /// Iterates over the rows that name a tenant.
+    pub(super) fn roots(&self) -> impl Iterator<Item = u32> {
+        (0..self.named.len() as u32).filter(|&row| {
+            self.named[row as usize] != NOBODY && !self.personal.contains(row.into())
+        })
     }
 }
 
-/// Returns true for most links of a map with `[owners]`. The others bring in listed columns, or always need a treatment.
+/// Returns true for most links. The others bring in listed columns, or always need a treatment.
 fn is_witness(settled: &Settled, link: &Reference) -> bool {
     let parent = link.parents[0].table;
-    if settled.scope.rules.is_none() {
-        return false;
-    }
     if link
         .parents
         .iter()

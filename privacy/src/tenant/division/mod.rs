@@ -127,7 +127,9 @@ impl EachTenant {
                 && schemas.names().any(|name| ids.iter().any(|id| id == name)))
     }
 
-    pub(in crate::tenant) fn may_name_schemas(&self) -> bool {
+    /// Returns true for the word `schema`, and for a column such as `tenants.schema_name`.
+    #[must_use]
+    pub fn may_name_schemas(&self) -> bool {
         let column = self.0.rsplit('.').next().unwrap_or_default();
         column.to_ascii_lowercase().contains(SCHEMA)
     }
@@ -143,6 +145,44 @@ impl EachTenant {
         }
     }
 
+    /// Returns the request of a tenant that stands for all, or `None` if that needs a schema and there is no id.
+    pub fn example(
+        &self,
+        database: &dyn Database,
+        request: &Request,
+        ids: &[String],
+    ) -> Result<Option<Request>, PrivacyError> {
+        let schema = Schema::read(database.description())?;
+        Ok(self.examples(&schema, request, ids)?.next())
+    }
+
+    fn examples<'a>(
+        &'a self,
+        schema: &Schema,
+        request: &'a Request,
+        ids: &'a [String],
+    ) -> Result<impl Iterator<Item = Request> + use<'a>, PrivacyError> {
+        let model = self
+            .may_name_schemas()
+            .then(|| Model::new(schema, &request.map));
+        let schemas = model.transpose()?.map(|model| Schemas::new(schema, &model));
+        let schemas = schemas.filter(|schemas| self.names_schemas(schemas, ids));
+
+        let first = ids.first().map(String::as_str);
+        let chosen: Vec<&str> = match &schemas {
+            Some(schemas) => {
+                let all = ids.iter().map(String::as_str);
+                let existing = all.filter(|id| schemas.names().any(|name| name == *id));
+                existing.chain(first).collect()
+            }
+            None => vec![first.unwrap_or(ANY_ID)],
+        };
+        let has_schema = schemas.is_some();
+        Ok(chosen
+            .into_iter()
+            .map(move |id| self.request_for(request, id, has_schema)))
+    }
+
     /// Decides what holds for all tenants. With a schema for each, the first one that exists is the example.
     pub(in crate::tenant) fn settle(
         &self,
@@ -151,18 +191,9 @@ impl EachTenant {
         request: &Request,
         ids: &[String],
     ) -> Result<Settled, PrivacyError> {
-        let model = self
-            .may_name_schemas()
-            .then(|| Model::new(schema, &request.map));
-        let schemas = model.transpose()?.map(|model| Schemas::new(schema, &model));
-        let Some(schemas) = schemas.filter(|schemas| self.names_schemas(schemas, ids)) else {
-            let id = ids.first().map_or(ANY_ID, String::as_str);
-            return Settled::new(input, schema, &self.request_for(request, id, false));
-        };
         let mut first_error = None;
-        let exists = |id: &&String| schemas.names().any(|name| name == *id);
-        for id in ids.iter().filter(exists).chain(ids.first()) {
-            match Settled::new(input, schema, &self.request_for(request, id, true)) {
+        for example in self.examples(schema, request, ids)? {
+            match Settled::new(input, schema, &example) {
                 Err(error @ (PrivacyError::Rules(_) | PrivacyError::NoPath(_))) => {
                     first_error.get_or_insert(error);
                 }
@@ -233,16 +264,6 @@ impl Division<'_> {
                         .iter()
                         .any(|one| is_trusted(self.analysis.schema(), settled, one))
             })
-    }
-
-    /// Counts by table the rows without a tenant that tenants can get as parents, in a map without `[owners]`. Only a whole
-    /// division knows if any tenant does, and warns of the others.
-    #[must_use]
-    pub fn tenantless(&self) -> BTreeMap<String, u64> {
-        self.shares
-            .as_ref()
-            .map(|shares| shares.tenantless.clone())
-            .unwrap_or_default()
     }
 
     /// Adds the [`Division::ownerless_tables`] of an earlier division, unless this one is whole. Lookups can miss an inserted orphan.
@@ -383,12 +404,16 @@ pub fn survey(
     let schema = Schema::read(database.description())?;
     let mut input = Input::new(database, progress);
     request.map.is_lenient = true;
-    let settled = each.settle(
+    let mut settled = each.settle(
         &mut input,
         &schema,
         &request,
         &Vec::from_iter(first_id.map(str::to_owned)),
     )?;
+    settled
+        .scope
+        .find_idle_lines(&mut input, &schema, &settled.map)?;
+    settled.scope.add_waiting_code(&schema, &request);
     Ok(Survey::new(
         &schema,
         &Model::new(&schema, &request.map)?,

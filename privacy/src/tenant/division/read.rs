@@ -17,7 +17,7 @@ use super::{
 use crate::{
     PrivacyError,
     input::Input,
-    map::{Map, Role},
+    map::Role,
     model::Model,
     subset::{
         Request,
@@ -131,7 +131,6 @@ impl<'a> Division<'a> {
             "the caller has checked its options"
         );
         let schema = Schema::read(database.description())?;
-        check_excluded(&schema, &request.map)?;
         let settle = |input: &mut Input<'_>| {
             let settled = each.settle(input, &schema, &request, ids)?;
             let exportable = exportable::list(input, &schema, &request.map, &settled)?;
@@ -139,7 +138,8 @@ impl<'a> Division<'a> {
         };
         let is_wanted = demand.flags(ids.len());
         let mut strays = BTreeMap::new();
-        let (cache, extent, (settled, exportable)) = if let Demand::Lookup(wanted, broken) = demand
+        let (cache, extent, (mut settled, exportable)) = if let Demand::Lookup(wanted, broken) =
+            demand
         {
             // The cache would read all columns of each table that these decisions look at.
             let mut input = Input::new(database, progress);
@@ -167,10 +167,16 @@ impl<'a> Division<'a> {
             if matches!(demand, Demand::Versions(_)) {
                 cache.keep_versions();
             }
-            let decided = settle(&mut cache.input(None, progress))?;
-            (cache, Extent::Whole, decided)
+            let mut input = cache.input(None, progress);
+            let (mut settled, exportable) = settle(&mut input)?;
+            settled
+                .scope
+                .find_idle_lines(&mut input, &schema, &settled.map)?;
+            drop(input);
+            (cache, Extent::Whole, (settled, exportable))
         };
         let mut warnings = source_warnings(&cache.description);
+        settled.scope.add_waiting_code(&schema, &request);
         warnings.extend(settled.scope.undecided_warnings());
         let mut division = Self {
             cache,
@@ -336,19 +342,4 @@ fn private_tables(settled: &Settled, ids: &[String]) -> BTreeMap<String, Vec<usi
         }
     }
     tables
-}
-
-/// Fails if an excluded table is missing in the first round. Nothing shows then if it has only got another name.
-fn check_excluded(schema: &Schema, map: &Map) -> Result<(), PrivacyError> {
-    if map.delivered.is_some() || !map.is_lenient {
-        return Ok(());
-    }
-    for name in &map.exclude {
-        if schema.matching(name).is_empty() {
-            schema
-                .find(name)
-                .map_err(|unknown| map.places.locate("exclude", name, unknown.into()))?;
-        }
-    }
-    Ok(())
 }

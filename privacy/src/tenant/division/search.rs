@@ -27,7 +27,6 @@ pub(super) struct Share {
 
 pub(super) struct Search<'a> {
     links: &'a Links,
-    settled: &'a Settled,
     /// For each row, one more than the last tenant that has reached it, or [`SHARED`].
     row_marks: Vec<u32>,
     /// For each key, the last tenant and direction in which it was followed.
@@ -54,7 +53,7 @@ struct Visit {
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(links: &'a Links, settled: &'a Settled) -> Self {
+    pub(super) fn new(links: &'a Links, settled: &Settled) -> Self {
         let tables = links.rows.iter().zip(&settled.paths);
         let shared =
             (tables.filter(|(_, path)| **path == Path::Whole)).flat_map(|(rows, _)| rows.clone());
@@ -68,14 +67,16 @@ impl<'a> Search<'a> {
             .collect();
         shared_keys.sort_unstable();
         shared_keys.dedup();
-        let labels = (settled.labels.iter()).flat_map(|&table| links.rows[table].clone());
+        let labels = settled
+            .labels
+            .filter(|&at| !settled.scope.mixes_persons(at));
+        let labels = labels.into_iter().flat_map(|at| links.rows[at].clone());
         let owning = settled.map.references.iter().filter(|one| one.is_owned);
         let owning = BTreeSet::from_iter(owning.flat_map(|one| &one.parents).map(|key| key.table));
         let persons = (0..links.rows.len())
             .filter(|at| settled.scope.owner(*at) == Some(Owner::Person) && !owning.contains(at));
         Self {
             links,
-            settled,
             row_marks,
             tenants: vec![NOBODY; links.named.len()],
             members: persons
@@ -165,21 +166,6 @@ impl<'a> Search<'a> {
             own
         });
         Share { rows, undisputed }
-    }
-
-    /// Counts for each table the rows that belong to no tenant, and that no searched tenant needs.
-    pub(super) fn ownerless(&self, with_tenant: &RowSet) -> Vec<u64> {
-        let is_left = |row: &u32| {
-            self.row_marks[*row as usize] == 0 && !with_tenant.contains(u64::from(*row))
-        };
-        let tables = self.links.rows.iter().zip(&self.settled.paths);
-        tables
-            .map(|(rows, path)| {
-                rows.clone()
-                    .filter(|row| path.has_owners() && is_left(row))
-                    .count() as u64
-            })
-            .collect()
     }
 
     /// Returns the tables with rows of one tenant that refer to those of another, searched one.

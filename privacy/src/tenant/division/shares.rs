@@ -30,7 +30,7 @@ use crate::{
     subset::{
         OwnerCount, owners,
         paths::Path,
-        select::{SIMILAR_ROWS, ownerless_rows, shared_rows, unused_reference},
+        select::{SIMILAR_ROWS, shared_rows},
         settled::{Settled, Undisputed},
     },
 };
@@ -65,9 +65,6 @@ pub(super) struct Shares {
     pub(super) ambiguous: BTreeSet<usize>,
     #[serde(skip)]
     pub(super) warnings: Vec<SourceWarning>,
-    /// See [`super::Division::tenantless`].
-    #[serde(skip)]
-    pub(super) tenantless: BTreeMap<String, u64>,
     #[serde(skip)]
     pub(super) caution: Option<String>,
     #[serde(skip)]
@@ -116,7 +113,7 @@ impl Shares {
                 Some((key, lineage)) => key.key_sums(&links, &lineage, recipients),
                 None => (links.with_tenant(), HashMap::new()),
             };
-        let mut ownerless = links.explain(&settled, &with_tenant)?;
+        let ownerless = links.explain(&settled, &with_tenant)?;
         let unexplained = owners::unexplained_rows(schema, &ownerless);
         let owner_counts = if counts_owners {
             count_owners(&mut input, schema, &settled, &links)?
@@ -138,30 +135,6 @@ impl Shares {
             .into_iter()
             .map(|at| schema.tables[at].name())
             .collect();
-        let mut tenantless = BTreeMap::new();
-        if settled.scope.rules.is_none() {
-            ownerless = search.ownerless(&with_tenant);
-            // The tenants that were not read can need these rows as parents.
-            let references = settled.map.references.iter();
-            let parents =
-                BTreeSet::from_iter(references.flat_map(|one| &one.parents).map(|key| key.table));
-            for &at in parents.iter().filter(|&&at| settled.paths[at].has_owners()) {
-                let count = links.rows[at]
-                    .clone()
-                    .filter(|&row| !with_tenant.contains(row.into()))
-                    .count();
-                tenantless.extend(
-                    (count > 0).then(|| (schema.tables[at].own_name().to_owned(), count as u64)),
-                );
-            }
-            counts.extend(
-                ownerless
-                    .iter()
-                    .zip(&schema.tables)
-                    .filter(|(_, table)| is_whole || !parents.contains(&table.index))
-                    .map(|(count, table)| (*count, ownerless_rows(table))),
-            );
-        }
         drop(search);
         settled.scope.unexplained = (0..ownerless.len())
             .filter(|&at| ownerless[at] > 0)
@@ -173,11 +146,6 @@ impl Shares {
             .extend(shared.map(|table| (links.rows[table.index].len() as u64, shared_rows(table))));
         let counted = (counts.into_iter().filter(|(count, _)| *count > 0))
             .map(|(count, what)| WarningKind::Other.with(format!("{what}: {count}")));
-        let unused = links
-            .unused
-            .iter()
-            .filter(|_| is_whole && settled.scope.rules.is_none())
-            .map(|label| unused_reference(label));
         let is_divided = (0..settled.paths.len())
             .map(|table| settled.is_partial(table) && settled.labels != Some(table));
         let divided = Self {
@@ -188,10 +156,9 @@ impl Shares {
                 &links.rows,
                 &with_tenant,
             )?,
-            warnings: unused.chain(counted).chain(unexplained).collect(),
+            warnings: counted.chain(unexplained).collect(),
             owner_counts,
             key_sums,
-            tenantless,
             caution: owners::referrers(&referrers),
             is_divided: is_divided.collect(),
             rows: links.rows.clone(),

@@ -98,7 +98,7 @@ impl<'a> TenantKey<'a> {
         let scope = &settled.scope;
         // A map with `[owners]` need not name the table of tenants.
         let (at, column) = scope.columns.key.or_else(|| {
-            let tenant = scope.tenant.as_ref().filter(|_| scope.rules.is_some())?;
+            let tenant = scope.tenant.as_ref()?;
             find_named(schema, &Map::default(), &settled.map, &tenant.column)
                 .ok()?
                 .1
@@ -203,6 +203,10 @@ impl<'a> TenantKey<'a> {
                 *sum = sum.wrapping_add(keys);
             }
         }
+        // The walk also starts at the ids of persons.
+        if links.personal.first_from(0).is_some() {
+            with_tenant = links.with_tenant();
+        }
         (with_tenant, all)
     }
 
@@ -215,6 +219,7 @@ impl<'a> TenantKey<'a> {
             settled.paths[at].column().is_none_or(|column| {
                 !schema.tables[at].columns[column].domain.is_required
                     || settled.scope.no_tenant(at, column).is_some()
+                    || settled.scope.mixes_persons(at)
             })
         };
         let owning = settled

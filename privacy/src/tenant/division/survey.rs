@@ -47,14 +47,9 @@ impl Survey {
         {
             let at = table.index;
             let path = paths[at];
-            let rule = scope.rules.as_ref().map(|rules| &rules[at]);
+            let rule = scope.rule(at);
             let undecided = scope.undecided.iter().find(|one| one.table == at);
-            let owner = scope.owner(at).unwrap_or(match path {
-                Path::Whole => Owner::Everybody,
-                _ if path.has_owners() => Owner::Tenant,
-                _ if model.is(table, TableKind::Persons) => Owner::Person,
-                _ => Owner::Operator,
-            });
+            let owner = rule.owner.unwrap_or(Owner::Operator);
             let owning = by_child[at]
                 .iter()
                 .map(|&index| &map.references[index])
@@ -73,12 +68,10 @@ impl Survey {
             let lends =
                 matches!(path, Path::Parent(_)) || (path.has_owners() && scope.lists_columns(at));
             let is_lent = |&column: &usize| {
-                !scope.hides(at, column, Detail::Listed)
-                    && (rule.is_none() || scope.hides(at, column, Detail::Keys))
+                !scope.hides(at, column, Detail::Listed) && scope.hides(at, column, Detail::Keys)
             };
-            let shares = rule.is_some_and(|rule| {
-                rule.missing == Some(Missing::BuiltIn) || owning.clone().any(|one| one.is_joint)
-            });
+            let shares =
+                rule.missing == Some(Missing::BuiltIn) || owning.clone().any(|one| one.is_joint);
             let reason = undecided
                 .map(|one| &one.problem.what)
                 .or(scope.reasons.get(&at))
@@ -102,11 +95,9 @@ impl Survey {
                     || (path == Path::Whole && !model.is(table, TableKind::Framework)),
             });
         }
-        let mut undecided = Vec::from_iter(scope.undecided.iter().map(|one| one.problem.clone()));
-        undecided.dedup();
         Self {
             tables: tables.into_values().collect(),
-            undecided,
+            undecided: scope.open_decisions(),
             notes: scope.cautions.clone(),
         }
     }

@@ -6,7 +6,7 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     io,
     path::PathBuf,
-    sync::{Arc, OnceLock},
+    sync::OnceLock,
 };
 
 use protocol::manifest::{Column, Engine, SourceMeta, TableKeys};
@@ -41,8 +41,6 @@ struct Head {
     files: Vec<PathBuf>,
     ids: Vec<String>,
     is_whole: bool,
-    /// The round has replaced the record of these columns since it began.
-    delivered: Option<BTreeMap<String, BTreeSet<String>>>,
 }
 
 /// Share of one tenant on its way.
@@ -105,7 +103,6 @@ impl Division<'_> {
             files: self.cache.files.clone(),
             ids: self.ids.clone(),
             is_whole: self.is_whole,
-            delivered: self.request.map.delivered.as_deref().cloned(),
         })?;
         frames.write_value(&self.shares)?;
         frames.write_value(&self.strays)?;
@@ -116,7 +113,7 @@ impl Division<'_> {
     /// Reads what [`Division::send`] has written. `request` must equal that of the sender, who also gives all common warnings.
     pub fn receive(
         frames: &mut dyn FrameReader,
-        mut request: Request,
+        request: Request,
         each: &EachTenant,
         syntax_of: fn(&Engine) -> Option<RowSyntax>,
     ) -> Result<Self, PrivacyError> {
@@ -139,7 +136,6 @@ impl Division<'_> {
             collation: head.collation,
             renaming_hint: None,
         };
-        request.map.delivered = head.delivered.map(Arc::new);
         let mut division = Self {
             analysis: Analysis::new(Schema::read(&description)?, &request.map)?,
             cache: Cache::without_database(description, head.files)?,

@@ -1,8 +1,8 @@
 //! Proposes the columns that a tenant gets of a person, and those to withhold from its own rows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tables::schema::Table;
+use tables::{schema::Table, values::TypeKind};
 
 use super::{Drafter, text::Topic};
 use crate::{
@@ -35,6 +35,20 @@ const PUBLIC: &[&str] = &[
     "deletedat",
 ];
 
+/// Words in the names of columns that say when, or that, a membership has ended.
+const ENDED: &[&str] = &[
+    "deleted",
+    "removed",
+    "revoked",
+    "left",
+    "ended",
+    "discarded",
+    "archived",
+    "deactivated",
+    "disabled",
+    "suspended",
+];
+
 /// Words in the names of tables or columns with credentials that can open the operator's service.
 const LIVE: &[&str] = &[
     "token", "password", "passwd", "api", "otp", "totp", "passcode", "grant", "db", "database",
@@ -59,9 +73,10 @@ impl Drafter<'_> {
                 continue;
             }
             let has_persons = self.model.is(table, TableKind::Persons);
-            let is_lent = self.owner(at) == Some(Owner::Person)
-                && has_persons
-                && self.edges.to(at).any(|edge| self.is_owned(edge.child));
+            let is_lent = self.tenants.are_mixed_in(at)
+                || (self.owner(at) == Some(Owner::Person)
+                    && has_persons
+                    && self.edges.to(at).any(|edge| self.is_owned(edge.child)));
             // A tenant has no claim to the names of the operator's staff.
             if is_lent
                 && !purposes::has_any(
@@ -83,9 +98,10 @@ impl Drafter<'_> {
                     || has_persons
                     || purposes::has_any(name, LIVE)
                     || purposes::has_any(short_name(table), LIVE)
-                    || self.edges.from(at).any(|edge| {
-                        self.accounts.contains(&edge.parent) && purposes::is_private(table)
-                    })
+                    || self
+                        .edges
+                        .from(at)
+                        .any(|edge| self.is_account(edge) && purposes::is_private(table))
                     || purposes::ends_with(short_name(table), &["key", "factor"])
                     || self.given.secret.contains(&label);
                 let is_judgement = purposes::is_operators_column(table, column)
@@ -150,7 +166,15 @@ impl Drafter<'_> {
     pub(super) fn list_columns(&mut self, table: &Table) {
         let is_public = |column: &usize| {
             let name = table.columns[*column].name.to_lowercase().replace('_', "");
-            PUBLIC.contains(&name.as_str()) && self.model.secret(table, *column).is_none()
+            let is_kind = self.tenants.are_in(table.index)
+                && self.tenants.when.contains_key(&table.columns[*column].name);
+            // An application finds a person by such a copy of her name.
+            let name = ["lower", "upper", "normalized", "canonical"]
+                .iter()
+                .fold(name.as_str(), |name, form| {
+                    name.trim_start_matches(form).trim_end_matches(form)
+                });
+            is_kind || (PUBLIC.contains(&name) && self.model.secret(table, *column).is_none())
         };
         let names = Vec::from_iter(
             (0..table.columns.len())
@@ -180,6 +204,7 @@ impl Drafter<'_> {
         if let Some(edge) = best {
             let line = OwnerLine {
                 members: vec![self.label(edge)],
+                members_when: while_current(&self.schema.tables[edge.child]),
                 ..self.lines[&table.index].clone()
             };
             self.ask(
@@ -190,4 +215,28 @@ impl Drafter<'_> {
             );
         }
     }
+}
+
+/// Returns the values that the row of a membership has until it ends.
+fn while_current(table: &Table) -> BTreeMap<String, Vec<String>> {
+    let mut values = BTreeMap::new();
+    for column in &table.columns {
+        let is_flag = column.domain.kind == TypeKind::Boolean;
+        let accepted: &[&str] = if purposes::has_any(&column.name, ENDED) {
+            if is_flag {
+                &[OwnerLine::NULL, "false"]
+            } else if column.domain.is_number() {
+                &[OwnerLine::NULL, "0"]
+            } else {
+                &[OwnerLine::NULL]
+            }
+        } else if is_flag && purposes::ends_with(&column.name, &["active"]) {
+            &["true"]
+        } else {
+            continue;
+        };
+        let accepted = accepted.iter().map(|&text| text.to_owned());
+        values.insert(column.name.clone(), accepted.collect());
+    }
+    values
 }

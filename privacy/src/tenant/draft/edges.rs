@@ -1,6 +1,6 @@
 //! References between tables, each with the rows that it connects.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use tables::schema::{Schema, Table};
 
@@ -20,13 +20,10 @@ use crate::{
 };
 
 /// Words in the names of references to somebody who only acted on a row.
-const ACTORS: &[&str] = &[
+pub(super) const ACTORS: &[&str] = &[
     "by", "inviter", "referrer", "creator", "author", "actor", "assignee", "assigned", "reviewer",
     "approver",
 ];
-
-/// Maximum number of types that are kept for one polymorphic pair.
-const TYPES_MAX: usize = 2000;
 
 /// Origin of a reference, from the surest to the least sure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,8 +42,11 @@ pub(super) struct Edge {
     pub(super) column: usize,
     pub(super) parent: usize,
     pub(super) source: Source,
+    /// Each row has a parent.
     pub(super) is_required: bool,
     pub(super) is_actor: bool,
+    /// True if the edge leads only to the persons in the table of tenants.
+    pub(super) is_personal: bool,
     /// Positions of each child and of its parent.
     pub(super) rows: Vec<(u32, u32)>,
     pub(super) dangling: usize,
@@ -63,9 +63,13 @@ pub(super) struct Edges {
     pub(super) types: BTreeMap<ColumnId, BTreeMap<u64, String>>,
     /// Columns that can refer to several tables.
     pub(super) unclear: BTreeMap<ColumnId, Vec<usize>>,
+    /// Most references allow NULL, so only their rows show which are optional.
+    is_lax: bool,
     /// Columns that the given map calls no references.
     denied: BTreeSet<ColumnId>,
-    /// Tenant columns with a value, such as 0, that names no tenant.
+    /// Key of a table with tenants and persons, and its values in the rows of the tenants.
+    pub(super) mixed: Option<(ColumnId, HashSet<u64>)>,
+    /// Columns with a value, such as 0, that names no row.
     pub(super) no_tenant: BTreeMap<ColumnId, String>,
     /// Names that tenant columns usually have.
     pub(super) usual_names: BTreeSet<String>,
@@ -79,6 +83,7 @@ impl Edge {
     /// Returns true if the column alone holds the key of the tenants.
     pub(super) fn names(&self, tenants: &Tenants) -> bool {
         self.reference.is_plain()
+            && !self.is_personal
             && tenants.key.is_some_and(|key| {
                 self.parent == key.0 && self.reference.parents[0].columns == [key.1]
             })
@@ -120,7 +125,7 @@ impl Edges {
                 one,
             )
         });
-        let guessed = model
+        let guessed = tenants
             .guesses
             .iter()
             .flat_map(|guess| guess.reference.resolve(schema).unwrap_or_default());
@@ -149,6 +154,8 @@ impl Edges {
         let is_wanted = |table: &Table, column: usize| {
             wanted.contains(&(table.index, column))
                 || (tenants.are_in(table.index) && is_unique(table, &[column]))
+                || (tenants.are_in(table.index)
+                    && tenants.when.contains_key(&table.columns[column].name))
                 || table.primary.contains(&column)
                 || tenants.scope.columns.by_table[table.index] == Some(column)
                 || purposes::looks_like_key(table, column)
@@ -157,7 +164,13 @@ impl Edges {
             .not_tenant
             .iter()
             .flat_map(|name| schema.columns_named(name));
+        let required = known.iter().filter(|(_, one)| {
+            schema.tables[one.child.table].columns[one.child.columns[0]]
+                .domain
+                .is_required
+        });
         let mut edges = Self {
+            is_lax: 2 * required.count() < known.len(),
             values: Values::read(input, model, &tables, is_wanted)?,
             all: Vec::new(),
             by_child: vec![Vec::new(); schema.tables.len()],
@@ -169,13 +182,14 @@ impl Edges {
                 .map(|(table, column)| (table.index, column))
                 .chain(map.plain_columns(schema))
                 .collect(),
+            mixed: None,
             no_tenant: BTreeMap::new(),
             usual_names: BTreeSet::new(),
         };
         known.extend(edges.more_tenant_columns(input, schema, &tables, tenants, &known)?);
         for (source, mut reference) in known {
             reference.is_owned |= reference.kind != ReferenceKind::Plain;
-            edges.find_no_tenant(schema, tenants, &reference);
+            edges.find_no_row(schema, &reference);
             let edge = edges.join(schema, reference, source);
             let id = (edge.child, edge.column);
             let is_likely = edge.is_typed()
@@ -188,38 +202,14 @@ impl Edges {
             }
         }
         for (&key, &column) in model.pairs.iter().filter(|(key, _)| is_read(key.0)) {
-            edges.read_types(input, schema, key, column)?;
+            let types = edges.types.entry(key).or_default();
+            if edges.values.of(key).iter().any(|value| *value != NULL) {
+                *types = values::texts(input, schema, (key.0, column))?;
+            }
         }
         edges.add_matches(schema, model);
         edges.add_slugs(schema, &tables, tenants);
         Ok(edges)
-    }
-
-    fn read_types(
-        &mut self,
-        input: &mut Input<'_>,
-        schema: &Schema,
-        key: ColumnId,
-        column: usize,
-    ) -> Result<(), PrivacyError> {
-        let types = self.types.entry(key).or_default();
-        if self.values.of(key).iter().all(|value| *value == NULL) {
-            return Ok(());
-        }
-        for (table, column) in schema.find_column(&schema.tables[key.0].label(column))? {
-            input.rows(table, &[column], |row| {
-                if let Some(value) = row
-                    .value(column)?
-                    .filter(|value| !value.text.is_empty() && types.len() < TYPES_MAX)
-                {
-                    types
-                        .entry(values::hash(&table.columns[column].domain, &value.text))
-                        .or_insert_with(|| value.text.into_owned());
-                }
-                Ok(())
-            })?;
-        }
-        Ok(())
     }
 
     /// Adds the references that values such as UUIDs show. In a polymorphic pair, they show the table of each type.
@@ -323,15 +313,36 @@ impl Edges {
                 .zip(&keys)
                 .filter_map(|(row, key)| Some((row, *index.get(key)?))),
         );
+        let parent = reference.parents[0].table;
+        let name = &table.columns[column].name;
+        let is_actor = purposes::has_any(name, ACTORS);
+        let is_personal = self.mixed.as_ref().is_some_and(|(key, tenants)| {
+            let is_tenant =
+                |rows: &(u32, u32)| tenants.contains(&self.values.of(*key)[rows.1 as usize]);
+            key.0 == parent
+                && !self.usual_names.contains(name)
+                && (is_actor || !rows.iter().any(is_tenant))
+        });
+        let is_not_null = columns.iter().all(|column| {
+            table.columns[*column].domain.is_required || table.primary.contains(column)
+        });
+        let is_required = if !reference.when.is_empty() {
+            is_not_null || is_filled
+        } else if source <= Source::Map || keys.is_empty() {
+            is_not_null
+        } else {
+            // Without a constraint, 0 can stand for NULL.
+            is_filled && (is_not_null || (self.is_lax && table.description.keys.foreign.is_empty()))
+        };
+
         Edge {
             child: table.index,
             column,
-            parent: reference.parents[0].table,
+            parent,
             source,
-            is_required: columns.iter().all(|column| {
-                table.columns[*column].domain.is_required || table.primary.contains(column)
-            }) || (is_filled && !reference.when.is_empty()),
-            is_actor: purposes::has_any(&table.columns[column].name, ACTORS),
+            is_required,
+            is_actor,
+            is_personal,
             dangling: keys.iter().filter(|key| **key != NULL).count() - rows.len(),
             rows,
             reference,

@@ -86,7 +86,9 @@ impl Drafter<'_> {
                 .zip(self.edges.values.of((at, column)))
                 .filter(|(_, named)| **named != NULL)
             {
-                *label = named;
+                let mixed = self.edges.mixed.as_ref();
+                let is_person = mixed.is_some_and(|(_, tenants)| !tenants.contains(&named));
+                *label = if is_person { NULL } else { named };
             }
         }
         labels

@@ -71,6 +71,7 @@ pub fn draft(
     let mut input = Input::new(database, progress);
     let given = file.map(read_file).transpose()?.unwrap_or_default();
     request.map.is_lenient = true;
+    let given = super::decisions::propose(&mut input, &schema, &mut request, &given)?;
     let model = Model::read(&mut input, &schema, &request.map)?;
     let mut base = request.map.resolve(&schema)?;
     let tenants = Tenants::find(&mut input, &schema, &model, &mut base, &mut request)?;
@@ -83,6 +84,7 @@ pub fn draft(
     drafter.explain_missing();
     drafter.write_links();
     drafter.hold_back();
+    drafter.hold_behind_exclusions()?;
     drafter.ask_of_guesses();
     drafter.choose_columns();
     let owned = Vec::from_iter(

@@ -13,9 +13,9 @@ use crate::{
     map::{Key, Reference},
     model::{
         TableKind,
-        names::{names_person, short_name},
+        names::{abbreviates, names_person, short_name, words},
         purposes,
-        values::NULL,
+        values::{NULL, is_blank},
     },
     subset::columns::ColumnId,
 };
@@ -50,11 +50,16 @@ const APART_MIN: usize = 4;
 /// Number of equally good keys after which the search ends.
 const RIVALS_MAX: usize = 4;
 
+/// Maximum number of passes. Each reference that one finds can show the tenants of further tables.
+const PASSES_MAX: usize = 4;
+
 /// Key that a column can refer to.
 struct Target<'a> {
     table: &'a Table,
     key: Key,
     stems: Vec<String>,
+    /// Abbreviation by which several tables refer to it.
+    short: Option<String>,
     /// For persons outside all tenants, each row with each tenant that refers to it.
     tenants: HashSet<(u32, u64)>,
 }
@@ -97,6 +102,19 @@ impl<'a> Targets<'a> {
 
 impl<'a> Drafter<'a> {
     pub(super) fn find_numbers(&mut self) {
+        let doubts = self.edges.unclear.clone();
+        for _ in 0..PASSES_MAX {
+            let known = self.edges.all.len();
+            self.edges.unclear.retain(|id, _| doubts.contains_key(id));
+            self.judge_columns();
+            if self.edges.all.len() == known {
+                break;
+            }
+            self.find_ways();
+        }
+    }
+
+    fn judge_columns(&mut self) {
         let mut columns = Vec::new();
         for table in self.tables.clone() {
             for column in 0..table.columns.len() {
@@ -105,8 +123,12 @@ impl<'a> Drafter<'a> {
                 let is_own_key = own.is_rowid
                     || table.primary == [column]
                     || own.name.eq_ignore_ascii_case("id");
+                // A plural, as in `num_issues`, is a count.
+                let is_count = words(&own.name).last() != purposes::stems(&own.name).last();
                 let is_possible = purposes::looks_like_key(table, column)
-                    || (matches!(own.domain.kind, TypeKind::Integer { .. }) && !is_own_key);
+                    || (matches!(own.domain.kind, TypeKind::Integer { .. })
+                        && !is_own_key
+                        && !is_count);
                 let is_known = !self.edges.is_free(id)
                     || self.edges.types.contains_key(&id)
                     || self.tenant_column(table) == Some(column);
@@ -119,7 +141,26 @@ impl<'a> Drafter<'a> {
                 }
             }
         }
-        let targets = self.targets(columns.iter().flat_map(|(.., probes)| probes));
+        let mut targets = self.targets(columns.iter().flat_map(|(.., probes)| probes));
+        let nouns: BTreeSet<String> = columns
+            .iter()
+            .filter(|(table, column, _)| purposes::looks_like_key(table, *column))
+            .filter_map(|(table, column, _)| {
+                purposes::stems(&table.columns[*column].name)
+                    .into_iter()
+                    .nth_back(1)
+            })
+            .collect();
+        for noun in nouns {
+            let meant =
+                (0..targets.all.len()).filter(|&at| abbreviates(&noun, &targets.all[at].stems));
+            targets
+                .by_word
+                .entry(noun.clone())
+                .or_default()
+                .extend(meant);
+        }
+
         for (table, column, probes) in columns {
             self.judge(table, column, &probes, &targets);
         }
@@ -155,9 +196,13 @@ impl<'a> Drafter<'a> {
             }
             targets
                 .accounts
-                .extend(self.accounts.contains(&at).then_some(position));
+                .extend(self.has_accounts(at).then_some(position));
         }
         targets
+    }
+
+    fn has_accounts(&self, table: usize) -> bool {
+        self.accounts.contains(&table) || self.tenants.are_mixed_in(table)
     }
 
     pub(super) fn tenant_column(&self, table: &Table) -> Option<usize> {
@@ -175,17 +220,27 @@ impl<'a> Drafter<'a> {
         let referrers = self
             .edges
             .to(at)
-            .filter(|_| self.accounts.contains(&at) && !self.is_owned(at));
+            .filter(|edge| edge.is_personal || (self.accounts.contains(&at) && !self.is_owned(at)));
         let tenants = referrers.flat_map(|edge| {
             edge.rows
                 .iter()
                 .zip(self.labels.along(edge))
                 .map(|(rows, labels)| (rows.1, labels.0))
         });
+
+        let stems = purposes::stems(short_name(table));
+        let mut seen = HashSet::new();
+        let short = self.edges.to(at).find_map(|edge| {
+            let name = &self.schema.tables[edge.child].columns[edge.column].name;
+            let [word, _] = <[String; 2]>::try_from(purposes::stems(name)).ok()?;
+            (!stems.contains(&word) && abbreviates(&word, &stems) && !seen.insert(name))
+                .then_some(word)
+        });
         matches!(columns[..], [column] if self.edges.is_free((at, column))).then(|| Target {
             table,
             key: Key { table: at, columns },
-            stems: purposes::stems(short_name(table)),
+            stems,
+            short,
             tenants: tenants.collect(),
         })
     }
@@ -199,13 +254,27 @@ impl<'a> Drafter<'a> {
         let mut stems = purposes::stems(&table.columns[column].name);
         stems.truncate(stems.len() - usize::from(is_key && stems.len() > 1));
         let own = purposes::stems(short_name(table));
+        // Both `issue_from_id` and `issue_to_id` of `issue_relations` mean an issue.
+        if matches!(&stems[..], [start @ .., last] if ["from", "to"].contains(&last.as_str()) && !start.is_empty() && own.starts_with(start))
+        {
+            stems.pop();
+        }
+        let noun = stems.last().map_or("", String::as_str);
+        // A poster or an uploader is a person, but an order is not.
+        let may_be_actor = is_key
+            && !is_person
+            && ["er", "or", "ee"]
+                .iter()
+                .any(|ending| noun.ends_with(ending));
         let can_prove = probes.len() >= PROOF_MIN
             && BTreeSet::from_iter(probes.iter().map(|probe| probe.1)).len() > 1;
         let is_named = || {
             purposes::ends_with(&table.columns[column].name, OWN_TABLE)
                 || targets.by_word.contains_key(&stems.concat())
         };
-        if probes.is_empty() || !(is_key || is_person || can_prove || is_named()) {
+        let is_awaited =
+            is_key && !is_person && !self.is_owned(id.0) && self.edges.values.len(id.0) == 0;
+        if (probes.is_empty() && !is_awaited) || !(is_key || is_person || can_prove || is_named()) {
             return;
         }
         let mut ranked = BTreeMap::<usize, Vec<Reference>>::new();
@@ -220,28 +289,37 @@ impl<'a> Drafter<'a> {
         let words = stems.iter().cloned().chain([stems.concat(), own.concat()]);
         for target in targets.near(words, telling, faults) {
             let is_self = target.table.index == table.index;
-            let is_sibling = own.len() > 1
-                && target.stems.len() > stems.len()
+            let is_sibling = target.stems.len() > stems.len()
                 && target.stems.ends_with(&stems)
                 && own.starts_with(&target.stems[..target.stems.len() - stems.len()]);
-            let mut rank = if (is_sibling || stems.concat() == target.stems.concat()) && !is_self {
+            let is_short = target.short.as_deref() == Some(noun);
+            let is_exact =
+                stems.concat() == target.stems.concat() || (is_short && stems.len() == 1);
+            let has_accounts = self.has_accounts(target.table.index);
+            let mut rank = if (is_exact || (is_sibling && own.len() > 1)) && !is_self {
                 8
-            } else if stems.ends_with(&target.stems) && !is_self {
+            } else if (stems.ends_with(&target.stems) || is_sibling || is_short) && !is_self {
                 6
             } else if stems.last() == target.stems.last()
-                || (is_person && self.accounts.contains(&target.table.index))
+                || (is_person && has_accounts)
                 || (is_self && stems.iter().any(|word| OWN_TABLE.contains(&word.as_str())))
             {
                 4
             } else {
-                2 * usize::from(is_key && stems.iter().any(|word| target.stems.contains(word)))
+                2 * usize::from(
+                    is_key && stems.iter().any(|word| target.stems.contains(word))
+                        || (may_be_actor && has_accounts),
+                )
             };
+            // An abbreviation is reason to ask for a way to the tenant. For a mere link, the rows must agree.
+            if rank < 4 && is_key && !is_self && abbreviates(noun, &target.stems) {
+                rank = if self.is_owned(id.0) { 2 } else { 4 };
+            }
             rank += usize::from(
                 rank > 0 && !is_self && own.iter().any(|word| target.stems.contains(word)),
             );
             // Small numbers are keys of any list, and no list leads to another tenant.
-            let has_tenants =
-                self.is_owned(target.table.index) || self.accounts.contains(&target.table.index);
+            let has_tenants = self.is_owned(target.table.index) || has_accounts;
             let is_ambiguous = ranked
                 .get(&rank)
                 .is_some_and(|found| found.len() >= RIVALS_MAX);
@@ -277,6 +355,10 @@ impl<'a> Drafter<'a> {
             }
             return;
         };
+        if is_awaited && !best.iter().any(|one| self.is_owned(one.parents[0].table)) {
+            return;
+        }
+
         // A wrong guess would give the rows of a table without another way to the wrong tenants.
         let is_sure = if self.is_owned(table.index) {
             rank > 0 || can_prove
@@ -288,7 +370,8 @@ impl<'a> Drafter<'a> {
                 || !self.is_owned(best[0].parents[0].table)
         };
         if best.len() == 1 && is_sure {
-            let edge = self.edges.join(
+            self.edges.find_no_row(self.schema, &best[0]);
+            let mut edge = self.edges.join(
                 self.schema,
                 best.remove(0),
                 if rank > 0 {
@@ -297,6 +380,7 @@ impl<'a> Drafter<'a> {
                     Source::Values
                 },
             );
+            edge.is_actor |= may_be_actor && rank < 4 && self.is_account(&edge);
             if rank > 0 || !self.labels.along(&edge).any(differ) {
                 self.edges.add(edge);
                 self.edges.unclear.remove(&id);
@@ -325,7 +409,7 @@ impl<'a> Drafter<'a> {
             .iter()
             .copied()
             .zip(labels)
-            .filter(|probe| probe.0 != NULL)
+            .filter(|probe| !is_blank(probe.0))
         {
             // The lowest hashes are a fair sample.
             if probes.insert(probe) && probes.len() > PROBES_MAX {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tables::schema::Table;
+use tables::{schema::Table, values::TypeKind};
 
 use super::{
     Drafter,
@@ -11,14 +11,15 @@ use super::{
     text::Topic,
 };
 use crate::{
-    map::{Missing, Owner, OwnerLine},
+    PrivacyError,
+    map::{Missing, Owner, OwnerLine, Role},
     model::{
         TableKind,
         names::{self, short_name},
         purposes,
         values::NULL,
     },
-    subset::scope::shareable,
+    subset::{paths, scope::shareable},
 };
 
 /// Words in the names of columns that no public list has.
@@ -39,13 +40,12 @@ impl Drafter<'_> {
                 continue;
             }
             let is_referred = self.edges.to(at).any(|edge| self.is_owned(edge.child));
-            let is_personal = |parent: usize| {
-                self.owner(parent) == Some(Owner::Person) || self.accounts.contains(&parent)
-            };
             let has_person = self.edges.from(at).any(|edge| {
-                is_personal(edge.parent)
+                (self.owner(edge.parent) == Some(Owner::Person) || self.is_account(edge))
                     && !edge.is_actor
-                    && (edge.is_required || !edge.rows.is_empty())
+                    && (edge.is_required
+                        || !edge.rows.is_empty()
+                        || (edge.source > Source::Map && self.edges.values.len(at) == 0))
             });
             let owner = if shareable[at] {
                 Owner::Everybody
@@ -58,7 +58,18 @@ impl Drafter<'_> {
                 Owner::Operator
             };
             self.lines.insert(at, owner.into());
-            if let Some((&(_, column), parents)) =
+            if let Some(name) = self
+                .list_of_tenants(table)
+                .filter(|_| owner == Owner::Operator)
+            {
+                let text =
+                    format!("{name} seems to list tenants. If each of them may have the row:");
+                let line = OwnerLine {
+                    column: Some(name),
+                    ..OwnerLine::default()
+                };
+                self.ask(Topic::Stays, table, &text, Some(line));
+            } else if let Some((&(_, column), parents)) =
                 self.edges.unclear.range((at, 0)..(at + 1, 0)).next()
             {
                 let name = &table.columns[column].name;
@@ -108,6 +119,16 @@ impl Drafter<'_> {
         self.ask_all(Topic::Stays, &unlinked, "nothing links these to a tenant. Write \"everybody\" only where each tenant may have all rows.");
     }
 
+    /// Returns the name of an array such as `tenant_ids`.
+    fn list_of_tenants(&self, table: &Table) -> Option<String> {
+        let home = purposes::stems(short_name(&self.schema.tables[self.tenants.key?.0]));
+        let column = table.columns.iter().find(|column| {
+            matches!(column.domain.kind, TypeKind::Array(_) | TypeKind::Json)
+                && matches!(&purposes::stems(&column.name)[..], [word, id] if id == "id" && names::abbreviates(word, &home))
+        })?;
+        Some(column.name.clone())
+    }
+
     /// Returns true for a list such as that of the countries, in which nothing hints at a tenant, a person or a secret.
     fn is_public(&self, table: &Table) -> bool {
         let at = table.index;
@@ -124,7 +145,12 @@ impl Drafter<'_> {
                 && (is_list(&self.schema.tables[parent])
                     || self.owner(parent) == Some(Owner::Everybody))
         };
-        is_list(table)
+        // A copy does not start without the version of its schema.
+        let is_version = purposes::ends_with(short_name(table), &["version"])
+            && self.edges.values.len(at) == 1
+            && table.columns.iter().all(|own| own.domain.is_number());
+        (is_list(table) || is_version)
+            && self.list_of_tenants(table).is_none()
             && !self.has_secrets(table)
             && !purposes::is_operators(table)
             && !purposes::has_any(short_name(table), NOT_PUBLIC)
@@ -161,7 +187,9 @@ impl Drafter<'_> {
             );
             let ways = self.via_edges(table, &line);
             let mut is_lost = Vec::from_iter(self.labels.of(at).iter().map(|label| *label == NULL));
-            ways.iter()
+            columns
+                .iter()
+                .flat_map(|&column| self.edges.at((at, column)))
                 .flat_map(|edge| &edge.rows)
                 .for_each(|rows| is_lost[rows.0 as usize] = false);
             let is_null = |row: usize| {
@@ -176,9 +204,7 @@ impl Drafter<'_> {
                     .iter()
                     .all(|&column| !table.columns[column].domain.is_required);
             let persons = self.edges.from(at).filter(|edge| {
-                self.accounts.contains(&edge.parent)
-                    && !edge.is_actor
-                    && !columns.contains(&edge.column)
+                self.is_account(edge) && !edge.is_actor && !columns.contains(&edge.column)
             });
             let has_person = Vec::from_iter(persons).iter().any(|edge| {
                 if nulls == 0 {
@@ -323,6 +349,24 @@ impl Drafter<'_> {
                 self.hold(table, owner, &reason);
             }
         }
+    }
+
+    /// Takes the tables from the tenants in which only an excluded table can show whose a row is.
+    pub(super) fn hold_behind_exclusions(&mut self) -> Result<(), PrivacyError> {
+        let is_doubtful = paths::behind_exclusions(
+            self.schema,
+            self.given,
+            &self.tenants.scope,
+            |at| self.base.roles[at] == Role::Excluded,
+            |at| self.is_owned(at) && self.lines[&at].part_of.is_empty(),
+        )?;
+        for table in self.open_tables() {
+            if is_doubtful[table.index] && self.owner(table.index) != Some(Owner::Operator) {
+                let reason = "its way to a tenant leads through an excluded table";
+                self.hold(table, Owner::Operator, reason);
+            }
+        }
+        Ok(())
     }
 
     /// Names the tables that leave on little evidence.

@@ -6,7 +6,7 @@ use super::{Drafter, labels::SEVERAL, tenants::ANY_ID};
 use crate::{
     PrivacyError, Problem, Reason,
     input::Input,
-    map::{Map, Owner},
+    map::{Map, Owner, OwnerLine, has_values},
     model::values::NULL,
     subset::{
         Request, Subset,
@@ -89,10 +89,15 @@ impl Drafter<'_> {
         let mut id = None;
         for (table, column) in named {
             if id.is_none() {
-                input.rows(table, &[column], |row| {
-                    id = id
-                        .take()
-                        .or(row.value(column)?.map(|value| value.text.into_owned()));
+                let mut wanted = Vec::new();
+                if self.tenants.are_in(table.index) {
+                    wanted = OwnerLine::condition(&self.tenants.when, table)?;
+                }
+                let columns: Vec<usize> = wanted.iter().map(|one| one.0).chain([column]).collect();
+                input.rows(table, &columns, |row| {
+                    if id.is_none() && has_values(row, &wanted)? {
+                        id = row.value(column)?.map(|value| value.text.into_owned());
+                    }
                     Ok(())
                 })?;
             }

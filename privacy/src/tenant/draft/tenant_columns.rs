@@ -1,27 +1,24 @@
 //! Finds the columns that name a tenant without a foreign key.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use tables::schema::{Schema, Table};
 
 use super::{
-    edges::{Edges, Source, between},
+    edges::{ACTORS, Edges, Source, between},
     tenants::Tenants,
 };
 use crate::{
     PrivacyError,
     input::Input,
-    map::Reference,
+    map::{OwnerLine, Reference},
     model::{names::short_name, purposes, values},
     subset::{
-        columns::{is_named_after, is_unique},
+        columns::{ColumnId, is_named_after, is_unique},
         namesakes,
         objections::is_choice,
     },
 };
-
-/// Values with which applications mark the rows of no tenant.
-const NO_TENANT: [&str; 3] = ["0", "-1", "00000000-0000-0000-0000-000000000000"];
 
 /// Words for a column that names a tenant, besides those of its table.
 const TENANT_WORDS: &[&str] = &["tenant", "org", "site", "workspace", "realm", "subdomain"];
@@ -40,6 +37,11 @@ impl Edges {
         let Some(key) = tenants.key else {
             return Ok(Vec::new());
         };
+        if tenants.are_mixed_in(key.0) {
+            self.separate_persons(schema, tenants, key, known);
+            return Ok(Vec::new());
+        }
+
         let mut counts = BTreeMap::<&String, usize>::new();
         let mut taken = BTreeSet::new();
         let mut guessed = Vec::new();
@@ -94,21 +96,56 @@ impl Edges {
             .collect())
     }
 
-    /// Treats a value such as 0 like NULL in a reference to the tenants, unless a tenant has it.
-    pub(super) fn find_no_tenant(
+    /// Finds the tenants in a table that also holds persons, and the names of the columns that usually can refer to one.
+    fn separate_persons(
         &mut self,
         schema: &Schema,
         tenants: &Tenants,
-        reference: &Reference,
+        key: ColumnId,
+        known: &[(Source, Reference)],
     ) {
-        let (&[column], true) = (
-            &reference.child.columns[..],
-            reference.is_plain() && tenants.are_in(reference.key().table),
-        ) else {
+        let home = &schema.tables[key.0];
+        let wanted = OwnerLine::condition(&tenants.when, home).unwrap_or_default();
+        let is_tenant = |row: usize| {
+            wanted.chunk_by(|a, b| a.0 == b.0).all(|accepted| {
+                accepted.iter().any(|(column, text)| {
+                    // A condition has this character for NULL.
+                    let value =
+                        values::hash(&home.columns[*column].domain, text.trim_matches('\0'));
+                    self.values.of((key.0, *column))[row] == value
+                })
+            })
+        };
+        let rows = self.values.of(key).iter().enumerate();
+        let ids: HashSet<u64> = rows
+            .filter(|(row, _)| is_tenant(*row))
+            .map(|(_, id)| *id)
+            .collect();
+
+        let mut votes = BTreeMap::<&String, i32>::new();
+        for (_, one) in known
+            .iter()
+            .filter(|(_, one)| one.is_plain() && one.key().table == key.0)
+        {
+            let id = (one.child.table, one.child.columns[0]);
+            let own = self.values.set(id);
+            if !own.is_empty() {
+                let name = &schema.tables[id.0].columns[id.1].name;
+                *votes.entry(name).or_default() += if own.is_disjoint(&ids) { -1 } else { 1 };
+            }
+        }
+        votes.retain(|name, votes| *votes > 0 && !purposes::has_any(name, ACTORS));
+        self.usual_names.extend(votes.into_keys().cloned());
+        self.mixed = Some((key, ids));
+    }
+
+    /// Treats a value such as 0 like NULL in a reference, unless a parent has it.
+    pub(super) fn find_no_row(&mut self, schema: &Schema, reference: &Reference) {
+        let (&[column], true) = (&reference.child.columns[..], reference.is_plain()) else {
             return;
         };
         let id = (reference.child.table, column);
-        for text in NO_TENANT {
+        for text in values::NO_ROW {
             let value = values::hash(&schema.tables[id.0].columns[column].domain, text);
             if !self.index(reference.key()).contains_key(&value) && self.values.forget(id, value) {
                 self.no_tenant.insert(id, text.to_owned());

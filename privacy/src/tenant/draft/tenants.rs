@@ -11,7 +11,7 @@ use crate::{
     PrivacyError, Problem,
     input::Input,
     map::{ResolvedMap, Role},
-    model::{Model, TableKind, is_lookup, names::short_name, purposes},
+    model::{Guess, Model, TableKind, is_lookup, names::short_name, purposes},
     subset::{Request, Scope, Tenant, columns::ColumnId, objections::is_choice, transient},
 };
 
@@ -25,6 +25,10 @@ pub(super) struct Tenants {
     pub(super) scope: Scope,
     /// Key of the table of tenants, if there is one.
     pub(super) key: Option<ColumnId>,
+    /// Values that mark the tenants, if their table also holds persons.
+    pub(super) when: BTreeMap<String, Vec<String>>,
+    /// References without a constraint that need no knowledge of the tenants.
+    pub(super) guesses: Vec<Guess>,
     /// Name of the tenant column, as the command has it.
     pub(super) column: Option<String>,
     /// The draft has chosen the table. These are the next best.
@@ -42,10 +46,15 @@ impl Tenants {
         base: &mut ResolvedMap,
         request: &mut Request,
     ) -> Result<Self, PrivacyError> {
+        let mut all = model.guess_abbreviations(input)?;
+        let mixed = model.find_mixed(input, &mut all)?;
+        let plain = request.map.plain_columns(schema);
+        all.retain(|guess| !plain.contains(&guess.child));
+        all.extend(model.guesses.iter().cloned());
+
         let mut map = base.clone();
         let denied = |label: &String| request.map.not_tenant.contains(label);
-        let guesses = model
-            .guesses
+        let guesses = all
             .iter()
             .filter(|guess| !guess.reference.from.as_slice().iter().any(denied));
         let guessed = guesses.flat_map(|guess| guess.reference.resolve(schema).unwrap_or_default());
@@ -54,9 +63,10 @@ impl Tenants {
         let in_map = request.map.tenant.clone().filter(|key| !key.is_empty());
         let mut rivals = None;
         if !request.has_tenant() {
+            let home = mixed.as_ref().map(|mixed| mixed.key.0);
             let mut found = in_map
                 .clone()
-                .map_or_else(|| candidates(schema, model, &map), |key| vec![key])
+                .map_or_else(|| candidates(schema, model, &map, home), |key| vec![key])
                 .into_iter();
             let column = found
                 .next()
@@ -91,8 +101,7 @@ impl Tenants {
         let label = asked
             .and_then(named)
             .filter(|&(at, column)| !purposes::looks_like_key(&schema.tables[at], column));
-        let of_pair = model
-            .guesses
+        let of_pair = all
             .iter()
             .find(|guess| scope.columns.by_table[guess.child.0] == Some(guess.child.1));
         let key = scope
@@ -106,10 +115,23 @@ impl Tenants {
             [primary] if !referred.contains(&(at, column)) => (at, primary),
             _ => (at, column),
         });
+        let key = in_map
+            .filter(|_| request.map.has_owners())
+            .map_or(key, |name| named(&name));
+
+        let given = key.and_then(|key| request.map.owner_lines(schema)[key.0]);
+        let when = match (given, mixed) {
+            (Some((_, line)), _) => line.when.clone(),
+            (None, Some(mixed)) if key == Some(mixed.key) => {
+                let name = &schema.tables[mixed.key.0].columns[mixed.column].name;
+                [(name.clone(), vec![mixed.value])].into()
+            }
+            (None, _) => BTreeMap::new(),
+        };
         Ok(Self {
-            key: in_map
-                .filter(|_| request.map.has_owners())
-                .map_or(key, |name| named(&name)),
+            key,
+            when,
+            guesses: all,
             column: asked
                 .filter(|name| key.is_none() || !name.contains('.'))
                 .and_then(|name| name.rsplit('.').next())
@@ -123,10 +145,21 @@ impl Tenants {
     pub(super) fn are_in(&self, table: usize) -> bool {
         self.key.is_some_and(|key| key.0 == table)
     }
+
+    /// Returns true for a table of tenants that also holds persons.
+    pub(super) fn are_mixed_in(&self, table: usize) -> bool {
+        self.are_in(table) && !self.when.is_empty()
+    }
 }
 
-/// Returns the keys of the tables from which most others descend, the likeliest first.
-fn candidates(schema: &Schema, model: &Model<'_>, map: &ResolvedMap) -> Vec<String> {
+/// Returns the keys of the tables from which most others descend, the likeliest first. The table `mixed` holds
+/// organisations beside persons.
+fn candidates(
+    schema: &Schema,
+    model: &Model<'_>,
+    map: &ResolvedMap,
+    mixed: Option<usize>,
+) -> Vec<String> {
     let mut children = BTreeMap::<usize, BTreeSet<usize>>::new();
     let mut direct = BTreeMap::<usize, usize>::new();
     for reference in &map.references {
@@ -149,8 +182,9 @@ fn candidates(schema: &Schema, model: &Model<'_>, map: &ResolvedMap) -> Vec<Stri
         }
     }
     let is_named = |table: &Table| {
-        (model.is(table, TableKind::Tenants)
-            && !purposes::ends_with(short_name(table), &["supplier", "vendor", "merchant"]))
+        mixed == Some(table.index)
+            || (model.is(table, TableKind::Tenants)
+                && !purposes::ends_with(short_name(table), &["supplier", "vendor", "merchant"]))
             || purposes::ends_with(
                 short_name(table),
                 &["organizer", "organiser", "family", "household"],
@@ -189,7 +223,7 @@ fn candidates(schema: &Schema, model: &Model<'_>, map: &ResolvedMap) -> Vec<Stri
     let by_column = model
         .tenant()
         .map(|key| key.value)
-        .filter(|name| !name.contains('.'));
+        .filter(|name| !name.contains('.') && mixed.is_none());
     by_column
         .into_iter()
         .chain(

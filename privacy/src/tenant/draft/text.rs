@@ -6,14 +6,17 @@ use std::{
 };
 
 use tables::schema::Table;
-use toml_edit::{Array, DocumentMut, Item, Key, Value};
+use toml_edit::{DocumentMut, Key, Value};
 
 use super::Drafter;
 use crate::{
     error::printable,
-    map::{LinkLine, NO_TABLE, OwnerLine},
-    model::names::short_name,
-    tenant::files,
+    map::{
+        LinkLine, NO_TABLE, OwnerLine,
+        document::{append, section},
+        seen,
+    },
+    tenant::{decisions, files},
 };
 
 const HEADER: &str = "# The owner of each table. docs/owners.md describes the lines.\n";
@@ -74,18 +77,6 @@ impl Drafter<'_> {
         );
     }
 
-    /// Returns the name of a table in a map that serves each tenant.
-    fn line_name(&self, table: &Table) -> String {
-        let is_plain = short_name(table)
-            .chars()
-            .all(|letter| letter.is_alphanumeric() || letter == '_');
-        if self.tenants.scope.is_own(table.index) && is_plain {
-            format!("*.{}", short_name(table))
-        } else {
-            table.name().to_owned()
-        }
-    }
-
     pub(super) fn to_toml(&self, given: &str) -> String {
         // The request has the same map, so the text is valid.
         let mut map: DocumentMut = given.parse().unwrap_or_default();
@@ -112,6 +103,7 @@ impl Drafter<'_> {
         append(&mut map, "withhold", &self.proposal.withhold);
         append(&mut map, "uploads", uploads.map(|one| &one.pattern));
         self.add_lines(&mut map);
+        decisions::conclude(self.schema, self.model, self.given.seen.as_ref(), &mut map);
         let body = map.to_string();
         let mut notes = String::new();
         for (label, parents) in &self.proposal.unclear {
@@ -133,7 +125,12 @@ impl Drafter<'_> {
         if body.contains(&notes) {
             notes.clear();
         }
-        format!("{}{body}{notes}", self.questions(&body))
+        // The notes are lines for `[links]`.
+        let end = ["\n[code]", seen::HEADER, "\n[seen"]
+            .iter()
+            .filter_map(|start| body.find(start));
+        let (lines, rest) = body.split_at(end.min().unwrap_or(body.len()));
+        format!("{}{lines}{notes}{rest}", self.questions(&body))
     }
 
     fn add_lines(&self, map: &mut DocumentMut) {
@@ -161,7 +158,8 @@ impl Drafter<'_> {
             let value = self.lines[&table.index]
                 .to_toml()
                 .decorated(" ", remark.unwrap_or_default());
-            owners.insert(&self.line_name(table), value.into());
+            let name = self.tenants.scope.name_in_map(self.schema, table);
+            owners.insert(&name, value.into());
         }
         for table in self.schema.user_tables().filter(|table| table.is_shadow) {
             let value = Value::from("operator")
@@ -242,37 +240,6 @@ impl Drafter<'_> {
         }
         format!("{HEADER}{text}\n")
     }
-}
-
-/// Adds the names that a list lacks, each on its own line.
-fn append<'n>(map: &mut DocumentMut, key: &str, names: impl IntoIterator<Item = &'n String>) {
-    for name in names {
-        let Some(list) = map
-            .entry(key)
-            .or_insert(toml_edit::value(Array::new()))
-            .as_array_mut()
-        else {
-            return;
-        };
-        if list.iter().all(|known| known.as_str() != Some(name)) {
-            let comment = list
-                .trailing()
-                .as_str()
-                .unwrap_or_default()
-                .trim_end()
-                .to_owned();
-            list.push_formatted(Value::from(name).decorated(format!("{comment}\n    "), ""));
-            list.set_trailing("\n");
-            list.set_trailing_comma(true);
-        }
-    }
-}
-
-/// Returns a table of the map in the form that allows comments.
-fn section<'m>(map: &'m mut DocumentMut, key: &str) -> &'m mut toml_edit::Table {
-    let item = map.entry(key).or_insert(toml_edit::table());
-    *item = Item::Table(std::mem::take(item).into_table().unwrap_or_default());
-    item.as_table_mut().expect("it has just become a table")
 }
 
 /// Adds a text as lines of a comment, of which the first has `start`.

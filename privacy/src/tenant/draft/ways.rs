@@ -9,7 +9,12 @@ use super::{
 };
 use crate::{
     map::{Owner, OwnerLine},
-    model::{TableKind, names::short_name, purposes, values::NULL},
+    model::{
+        TableKind,
+        names::{abbreviates, short_name},
+        purposes,
+        values::NULL,
+    },
     subset::objections::is_choice,
 };
 
@@ -77,10 +82,13 @@ impl Drafter<'_> {
             let name = &table.columns[edge.column].name;
             let only_remembers =
                 is_choice(table, edge.column) || (is_account && purposes::has_any(name, CHOICES));
-            let is_weak = edge.is_actor
-                || self.accounts.contains(&edge.parent)
-                || (!edge.is_required && self.is_not_home(edge));
+            // That each person has a home so far does not show that she belongs to it.
+            let is_optional = !edge.is_required
+                || (edge.source > Source::Map && !table.columns[edge.column].domain.is_required);
+            let is_weak =
+                edge.is_actor || self.is_account(edge) || (is_optional && self.is_not_home(edge));
             self.is_owned(edge.parent)
+                && !edge.is_personal
                 && edge.parent != table.index
                 && edge.reference.is_owned
                 && (!only_remembers || self.tenants.column.as_ref() == Some(name))
@@ -98,7 +106,7 @@ impl Drafter<'_> {
                 self.held.contains_key(&edge.parent) && self.lines[&edge.parent].part_of.is_empty(),
                 !self.has_usual_name(edge),
                 self.is_attached(edge.parent),
-                self.accounts.contains(&edge.parent) || edge.is_actor,
+                self.is_account(edge) || edge.is_actor,
                 !edge.is_required,
                 self.labels.along(edge).any(|(_, parent)| parent == NULL),
                 !is_akin,
@@ -114,6 +122,11 @@ impl Drafter<'_> {
             )
         });
         ways
+    }
+
+    /// Returns true for a reference to persons who log in.
+    pub(super) fn is_account(&self, edge: &Edge) -> bool {
+        edge.is_personal || self.accounts.contains(&edge.parent)
     }
 
     /// Returns true for a table such as that of images. Referring to one of its rows says little about the owner.
@@ -178,6 +191,7 @@ impl Drafter<'_> {
             !edge.is_actor
                 && !edge.is_typed()
                 && edge.child != persons
+                && !edge.names(&self.tenants)
                 && (purposes::ends_with(name, MEMBERSHIPS)
                     || (joins_tenants && purposes::has_any(name, MEMBERSHIPS)))
         })
@@ -189,13 +203,15 @@ impl Drafter<'_> {
         if all.all(|edge| edge.names(&self.tenants) || edge.reference.child.columns.len() > 1)
             && way.names(&self.tenants)
         {
+            // Where one such column has 0 for no tenant, the others can get it.
+            let no_tenant = self.edges.no_tenant.iter().find(|(id, _)| {
+                **id == (table.index, way.column)
+                    || (way.source > Source::Map
+                        && self.schema.tables[id.0].columns[id.1].name == name)
+            });
             OwnerLine {
+                no_tenant: no_tenant.map(|(_, text)| text.clone()),
                 column: Some(name),
-                no_tenant: self
-                    .edges
-                    .no_tenant
-                    .get(&(table.index, way.column))
-                    .cloned(),
                 ..OwnerLine::default()
             }
         } else {
@@ -220,6 +236,7 @@ impl Drafter<'_> {
         };
         Some(OwnerLine {
             column: Some(table.columns[column?].name.clone()),
+            when: self.tenants.when.clone(),
             ..OwnerLine::default()
         })
     }
@@ -227,13 +244,13 @@ impl Drafter<'_> {
     fn by_required_parent(&self, table: &Table) -> Option<OwnerLine> {
         let is_sure = |edge: &&Edge| {
             self.has_usual_name(edge)
-                || (edge.is_required && (edge.is_typed() || !self.accounts.contains(&edge.parent)))
+                || (edge.is_required && (edge.is_typed() || !self.is_account(edge)))
         };
         let ways = self.ways(table);
         let way = ways.iter().copied().find(is_sure)?;
         // A token belongs with its person, and not with the application for which it was made.
         let holds_token = |edge: &&Edge| {
-            self.accounts.contains(&edge.parent)
+            self.is_account(edge)
                 && !edge.is_actor
                 && !edge.is_typed()
                 && self.labels.along(edge).count() == self.edges.values.len(table.index)
@@ -257,8 +274,8 @@ impl Drafter<'_> {
 
     /// Returns true if a reference can name the person, outside all tenants, whose row it is.
     pub(super) fn is_private_link(&self, edge: &Edge) -> bool {
-        self.accounts.contains(&edge.parent)
-            && !self.is_owned(edge.parent)
+        self.is_account(edge)
+            && (edge.is_personal || !self.is_owned(edge.parent))
             && !edge.is_actor
             && !edge.is_typed()
             && !purposes::is_log(&self.schema.tables[edge.child])
@@ -268,7 +285,8 @@ impl Drafter<'_> {
     fn is_container(&self, edge: &Edge) -> bool {
         let parent = &self.schema.tables[edge.parent];
         let name = purposes::stems(&self.schema.tables[edge.child].columns[edge.column].name);
-        name.first() == purposes::stems(short_name(parent)).last()
+        name.first()
+            .is_some_and(|word| abbreviates(word, &purposes::stems(short_name(parent))))
             && self
                 .edges
                 .to(edge.parent)
@@ -291,9 +309,9 @@ impl Drafter<'_> {
                 .via_edges(table, &line)
                 .iter()
                 .all(|edge| !edge.is_required);
-        let has_optional_column = self
-            .tenant_column(table)
-            .is_some_and(|column| !table.columns[column].domain.is_required);
+        let has_optional_column = self.tenant_column(table).is_some_and(|column| {
+            !table.columns[column].domain.is_required || line.no_tenant.is_some()
+        });
         let is_log = purposes::is_log(table);
         let mut labels = self.labels.of(table.index).to_vec();
         let pointers = if line.column.is_none() {
@@ -308,7 +326,7 @@ impl Drafter<'_> {
             .chain(pointers)
         {
             let is_parent = edge.child == table.index;
-            let is_account = self.accounts.contains(&edge.parent) && !edge.is_typed();
+            let is_account = self.is_account(edge) && !edge.is_typed();
             let name = if is_parent {
                 table.columns[edge.column].name.clone()
             } else {
@@ -330,9 +348,8 @@ impl Drafter<'_> {
             }
             names.push(name);
             let is_foreseen = if is_parent {
-                (is_optional || (is_container && has_optional_column))
-                    && !is_account
-                    && edge.source <= Source::Map
+                (is_container && has_optional_column)
+                    || (is_optional && !is_account && edge.source <= Source::Map)
             } else {
                 !line.part_of.is_empty() && purposes::is_part(table)
             };
@@ -382,26 +399,24 @@ impl Drafter<'_> {
                         && !self.has_usual_name(way);
                     is_outvoted
                         || is_peer
-                        || (self.accounts.contains(&way.parent)
-                            && !self.accounts.contains(&other.parent)
-                            && !way.is_typed())
+                        || (self.is_account(way) && !self.is_account(other) && !way.is_typed())
                 })
         };
-        let has_person = self
-            .edges
-            .from(at)
-            .any(|edge| edge.is_required && self.is_private_link(edge));
+        let has_person = self.edges.from(at).any(|edge| {
+            self.is_private_link(edge)
+                && (edge.is_required || (edge.source > Source::Map && purposes::is_private(table)))
+        });
         let is_loose = line.column.is_none()
             && line.part_of.is_empty()
             && used.iter().all(|way| !way.is_required);
         let rival = others.iter().find(is_rival);
         let is_by_author = used
             .iter()
-            .all(|way| self.accounts.contains(&way.parent) && !way.is_typed());
+            .all(|way| self.is_account(way) && !way.is_typed());
         // A comment belongs to the tenant of its subject, and not to that of its author.
         if let Some(subject) = rival.filter(|other| {
             is_by_author
-                && !self.accounts.contains(&other.parent)
+                && !self.is_account(other)
                 && (other.is_typed() || other.source <= Source::Map)
         }) && !purposes::is_private(table)
             && !self.has_secrets(table)

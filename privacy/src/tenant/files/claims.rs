@@ -26,7 +26,7 @@ use crate::{
     input::Input,
     map::Role,
     model::Model,
-    subset::{Request, schemas::Schemas},
+    subset::{Request, columns::is_unique, schemas::Schemas},
 };
 
 /// Columns in the table of tenants after which applications name files.
@@ -42,16 +42,14 @@ pub struct FileClaims {
     pub(super) without_column: Vec<FilePattern>,
     /// Patterns for files that several tenants may get.
     pub(super) shared: Vec<FilePattern>,
-    /// True if a pattern that names no tenant does not fail at the directory of another one.
-    pub(super) tolerates_unnamed: bool,
+    /// True if a pattern was left out, because it would give the same files to each tenant.
+    pub(super) has_unnamed: bool,
     /// Names in braces that stand for the tenant.
     pub(super) names: Vec<String>,
-    /// True if the patterns serve each tenant.
-    pub(super) is_for_all: bool,
     /// True if each tenant has a database, which is read at another time.
     has_databases: bool,
     pub(super) ids: Ids,
-    /// Ids of the tenants by their slugs and names, in lower case.
+    /// Ids of the tenants by their ids, slugs and names, in lower case.
     pub(super) labels: HashMap<String, Vec<String>>,
     /// Paths in the rows of all tenants, by the name of their tree.
     mentions: HashMap<String, Mentions>,
@@ -74,13 +72,18 @@ impl FileClaims {
     pub fn new(patterns: &[FilePattern], request: &Request) -> Self {
         let column = request.tenant.iter().map(|tenant| tenant.column.as_str());
         let names = column.chain(["schema", "id"]);
+        let value = request.tenant.as_ref().map(|tenant| &tenant.value);
+        let own = value.or(request.tenant_schema.as_ref()).map(String::as_str);
+        let (unnamed, given): (Vec<_>, Vec<_>) = patterns
+            .iter()
+            .cloned()
+            .partition(|pattern| pattern.is_unnamed(own));
+
+        let uploads = request.map.uploads.iter().cloned().map(FilePattern);
         Self {
-            patterns: patterns
-                .iter()
-                .cloned()
-                .chain(request.map.uploads.iter().cloned().map(FilePattern))
-                .collect(),
-            given: patterns.to_vec(),
+            patterns: given.iter().cloned().chain(uploads).collect(),
+            given,
+            has_unnamed: !unnamed.is_empty(),
             names: names.map(|name| format!("{{{name}}}")).collect(),
             ..Self::default()
         }
@@ -90,18 +93,6 @@ impl FileClaims {
     #[must_use]
     pub fn with_shared(mut self, patterns: &[FilePattern]) -> Self {
         self.shared = patterns.to_vec();
-        self
-    }
-
-    #[must_use]
-    pub fn tolerating_unnamed(mut self, tolerates: bool) -> Self {
-        self.tolerates_unnamed = tolerates;
-        self
-    }
-
-    #[must_use]
-    pub fn for_all(mut self, is_for_all: bool) -> Self {
-        self.is_for_all = is_for_all;
         self
     }
 
@@ -134,7 +125,6 @@ impl FileClaims {
         trees: &[Tree<'_>],
         progress: &Progress,
     ) -> Result<(), PrivacyError> {
-        let has_unnamed = self.patterns.iter().any(FilePattern::is_unnamed);
         let (needs_ids, by_column) = self.needs(trees);
         if !needs_ids && by_column.is_empty() {
             return Ok(());
@@ -148,27 +138,30 @@ impl FileClaims {
             schemas.names().for_each(|name| self.ids.insert(name));
             self.ids.is_open = !schema.syntax.features().has_schemas;
         }
-        if let Some(tenant) = request.tenant.as_ref().filter(|_| needs_ids) {
+        if let Some(tenant) = &request.tenant {
             let named = schema.find_column(&tenant.column).unwrap_or_else(|_| {
                 let tables = schema.user_tables();
                 (tables.filter_map(|table| Some((table, table.column(&tenant.column).ok()?))))
                     .collect()
             });
             for (table, column) in named.into_iter().filter(is_read) {
+                let is_of_tenants = is_unique(table, &[column]);
+                if !needs_ids && !is_of_tenants {
+                    continue;
+                }
                 let labels = LABELS.iter().filter_map(|name| table.column(name).ok());
-                let labels =
-                    Vec::from_iter(labels.filter(|_| has_unnamed && table.primary == [column]));
-                let columns = BTreeSet::from_iter(labels.iter().copied().chain([column]));
-                input.rows(table, &Vec::from_iter(columns), |row| {
+                let labels = labels.filter(|_| is_of_tenants).chain([column]);
+                let columns = Vec::from_iter(BTreeSet::from_iter(labels));
+                input.rows(table, &columns, |row| {
                     let Some(id) = row.value(column)? else {
                         return Ok(());
                     };
                     let id = id.text.trim_end();
-                    self.ids.insert(id);
-                    for &label in &labels {
-                        if let Ok(Some(label)) = row.value(label)
-                            && label.text.contains(char::is_alphabetic)
-                        {
+                    if needs_ids {
+                        self.ids.insert(id);
+                    }
+                    for &label in columns.iter().filter(|_| is_of_tenants) {
+                        if let Ok(Some(label)) = row.value(label) {
                             self.labels
                                 .entry(label.text.to_lowercase())
                                 .or_default()
@@ -180,8 +173,7 @@ impl FileClaims {
             }
         }
         if needs_ids {
-            self.sums
-                .add_names(self.ids.known.iter().chain(self.labels.keys()));
+            self.sums.add_names(&self.ids.known);
         }
         for (tree, pattern) in by_column {
             self.sums.has_folders |= pattern.is_folder;
@@ -209,7 +201,7 @@ impl FileClaims {
 
     /// Returns true if the patterns need the ids of all tenants, and the patterns that need the rows of all.
     fn needs<'t, 'a>(&self, trees: &'t [Tree<'a>]) -> (bool, Vec<(&'t Tree<'a>, RowPattern)>) {
-        let mut needs_ids = self.patterns.iter().any(FilePattern::is_unnamed);
+        let mut needs_ids = false;
         let mut by_column = Vec::new();
         for tree in trees {
             let patterns = tree.relative(&self.patterns, trees);
@@ -377,52 +369,6 @@ impl Rivals<'_> {
             }
         })?;
         first.map_or(Ok(()), |(path, id)| Err(disputed(tree, &path, &id)))
-    }
-
-    /// Fails if a `pattern` that names no tenant has `found` a file below the id of another one, unless it is `shared`.
-    pub(super) fn refuse_neighbours(
-        &self,
-        tree: &Tree<'_>,
-        pattern: &str,
-        found: &BTreeSet<PathBuf>,
-        shared: &BTreeSet<PathBuf>,
-    ) -> Result<(), PrivacyError> {
-        let is_own = |name: &str| self.own.contains(&self.id_in(name));
-        let is_other = |name: &&str| {
-            self.claims.ids.contains(self.id_in(name))
-                && !pattern.split('/').any(|own| own == *name)
-        };
-        let mut first = None;
-        tree.visit(found, true, |path, kind| {
-            if first.is_none() && kind != PathKind::Directory && !super::covers(shared, path) {
-                let text = path.to_string_lossy();
-                let other = text
-                    .split('/')
-                    .take_while(|name| !is_own(name))
-                    .find(is_other);
-                first = other.map(|name| disputed(tree, path, self.id_in(name)));
-            }
-        })?;
-        first.map_or(Ok(()), Err)
-    }
-
-    /// Returns true if a name in a path is the own id.
-    pub(super) fn has_own_id(&self, path: &str) -> bool {
-        path.split('/')
-            .any(|name| self.own.contains(&self.id_in(name)))
-    }
-
-    pub(super) fn means_tenant(&self, word: &str) -> bool {
-        word == "tenant"
-            || (word.len() > 2 && self.claims.names.iter().any(|own| own.contains(word)))
-    }
-
-    /// Returns the name of a directory without a word for tenants at its start, as in `org-7` for `orgs.id`.
-    fn id_in<'n>(&self, name: &'n str) -> &'n str {
-        match name.split_once('=').or_else(|| name.split_once(['-', '_'])) {
-            Some((word, id)) if self.means_tenant(word) && !self.claims.ids.contains(name) => id,
-            _ => name,
-        }
     }
 }
 

@@ -172,6 +172,13 @@ impl FileClaims {
             Ok(())
         };
         let mut problems = Vec::new();
+        if self.has_unnamed {
+            let problem = Problem::new(
+                "a pattern of `--files` names no tenant, so no tenant gets its files",
+                "put {id} or a column in the pattern; if each tenant may have these files, name them with `--shared-files` instead",
+            );
+            problems.push(problem.into());
+        }
         for tree in trees {
             if let Tree::Live(root, _) = tree
                 && let Err(cause) = fs::read_dir(root)

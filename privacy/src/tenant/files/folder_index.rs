@@ -9,10 +9,8 @@ use std::{
 
 use snapshot::source::SourceError;
 
-use super::{
-    SPECIAL,
-    field::{decode_url, is_url, partitioned},
-};
+use super::SPECIAL;
+use crate::path_field::{decode_url, is_url, partitioned};
 
 /// Maximum number of files that a draft lists in a folder.
 const FILES_MAX: usize = 1_000_000;
@@ -42,7 +40,7 @@ pub(super) struct Clue<'a> {
     pub(super) field: &'a str,
     /// Other columns of the row that can name a directory, each with its value.
     pub(super) keys: &'a [(String, String)],
-    /// Ids and slugs of the tenants.
+    /// Ids and slugs of the tenants, in lower case.
     pub(super) tenants: &'a HashSet<String>,
 }
 
@@ -186,7 +184,7 @@ pub(super) fn is_fixed(path: &str, tenants: &HashSet<String>) -> bool {
             .chars()
             .all(|one| one.is_ascii_hexdigit() || one == '-');
         let last = name.rsplit(['-', '_']).next().unwrap_or_default();
-        tenants.contains(name)
+        tenants.contains(&name.to_lowercase())
             || last.parse::<u64>().is_ok()
             || (is_hex && (name.len() <= 2 || is_distinct(name)))
             || name == ".."

@@ -3,7 +3,6 @@
 mod claims;
 mod digests;
 mod expanded;
-pub(super) mod field;
 mod folder_index;
 pub(super) mod listing;
 mod mentions;
@@ -71,10 +70,11 @@ impl FilePattern {
         &self.0
     }
 
-    /// Returns true if the pattern names neither the tenant nor a column.
+    /// Returns true if the pattern names neither the tenant nor a column, and does not begin in a folder with the `own` id.
     #[must_use]
-    pub fn is_unnamed(&self) -> bool {
-        !self.0.contains('{')
+    pub fn is_unnamed(&self, own: Option<&str>) -> bool {
+        let directory = self.directory();
+        !self.0.contains('{') && own.is_none_or(|id| directory.iter().all(|name| name != id))
     }
 
     /// Returns the paths that a row names if each column of the pattern has this value. Wildcards stay as they are.
@@ -135,8 +135,8 @@ pub struct SelectedFiles<'a> {
     pub sources: Vec<Box<dyn Source + 'a>>,
     /// Warnings about the files that are left out because others have them too.
     pub disputes: Vec<String>,
-    /// Number of the files of others that a pattern without the tenant matches, and that are left out.
-    pub withheld: usize,
+    /// True if a pattern selects nothing, because its files can be those of others.
+    pub has_withheld: bool,
     /// Digests of the paths in each whole folder of the tenant, by its tree and its pattern in that tree.
     pub folders: BTreeMap<(String, String), FileDigests>,
     /// Selected paths in each tree.
@@ -150,20 +150,22 @@ impl<'a> TenantSource<'a> {
         trees: &[Tree<'a>],
         claims: &FileClaims,
     ) -> Result<SelectedFiles<'a>, PrivacyError> {
-        let mut selected = SelectedFiles::default();
+        let mut selected = SelectedFiles {
+            has_withheld: claims.has_unnamed,
+            ..SelectedFiles::default()
+        };
         // A name must not depend on the trees in which the tenant has files today.
         let mut names = vec![self.input.database.description().source.name.clone()];
         names.extend(trees.iter().map(Tree::source_name));
         let names = unique_names(names.iter().map(String::as_str));
         for (tree, name) in trees.iter().zip(names.into_iter().skip(1)) {
-            let withheld = selected.withheld;
             let found = self.find_files(tree, &name, trees, claims, &mut selected)?;
             selected.paths.push(found.clone());
             if found.is_empty() {
                 let name = tree.name();
                 let what = format!("{name} is left out: no `--files` pattern matches a file in it");
                 // Among all tenants, some have no files.
-                if !self.is_divided && claims.expects_files() && selected.withheld == withheld {
+                if !self.is_divided && claims.expects_files() && !selected.has_withheld {
                     self.subset.warnings.push(WarningKind::Other.with(what));
                 }
                 continue;
@@ -210,15 +212,22 @@ impl<'a> TenantSource<'a> {
         for pattern in tree.relative(&claims.shared, trees) {
             self.expand(tree, claims, &pattern, shared)?;
         }
+        let mut rivals =
+            claims.rivals(&patterns, names.iter().map(|(_, id)| id.as_str()).collect());
         for pattern in &patterns {
-            if names.iter().any(|(name, _)| pattern.contains(name)) {
+            if !pattern.contains('{') || names.iter().any(|(name, _)| pattern.contains(name)) {
                 self.expand(tree, claims, pattern, by_id)?;
-            } else if pattern.contains('{') {
+            } else if rivals.begins_at_neighbour(tree, pattern) {
+                selected.has_withheld = true;
+                selected.disputes.push(format!(
+                    "the pattern {pattern:?} selects no files in {}, because it begins in the folder of another tenant; \
+                     replace the name of that folder with {{id}} or a column",
+                    tree.name()
+                ));
+            } else {
                 self.expand(tree, claims, pattern, by_column)?;
             }
         }
-        let mut rivals =
-            claims.rivals(&patterns, names.iter().map(|(_, id)| id.as_str()).collect());
         let mut found = shared.find(tree)?;
         let mut own = by_id.find(tree)?;
         rivals.refuse_overlap(tree, &own, &found)?;
@@ -234,33 +243,12 @@ impl<'a> TenantSource<'a> {
             }
         }
         found.append(&mut own);
-        let mut withheld = BTreeSet::new();
-        for pattern in patterns.iter().filter(|pattern| !pattern.contains('{')) {
-            let mut unnamed = Wanted::default();
-            self.expand(tree, claims, pattern, &mut unnamed)?;
-            let mut common = unnamed.find(tree)?;
-            common.retain(|path| !covers(&found, path));
-            let whole = format!("{name}/{pattern}");
-            if claims.is_for_all || !(rivals.has_own_id(&whole) || self.is_named_in(&whole)?) {
-                if !claims.tolerates_unnamed {
-                    rivals.refuse_neighbours(tree, pattern, &common, &found)?;
-                }
-                withheld.extend(rivals.withhold(
-                    tree,
-                    pattern,
-                    &mut common,
-                    &by_column.named.mentions,
-                )?);
-            }
-            found.append(&mut common);
-        }
         let disputed = by_column.named.settle(tree, &mut rivals, &mut found)?;
         for (pattern, paths) in by_id.named.watched.iter().chain(&by_column.named.watched) {
             selected
                 .folders
                 .insert((name.clone(), pattern.clone()), tree.path_digests(paths)?);
         }
-        selected.withheld += withheld.iter().filter(|path| !covers(&found, path)).count();
         for file in self.input.database.files() {
             tree.leave_out(&file, &mut found)?;
         }
@@ -290,35 +278,6 @@ impl<'a> TenantSource<'a> {
                 disputed.len()));
         }
         Ok(found)
-    }
-
-    /// Returns true if a directory in a pattern is a value in the tenant's own row, such as its slug.
-    fn is_named_in(&mut self, pattern: &str) -> Result<bool, PrivacyError> {
-        let Some((table, _)) = self.subset.scope.columns.key else {
-            return Ok(false);
-        };
-        let table = &self.schema.tables[table];
-        let columns = Vec::from_iter(0..table.columns.len());
-        let names = Vec::from_iter(
-            pattern
-                .split('/')
-                .filter(|name| name.contains(char::is_alphabetic)),
-        );
-        let mut is_named = false;
-        self.subset.rows(&mut self.input, table, &columns, |row| {
-            for &column in columns
-                .iter()
-                .filter(|_| self.subset.owns_alone(table, row.number))
-            {
-                is_named |= row.value(column)?.is_some_and(|value| {
-                    names
-                        .iter()
-                        .any(|name| name.eq_ignore_ascii_case(&value.text))
-                });
-            }
-            Ok(())
-        })?;
-        Ok(is_named)
     }
 
     /// Returns the names in braces that stand for the tenant, each with its value.

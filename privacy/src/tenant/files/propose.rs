@@ -10,11 +10,14 @@ use tables::schema::Schema;
 
 use super::{
     SPECIAL,
-    field::{is_url, texts},
     folder_index::{Clue, FolderIndex, is_distinct, is_fixed},
     sample::{Role, Sample},
 };
-use crate::{PrivacyError, input::Input};
+use crate::{
+    PrivacyError,
+    input::Input,
+    path_field::{is_url, texts},
+};
 
 /// In a larger schema, only the names of tables and columns lead to paths.
 const SEARCHED_TABLES_MAX: usize = 200;
@@ -93,7 +96,7 @@ pub(in crate::tenant) fn propose(
         let sample = Sample::read(input, schema, table, key, searches_all || has_folder)?;
         for (position, column) in sample.columns.iter().enumerate() {
             if key.is_some() && column.is_identifier {
-                tenants.extend(sample.values(position).map(str::to_owned));
+                tenants.extend(sample.values(position).map(str::to_lowercase));
             }
             let mut is_found = false;
             for (index, findings) in indexes.iter().zip(&mut findings) {
@@ -221,9 +224,11 @@ impl Comparison<'_> {
                 best.values == all.len() && column.role != Role::Setting
             };
             // A short name, such as `logo.png`, can be that of any file.
-            let is_evident = best.is_distinct
-                || (column.role == Role::Path
-                    && (best.files.len() > 1 || pattern.starts_with('{')));
+            let has_twin = self.has_twin(pattern, rivals);
+            let is_evident = !has_twin
+                && (best.is_distinct
+                    || (column.role == Role::Path
+                        && (best.files.len() > 1 || pattern.starts_with('{'))));
             if !is_verified && !is_plain {
                 continue;
             }
@@ -231,11 +236,14 @@ impl Comparison<'_> {
             if let Some(end) = text.rfind('}').filter(|_| addresses > 0) {
                 text.insert_str(end, "|optional");
             }
-            let reason = format!(
+            let mut reason = format!(
                 "values that name a file there: {} of {}",
                 best.values,
                 all.len()
             );
+            if has_twin {
+                reason += "; another folder has these names too, so check that this is not the folder of one tenant";
+            }
             let rank = if is_plain && is_verified && is_evident {
                 Rank::ColumnOfPaths
             } else {
@@ -246,7 +254,7 @@ impl Comparison<'_> {
                 rank,
                 files: best.files.clone(),
             });
-            if let Some(start) = has_key(pattern).filter(|_| is_verified) {
+            if let Some(start) = has_key(pattern).filter(|_| is_verified && !has_twin) {
                 let is_sole = rivals
                     .iter()
                     .filter(|(other, votes)| strength(other, votes) == strength(pattern, best))
@@ -256,6 +264,23 @@ impl Comparison<'_> {
             }
         }
         findings
+    }
+
+    /// Returns true if the values also name files below another fixed folder, so that each of the two can be that of a tenant.
+    ///
+    /// A file with the same long name is a variant of the same upload, such as a thumbnail.
+    fn has_twin(&self, pattern: &str, rivals: &BTreeMap<String, Votes>) -> bool {
+        let (start, rest) = pattern.split_once('{').unwrap_or_default();
+        let own = &rivals[pattern].files;
+        let is_namesake = |file: &usize| {
+            let name = self.index.files[*file].rsplit('/').next();
+            !own.contains(file) && !name.is_some_and(is_distinct)
+        };
+        !start.is_empty()
+            && rivals.iter().any(|(other, votes)| {
+                other.split_once('{').is_some_and(|(_, end)| end == rest)
+                    && votes.files.iter().any(is_namesake)
+            })
     }
 
     /// Returns the pattern for the folders that have the key of a row, which is at `start` in the pattern for its `files`.

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use tables::schema::{Schema, Table, UnknownName};
 
-use super::{Tree, field::Field, is_inside, normal};
-use crate::{PrivacyError, input::Row};
+use super::{Tree, is_inside, normal};
+use crate::{PrivacyError, input::Row, path_field::Field};
 
 #[derive(Clone, Debug)]
 pub(in crate::tenant) struct RowPattern {

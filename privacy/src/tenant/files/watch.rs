@@ -46,7 +46,7 @@ pub struct FileWatch(Vec<u64>);
 pub(super) struct ClaimSums {
     /// Sum of the rows that name a path or anything below it, by its key. The inverted key has those that name it as a folder.
     rows: HashMap<u64, u64>,
-    /// Sum of the ids and labels of the tenants.
+    /// Sum of the ids of the tenants.
     names: u64,
     /// True if rows can name folders.
     pub(super) has_folders: bool,

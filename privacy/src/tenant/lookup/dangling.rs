@@ -140,7 +140,7 @@ pub(super) fn find(
 /// Returns true if a reference gives rows their tenant, and nothing would explain a row without one.
 fn needs_owner(settled: &Settled, reference: &Reference) -> bool {
     let table = reference.child.table;
-    let rule = settled.scope.rules.as_ref().map(|rules| &rules[table]);
+    let rule = settled.scope.rule(table);
     settled.owns(reference)
         && settled.is_partial(table)
         && settled.paths[table].column().is_none()
@@ -148,7 +148,8 @@ fn needs_owner(settled: &Settled, reference: &Reference) -> bool {
             .parents
             .iter()
             .any(|key| settled.paths[key.table].has_owners())
-        && rule.is_none_or(|rule| rule.missing.is_none() && rule.owner != Some(Owner::Person))
+        && rule.missing.is_none()
+        && rule.owner != Some(Owner::Person)
 }
 
 pub(super) fn hash(key: KeyUse<'_>) -> u64 {

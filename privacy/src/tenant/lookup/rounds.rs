@@ -92,8 +92,7 @@ pub(super) fn find(
     ids: &[&str],
     orphans: Round,
 ) -> Result<Option<Vec<Option<Part>>>, PrivacyError> {
-    let references = settled.all_references();
-    let mut rounds = Rounds::new(schema, settled, &references, ids);
+    let mut rounds = Rounds::new(schema, settled, &settled.map.references, ids);
     let Some([mut round, mut ownerless]) = rounds.first_terms() else {
         return Ok(None);
     };
@@ -187,7 +186,7 @@ impl<'a> Rounds<'a> {
         let (settled, table) = (self.settled, reference.child.table);
         settled.owns(reference)
             && (reference.parents.iter()).any(|key| settled.paths[key.table].has_owners())
-            && (self.columns[table].is_none() || settled.scope.columns.unproven.contains(&table))
+            && (self.columns[table].is_none() || settled.scope.mixes_persons(table))
     }
 
     /// Returns the terms for the rows that name one of the tenants or none, and those for the children without a parent.
@@ -280,7 +279,9 @@ impl<'a> Rounds<'a> {
                 break;
             }
             let mut uses = self.reader.uses_of(table);
-            (uses.columns).extend(self.columns[index].as_ref().map(|(column, ..)| *column));
+            let column = self.columns[index].as_ref().map(|(column, ..)| *column);
+            uses.columns
+                .extend(self.settled.scope.naming_columns(index, column));
             part.lines =
                 (part.terms.is_empty() && self.lines_len < LINES_LEN_MAX).then(Lines::default);
             let scan = Scan {
@@ -353,7 +354,7 @@ impl<'a> Rounds<'a> {
             descends &= self
                 .settled
                 .scope
-                .tenant_in(row, *column)?
+                .named_tenant(row, *column)?
                 .is_none_or(|own| tenants.contains(&*domain.canonical(&own)));
         }
         self.reader.read(uses, row, |key| {

@@ -184,18 +184,10 @@ impl Plan<'_> {
                 && wanted.mode == Mode::PutBack;
             if child.is_changed && !link.is_constraint && had_parents && is_vital {
                 let missing = check.missing_parents(self.database, false)?;
-                match missing.first() {
-                    // The map says that the parent is somebody else's.
-                    Some(first) if layout.has_owner_lines => self.warnings.push(format!(
-                        "{first}; rows whose link leads nowhere: {}",
-                        missing.len()
-                    )),
-                    Some(_) => {
-                        broken.push(link);
-                        parents.extend(missing);
-                    }
-                    None => {}
-                }
+                // The map says that the parent is somebody else's.
+                self.warnings.extend(missing.first().map(|first| {
+                    format!("{first}; rows whose link leads nowhere: {}", missing.len())
+                }));
             }
             if child.is_changed && link.is_constraint {
                 let missing = check.missing_parents(self.database, keeps)?;

@@ -136,21 +136,20 @@ impl Plan<'_> {
                 self.refuse_blanks(wanted)?;
             }
             self.warnings.extend(omitted);
+            // This comes late, because its placeholders would pass for the blanks of a delivery.
+            if let Some(warning) = self.leave_credentials(wanted)? {
+                self.warnings.push(warning);
+                self.diffs = Diff::all(&self.layout().groups, &self.expected, &self.present.own);
+            }
             if !secrets.is_empty() {
                 self.warnings.push(format!(
                     "values that the export of the tenant can have blanked differ, and stay as they are: {}",
                     secrets.join(", ")
                 ));
             }
-            if self.layout().has_owner_lines && !left.is_empty() && wanted.origin != Origin::Undo {
+            if !left.is_empty() && wanted.origin != Origin::Undo {
                 self.warnings.push(format!(
                     "rows that also belong to another tenant stay as they are: {}",
-                    left.join(", ")
-                ));
-            } else if !left.is_empty() && wanted.origin != Origin::Undo {
-                self.warnings.push(format!(
-                    "rows that also belong to another tenant differ from the snapshot, and stay as they are: {}; \
-                     `owned = false` in the map gives such rows to one tenant",
                     left.join(", ")
                 ));
             }

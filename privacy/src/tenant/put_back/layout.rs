@@ -2,6 +2,7 @@
 
 use std::{
     collections::{HashMap, HashSet},
+    convert::Infallible,
     ops::Range,
 };
 
@@ -21,7 +22,7 @@ use crate::{
     PrivacyError,
     input::Row as Line,
     json::JsonPath,
-    map::{Key, Map, Missing, Owner},
+    map::{Key, Map, Missing, Owner, Reference},
     subset::{
         keys::PART_END,
         paths::{Path, forward_references},
@@ -65,6 +66,8 @@ pub(super) struct Group {
     /// All unique keys.
     pub(super) unique: Vec<Vec<usize>>,
     pub(super) tenant_column: Option<usize>,
+    /// Values of the tenants, if the other rows are persons.
+    tenant_values: Vec<(usize, String)>,
 }
 
 /// Columns of a group.
@@ -98,7 +101,6 @@ pub(super) struct Layout {
     pub(super) secrets: Vec<Vec<Secret>>,
     /// Group of the table of tenants.
     pub(super) tenants: Option<usize>,
-    pub(super) has_owner_lines: bool,
     pub(super) warnings: Vec<String>,
 }
 
@@ -132,9 +134,17 @@ impl Layout {
                 .map(|rules| &rules[table.index])
             {
                 let group = &mut groups[position];
-                let has_tenants = rule.owner == Some(Owner::Tenant);
-                group.is_common |= has_tenants
-                    || (wanted.origin == Origin::Delivery && rule.owner == Some(Owner::Operator));
+                // In a table with both, the rows that a tenant only refers to are persons.
+                let has_tenants = rule.owner == Some(Owner::Tenant) && rule.when.is_empty();
+                // Listed columns can show that a row with the same number is another one.
+                let has_only_keys = wanted.origin == Origin::Delivery
+                    && rule.owner == Some(Owner::Operator)
+                    && rule.listed.as_ref().is_none_or(|own| own.is_empty());
+                group.is_common |= has_tenants || has_only_keys;
+                let tested = rule.when.iter().filter_map(|(column, text)| {
+                    Some((group.position(&table.columns[*column].name)?, text.clone()))
+                });
+                group.tenant_values = tested.collect();
                 let deciding = rule
                     .owner_columns
                     .iter()
@@ -156,7 +166,6 @@ impl Layout {
             group_of,
             links: Vec::new(),
             secrets: Vec::new(),
-            has_owner_lines: settled.scope.rules.is_some(),
             warnings: Vec::new(),
         };
         layout.add_links(&wanted.request.map)?;
@@ -239,11 +248,22 @@ impl Layout {
 
     /// Returns true if a row has the values that a polymorphic reference requires.
     pub(super) fn has_link(&self, link: &Link, record: &[u8]) -> bool {
-        link.when.iter().all(|(column, text)| {
-            let domain = &self.groups[link.child.group].domains[*column];
-            (self.value(record, *column))
-                .is_some_and(|own| domain.canonical(&own.text) == domain.canonical(text))
-        })
+        self.has_values(link.child.group, record, &link.when)
+    }
+
+    /// Returns the value in the tenant column of a row, unless the row is a person in the table of tenants.
+    pub(super) fn named_tenant<'r>(&self, at: usize, record: &'r [u8]) -> Option<Value<'r>> {
+        let group = &self.groups[at];
+        if !self.has_values(at, record, &group.tenant_values) {
+            return None;
+        }
+        self.value(record, group.tenant_column?)
+    }
+
+    fn has_values(&self, at: usize, record: &[u8], wanted: &[(usize, String)]) -> bool {
+        let domains = &self.groups[at].domains;
+        let value = |column: usize| Ok((&domains[column], self.value(record, column)));
+        Reference::accepts::<Infallible>(wanted, value) == Ok(true)
     }
 
     /// Returns the groups, each after its parents through the links that `counts`, as far as cycles allow. The table of
@@ -356,6 +376,7 @@ impl Group {
             spellings: HashMap::new(),
             unique: Vec::new(),
             tenant_column: None,
+            tenant_values: Vec::new(),
         };
         let keys = &table.description.keys;
         let all = [&keys.primary].into_iter().chain(&keys.unique);

@@ -10,6 +10,7 @@
 mod arrivals;
 mod blanks;
 mod checks;
+mod credentials;
 mod diff;
 mod frozen;
 mod gained;
@@ -37,16 +38,19 @@ use serde::{Deserialize, Serialize};
 use snapshot::{progress::Progress, source::Source};
 use tables::database::{Database, Intent, Triggers, Writer};
 
+pub use self::{
+    credentials::Credentials,
+    joining::{Holding, Joining, Placement, Receipt, TableReceipt, UploadFolder},
+    overwritten::BlankedTables,
+    wanted::{Mode, Wanted},
+};
 use self::{
     diff::Diff,
     layout::{Layout, Rows},
     present::{Present, Reader},
 };
-pub use self::{
-    joining::{Holding, Joining, Placement, Receipt, TableReceipt, UploadFolder},
-    overwritten::BlankedTables,
-    wanted::{Mode, Wanted},
-};
+use super::census::overlap::RowCounts;
+pub use super::census::overlap::{Overlap, RowSample};
 use crate::{PrivacyError, Problem, subset::Tenant};
 
 /// Maximum number of rows that a message names.
@@ -63,6 +67,7 @@ pub struct Plan<'a> {
     added: Rows,
     diffs: Vec<Diff>,
     triggers: Triggers,
+    credentials: Credentials,
     pub new_keys: Vec<NewKey>,
     /// Empty without [`Wanted::distrust`].
     pub joining: Joining,
@@ -106,6 +111,7 @@ impl<'a> Plan<'a> {
         wanted: &Wanted,
         snapshot: &mut dyn Database,
         (intent, triggers): (Intent, Triggers),
+        credentials: Credentials,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         if triggers == Triggers::Skip && !database.can_skip_triggers()? {
@@ -120,7 +126,7 @@ impl<'a> Plan<'a> {
                 ),
             });
         }
-        let reader = Reader::new(database, wanted, progress)?;
+        let reader = Reader::new(database, wanted, credentials, progress)?;
         let none = reader.layout.no_rows();
         let mut plan = Self {
             database,
@@ -131,6 +137,7 @@ impl<'a> Plan<'a> {
             added: none,
             diffs: Vec::new(),
             triggers,
+            credentials,
             new_keys: Vec::new(),
             joining: Joining::default(),
         };
@@ -138,6 +145,7 @@ impl<'a> Plan<'a> {
             Mode::PutBack => plan.compare(wanted, snapshot, intent)?,
             Mode::NewIds => plan.renumber(wanted, intent)?,
         }
+        plan.refuse_waiting(wanted)?;
         plan.warn_of_omissions(wanted);
         plan.check_values(wanted)?;
         plan.check_large_objects(wanted)?;
@@ -163,32 +171,20 @@ impl<'a> Plan<'a> {
         (counts.filter(|table| table.inserted + table.changed + table.deleted > 0)).collect()
     }
 
-    /// Returns true if the live tenant and that of the snapshot share at most half of the larger one's rows, or none in a
-    /// table in which both have some. The table of tenants does not count.
+    /// Counts the rows that the live tenant shares with that of the snapshot.
     #[must_use]
-    pub fn has_little_in_common(&self) -> bool {
-        let groups = || (0..self.diffs.len()).filter(|at| self.layout().tenants != Some(*at));
-        let count = |rows: &Rows| groups().map(|at| rows[at].len()).sum::<usize>();
-        let present = count(&self.present.own);
-        let expected = count(&self.expected);
-        let equal = |at: usize| {
+    pub fn overlap(&self) -> Overlap {
+        let groups = (0..self.diffs.len()).filter(|at| self.layout().tenants != Some(*at));
+        let counts = groups.map(|at| {
+            let now = self.present.own[at].len();
             let lost = self.diffs[at].deleted.len() + self.diffs[at].updated.len();
-            self.present.own[at].len().saturating_sub(lost)
-        };
-        // Two customers have the same default settings, but not the same invoices.
-        let is_disjoint = |at: usize| {
-            !self.present.own[at].is_empty() && !self.expected[at].is_empty() && equal(at) == 0
-        };
-        let most = present.max(expected);
-        most > 0 && (2 * groups().map(equal).sum::<usize>() <= most || groups().any(is_disjoint))
-    }
-
-    /// Returns true if a row is deleted or overwritten. The table of tenants does not count.
-    #[must_use]
-    pub fn discards_data(&self) -> bool {
-        self.diffs.iter().enumerate().any(|(at, diff)| {
-            self.layout().tenants != Some(at) && diff.deleted.len() + diff.updated.len() > 0
-        })
+            RowCounts {
+                then: self.expected[at].len(),
+                now,
+                equal: now.saturating_sub(lost),
+            }
+        });
+        Overlap(counts.collect())
     }
 
     /// Returns the tenant as the live database names it.

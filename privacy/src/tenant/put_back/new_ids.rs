@@ -136,7 +136,7 @@ impl Renumbering<'_> {
         refuse_any(
             "the tenant needs rows of shared tables that the database lacks",
             &self.missing,
-            if layout.has_owner_lines && self.origin == Origin::Delivery {
+            if self.origin == Origin::Delivery {
                 "add these rows first; if the delivery has only their keys, nothing can show that they are the same, so use a whole snapshot"
             } else {
                 "add these rows first"

@@ -13,7 +13,7 @@ use super::{
     refusal,
     wanted::{Class, Wanted},
 };
-use crate::{PrivacyError, json::Json, subset::keys::PART_END};
+use crate::{PrivacyError, subset::keys::PART_END};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Fate {
@@ -123,7 +123,7 @@ impl<'a> Relocation<'a> {
         let column = self.layout.groups[group].tenant_column?;
         let mut own = self.rows[group].iter().filter(|row| row.fate == Fate::Own);
         own.find_map(|row| {
-            let value = self.layout.value(&row.new.record, column)?;
+            let value = self.layout.named_tenant(group, &row.new.record)?;
             Some(
                 self.layout.groups[group].domains[column]
                     .without_padding(&value.text)
@@ -139,7 +139,8 @@ impl<'a> Relocation<'a> {
                 continue;
             };
             for row in 0..self.rows[at].len() {
-                if self.rows[at][row].fate == Fate::Own {
+                let Moving { fate, new, .. } = &self.rows[at][row];
+                if *fate == Fate::Own && self.layout.named_tenant(at, &new.record).is_some() {
                     self.set((at, row, column), value);
                 }
             }
@@ -299,22 +300,19 @@ pub(super) fn targets(layout: &Layout, link: &Link, record: &[u8]) -> Vec<Target
     let text =
         (value.as_ref().filter(|_| layout.has_link(link, record))).map_or("", |own| &own.text);
     let domain = &layout.groups[link.parent.group].domains[link.parent.columns[0]];
-    let (json, mut found) = (Json::parse(text), Vec::new());
-    if let Some(json) = &json {
-        json.scalars(&mut Vec::new(), &mut |place, key| {
-            if path.matches(place) {
-                // A value without escapes is a part of the text.
-                let start = key.text.as_ptr().addr().checked_sub(text.as_ptr().addr());
-                let mut fields = Vec::new();
-                layout.schema.syntax.encode(Some(key), &mut fields);
-                found.push(Target {
-                    key: [domain.canonical(&key.text).as_bytes(), &[PART_END]].concat(),
-                    fields,
-                    span: (start.filter(|start| *start < text.len()))
-                        .map(|start| start..start + key.text.len()),
-                });
-            }
+    let is_array = layout.groups[link.child.group].domains[link.child.columns[0]].is_array();
+    let mut found = Vec::new();
+    path.keys(text, is_array, |key| {
+        // A value without escapes is a part of the text.
+        let start = key.text.as_ptr().addr().checked_sub(text.as_ptr().addr());
+        let mut fields = Vec::new();
+        layout.schema.syntax.encode(Some(key), &mut fields);
+        found.push(Target {
+            key: [domain.canonical(&key.text).as_bytes(), &[PART_END]].concat(),
+            fields,
+            span: (start.filter(|start| *start < text.len()))
+                .map(|start| start..start + key.text.len()),
         });
-    }
+    });
     found
 }

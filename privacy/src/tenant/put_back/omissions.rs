@@ -9,9 +9,10 @@ use super::{
     Plan,
     diff::identities,
     layout::{Group, Row, Rows, with_field},
+    refuse_any,
     wanted::{Origin, Wanted},
 };
-use crate::{map::Owner, subset::placeholders};
+use crate::{PrivacyError, subset::placeholders};
 
 impl Wanted {
     pub(super) fn columns_with_placeholders(&self, group: &Group) -> Vec<usize> {
@@ -74,18 +75,11 @@ impl Plan<'_> {
                 continue;
             }
             let loose = identities(group, &loose[at]);
-            let may_be_lent = lacks_rows
-                || scope.owner(table.index) == Some(Owner::Person)
-                || scope
-                    .rules
-                    .as_ref()
-                    .is_none_or(|rules| rules[table.index].is_part);
+            let may_be_lent =
+                lacks_rows || scope.has_persons(table.index) || scope.rule(table.index).is_part;
             let stored = wanted.schema.named(&group.name).first().copied();
-            let line = wanted.request.map.owner_of(&layout.schema, table);
-            let listed = Vec::from_iter(
-                line.into_iter()
-                    .flat_map(|line| line.columns.iter().flatten()),
-            );
+            let listed = scope.rule(table.index).listed.iter().flatten();
+            let listed: Vec<&String> = listed.map(|&own| &table.columns[own].name).collect();
             // Without a key, the other columns identify a row.
             let identity = |record: &[u8]| {
                 group.identity(&withheld.iter().fold(record.to_vec(), |record, &column| {
@@ -115,9 +109,7 @@ impl Plan<'_> {
                 let then = row.record.clone();
                 for (column, (old, new)) in fields(&then).zip(fields(&now.record)).enumerate() {
                     let is_unknown = (is_lent && of_others.contains(&column))
-                        || (scope.rules.is_some()
-                            && unlinked.contains(&column)
-                            && layout.value(&then, column).is_none());
+                        || (unlinked.contains(&column) && layout.value(&then, column).is_none());
                     if old != new && (is_unknown || withheld.contains(&column)) {
                         row.record = with_field(&row.record, column, new);
                         if !recorded.contains(&column) {
@@ -189,10 +181,33 @@ impl Plan<'_> {
         })
     }
 
+    /// Fails if rows would return without a column that still waited for a decision when the delivery was made.
+    pub(super) fn refuse_waiting(&self, wanted: &Wanted) -> Result<(), PrivacyError> {
+        let mut needed = Vec::new();
+        for omission in wanted
+            .omissions()
+            .into_iter()
+            .filter(|one| one.kind == OmissionKind::Undecided)
+        {
+            let mut groups = self.layout().groups.iter().enumerate();
+            let is_needed = groups.any(|(at, group)| {
+                let table = &self.layout().schema.tables[group.tables[0]];
+                self.diffs[at].inserted.len() + self.added[at].len() > 0
+                    && (0..table.columns.len()).any(|column| table.label(column) == omission.name)
+            });
+            needed.extend(is_needed.then_some(omission.name));
+        }
+        refuse_any(
+            "rows would return without these columns, which the delivery lacks",
+            &needed,
+            "choose a snapshot of the whole database, or a delivery from after `souverain plan accept`",
+        )
+    }
+
     /// Names the columns in which inserted rows can have placeholders, and what a tenant that moves leaves behind.
     pub(super) fn warn_of_omissions(&mut self, wanted: &Wanted) {
         let mut omissions = wanted.omissions();
-        if wanted.mode == super::Mode::NewIds && wanted.request.map.has_owners() {
+        if wanted.mode == super::Mode::NewIds {
             omissions.extend(wanted.subset.omissions(&wanted.schema));
         }
         let mut names = BTreeSet::new();

@@ -1,6 +1,6 @@
 //! Compares the rows that the tenant refers to, but that belong to no tenant. A put-back never writes them.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
 use tables::database::{Record, fields};
 
@@ -145,44 +145,23 @@ impl Plan<'_> {
 }
 
 impl Layout {
-    /// Returns the end of a message, with the entries of a map that give the parents of some links to the tenant. It is empty
-    /// if there are none.
-    pub(super) fn ownership_hint<'l>(&self, links: impl Iterator<Item = &'l Link>) -> String {
+    /// Returns the end of a message, which says how to give the parents of some links to the tenant. It is empty if there are none.
+    pub(super) fn ownership_hint<'l>(
+        &self,
+        mut links: impl Iterator<Item = &'l Link>,
+    ) -> &'static str {
         let path = |end: &End| self.groups[end.group].path;
-        let columns = |end: &End| {
-            let group = &self.groups[end.group];
-            let name = |&at: &usize| {
-                toml_edit::Value::from(format!("{}.{}", group.name, group.columns[at]))
-            };
-            match end.columns.as_slice() {
-                [only] => name(only),
-                all => all.iter().map(name).collect::<toml_edit::Value>(),
-            }
-        };
-        let links = links.filter(|link| {
+        let has_parent = links.any(|link| {
             link.path.is_none()
                 && link.when.is_empty()
                 && link.period.is_none()
                 && path(&link.child).has_owners()
                 && matches!(path(&link.parent), Path::Parent(_))
         });
-        let entries = BTreeSet::from_iter(links.map(|link| {
-            format!(
-                "`from = {}`, `to = {}` and `joint = true`",
-                columns(&link.parent),
-                columns(&link.child)
-            )
-        }));
-        match entries.is_empty() {
-            true => String::new(),
-            false if self.has_owner_lines => {
-                "; if such rows are the tenant's own, say so with `part-of` or `members` in the map"
-                    .to_owned()
-            }
-            false => format!(
-                "; if such rows are the tenant's own, give the map a [[reference]] with {}",
-                crate::error::printable(&Vec::from_iter(entries).join(", and one with "))
-            ),
+        if has_parent {
+            "; if such rows are the tenant's own, say so with `part-of` or `members` in the map"
+        } else {
+            ""
         }
     }
 }

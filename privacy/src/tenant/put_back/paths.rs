@@ -10,9 +10,9 @@ use super::{Plan, Wanted, layout::with_field, refusal, refuse_any};
 use crate::{
     PrivacyError,
     input::Input,
+    path_field::{decode_url, texts},
     tenant::files::{
         FileClaims, FilePattern,
-        field::{decode_url, texts},
         row_pattern::{RowPattern, Target},
     },
 };

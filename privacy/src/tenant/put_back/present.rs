@@ -9,6 +9,7 @@ use tables::{
 };
 
 use super::{
+    credentials::{self, Credentials},
     frozen::Frozen,
     layout::{Converter, Group, Layout, Row, Rows},
     refusal,
@@ -65,6 +66,7 @@ impl Reader {
     pub(super) fn new(
         database: &mut dyn Writer,
         wanted: &Wanted,
+        credentials: Credentials,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
         let engine = &database.description().source.engine;
@@ -85,6 +87,10 @@ impl Reader {
         let withheld = Vec::from_iter(schema.user_tables().filter(|t| is_withheld(t, wanted)));
         (request.map.exclude).extend(withheld.iter().map(|table| table.own_name().to_owned()));
         let mut input = Input::new(Box::new(Frozen::new(database)?), progress);
+        request = request.completed(&mut input, &schema)?.into_owned();
+        if credentials == Credentials::Restore {
+            credentials::release(&mut request.map, &schema)?;
+        }
         let settled = Settled::new(&mut input, &schema, &request)?;
         let is_expected = |table: &Table| {
             let mut excluded = (wanted.request.map.exclude.iter()).flat_map(|n| schema.matching(n));
@@ -100,8 +106,7 @@ impl Reader {
         let unlinked = Vec::from_iter(BTreeSet::from_iter(unlinked)).join(", ");
         // The snapshot would seem to have no rows of the tenant there, and all would be deleted.
         let is_blind = |table: &&Table| {
-            settled.scope.rules.is_some()
-                && settled.paths[table.index].has_owners()
+            settled.paths[table.index].has_owners()
                 && wanted
                     .schema
                     .named(table.own_name())

@@ -12,15 +12,14 @@ use super::{
     new_values::{Fate, Moving},
     wanted::{Origin, Wanted},
 };
-use crate::{PrivacyError, map::Owner};
+use crate::PrivacyError;
 
 impl Plan<'_> {
     pub(super) fn has_persons(&self, at: usize) -> bool {
         self.reader
             .settled
             .scope
-            .owner(self.layout().groups[at].tables[0])
-            == Some(Owner::Person)
+            .has_persons(self.layout().groups[at].tables[0])
     }
 
     /// Keeps the persons that a joining tenant does not bring as its own out of the comparison of its rows.
@@ -57,7 +56,7 @@ impl Plan<'_> {
 
     /// Expects no insert of a row that may be joint, and that another tenant still has. `present` must come from all rows.
     pub(super) fn leave_rows_of_others(&mut self, wanted: &Wanted) -> Result<(), PrivacyError> {
-        if wanted.origin != Origin::Delivery || !self.layout().has_owner_lines {
+        if wanted.origin != Origin::Delivery {
             return Ok(());
         }
         let owning = Vec::from_iter(

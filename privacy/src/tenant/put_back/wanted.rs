@@ -13,7 +13,7 @@ use super::{UploadFolder, refusal, scanned::Scanned, undo};
 use crate::{
     PrivacyError,
     input::{Input, Row},
-    map::{Map, Owner},
+    map::Map,
     subset::{ForeignRows, Request, Subset, paths::Path},
     tenant::lookup,
 };
@@ -183,7 +183,7 @@ impl Wanted {
                         true => Class::Own,
                         false
                             if subset.is_joint(table, position)
-                                && subset.scope.owner(table.index) != Some(Owner::Person) =>
+                                && !subset.scope.has_persons(table.index) =>
                         {
                             Class::Own
                         }
@@ -312,6 +312,8 @@ impl Class {
 pub(super) fn fitted(map: &Map, schema: &Schema) -> Map {
     let mut map = map.clone();
     map.labels = None;
+    // A table that the snapshot lacks would seem to be renamed.
+    map.seen = None;
     for tables in [&mut map.shared, &mut map.exclude, &mut map.framework] {
         tables.retain(|name| !schema.matching(name).is_empty());
     }

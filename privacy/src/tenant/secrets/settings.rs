@@ -100,7 +100,7 @@ impl Settings {
     }
 
     /// Judges the `text` of a column whose own name is not that of a secret. The row must have the columns with the names.
-    pub(super) fn judge(
+    pub(in crate::tenant) fn judge(
         &self,
         row: Row<'_>,
         column: usize,

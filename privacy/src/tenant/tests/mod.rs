@@ -1,6 +1,9 @@
 //! Compares a division and the selection by indexes with the selection from all rows, on random schemas.
 
 mod conceal;
+mod loose;
+mod meanings;
+mod migrations;
 mod owners;
 mod sample;
 
@@ -55,13 +58,7 @@ fn division_gives_each_tenant_the_rows_and_refusals_of_its_own_export() {
                 "seed {seed}, tenant {id}: {}{}",
                 sample.sql, sample.map
             );
-            let refusals = [
-                "must be left out",
-                "seems to be",
-                "two tenants own",
-                "lead to another one",
-                "no row has",
-            ];
+            let refusals = ["must be left out", "no row has"];
             let kind = match &found {
                 Ok(_) => Some("rows"),
                 Err(error) => refusals.into_iter().find(|words| error.contains(words)),
@@ -70,7 +67,7 @@ fn division_gives_each_tenant_the_rows_and_refusals_of_its_own_export() {
         }
     }
     seen.remove("other");
-    assert!(seen.len() == 6 && seen["rows"] > seeds * 8 / 9, "{seen:?}");
+    assert!(seen.len() == 3 && seen["rows"] > seeds * 8 / 9, "{seen:?}");
 }
 
 #[test]
@@ -155,11 +152,11 @@ fn excerpts_show_excluded_owners_guests_and_members_of_other_tenants() {
         CREATE TABLE tickets (id INTEGER PRIMARY KEY, tenant_id INT REFERENCES tenants); INSERT INTO tickets VALUES (3, 3);
         CREATE TABLE threads (id INTEGER PRIMARY KEY, ticket_id INT REFERENCES tickets); INSERT INTO threads VALUES (3, 3);
         CREATE TABLE notes (id INTEGER PRIMARY KEY, user_id INT REFERENCES users, thread_id INT REFERENCES threads);
-        INSERT INTO notes VALUES (1, 1, NULL), (3, 3, 3), (4, 4, 3)";
+        INSERT INTO notes VALUES (1, 1, NULL), (3, 3, 3), (44, 4, 3)";
     let sample = Sample::new(sql.into(), "exclude = ['tickets', 'threads']".into());
     let ids = ["1", "2", "3", "4"];
     let division = sample.divide(&ids, ForeignRows::Unlink).unwrap();
-    for (position, without_secrets) in [Some(2), Some(1), Some(0), None].into_iter().enumerate() {
+    for (position, without_secrets) in [2, 1, 0, 0].into_iter().enumerate() {
         let request = sample.request(Some(ids[position]), ForeignRows::Unlink);
         let whole = outcome(sample.select(&request, u64::MAX));
         assert_eq!(outcome(sample.select(&request, 0)), whole);
@@ -167,13 +164,10 @@ fn excerpts_show_excluded_owners_guests_and_members_of_other_tenants() {
             outcome(division.select(position, &Progress::default())),
             whole
         );
-        let count = whole.ok().map(|(tables, _)| {
-            tables
-                .iter()
-                .flatten()
-                .filter(|(_, is_own)| !is_own)
-                .count()
-        });
+        let rows: Vec<_> = whole.unwrap().0.into_iter().flatten().collect();
+        // Only the excluded tables could show that the note of tenant 4 is in a thread of tenant 3.
+        assert!(rows.iter().all(|(line, _)| !line.starts_with("44")));
+        let count = rows.iter().filter(|(_, is_own)| !is_own).count();
         assert_eq!(count, without_secrets, "{position}");
     }
 }

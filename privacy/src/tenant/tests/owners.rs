@@ -26,7 +26,7 @@ struct Table {
     columns: Vec<(String, Vec<String>)>,
 }
 
-struct Application {
+pub(super) struct Application {
     random: fastrand::Rng,
     tables: Vec<Table>,
     links: String,
@@ -36,7 +36,7 @@ struct Application {
 
 impl Application {
     /// With `crosses`, some links lead to the rows of others.
-    fn random(seed: u64, crosses: bool) -> Self {
+    pub(super) fn random(seed: u64, crosses: bool) -> Self {
         let mut own = Self {
             random: fastrand::Rng::with_seed(seed),
             tables: Vec::new(),
@@ -196,7 +196,7 @@ impl Application {
         }
     }
 
-    fn sample(&self) -> Sample {
+    pub(super) fn sample(&self) -> Sample {
         let mut sql = String::new();
         let mut map = "tenant = 'tenants.id'\n[owners]\n".to_owned();
         for Table {
@@ -271,7 +271,7 @@ impl Application {
     }
 }
 
-fn values(source: &mut TenantSource<'_>, table: &str, column: &str) -> BTreeSet<String> {
+pub(super) fn values(source: &mut TenantSource<'_>, table: &str, column: &str) -> BTreeSet<String> {
     let table = source.schema.named(table)[0];
     let column = table.column(column).unwrap();
     let mut found = BTreeSet::new();
@@ -301,6 +301,17 @@ fn map_gives_a_tenant_exactly_its_rows_in_a_round_by_indexes_and_from_all_rows()
             sample.map = sample
                 .map
                 .replace("columns = []", "members = 'members.user_id'");
+        }
+        if seed % 6 == 0 {
+            let lasting = "'members.user_id', members-when = { id = [0, 2, 3, 5, 8] }";
+            sample.map = sample.map.replace("'members.user_id'", lasting);
+        }
+        // Tenant 2 becomes a person, who is also a member of tenants.
+        if seed % 4 == 1 {
+            let line = "tenants = { column = 'id', when = { id = [0, 1] }, columns = [], members = 'members.mate' }";
+            let map = sample.map.replace("tenants = { column = 'id' }", line);
+            let mates = "ALTER TABLE members ADD mate INT REFERENCES tenants; UPDATE members SET mate = 2 WHERE id % 3 = 0";
+            sample = Sample::new(format!("{} {mates}", sample.sql), map);
         }
         let request = sample.request(Some("1"), ForeignRows::Unspecified);
         let division = sample

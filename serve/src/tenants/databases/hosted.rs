@@ -48,6 +48,19 @@ impl HostedHome {
         })
     }
 
+    /// Does the same as [`Self::admit`] for a single command. `schema` is that of `--tenant-schema`.
+    pub(crate) fn admit_sources(&self, sources: &[String], schema: Option<&str>) -> Result<()> {
+        let export = Export {
+            sources,
+            filter: schema.map(|name| [None, Some(name), None]),
+            options: None,
+            whole_database: false,
+            is_plan: false,
+        };
+        self.databases
+            .admit(Asker::Operator, &self.tenant, &export, None)
+    }
+
     /// Returns the warnings about a plan, and about the plans of others that export all of its databases.
     #[must_use]
     pub(crate) fn warnings(&self, plan: &str) -> Vec<Failure> {

@@ -2,6 +2,7 @@
 
 mod columns;
 mod labels;
+mod uses;
 
 use std::{collections::BTreeSet, ops::Range};
 

@@ -14,7 +14,8 @@ fn rows_of_another_tenant_fail_one_tenant_and_stay_out_of_its_log() {
         "saas.sqlite",
         "UPDATE users SET boss = 'cora-user' WHERE tenant_id = 1",
     );
-    service.plan(&[]);
+    service.sandbox.write("bare.toml", "shared = []");
+    service.plan(&["--map", "bare.toml"]);
     let ran = service
         .run(&[])
         .ended(1, &["failed", "delivered", "delivered"]);

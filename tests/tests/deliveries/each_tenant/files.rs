@@ -13,12 +13,8 @@ fn wildcard_that_reaches_the_files_of_another_tenant_is_refused() {
         "flat/12-a",
         "months/1/2/a",
         "nested/2/1/a",
-        "acme/2/1-a",
-        "others/deep/tenant-3/a",
         "years/inv-1-2021-1-a",
         "years/2021/1/1-a",
-        "up/1/a",
-        "up/2/a",
     ] {
         sandbox.write(&format!("files/{file}"), "x");
     }
@@ -36,11 +32,6 @@ fn wildcard_that_reaches_the_files_of_another_tenant_is_refused() {
             ("flat/{id}*", "12"),
             ("months/**/{id}/**", "2"),
             ("nested/*/{id}/** --files files/nested/{id}/**", "2"),
-            ("up/*", "2"),
-            ("up/*/a", "2"),
-            ("up/**/a", "2"),
-            ("nested/**", "2"),
-            ("others/**", "3"),
         ] {
             export(pattern).failed(2, &format!("also to a tenant with the id {rival:?}"));
         }
@@ -48,7 +39,6 @@ fn wildcard_that_reaches_the_files_of_another_tenant_is_refused() {
             ("flat/{id}-*", false),
             ("years/*-{id}-*", false),
             ("years/**/{id}/**", false),
-            ("acme/**", false),
             ("flat/{id}* --shared-files files/flat/12-a", true),
         ] {
             let listed = sandbox.ok(&["ls", export(pattern).succeeded().stdout.trim()]);
@@ -83,12 +73,14 @@ fn file_that_rows_of_two_tenants_name_is_left_out_unless_it_is_shared() {
 }
 
 #[test]
-fn pattern_without_a_tenant_is_refused_unless_the_plan_has_it_already() {
+fn pattern_without_a_tenant_is_refused_and_selects_nothing_in_a_saved_plan() {
     let service = Service::new();
     let sandbox = &service.sandbox;
     sandbox.write("up/1/a", "x");
-    sandbox.write("up/2/b", "x");
-    service.plan(&["--shared-files", "up/**"]);
+    sandbox.write("up/invoice-72.pdf", "x");
+    service.plan(&["--shared-files", "up/**", "--keep-last", "1"]);
+    service.run(&[]).delivered_to_all();
+    let single = "sqlite:saas.sqlite --tenant tenants.id=1 --shared versions --files";
     let options = format!(
         "sqlite:saas.sqlite --tenants tenants {} --files up/**",
         EACH.join(" ")
@@ -97,6 +89,9 @@ fn pattern_without_a_tenant_is_refused_unless_the_plan_has_it_already() {
         format!("export {options}"),
         format!("plan add other {options}"),
         "plan set nightly export.files=up/**".to_owned(),
+        format!("export {single} up/**"),
+        format!("export {single} up/2/**"),
+        format!("plan add single {single} up/**"),
     ] {
         run(sandbox, &command).failed(2, "names no tenant");
     }
@@ -110,70 +105,20 @@ fn pattern_without_a_tenant_is_refused_unless_the_plan_has_it_already() {
         "plan set nightly export.files=up/** export.files=up/{id}/**",
     )
     .succeeded();
+    run(sandbox, "plan check").exited(2, "`--shared-files`");
     service
         .run(&[])
-        .ended(0, &["delivered"; 3])
-        .assert_says("names no tenant");
-}
+        .ended(1, &["delivered"; 3])
+        .assert_says("`--shared-files`");
+    assert_eq!(service.snapshots("acme"), 2);
 
-#[test]
-fn pattern_without_a_tenant_withholds_the_files_of_others() {
-    let service = Service::new();
-    let sandbox = &service.sandbox;
-    let own = [
-        "1/2/a",
-        "flat/1.pdf",
-        "flat/page-2.html",
-        "terms.txt",
-        "2024-prices.pdf",
-    ];
-    // The tenant 12 is deleted.
-    let others = [
-        "2/1/b",
-        "12/c",
-        "deals/2-contract.pdf",
-        "deals/12-offer.pdf",
-        "t3/d",
-        "bolt/e",
-        "flat/2.pdf",
-        "flat/003_f.png",
-        "flat/tenant-2.tar.gz",
-    ];
-    for file in own.iter().chain(&others) {
-        sandbox.write(&format!("up/{file}"), "x");
-    }
-    service.plan(&["--shared-files", "up/**"]);
-    let earlier = sandbox
-        .read("home/plans.toml")
-        .replace("shared-files", "files");
-    sandbox.write("home/plans.toml", earlier);
-    service
-        .run(&[])
-        .delivered_to_all()
-        .assert_says("those of other tenants: 9");
     let content = service.content("tenants/acme");
-    for file in own.iter().chain(&others) {
-        assert_eq!(
-            content.contains(&format!("up/{file} ")),
-            own.contains(file),
-            "{file}: {content}"
-        );
-    }
-    assert!(!content.contains("up/2 "), "{content}");
-
-    let export =
-        "export sqlite:saas.sqlite --tenant tenants.id=1 --shared versions --files up/flat/*";
-    for (more, count) in [("", 3), (" --shared-files up/flat/2.pdf", 2)] {
-        let output = run(sandbox, &format!("{export}{more}")).succeeded();
-        assert!(
-            output
-                .stderr
-                .contains(&format!("those of other tenants: {count}"))
-        );
-        let listed = sandbox.ok(&["ls", output.stdout.trim()]);
-        assert!(listed.contains("1.pdf"), "{listed}");
-        assert_eq!(listed.contains("2.pdf"), count == 2, "{listed}");
-    }
+    assert!(
+        content.contains("up/1/a ") && !content.contains("invoice-72"),
+        "{content}"
+    );
+    let own = run(sandbox, &format!("export {single} up/1/**")).succeeded();
+    assert_eq!(sandbox.ok(&["dump", own.stdout.trim(), "a"]), "x");
 }
 
 #[test]
@@ -207,32 +152,25 @@ fn check_fails_if_no_run_would_find_a_file() {
 
 #[test]
 fn server_keeps_the_complete_delivery_until_missing_files_are_accepted() {
-    for loss in ["gone", "emptied", "withheld"] {
+    for loss in ["gone", "emptied"] {
         let service = Service::new();
         let sandbox = &service.sandbox;
         sandbox.write("up/1/deep/a", "x");
         sandbox.write("up/all/2/news", "x");
         sandbox.write("up/all/terms", "x".repeat(100_000));
-        let own: &[&str] = if loss == "withheld" {
-            &[]
-        } else {
-            &["--files", "up/{id}/**"]
-        };
-        service.plan(
-            &[
-                own,
-                &["--shared-files", "up/all/**", "--keep-last", "1"][..],
-            ]
-            .concat(),
-        );
+        service.plan(&[
+            "--files",
+            "up/{id}/**",
+            "--shared-files",
+            "up/all/**",
+            "--keep-last",
+            "1",
+        ]);
         service.run(&[]).delivered_to_all();
-        match loss {
-            "gone" => std::fs::remove_dir_all(sandbox.path("up/1")).expect("removes"),
-            "emptied" => std::fs::remove_file(sandbox.path("up/1/deep/a")).expect("removes"),
-            _ => {
-                let plans = sandbox.read("home/plans.toml");
-                sandbox.write("home/plans.toml", plans.replace("shared-files", "files"));
-            }
+        if loss == "gone" {
+            std::fs::remove_dir_all(sandbox.path("up/1")).expect("removes");
+        } else {
+            std::fs::remove_file(sandbox.path("up/1/deep/a")).expect("removes");
         }
         for count in [2, 3] {
             let ran = service.run(&[]).delivered_to_all();

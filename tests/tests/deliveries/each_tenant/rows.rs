@@ -97,6 +97,48 @@ fn deleted_tenant_gets_nothing_of_its_successor_and_leaves_its_id() {
 }
 
 #[test]
+fn new_name_stops_a_tenant_only_together_with_other_rows() {
+    let service = Service::bound("sqlite:shop.db", "tenants.id", ["1", "2"]);
+    service.change_shop("UPDATE tenants SET slug = 'renamed' WHERE id = 1; UPDATE orders SET item = 'bolt-next' WHERE id = 2");
+    service.run(&[]).ended(0, &["delivered"; 2]);
+
+    service.change_shop(
+        "REPLACE INTO tenants VALUES (2, 'c'); REPLACE INTO orders VALUES (2, 2, 'cora-item')",
+    );
+    service
+        .typed("--home tenants/bolt export sqlite:shop.db --tenant tenants.id=2")
+        .exited(1, "and other data");
+    for _night in 0..2 {
+        service
+            .run(&[])
+            .ended(1, &["delivered", "failed"])
+            .assert_says("tenant resume bolt --accept-row");
+    }
+    assert!(service.orders("bolt").contains("bolt-next"));
+
+    service.typed("tenant resume bolt --accept-row").succeeded();
+    service.run(&[]).ended(0, &["delivered"; 2]);
+    assert!(service.orders("bolt").contains("cora-item"));
+}
+
+#[test]
+fn whole_database_enters_a_hosted_home_only_with_consent() {
+    let service = Service::bound("sqlite:shop.db", "tenants.id", ["1", "2"]);
+    let in_home = |line: &str| service.typed(&format!("--home tenants/acme {line}"));
+
+    for line in [
+        "export sqlite:shop.db",
+        "anonymize sqlite:shop.db --rules rules.toml",
+    ] {
+        in_home(line).exited(2, "`--whole-database`");
+    }
+    assert_eq!(service.snapshots("acme"), 1);
+
+    in_home("export sqlite:shop.db --tenant tenants.id=1").succeeded();
+    in_home("export sqlite:shop.db --whole-database").succeeded();
+}
+
+#[test]
 fn tenants_with_swapped_slugs_follow_their_rows() {
     let service = Service::bound("sqlite:shop.db", "tenants.slug", ["a", "b"]);
     service.change_shop(
@@ -212,6 +254,7 @@ fn plan_that_cannot_work_is_named_before_the_first_tenant() {
 fn reuse_is_seen_without_an_earlier_time_in_the_same_column() {
     let service = Service::bound("sqlite:shop.db", "tenants.id", ["1", "2"]);
     service.change_shop("ALTER TABLE tenants ADD created_at; UPDATE tenants SET created_at = '2020-01-01' WHERE id = 1");
+    service.typed("plan accept nightly --yes").succeeded();
     service.run(&[]).ended(0, &["delivered"; 2]);
     service.change_shop("ALTER TABLE tenants RENAME created_at TO inserted_at; UPDATE tenants SET inserted_at = datetime() WHERE id = 2");
     service.run(&[]).ended(1, &["delivered", "failed"]);
@@ -255,8 +298,8 @@ fn new_plan_for_a_moved_database_keeps_the_rows() {
     for (ends_old_plan, renumbered, code, outcomes) in [
         (false, "id = 2", 1, ["delivered", "failed"]),
         (true, "true", 1, ["failed"; 2]),
-        // This is a second database.
-        (false, "true", 0, ["delivered"; 2]),
+        // This is a second database, in which only the slugs agree.
+        (false, "true", 1, ["failed"; 2]),
     ] {
         let service = Service::bound("sqlite:shop.db", "tenants.slug", ["a", "b"]);
         let sql = format!(
@@ -410,6 +453,7 @@ fn row_that_is_younger_than_the_first_delivery_is_seen_without_a_binding() {
         "ALTER TABLE tenants ADD created_at;
         UPDATE tenants SET created_at = iif(id = 1, '2020-01-01', strftime('%Y-%m-%d %H:%M:%f'))",
     );
+    service.typed("plan accept nightly --yes").succeeded();
     service.run(&[]).ended(0, &["delivered"; 2]);
     // Earlier versions had neither a roster nor bindings.
     fs::remove_dir_all(service.sandbox.path("home/delivery")).expect("removes the roster");

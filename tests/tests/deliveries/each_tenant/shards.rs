@@ -54,6 +54,13 @@ fn new_plan_delivers_only_from_a_database_of_the_same_customers() {
         let service = server(facts);
         service.typed("run eu").succeeded();
         add_plan(&service, "crm");
+        // One equal name does not outweigh another time of creation or UUID.
+        if [FACTS[1], FACTS[3]].contains(&facts) {
+            assert_stops(&service, "run crm");
+            service
+                .typed("tenant resume --all --accept-row")
+                .succeeded();
+        }
         service.typed("run crm").succeeded();
         for _ in 0..2 {
             add_plan(&service, "us");
@@ -141,7 +148,7 @@ fn assert_no_doubt(service: &Service, line: &str) {
 }
 
 #[test]
-fn check_names_the_rows_that_show_neither() {
+fn rows_that_show_neither_wait_for_consent() {
     for (table, columns, values) in [
         ("accounts", "name TEXT", "'us {n}'"),
         ("tenants", "title TEXT", "'us {n}'"),
@@ -160,19 +167,45 @@ fn check_names_the_rows_that_show_neither() {
         let service = server(FACTS[4]);
         service.typed("run eu").succeeded();
         let add = second_database(&service, table, columns, values);
-        for line in [
-            &add,
-            "plan check new",
-            "run new --dry-run",
-            "run new",
-            "plan check new",
-        ] {
+        for line in [&add, "plan check new"] {
             service.typed(line).exited(0, UNCONFIRMED);
+        }
+        assert_stops(&service, "run new --dry-run");
+        assert_stops(&service, "run new");
+
+        for line in ["tenant resume --all --accept-row", "run new"] {
+            service.typed(line).succeeded();
         }
         assert_no_doubt(&service, "run new");
         service.typed("plan remove eu --yes").succeeded();
         assert_no_doubt(&service, "plan check new");
     }
+}
+
+#[test]
+fn consent_to_a_second_database_covers_later_tenants() {
+    let service = server(FACTS[0]);
+    service.typed("run eu").succeeded();
+    let add = second_database(&service, "tenants", "seats INT", "{n}");
+    service.typed(&add).succeeded();
+    assert_stops(
+        &service,
+        "--home tenants/acme export sqlite:new.db --tenant tenants.id=1",
+    );
+    assert_stops(&service, "run new");
+    for line in ["tenant resume --all --accept-row", "run new"] {
+        service.typed(line).succeeded();
+    }
+
+    service
+        .sandbox
+        .sqlite("eu.db", "INSERT INTO tenants VALUES (3, 'eu 3', NULL)");
+    service
+        .sandbox
+        .sqlite("new.db", "INSERT INTO tenants VALUES (3, 3)");
+    service.add("cora", "3");
+    service.typed("run new").succeeded();
+    assert_eq!(service.snapshots("cora"), 1);
 }
 
 #[test]

@@ -94,6 +94,33 @@ fn drafted_patterns_deliver_each_layout() {
 }
 
 #[test]
+fn no_pattern_begins_in_the_folder_of_another_tenant() {
+    let service = with_docs("heads/main", "heads/next");
+    let sandbox = &service.sandbox;
+    // The database does not have the names of the folders in `git`.
+    for folder in ["git/north", "git/south", "named/Acme", "named/Bolt"] {
+        for file in ["main", "next"] {
+            sandbox.write(&format!("{folder}/web/heads/{file}"), folder);
+        }
+    }
+
+    for folder in ["git", "named"] {
+        let draft = run(sandbox, &format!("{EXPORT} {folder} --draft")).succeeded();
+        let mut lines = draft.stdout.lines().filter(|line| !line.starts_with('#'));
+        assert!(
+            !lines.any(|line| line.contains("{docs.file}")),
+            "{draft:#?}"
+        );
+    }
+
+    let (paths, warnings) = export(&service, "--files named/Bolt/web/{docs.file}");
+    assert!(!paths.contains("main"), "{paths}");
+    assert!(warnings.contains("folder of another tenant"), "{warnings}");
+    let (paths, _) = export(&service, "--files named/Acme/web/{docs.file}");
+    assert!(paths.contains("main"), "{paths}");
+}
+
+#[test]
 fn value_of_a_row_reaches_no_file_of_another_tenant() {
     let service = with_docs("", "in/bolt");
     let sandbox = &service.sandbox;

@@ -15,6 +15,7 @@ const STORES: &str = "
     INSERT INTO authors VALUES (1, 'dan@example.org', 'Dyer'), (2, 'eve@example.org', 'Ellis');";
 const RULES: &str = "
     tenant = 'stores.id'
+    shared = ['authors']
     personal.customers.identifiers = ['email']
     personal.authors.identifiers = ['email']";
 /// A rental belongs to the store of its customer, and to that of its copy.
@@ -57,8 +58,7 @@ impl Service {
         let database = server.path("shop.sqlite").display().to_string();
         let text = format!("database = 'sqlite:{database}'\n{rules}{RULES}");
         std::fs::write(map.trim(), text).expect("writes");
-        let export =
-            "export sqlite:shop.sqlite --each-tenant stores.id --shared authors --foreign-rows";
+        let export = "export sqlite:shop.sqlite --each-tenant stores.id --foreign-rows";
         service.ok(&Vec::from_iter(export.split(' ').chain([foreign_rows])));
         service
     }

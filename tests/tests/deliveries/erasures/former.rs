@@ -302,6 +302,9 @@ pub(super) fn history(start: &str, changes: &[&str]) -> Service {
     fs::remove_file(service.server.home().join("subjects/shop.toml")).expect("removes");
     for change in changes {
         service.server.sqlite("shop.sqlite", change);
+        if change.contains("TABLE") {
+            service.ok(&["plan", "accept", "nightly", "--yes"]);
+        }
         service.ok(&["run", "nightly", "--only", "initech"]);
     }
     service.ok(&["subject", "map", "sqlite:shop.sqlite"]);

@@ -161,7 +161,7 @@ fn erasure_arrives_with_the_next_sync_and_applies_without_the_server() {
     let mut service = service::Service::start();
     let sql = "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT);
         INSERT INTO users VALUES (7, 1, 'alice@example.org'), (8, 1, 'bob@example.org')";
-    service.operator.sqlite("app.db", sql);
+    service.migrate(sql);
     let map = "subject map sqlite:app.db --not-personal notes";
     run(&service.operator, map).succeeded();
     let acme = service.acme();

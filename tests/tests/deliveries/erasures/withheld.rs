@@ -16,6 +16,7 @@ const SHOP: &str = "
 
 const MAP: &str = "tenant = 'tenants.id'
     withhold = ['users.phone']
+    secret = ['users.api_token']
     owners.tenants.column = 'id'
     owners.members.column = 'tenant_id'
     owners.products.column = 'tenant_id'

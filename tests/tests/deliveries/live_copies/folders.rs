@@ -20,10 +20,9 @@ fn only_changed_files_are_written_and_foreign_ones_stay() {
     let (service, acme) = following("--into copy", |service| {
         let operator = &service.operator;
         for name in ["../../evil".to_owned(), "ü".repeat(200)] {
-            operator.sqlite(
-                "app.db",
-                &format!("CREATE TABLE \"{name}\" (tenant_id INT REFERENCES tenants)"),
-            );
+            service.migrate(&format!(
+                "CREATE TABLE \"{name}\" (tenant_id INT REFERENCES tenants)"
+            ));
         }
         for name in ["old/gone", "was-file", "was-directory/file", "new\nline"] {
             operator.write(&format!("uploads/1/{name}"), name);
@@ -87,7 +86,7 @@ fn only_changed_files_are_written_and_foreign_ones_stay() {
 fn folder_names_the_generated_columns_that_it_lacks() {
     let (_service, acme) = following("--into copy --format csv", |service| {
         let sql = "CREATE TABLE bills (tenant_id INT REFERENCES tenants, net, due AS (net + 1))";
-        service.operator.sqlite("app.db", sql);
+        service.migrate(sql);
     });
     assert!(
         acme.read("copy/nightly/delivery.json")

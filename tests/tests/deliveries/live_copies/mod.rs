@@ -114,8 +114,7 @@ fn failing_target_stops_nothing_else_and_catches_up_without_the_server() {
 #[test]
 fn erasures_apply_while_a_delivery_waits_or_is_refused() {
     let (service, acme) = following(BOTH, |service| {
-        service.operator.sqlite(
-            "app.db",
+        service.migrate(
             "CREATE TABLE users (id INTEGER PRIMARY KEY, tenant_id REFERENCES tenants, email TEXT);
              INSERT INTO users SELECT value, 1, value || '@example.org' FROM json_each('[1, 2, 3, 4, 5, 6, 7]')",
         );
@@ -151,9 +150,7 @@ fn erasures_apply_while_a_delivery_waits_or_is_refused() {
     run(&acme, "sync").exited(1, "more erasures than this home");
     fs::rename(acme.path("away"), &list).expect("moves");
 
-    service
-        .operator
-        .sqlite("app.db", "ALTER TABLE notes RENAME TO memos");
+    service.migrate("ALTER TABLE notes RENAME TO memos");
     run(&service.operator, "run nightly");
     erase("2@example.org").exited(1, "may lack data");
     run(&acme, "status").exited(1, "may lack data");

@@ -45,7 +45,7 @@ impl World {
     fn start(holder: Option<&str>) -> Self {
         let service = Service::start();
         let operator = &service.operator;
-        operator.sqlite("app.db", &format!(
+        service.migrate(&format!(
             "CREATE TABLE customers (id INTEGER PRIMARY KEY, tenant_id INT NOT NULL REFERENCES tenants, email TEXT, last_name TEXT);
              INSERT INTO customers VALUES (1, 1, '{ALICE}', 'Archer'), (2, 1, 'bob@example.org', 'Baker'), (3, 1, 'carol@example.org', 'Cook')"
         ));

@@ -41,6 +41,7 @@ fn add_hard_names(operator: &Sandbox) -> BTreeSet<String> {
             &format!(r#"CREATE TABLE "{table}" ({columns}); INSERT INTO "{table}" VALUES (1, 1)"#),
         );
     }
+    operator.ok(&["plan", "accept", "nightly", "--yes"]);
     names
 }
 

@@ -3,6 +3,15 @@
 use souverain_tests::postgres::PostgresServer;
 
 use super::{Follower, LOGICAL, server_with_notes};
+use crate::fresh::sums::{FORGE, FORGE_CHANGES, FORGE_MAP};
+
+#[test]
+fn marks_follow_the_values_in_the_conditions_of_a_map() {
+    let server = PostgresServer::start_with(LOGICAL);
+    let url = server.create_database("app");
+    server.psql(&url, FORGE);
+    Follower::start(&server, &url, FORGE_MAP).check(FORGE_CHANGES);
+}
 
 #[test]
 fn marks_follow_deletes_moves_and_the_children_of_moved_rows() {

@@ -101,7 +101,8 @@ fn schema_of_a_tenant_counts_only_for_that_tenant() {
         ("INSERT INTO jobs VALUES ('mail')", ""),
         ("INSERT INTO b.notes VALUES (5, 7)", "b"),
         ("SELECT nextval('a.notes_id_seq')", "a"),
-        ("UPDATE users SET logins = 1", "b"),
+        // Any tenant can refer to the listed columns of a person.
+        ("UPDATE users SET logins = 1", "a b c"),
         ("INSERT INTO bills VALUES (2), (3)", "b c"),
         ("UPDATE colors SET name = 'blue'", "c"),
         ("INSERT INTO countries VALUES ('Peru')", "a b c"),

@@ -13,6 +13,34 @@ use tables::database::Database;
 
 pub(super) const IDS: [&str; 3] = ["1", "2", "3"];
 
+/// Organisations 1 to 3 in one table with Ann, Bob and Cy. Bob is a member of two.
+pub(super) const FORGE: &str = "CREATE TABLE orgs (id int PRIMARY KEY, type int NOT NULL, phone text);
+    INSERT INTO orgs VALUES (1, 1, ''), (2, 1, ''), (3, 1, ''), (4, 0, ''), (5, 0, ''), (6, 0, '');
+    CREATE TABLE members (id int PRIMARY KEY, org_id int NOT NULL, uid int NOT NULL REFERENCES orgs, ended text);
+    INSERT INTO members VALUES (1, 1, 4, NULL), (2, 1, 5, NULL), (3, 2, 5, NULL);
+    CREATE TABLE emails (id int PRIMARY KEY, uid int NOT NULL REFERENCES orgs);
+    CREATE TABLE repos (id int PRIMARY KEY, owner_id int NOT NULL); INSERT INTO repos VALUES (1, 1);
+    CREATE TABLE docs (id int PRIMARY KEY, readers json); INSERT INTO docs VALUES (1, '[1]');";
+pub(super) const FORGE_MAP: &str = "tenant = 'orgs.id'\n[owners]
+    orgs = { column = 'id', when = { type = 1 }, members = 'members.uid', members-when = { ended = 'NULL' } }
+    members = { column = 'org_id' }
+    emails = { via = 'uid' }
+    repos = { column = 'owner_id' }
+    docs = { column = 'readers', path = '$' }";
+/// Changes of [`FORGE`], each with the tenants that it concerns.
+pub(super) const FORGE_CHANGES: &[(&str, &str)] = &[
+    ("UPDATE orgs SET phone = 'new' WHERE id = 4", "1"),
+    ("UPDATE orgs SET phone = 'new' WHERE id = 6", ""),
+    ("INSERT INTO emails VALUES (1, 4)", "1"),
+    ("INSERT INTO repos VALUES (2, 4)", ""),
+    ("UPDATE repos SET owner_id = 3 WHERE id = 2", "3"),
+    ("UPDATE members SET ended = 'May' WHERE id = 3", "1 2"),
+    ("INSERT INTO members VALUES (4, 3, 6, NULL)", "3"),
+    ("INSERT INTO emails VALUES (2, 6)", "3"),
+    ("UPDATE orgs SET type = 1 WHERE id = 6", "3"),
+    ("UPDATE docs SET readers = '[2]'", "1 2"),
+];
+
 /// Database, with a way to change it.
 struct Application<'a> {
     url: String,
@@ -105,6 +133,13 @@ pub(super) fn request(map: &str, foreign_rows: ForeignRows) -> Request {
         foreign_rows,
         ..Request::default()
     }
+}
+
+#[test]
+fn values_in_the_conditions_of_a_map_change_the_sums() {
+    let mut application = Application::sqlite();
+    application.execute(FORGE);
+    application.check(FORGE_MAP, "orgs.id", &IDS, FORGE_CHANGES);
 }
 
 #[test]

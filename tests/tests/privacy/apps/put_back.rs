@@ -31,7 +31,9 @@ fn assert_returns(application: &Application, tenant: &str, mistake: &str) {
     SERVER.psql(&deployment.url, mistake);
     let broken = lines(&deployment);
     assert!(broken != wanted);
-    let import = format!("import {snapshot} --into DB {tenant} --map map.toml --put-back");
+    let import = format!(
+        "import {snapshot} --into DB {tenant} --map map.toml --put-back --with-credentials"
+    );
     let import = deployment.run(&import).succeeded();
     assert!(lines(&deployment) == wanted);
     let undone = undo(&deployment.sandbox, &import);

@@ -26,7 +26,7 @@ fn django_tenant_gets_its_schema_and_no_name_of_another() {
     let cid = export_with_draft(&deployment, "--tenant-schema birchwood", "", str::to_owned);
     let copy = restore_first_tenant(&DJANGO_TENANTS, &deployment, &cid);
     let report = DJANGO_TENANTS.assert_works(&Sandbox::empty(), &copy, 1);
-    assert_eq!(report["passwords"], json!(["old"]));
+    assert_eq!(report["passwords"], json!([]));
     assert_eq!(report["rows"]["birchwood.customers_school"], 1);
     assert_eq!(report["inserted"], 3);
 }

@@ -10,6 +10,29 @@ secret = ["accounts.password"]
 reference = [{ from = "accounts.id", to = "members.account_id", joint = true }]
 "#;
 
+/// Accounts that belong to the tenants of their members.
+const JOINT: &str = "accounts = { part-of = 'members.account_id', joint = true }";
+/// Accounts with one tenant each, which can be members of others.
+const AT_HOME: &str = "accounts.column = 'tenant_id'";
+
+impl Shop {
+    /// Writes a map that delivers the credentials which are the tenant's alone, and returns the options of its export.
+    fn deliver_secrets(&self, start: &str, accounts: &str) -> String {
+        let owners = "tenant = 'tenants.id'
+            [owners]
+            countries = { owner = 'operator', columns = [] }
+            tenants.column = 'id'
+            users.column = 'tenant_id'
+            notes.column = 'tenant_id'
+            members.column = 'tenant_id'
+            tags.via = 'note_id'
+            tickets.via = 'user_id'";
+        self.sandbox
+            .write("map.toml", format!("{start}\n{owners}\n{accounts}"));
+        format!("{TENANT} --map map.toml")
+    }
+}
+
 #[test]
 fn delivery_leaves_withheld_tables_secrets_and_unlinked_references_as_they_are() {
     for shop in Shop::both() {
@@ -109,7 +132,7 @@ fn table_that_nothing_links_to_a_tenant_stays_and_needs_no_option() {
         shop.assert_refuses(
             &snapshot,
             "",
-            "rows of drafts belong to tenants in another way",
+            "no owner for these tables in the snapshot:\n  drafts",
         );
     }
 }
@@ -147,17 +170,17 @@ fn blanks_that_no_map_asks_for_are_not_written() {
              CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
              INSERT INTO members VALUES (1, 1), (2, 1), (1, 2)"#,
         );
-        let map =
-            r#"reference = [{ from = "accounts.id", to = "members.account_id", joint = true }]"#;
-        shop.sandbox.write("map.toml", map);
-        let delivery = shop.export(&format!("{TENANT} --map map.toml"));
+        let secrets = "secret = ['accounts.password', 'accounts.api_token']";
+        let delivery = shop.export(&shop.deliver_secrets(secrets, JOINT));
         let select = "SELECT * FROM accounts ORDER BY 1";
         let wanted = shop.sql(select);
         shop.sql(
             "DELETE FROM members WHERE tenant_id = 2 OR account_id = 2; DELETE FROM accounts WHERE id = 2;
              UPDATE accounts SET name = 'new'",
         );
-        let import = shop.put_back(&delivery, "--map map.toml").succeeded();
+        let import = shop
+            .put_back(&delivery, "--map map.toml --with-credentials")
+            .succeeded();
         import.assert_stderr_has("accounts.api_token, accounts.password, accounts.settings");
         assert_eq!(shop.sql(select), wanted);
 
@@ -189,7 +212,8 @@ fn deleted_row_does_not_return_without_the_secrets_in_its_json() {
         let select = "SELECT * FROM accounts ORDER BY 1; SELECT * FROM votes";
         let wanted = shop.sql(select);
         shop.sql("DELETE FROM members WHERE account_id > 1; DELETE FROM accounts WHERE id > 1; DELETE FROM votes");
-        shop.put_back(&delivery, "--map map.toml").succeeded();
+        shop.put_back(&delivery, "--map map.toml --with-credentials")
+            .succeeded();
         assert_eq!(shop.sql(select), wanted);
 
         shop.sql("DELETE FROM members; DELETE FROM accounts");
@@ -220,9 +244,11 @@ fn new_ids_reuse_a_parent_that_differs_only_in_its_blanked_secrets() {
              CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
              INSERT INTO members VALUES (1, 1), (2, 1), (1, 2), (1, 3)"#,
         );
-        let delivery = shop.export(TENANT);
+        let lent = "accounts = { owner = 'operator', columns = ['name', 'password', 'api_token', 'settings'] }";
+        let options = shop.deliver_secrets("", lent);
+        let delivery = shop.export(&options);
         shop.sql("DELETE FROM members WHERE account_id = 3");
-        let without_third = shop.export(TENANT);
+        let without_third = shop.export(&options);
         shop.sql("DELETE FROM members; DELETE FROM tickets; DELETE FROM tenants WHERE id = 1");
         let import = format!("import {delivery} --into DB {TENANT} --new-ids");
         let refusal = "rows of accounts: accounts.api_token, accounts.password";
@@ -250,7 +276,8 @@ fn only_columns_that_the_delivery_has_blanked_keep_a_row_from_returning() {
              CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
              INSERT INTO members VALUES (1, 1)"#,
         );
-        let delivery = shop.export(TENANT);
+        let delivery =
+            shop.export(&shop.deliver_secrets("secret = ['accounts.password']", AT_HOME));
         let wanted = shop.sql("SELECT * FROM accounts");
         shop.sql("DELETE FROM members; DELETE FROM accounts");
         shop.put_back(&delivery, "").succeeded();
@@ -258,8 +285,7 @@ fn only_columns_that_the_delivery_has_blanked_keep_a_row_from_returning() {
 
         // Only the export has the map.
         shop.sql("INSERT INTO members VALUES (2, 1)");
-        shop.sandbox
-            .write("map.toml", "secret = ['accounts.motto']");
+        shop.deliver_secrets("secret = ['accounts.password', 'accounts.motto']", AT_HOME);
         let delivery = shop.export(&format!("{TENANT} --map map.toml"));
         shop.export(&format!(
             "{TENANT} --map map.toml --format json --output one.json"
@@ -281,11 +307,9 @@ fn no_map_lets_a_put_back_write_blanked_settings_or_passwords() {
          CREATE TABLE prefs (id integer PRIMARY KEY, account_id integer NOT NULL REFERENCES accounts, name text, value text);
          INSERT INTO prefs VALUES (1, 1, 'smtp_password', 'praline'), (2, 1, 'theme', NULL)",
     );
-    let map = r#"reference = [{ from = "accounts.id", to = "members.account_id", joint = true }]"#;
-    shop.sandbox.write(
-        "map.toml",
-        format!("{map}\nnot-secret = ['accounts.api_token']"),
-    );
+    let lines = format!("{JOINT}\nprefs = {{ via = 'account_id', joint = true }}");
+    let start = "secret = ['accounts.password']\nnot-secret = ['accounts.api_token']";
+    shop.deliver_secrets(start, &lines);
     shop.export(&format!(
         "{TENANT} --map map.toml --format json --output one.json"
     ));
@@ -294,10 +318,7 @@ fn no_map_lets_a_put_back_write_blanked_settings_or_passwords() {
     // Older programs refuse a put-back unless the first rule names the tenant.
     assert!(file.contains(r#""only":["a tenant with blanks"#));
 
-    shop.sandbox.write(
-        "map.toml",
-        format!("{map}\nnot-secret = ['accounts.password', 'prefs.value']"),
-    );
+    shop.deliver_secrets("not-secret = ['accounts.password', 'prefs.value']", &lines);
     shop.sql("DELETE FROM members WHERE tenant_id = 2; DELETE FROM prefs WHERE id = 2");
     shop.put_back("--input one.json", "--map map.toml")
         .succeeded();
@@ -320,11 +341,12 @@ fn row_with_a_real_secret_loses_the_secrets_that_it_got_since() {
          CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
          INSERT INTO members VALUES (1, 1), (2, 1), (1, 2)",
     );
-    let delivery = shop.export(TENANT);
+    let secrets = "secret = ['accounts.password', 'accounts.api_token']";
+    let delivery = shop.export(&shop.deliver_secrets(secrets, AT_HOME));
     let select = "SELECT * FROM accounts ORDER BY 1";
     let wanted = shop.sql(select);
     shop.sql(r#"UPDATE accounts SET api_token = 'new', settings = '{"api_key":"k"}' WHERE id = 2"#);
-    let import = shop.put_back(&delivery, "").succeeded();
+    let import = shop.put_back(&delivery, "--with-credentials").succeeded();
     import.assert_stderr_has("stay as they are: accounts.api_token, accounts.password");
     assert_eq!(shop.sql(select), wanted);
 }
@@ -339,7 +361,8 @@ fn password_that_an_erasure_has_overwritten_is_no_real_secret() {
              CREATE TABLE members (tenant_id integer NOT NULL REFERENCES tenants, account_id integer NOT NULL REFERENCES accounts);
              INSERT INTO members VALUES (1, 1), (2, 1)",
         );
-        let delivery = shop.export(TENANT);
+        let secrets = "secret = ['accounts.password', 'accounts.api_token']";
+        let delivery = shop.export(&shop.deliver_secrets(secrets, AT_HOME));
         let mapped = shop
             .run("subject map DB --not-personal totals --not-personal countries")
             .succeeded();

@@ -1,6 +1,6 @@
 //! Rows that have become the tenant's since the snapshot.
 
-use super::{Shop, TENANT};
+use super::{BARE, Shop};
 
 const TABLES: &str = "CREATE TABLE payments (id integer PRIMARY KEY, user_id integer REFERENCES users, api_token text);
     CREATE TABLE receipts (payment_id integer NOT NULL REFERENCES payments, body text);
@@ -37,7 +37,7 @@ fn rows_of_no_tenant_get_their_old_values_also_in_a_snapshot_that_is_read_by_loo
 fn delivery_neither_deletes_the_children_that_it_lacks_nor_blanks_their_parent() {
     let shop = Shop::sqlite();
     shop.sql(TABLES);
-    let delivery = shop.export(TENANT);
+    let delivery = shop.export(BARE);
     shop.sql("UPDATE payments SET user_id = 1");
     shop.assert_refuses(&delivery, "", "belong to no tenant:\n  a row of receipts");
     shop.sql("DELETE FROM receipts");

@@ -1,6 +1,7 @@
 //! `import --put-back` and `--new-ids`.
 
 mod concurrency;
+mod credentials;
 mod deliveries;
 mod gained;
 mod new_ids;
@@ -14,6 +15,8 @@ use souverain_tests::program::{CommandOutput, Sandbox, of_type};
 use super::{SERVER, new_database, run};
 
 const TENANT: &str = "--tenant tenants.id=1 --shared totals";
+/// Options for the same tenant with a map without owners, which an export translates.
+const BARE: &str = "--tenant tenants.id=1 --shared totals --map bare.toml";
 const TABLES: [&str; 7] = [
     "countries",
     "totals",
@@ -45,6 +48,7 @@ impl Shop {
 
     fn at(url: String) -> Self {
         let sandbox = Sandbox::new();
+        sandbox.write("bare.toml", "shared = []");
         let shop = Self { sandbox, url };
         shop.sql(include_str!("shop.sql"));
         shop

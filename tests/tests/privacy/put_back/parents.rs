@@ -6,11 +6,10 @@ const TABLES: &str = "CREATE TABLE places (id integer PRIMARY KEY, street text, 
     CREATE TABLE clients (id integer PRIMARY KEY, tenant_id integer NOT NULL REFERENCES tenants, place_id integer REFERENCES places);
     INSERT INTO places VALUES (1, 'First St', '111'), (2, 'Second St', '222'), (3, 'Third St', '333');
     INSERT INTO clients VALUES (1, 1, 1), (2, 2, 2), (3, 1, 3)";
-const HINT: &str =
-    r#"[[reference]] with `from = "places.id"`, `to = "clients.place_id"` and `joint = true`"#;
+const HINT: &str = "say so with `part-of` or `members` in the map";
 
 #[test]
-fn changed_and_deleted_parents_are_named_with_the_reference_that_returns_them() {
+fn changed_and_deleted_parents_are_named_and_return_as_parts_of_the_tenant() {
     for shop in Shop::both() {
         shop.sql(TABLES);
         let (snapshot, select) = (shop.export(""), "SELECT phone FROM places ORDER BY id");
@@ -28,9 +27,8 @@ fn changed_and_deleted_parents_are_named_with_the_reference_that_returns_them() 
 
         shop.sql("DELETE FROM clients WHERE id = 3; DELETE FROM places WHERE id = 3");
         shop.assert_refuses(&snapshot, "", HINT);
-        let entries = Vec::from_iter(HINT.split('`').skip(1).step_by(2)).join("\n");
-        shop.sandbox
-            .write("map.toml", format!("[[reference]]\n{entries}"));
+        let parts = "[[reference]]\nfrom = 'places.id'\nto = 'clients.place_id'\njoint = true";
+        shop.sandbox.write("map.toml", parts);
         shop.put_back(&snapshot, "--map map.toml").succeeded();
         assert_eq!(shop.sql(select), "111\nnew\n333");
     }

@@ -116,7 +116,8 @@ fn snapshots_that_do_not_show_the_tenant_are_refused() {
     absent.failed(1, "the snapshot has no row of this tenant");
 
     shop.sql("UPDATE notes SET user_id = 1 WHERE id = 2");
-    let of_other = shop.export("--tenant tenants.id=2 --shared totals --foreign-rows include");
+    let of_other =
+        shop.export("--tenant tenants.id=2 --shared totals --map bare.toml --foreign-rows include");
     shop.assert_refuses(&of_other, "", "the snapshot is that of tenant tenants.id=2");
 
     let rules = shop.run("anonymize DB --draft").succeeded().stdout;

@@ -93,7 +93,7 @@ fn new_name_with_other_rows_is_a_successor() {
         shop.undo(&import);
 
         shop.sql("DELETE FROM tenants WHERE id = 1; INSERT INTO tenants VALUES (1, 'Next', 'FR')");
-        shop.assert_refuses(&whole, "", "and little of its data");
+        shop.assert_refuses(&whole, "", "and other data");
         shop.sql("INSERT INTO users (id, tenant_id, email) VALUES (3, 1, 'di@next.test')");
         shop.sql(default);
         shop.assert_refuses(&whole, "--dry-run", "--accept-row");
@@ -110,7 +110,7 @@ fn successor_with_inherited_rows_keeps_its_own() {
         "UPDATE tenants SET name = 'Next', LastName = 'New' WHERE id = 1;
          INSERT INTO notes (id, tenant_id, body) VALUES (50, 1, 'Ours')",
     );
-    shop.assert_refuses(&whole, "", "other names and addresses");
+    shop.assert_refuses(&whole, "", "and other data");
     shop.sql("UPDATE tenants SET LastName = 'Old'");
     shop.put_back(&whole, "")
         .exited(0, "gets its former one back");

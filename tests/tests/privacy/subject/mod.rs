@@ -262,12 +262,16 @@ fn export_of_a_tenant_uses_the_same_map() {
                INSERT INTO users VALUES (1, 'a'), (2, 'b'); INSERT INTO visits VALUES (1), (2), (2)";
     sandbox.sqlite("shop.sqlite", sql);
     let export = "export sqlite:shop.sqlite --tenant users.id=2 --dry-run";
-    run(&sandbox, export).failed(1, "visits");
     let map = run(&sandbox, "subject map sqlite:shop.sqlite")
         .succeeded()
         .stdout;
-    for command in [export.to_owned(), format!("{export} --map {map}")] {
-        let counts = run(&sandbox, &command).succeeded().stdout;
+    for (command, origin) in [
+        (export.to_owned(), "drafted"),
+        (format!("{export} --map {map}"), "translated"),
+    ] {
+        let counted = run(&sandbox, &command).succeeded();
+        counted.assert_stderr_has(&format!("using a {origin} map"));
+        let counts = counted.stdout;
         assert!(
             counts.contains("its column user_id names the tenant"),
             "{counts}"

@@ -129,3 +129,108 @@ fn membership_goes_whatever_its_name_and_a_checked_choice_stops_nothing() {
         "1|||monday\n2\n3\n"
     );
 }
+
+/// Nothing but the map of a plan shows that projects are the tenants.
+const PROJECTS: &str = "
+    CREATE TABLE projects (id integer PRIMARY KEY, parent_id int);
+    CREATE TABLE users (id integer PRIMARY KEY, login text, photo text);
+    CREATE TABLE email_addresses (user_id int NOT NULL, address text NOT NULL);
+    CREATE TABLE members (project_id int, user_id int NOT NULL);
+    CREATE TABLE time_entries (id integer PRIMARY KEY, project_id int NOT NULL, user_id int, receipt text);
+    INSERT INTO projects VALUES (1, NULL), (2, NULL);
+    INSERT INTO users VALUES (1, 'ann', 'file://ann.png'), (2, 'bob', 'file://bob.png');
+    INSERT INTO email_addresses VALUES (1, 'ann@corp.test'), (2, 'bob@corp.test');
+    INSERT INTO members VALUES (1, 1), (2, 2);
+    INSERT INTO time_entries VALUES (1, 1, 1, 'taxi.pdf'), (2, 2, 2, NULL)";
+
+const PROJECTS_MAP: &str = r#"
+tenant = "projects.id"
+uploads = ["media/{users.photo|after=file://}", "media/{time_entries.receipt}"]
+[owners]
+projects = { column = "id" }
+members = { column = "project_id" }
+time_entries = { column = "project_id" }
+users = { owner = "person", members = "members.user_id" }
+email_addresses = "person"
+[links]
+"members.user_id" = "users.id"
+"time_entries.user_id" = "users.id"
+"email_addresses.user_id" = "users.id"
+"#;
+
+fn with_plan() -> Shop {
+    let shop = Shop::with(Engine::Sqlite, PROJECTS);
+    for name in ["ann.png", "bob.png", "taxi.pdf"] {
+        shop.sandbox.write(&format!("media/{name}"), name);
+    }
+    shop.sandbox.write("map.toml", PROJECTS_MAP);
+    shop.ok("plan add first DB --tenant projects.id=1 --map map.toml");
+    shop
+}
+
+#[test]
+fn erasure_follows_the_map_of_the_plan() {
+    let shop = with_plan();
+    let old = shop.ok("export DB");
+    let erase = "subject erase ann@corp.test --tenant projects.id=1 --yes";
+    shop.run(erase).failed(1, "time_entries to tenants");
+
+    shop.ok("subject map DB --not-personal projects");
+    shop.ok(erase);
+    let target = shop.new_target("restored");
+    shop.ok(&format!("import {old} --into {target}"));
+    for url in [&shop.url, &target] {
+        let content = "SELECT address FROM email_addresses; SELECT id, receipt FROM time_entries";
+        assert_eq!(shop.sql_in(url, content), "bob@corp.test\n1|taxi.pdf\n2|\n");
+    }
+    let exists = |name| shop.sandbox.path("media").join(name).exists();
+    assert_eq!(
+        ["ann.png", "bob.png", "taxi.pdf"].map(exists),
+        [false, true, true]
+    );
+}
+
+#[test]
+fn upload_out_of_reach_keeps_the_request_open() {
+    let shop = with_plan();
+    shop.ok("subject map DB --not-personal projects");
+    fs::remove_dir_all(shop.sandbox.path("media")).expect("removes");
+    let output = shop.run("subject erase ann@corp.test --yes").succeeded();
+    output.assert_stderr_has("the files that users.photo names");
+    assert_eq!(shop.open_requests(), [1]);
+}
+
+#[test]
+fn search_by_identifier_fails_if_the_map_has_none() {
+    let shop = Shop::with(
+        Engine::Sqlite,
+        "CREATE TABLE users (id integer PRIMARY KEY, login text)",
+    );
+    shop.run("subject erase ann@corp.test --yes")
+        .failed(1, "`identifiers`");
+}
+
+#[test]
+fn tenant_in_the_table_of_persons_is_nobody_even_with_her_address() {
+    let shop = Shop::with(
+        Engine::Sqlite,
+        "CREATE TABLE users (id integer PRIMARY KEY, email text, type int);
+        CREATE TABLE hours (org_id int NOT NULL REFERENCES users, user_id int REFERENCES users);
+        INSERT INTO users VALUES (1, 'ann@corp.test', 1), (2, 'ann@corp.test', 0);
+        INSERT INTO hours VALUES (1, 2)",
+    );
+    let map = "tenant = 'users.id'\n[owners]\nusers = { column = 'id', when = { type = 1 } }\nhours = { column = 'org_id' }";
+    shop.sandbox.write("map.toml", map);
+    shop.ok("plan add first DB --tenant users.id=1 --map map.toml");
+    shop.write_map("");
+    shop.ok("subject map DB");
+    let old = shop.ok("export DB");
+
+    shop.ok("subject erase ann@corp.test --yes");
+    let target = shop.new_target("restored");
+    shop.ok(&format!("import {old} --into {target}"));
+    for url in [&shop.url, &target] {
+        let content = "SELECT * FROM users; SELECT * FROM hours";
+        assert_eq!(shop.sql_in(url, content), "1|ann@corp.test|1\n1|\n");
+    }
+}

@@ -8,6 +8,7 @@ const ACCOUNTS: &str = "
     CREATE TABLE accounts (id INT PRIMARY KEY); INSERT INTO accounts VALUES (1), (2);
     CREATE TABLE users (id INT PRIMARY KEY, account_id INT REFERENCES accounts); INSERT INTO users VALUES (1, 1), (2, 2);";
 const FIRST: &str = "--tenant account_id=1";
+const BARE: &str = "--tenant account_id=1 --map bare.toml";
 const MAPPED: &str = "--tenant account_id=1 --map map.toml";
 
 fn draft(sandbox: &Sandbox, tenant: &str) -> String {
@@ -26,7 +27,7 @@ fn tenant_column_that_can_mean_a_table_with_a_longer_name_stops_the_export() {
             CREATE TABLE notes (account_id INT); INSERT INTO notes VALUES (1), (2);
             CREATE TABLE {table} (account_id INT, memo TEXT); INSERT INTO {table} VALUES (1, 'other'), (2, 'a'), (3, 'b')"
         ));
-        export(&sandbox, FIRST).failed(2, "it can refer to accounts.id or ledger_accounts.id");
+        export(&sandbox, BARE).failed(2, "it can refer to accounts.id or ledger_accounts.id");
         for tenant in [FIRST, "--tenant accounts.id=1"] {
             let text = draft(&sandbox, tenant);
             assert!(
@@ -60,7 +61,7 @@ fn foreign_key_that_remembers_a_choice_needs_a_decision() {
             CREATE TABLE cards (id INT PRIMARY KEY, board_id INT REFERENCES boards, current_text_id INT REFERENCES texts);
             CREATE TABLE texts (id INT PRIMARY KEY, card_id INT REFERENCES cards)"
         ));
-        let refused = export(&sandbox, "--tenant team_id=1");
+        let refused = export(&sandbox, "--tenant team_id=1 --map bare.toml");
         assert!(refused.stderr.contains("--draft") && !refused.stderr.contains("cards"));
         refused.failed(2, &format!("cannot tell if users.{column} -> {parent}"));
         let users = || {
@@ -157,9 +158,7 @@ fn undeclared_polymorphic_pair_stops_the_export_only_if_it_leads_to_another_tena
         INSERT INTO comments VALUES (1, 'Project', 1), (2, 'Project', 2), (2, 'Project', 1)"
     ));
     let rows = "SELECT count(*) FROM comments";
-    assert_eq!(query(&sandbox, export(&sandbox, FIRST), rows), "1");
-    export(&sandbox, "--tenant account_id=2").failed(
-        2,
-        "comments.topic_id -> projects seems to be a reference, and leads to rows of other tenants: 1",
-    );
+    assert_eq!(query(&sandbox, export(&sandbox, BARE), rows), "1");
+    export(&sandbox, "--tenant account_id=2 --map bare.toml")
+        .failed(1, "refers to projects id=1 of another tenant");
 }

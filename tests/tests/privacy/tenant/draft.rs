@@ -74,14 +74,17 @@ fn unedited_draft_gives_the_tenant_its_rows_and_nothing_of_others() {
 }
 
 #[test]
-fn secrets_of_parents_get_a_warning_that_does_not_fail_a_plan() {
+fn plan_without_a_map_gives_no_secrets_of_parents() {
     let sandbox = with_database(
         "CREATE TABLE users (id INT PRIMARY KEY, password TEXT); INSERT INTO users VALUES (1, 'hash');
         CREATE TABLE memberships (org_id INT, user_id INT REFERENCES users); INSERT INTO memberships VALUES (1, 1), (2, 1)",
     );
     run(&sandbox, "plan add one sqlite:a.db --tenant org_id=1").succeeded();
-    let made = run(&sandbox, "run one").succeeded();
-    made.assert_stderr_has("secrets in users.password are blank");
+    run(&sandbox, "run one").succeeded();
+    assert_eq!(
+        sandbox.ok(&["dump", "one", "users", "--format", "csv"]),
+        "rowid,id,password\n1,1,"
+    );
     let plans = sandbox.read("home/plans.toml");
     sandbox.write(
         "home/plans.toml",
@@ -120,7 +123,8 @@ fn unclear_guesses_are_questions_and_stay_behind() {
             "{text}"
         );
     }
-    sandbox.write("map.toml", "\nopen = ['notes.author_id']");
+    let open = "not-tenant = ['scores.team_id']\nopen = ['notes.author_id']";
+    sandbox.write("map.toml", open);
     export(&sandbox, "--tenant teams.id=1 --map map.toml")
         .failed(2, "line 2: notes.author_id is not decided");
 }

@@ -35,18 +35,6 @@ fn indexes_give_the_rows_of_a_pass_over_all_rows() {
     let all = service.ok("export DB");
     let stored = service.run(&EXPORT.replace("DB", &format!("--from {all}")));
     let live = service.run(EXPORT);
-    for made in [&stored, &live] {
-        made.assert_stderr_has(
-            "rows of cards that are left out because they belong to no tenant: 1",
-        );
-    }
-    // Only a pass over all rows can know this.
-    stored.assert_stderr_has("no row has the reference");
-    assert!(
-        !live.stderr.contains("no row has the reference"),
-        "{}",
-        live.stderr
-    );
     for (table, rows) in [("boards", 2), ("cards", 61), ("pins", 2)] {
         let dump = |cid: &str| service.ok(&format!("dump {cid} {table} --format jsonl"));
         let found = dump(&live.stdout);

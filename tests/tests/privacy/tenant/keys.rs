@@ -13,27 +13,27 @@ fn column_whose_foreign_key_leads_elsewhere_does_not_name_the_tenant() {
         "CREATE TABLE accounts (id INT PRIMARY KEY);
         CREATE TABLE users (id INT PRIMARY KEY, account_id INT REFERENCES accounts);
         CREATE TABLE oauth_accounts (id INT PRIMARY KEY, user_id INT NOT NULL REFERENCES users);
-        CREATE TABLE oauth_tokens (account_id INT NOT NULL REFERENCES oauth_accounts, token TEXT);
+        CREATE TABLE oauth_tokens (account_id INT NOT NULL REFERENCES oauth_accounts, holder TEXT);
         INSERT INTO accounts VALUES (1), (2); INSERT INTO users VALUES (10, 1), (20, 2);
         INSERT INTO oauth_accounts VALUES (1, 20), (2, 10); INSERT INTO oauth_tokens VALUES (1, 'bert'), (2, 'ann')",
     );
     let tokens = |options| {
         let made = export(&sandbox, options);
-        query(&sandbox, made, "SELECT token FROM oauth_tokens")
+        query(&sandbox, made, "SELECT holder FROM oauth_tokens")
     };
-    export(&sandbox, "--tenant account_id=1").failed(
+    export(&sandbox, "--tenant account_id=1 --map bare.toml").failed(
         2,
         "`--tenant accounts.id=1` or `--tenant oauth_accounts.id=1`",
     );
     assert!(sandbox.snapshot_cids().is_empty());
-    assert_eq!(tokens("--tenant accounts.id=1"), "ann");
+    assert_eq!(tokens("--tenant accounts.id=1 --map bare.toml"), "ann");
     sandbox.write("map.toml", "tenant = 'accounts.id'");
     assert_eq!(tokens("--tenant account_id=1 --map map.toml"), "ann");
     let majority = "CREATE TABLE notes (account_id INT REFERENCES accounts)";
     sandbox.sqlite("a.db", majority);
-    assert_eq!(tokens("--tenant account_id=1"), "ann");
+    assert_eq!(tokens("--tenant account_id=1 --map bare.toml"), "ann");
     sandbox.sqlite("a.db", "CREATE TABLE oauth_grants (account_id INT)");
-    export(&sandbox, "--tenant account_id=1")
+    export(&sandbox, "--tenant account_id=1 --map bare.toml")
         .failed(2, "it can refer to accounts.id or oauth_accounts.id");
 }
 
@@ -48,8 +48,11 @@ fn foreign_key_outranks_a_name_without_a_constraint() {
         CREATE TABLE boards (id INT, account_id INT, owner_account_id INT REFERENCES accounts);
         INSERT INTO boards VALUES (1, 77, 1), (2, 78, 2)"
     ));
-    export(&sandbox, "--tenant account_id=1 --foreign-rows unlink")
-        .failed(2, "cannot tell if payments.account_id names the tenant");
+    export(
+        &sandbox,
+        "--tenant account_id=1 --map bare.toml --foreign-rows unlink",
+    )
+    .failed(1, "refers to projects id=20 of another tenant");
     sandbox.write("map.toml", "not-tenant = ['payments.account_id']");
     for tenant in ["account_id", "accounts.id"] {
         let made = export(&sandbox, &format!("--tenant {tenant}=1 --map map.toml"));
@@ -60,7 +63,7 @@ fn foreign_key_outranks_a_name_without_a_constraint() {
 }
 
 #[test]
-fn declared_reference_that_gives_a_row_to_two_tenants_fails_with_its_line() {
+fn row_that_a_declared_reference_gives_to_two_tenants_is_withheld() {
     let sandbox = with_database(&format!(
         "{ACCOUNTS}
         CREATE TABLE links (id INT, source INT REFERENCES projects, target INT);
@@ -69,11 +72,9 @@ fn declared_reference_that_gives_a_row_to_two_tenants_fails_with_its_line() {
     let map = "shared = []\n[[reference]]\nfrom = 'links.target'\nto = 'projects.id'\n";
     let options = "--tenant accounts.id=1 --map map.toml --foreign-rows unlink";
     sandbox.write("map.toml", map);
-    export(&sandbox, options).failed(
-        2,
-        "map.toml: line 3: the reference links.target -> projects makes two tenants own one row (rows: 2)",
-    );
-    assert!(sandbox.snapshot_cids().is_empty());
+    let made = export(&sandbox, options);
+    made.assert_stderr_has("rows of links that are withheld because they have two tenants");
+    assert_eq!(query(&sandbox, made, "SELECT * FROM links"), "");
     for (key, rows) in [("owned = false", "1|10|"), ("joint = true", "1|10| 2||10")] {
         sandbox.write("map.toml", format!("{map}{key}"));
         let made = export(&sandbox, options);
@@ -111,7 +112,7 @@ fn recipes_of_the_manual_give_no_warning() {
 }
 
 #[test]
-fn error_counts_all_undecided_tables_but_those_of_frameworks() {
+fn translation_leaves_all_unlinked_tables_undecided_but_those_of_frameworks() {
     let lookups: String = (0..40)
         .map(|number| format!("CREATE TABLE lookup_{number} (id INT);"))
         .collect();
@@ -120,10 +121,9 @@ fn error_counts_all_undecided_tables_but_those_of_frameworks() {
         CREATE TABLE schema_migrations (version TEXT); INSERT INTO schema_migrations VALUES ('7');
         CREATE TABLE django_session (session_key TEXT); INSERT INTO django_session VALUES ('key')"
     ));
-    let refused = export(&sandbox, "--tenant account_id=1");
-    refused.assert_stderr_has("  lookup_12\n  and 35 more\n");
-    refused.failed(1, "--draft");
-    let made = export(&sandbox, "--tenant account_id=1 --exclude-table lookup_*");
+    let bare = "--tenant account_id=1 --map bare.toml";
+    export(&sandbox, bare).failed(2, "40 problems");
+    let made = export(&sandbox, &format!("{bare} --exclude-table lookup_*"));
     let rows = "SELECT * FROM schema_migrations; SELECT * FROM django_session";
     assert_eq!(query(&sandbox, made, rows), "7");
 }

@@ -6,6 +6,7 @@ const ORGS: &str = "
     CREATE TABLE orgs (id INT PRIMARY KEY); INSERT INTO orgs VALUES (1), (2);
     CREATE TABLE tickets (id INT PRIMARY KEY, org_id INT NOT NULL REFERENCES orgs); INSERT INTO tickets VALUES (1, 1), (2, 2);";
 const PLAIN: &str = "--tenant orgs.id=1";
+const BARE: &str = "--tenant orgs.id=1 --map bare.toml";
 const MAPPED: &str = "--tenant orgs.id=1 --map map.toml";
 
 #[test]
@@ -17,24 +18,30 @@ fn secrets_that_are_not_the_tenants_alone_are_blank_unless_the_map_denies_them()
             (3, NULL, NULL, 7654321, 'dark');
         CREATE TABLE visits (org_id INT REFERENCES orgs, user_id INT REFERENCES users); INSERT INTO visits VALUES (1, 2), (1, 3)"#
     ));
-    let users = |options| {
-        let rows = "SELECT totp_secret, pin = 7654321, settings FROM users ORDER BY id";
-        query(&sandbox, export(&sandbox, options), rows)
+    let users = |entries: &str| {
+        let owners = "[owners]\norgs.column = 'id'\ntickets.column = 'org_id'\nvisits.column = 'org_id'
+            users = { column = 'org_id', missing = 'operator', columns = ['totp_secret', 'pin', 'settings'] }";
+        sandbox.write(
+            "map.toml",
+            format!("tenant = 'orgs.id'\n{entries}\n{owners}"),
+        );
+        export(&sandbox, MAPPED)
     };
-    assert_eq!(users(PLAIN), r#"own|1|{"token":1} |0|{"a":3} |0|dark"#);
-    sandbox.sqlite(
-        "a.db",
-        "ALTER TABLE visits ADD seed TEXT REFERENCES users (totp_secret)",
-    );
-    export(&sandbox, PLAIN).failed(2, "cannot blank users.totp_secret");
-    sandbox.write(
-        "map.toml",
-        "not-secret = ['users.totp_secret', 'users.settings']",
-    );
+    let rows = "SELECT totp_secret, pin = 7654321, settings FROM users ORDER BY id";
     assert_eq!(
-        users(MAPPED),
+        query(&sandbox, users(""), rows),
+        r#"own|1|{"token":1} |0|{"a":3} |0|dark"#
+    );
+    let denial = "not-secret = ['users.totp_secret', 'users.settings']";
+    assert_eq!(
+        query(&sandbox, users(denial), rows),
         r#"own|1|{"token":1} staff|0|{"token":2,"a":3} |0|dark"#
     );
+
+    // A translation withholds the tenant's own credentials too.
+    let made = export(&sandbox, BARE);
+    let own = "SELECT totp_secret, pin = 7654321 FROM users";
+    assert_eq!(query(&sandbox, made, own), "|0 |0 |0");
 }
 
 #[test]
@@ -77,7 +84,7 @@ fn serialised_settings_lose_their_secrets_in_any_table_and_prose_stays() {
 }
 
 #[test]
-fn unlinking_stops_at_a_row_of_two_tenants_until_the_map_decides() {
+fn row_of_two_tenants_stays_behind_until_the_map_decides() {
     let sandbox = with_database(&format!(
         "{ORGS}
         CREATE TABLE users (id INT PRIMARY KEY, org_id INT REFERENCES orgs); INSERT INTO users VALUES (1, 1);
@@ -97,14 +104,17 @@ fn unlinking_stops_at_a_row_of_two_tenants_until_the_map_decides() {
             &format!("--tenant orgs.id={id} --map map.toml --foreign-rows unlink"),
         )
     };
-    for id in [1, 2] {
-        unlink(id).failed(1, "its references give it to two tenants");
+    for (id, rows) in [(1, "1|1|1"), (2, "")] {
+        let made = unlink(id);
+        made.assert_stderr_has("withheld because they have two tenants");
+        assert_eq!(query(&sandbox, made, "SELECT * FROM comments"), rows);
     }
-    export(
-        &sandbox,
-        &format!("{PLAIN} --exclude-table tickets --foreign-rows unlink"),
-    )
-    .failed(1, "may give it to another tenant");
+    let blind = format!("{BARE} --exclude-table tickets --foreign-rows unlink");
+    let made = export(&sandbox, &blind);
+    assert_eq!(
+        query(&sandbox, made, "SELECT * FROM comments WHERE id = 2"),
+        ""
+    );
     for (word, rows) in [
         ("owned = false", ["1|1|1", "2|2|"]),
         ("joint = true", ["1|1|1 2||1", "2|2|"]),
@@ -121,25 +131,22 @@ fn unlinking_stops_at_a_row_of_two_tenants_until_the_map_decides() {
 }
 
 #[test]
-fn keys_of_an_excluded_table_show_whose_row_refers_to_it() {
-    let sandbox = with_database(&format!(
-        "{ORGS}
-        CREATE TABLE files (id INT PRIMARY KEY, ticket_id INT REFERENCES tickets); INSERT INTO files VALUES (1, 1), (2, 2);
-        CREATE TABLE pins (id INT PRIMARY KEY, org_id INT REFERENCES orgs, file_id INT REFERENCES files);
-        INSERT INTO pins VALUES (1, 1, 1), (2, 1, 2);
-        CREATE TABLE notes (pin_id INT NOT NULL REFERENCES pins, ticket_id INT REFERENCES tickets); INSERT INTO notes VALUES (1, 1)"
-    ));
-    let unlink = || {
-        export(
-            &sandbox,
-            &format!("{PLAIN} --exclude-table tickets --foreign-rows unlink"),
-        )
-    };
-    let rows =
-        "SELECT * FROM files; SELECT * FROM pins; SELECT * FROM notes; SELECT * FROM tickets";
-    assert_eq!(query(&sandbox, unlink(), rows), "1| 1|1|1 2|1| 1|");
-    sandbox.sqlite("a.db", "UPDATE notes SET ticket_id = 2");
-    unlink().failed(1, "may give it to another tenant");
+fn table_whose_way_to_a_tenant_is_excluded_gives_only_its_keys() {
+    for key in ["INT REFERENCES orgs", "INT"] {
+        let sandbox = with_database(&format!(
+            "{ORGS}
+            CREATE TABLE cases (id INT PRIMARY KEY, org_id {key}); INSERT INTO cases VALUES (1, 1), (2, 2);
+            CREATE TABLE files (id INT PRIMARY KEY, case_id INT REFERENCES cases, body TEXT); INSERT INTO files VALUES (1, 1, 'own'), (2, 2, 'other');
+            CREATE TABLE pins (id INT PRIMARY KEY, org_id INT REFERENCES orgs, file_id INT NOT NULL REFERENCES files);
+            INSERT INTO pins VALUES (1, 1, 1), (2, 1, 2)"
+        ));
+        for options in [PLAIN, BARE] {
+            let options = format!("{options} --exclude-table cases --foreign-rows unlink");
+            let rows = "SELECT * FROM files; SELECT * FROM pins";
+            let found = query(&sandbox, export(&sandbox, &options), rows);
+            assert_eq!(found, "1|| 2|| 1|1|1 2|1|2", "{options}");
+        }
+    }
 }
 
 #[test]
@@ -155,20 +162,20 @@ fn guests_members_and_blobs_lose_their_secrets_but_labels_stay() {
     ));
     let rows = "SELECT id, password FROM users; SELECT token, CAST(node AS TEXT) FROM coins";
     assert_eq!(
-        query(&sandbox, export(&sandbox, PLAIN), rows),
-        r#"1|own 2| 3| ETH|{"a":1}"#
+        query(&sandbox, export(&sandbox, BARE), rows),
+        r#"1| 2| 3| ETH|{"a":1}"#
     );
     sandbox.sqlite("a.db", "INSERT INTO coins VALUES ('9f86d081884c7d65', NULL); INSERT INTO wallets VALUES (1, '9f86d081884c7d65')");
-    export(&sandbox, PLAIN).failed(2, "cannot blank coins.token");
+    export(&sandbox, BARE).failed(2, "cannot blank coins.token");
     sandbox.write(
         "map.toml",
         "secret = ['coins.token']\nnot-secret = ['coins.token']",
     );
     let warned = export(&sandbox, MAPPED).succeeded();
     warned.assert_stderr_has("coins.token in both");
-    warned.assert_stderr_has("sessions.user_id");
+    warned.assert_stderr_has("these tables stay behind: sessions");
     sandbox.sqlite("a.db", "ALTER TABLE sessions RENAME user_id TO ticket_id");
-    export(&sandbox, MAPPED).failed(1, "tenant:\n  sessions");
+    export(&sandbox, MAPPED).failed(2, "the table sessions no owner");
 }
 
 #[test]
@@ -193,10 +200,16 @@ fn way_to_a_tenant_outranks_the_name_of_a_framework() {
         CREATE TABLE goose_db_version (version_id INT); INSERT INTO goose_db_version VALUES (7)",
         tables.concat()
     ));
-    export(&sandbox, PLAIN).failed(
-        1,
-        "tenant:\n  delayed_jobs\n  django_migrations\n  migrations\n  schema_versions\nHint",
-    );
+    let refused = export(&sandbox, BARE);
+    for name in [
+        "delayed_jobs",
+        "django_migrations",
+        "migrations",
+        "schema_versions",
+    ] {
+        refused.assert_stderr_has(&format!("the table {name} no owner"));
+    }
+    refused.failed(2, "4 problems");
     let draft = export(&sandbox, &format!("{PLAIN} --draft")).succeeded();
     assert!(
         draft

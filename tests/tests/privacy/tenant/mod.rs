@@ -116,18 +116,16 @@ fn snapshot_of_a_tenant_restores_with_recover_sh_and_as_plain_files() {
 #[test]
 fn tables_without_a_path_and_rows_of_other_tenants_stop_the_export() {
     let service = Service::new();
+    service.sandbox.write("bare.toml", "shared = []");
     service
-        .run("export DB --tenant tenant_id=2")
-        .failed(1, "tenant:\n  events\n  files\n  messages\nHint");
+        .run("export DB --tenant tenant_id=2 --map bare.toml")
+        .failed(2, "the map gives the table files no owner");
     service
         .run(&EXPORT.replace("=2", "=9"))
         .failed(2, "no row has the value");
     service
         .run(&EXPORT.replace("tenant_id", "id"))
         .failed(2, "another meaning");
-    service
-        .run(&format!("{EXPORT} --exclude-table countries"))
-        .failed(1, "tenants id=2 refers to an excluded table");
     assert!(
         service
             .ok(&format!("{EXPORT} --dry-run"))
@@ -152,7 +150,6 @@ fn tables_without_a_path_and_rows_of_other_tenants_stop_the_export() {
 fn plan_declares_references_and_retention_keeps_tenants_apart() {
     let service = Service::new();
     service.ok("plan add two DB --tenant tenant_id=2 --shared migrations --exclude-table events* --exclude-table messages");
-    service.run("run two").failed(1, "files");
     let plans = service.sandbox.read("home/plans.toml");
     service.sandbox.write(
         "home/plans.toml",
@@ -196,22 +193,33 @@ fn odd_columns_and_paths_bring_in_no_other_tenant() {
     ["w/a/own", "w/b/a"]
         .iter()
         .for_each(|file| sandbox.write(file, ""));
+    sandbox.write("bare.toml", "shared = []");
     let all = sandbox.ok(&["export", "sqlite:a.db", "w"]);
     for source in ["sqlite:a.db", &format!("--from {all}")] {
-        let made = run(&sandbox, &format!("export {source} --tenant tenant=a --files w/{{tenant}}/{{f.path}} --files w/*/{{tenant}}/**")).succeeded();
+        let made = run(&sandbox, &format!("export {source} --tenant tenant=a --map bare.toml --files w/{{tenant}}/{{f.path}} --files w/*/{{tenant}}/**")).succeeded();
         let listed = sandbox.ok(&["ls", made.stdout.trim()]);
         assert!(
-            listed.contains("a/own")
-                && !listed.contains("b/a")
-                && made.stderr.contains("only in case"),
+            listed.contains("a/own") && !listed.contains("b/a"),
             "{listed}{made:?}"
         );
-        assert_eq!(sandbox.ok(&["dump", made.stdout.trim(), "g"]), "");
+        // The key of the tenants ignores case.
+        assert!(
+            sandbox
+                .ok(&["dump", made.stdout.trim(), "g"])
+                .contains("'A'")
+        );
     }
-    run(&sandbox, "export sqlite:a.db --tenant tenants.id=a")
-        .failed(2, "cannot tell if g.tenant names the tenant");
+    run(
+        &sandbox,
+        "export sqlite:a.db --tenant tenants.id=a --map bare.toml",
+    )
+    .failed(2, "cannot tell if g.tenant names the tenant");
     sandbox.sqlite("a.db", "CREATE TABLE h (f REFERENCES f, tenant AS ('b'))");
-    run(&sandbox, "export sqlite:a.db --tenant tenant=a").failed(2, "the column is generated");
+    run(
+        &sandbox,
+        "export sqlite:a.db --tenant tenant=a --map bare.toml",
+    )
+    .failed(2, "the column is generated");
 }
 
 #[test]
@@ -235,7 +243,8 @@ fn no_pattern_selects_the_file_with_the_rows_of_all_tenants() {
         "CREATE TABLE t (id INTEGER PRIMARY KEY, tenant INT); INSERT INTO t VALUES (1, 1), (2, 2)",
     );
     for pattern in ["app/**", "app/*/**", "app/var/**", "app/var/*", "app/var"] {
-        let export = format!("export sqlite:app/var/a.db --tenant tenant=1 --files {pattern}");
+        let export =
+            format!("export sqlite:app/var/a.db --tenant tenant=1 --shared-files {pattern}");
         let made = run(&sandbox, &export).succeeded();
         let listed = sandbox.ok(&["ls", made.stdout.trim()]);
         assert!(
@@ -245,9 +254,10 @@ fn no_pattern_selects_the_file_with_the_rows_of_all_tenants() {
     }
 }
 
-/// Returns a home, and the database `a.db` with these tables.
+/// Returns a home, the database `a.db` with these tables, and `bare.toml`: a map without owners, which an export translates.
 fn with_database(sql: &str) -> Sandbox {
     let sandbox = Sandbox::new();
+    sandbox.write("bare.toml", "shared = []");
     sandbox.sqlite("a.db", sql);
     sandbox
 }

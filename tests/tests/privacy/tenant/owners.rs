@@ -133,7 +133,7 @@ fn new_ids_follow_the_links_and_stop_at_an_undecided_key() {
     import(&sandbox, &all, "--new-ids").failed(1, "entries.source_id");
     sandbox.write(
         "map.toml",
-        sandbox.read("map.toml") + "'entries.source_id' = 'none'",
+        (sandbox.read("map.toml")).replace("[links]", "[links]\n'entries.source_id' = 'none'"),
     );
     import(&sandbox, &all, "--new-ids").succeeded();
     let moved = "SELECT r.org_id, t.id, t.name FROM entries e, roles r, trades t
@@ -220,10 +220,16 @@ fn migration_stops_no_round_and_discloses_nothing_under_a_new_name() {
                 "tenant = 'orgs.id'"
             },
         );
-        run(&sandbox, "run p").failed(1, "is empty");
+        let cause = if map == old_form {
+            "notes no owner"
+        } else {
+            "is empty"
+        };
+        run(&sandbox, "run p").exited(1, cause);
         for wrong in ["teams.score", "notes.score"] {
             sandbox.write("map.toml", map.replace("orgs.score", wrong));
-            assert_eq!(run(&sandbox, "run p").code, Some(1));
+            // The stored translation still withholds the column.
+            assert_eq!(run(&sandbox, "run p").code, Some((map != old_form).into()));
             let stale = run(
                 &sandbox,
                 "--home tenants/a dump latest orgs -i home/identity.txt",

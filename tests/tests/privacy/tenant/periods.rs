@@ -41,12 +41,19 @@ fn period_refers_to_each_row_that_overlaps_it() {
         server.psql(&copy, ROWS)
     };
     run(&format!("export {url} --tag all")).succeeded();
+    sandbox.write("bare.toml", "shared = []");
     assert_eq!(
-        restored("live", &format!("export {url} --tenant tenants.id=1")),
+        restored(
+            "live",
+            &format!("export {url} --tenant tenants.id=1 --map bare.toml")
+        ),
         "{1,2}|{1,3}|2\n"
     );
     assert_eq!(
-        restored("stored", "export --from all --tenant tenants.id=2"),
+        restored(
+            "stored",
+            "export --from all --tenant tenants.id=2 --map bare.toml"
+        ),
         "{3}|{2}|1\n"
     );
 
@@ -62,7 +69,10 @@ fn period_refers_to_each_row_that_overlaps_it() {
     assert_eq!(server.psql(&url, ROWS), "{1,2,3}|{1,2,3}|3\n");
     import("--new-ids").succeeded();
     assert_eq!(
-        restored("added", &format!("export {url} --tenant tenants.id=3")),
+        restored(
+            "added",
+            &format!("export {url} --tenant tenants.id=3 --map bare.toml")
+        ),
         "{4,5}|{1,3}|2\n"
     );
 

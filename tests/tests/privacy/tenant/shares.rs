@@ -42,6 +42,7 @@ const SQL: &str = r#"
 const MAP: &str = r#"
 tenant = "orgs.id"
 withhold = ["orgs.api_token"]
+secret = ["users.pin"]
 [owners]
 orgs = { column = "id" }
 users = { owner = "person", members = "members.user_id", columns = ["name", "reset_token", "settings"] }

@@ -50,6 +50,8 @@ fn next_deliveries_follow_the_old_map_and_reach_the_old_subscriber() {
         service.ok("--home acme import latest~1 --into old");
         service.ok("--home acme import latest --into new");
         let query = |file: &str, sql| service.files.sqlite(&format!("{file}/app.sqlite"), sql);
+        // The translation withholds what the map calls a secret.
+        query("old", "UPDATE users SET motto = NULL");
         assert_eq!(query("new", ".dump"), query("old", ".dump"));
         let mapped = "SELECT text FROM notes; SELECT text FROM comments; SELECT id FROM events; SELECT * FROM colours, steps; SELECT * FROM margins";
         assert_eq!(

@@ -7,7 +7,7 @@ use tables::schema::{Schema, Table};
 use super::names::{FORM_PARTS, FORMS, PARTS, PRIVATE};
 use crate::{
     detect::column_name::has_word,
-    map::{DeclaredReference, Reference},
+    map::{DeclaredReference, Reference, ReferenceKind},
     model::{
         Model,
         names::{
@@ -25,6 +25,8 @@ pub(super) struct Link<'a> {
     pub(super) parent: &'a Table,
     /// Only the rows of one type have the reference.
     pub(super) is_polymorphic: bool,
+    /// A line of `[links]` declares the reference. No stored erasure has such lines.
+    is_listed: bool,
     /// Entry that the map needs, with its reason, if the link is only a guess.
     pub(super) guess: Option<(DeclaredReference, String)>,
 }
@@ -65,6 +67,7 @@ impl<'a> Links<'a> {
                 column,
                 parent: model.first(parent),
                 is_polymorphic: !reference.when.is_empty(),
+                is_listed: reference.kind != ReferenceKind::Plain,
                 guess: None,
             }));
         }
@@ -83,6 +86,7 @@ impl<'a> Links<'a> {
             column: guess.child.1,
             parent: &schema.tables[guess.parent],
             is_polymorphic: guess.reference.has_condition(),
+            is_listed: false,
             guess: Some((guess.reference.clone(), guess.reason.clone())),
         }));
         all.retain(|link| {
@@ -133,6 +137,7 @@ impl Link<'_> {
         let is_owner = |word: &String| {
             let word = word.strip_suffix("id").unwrap_or(word);
             has_word(OWNERS, word)
+                || (self.is_listed && self.has_word("uid"))
                 || has_word(PERSONS, word)
                 || parent.iter().any(|name| name == word)
                 || parent.concat() == word

@@ -212,6 +212,13 @@ impl Proposer<'_, '_> {
             .take(2)
             .any(|word| has_word(ADDRESSES, &singular(word)))
             && (is_named(table, ADDRESSES) || is_named(table, "address"));
+        if is_of_person && has_addresses && self.records == Records::OfTenants {
+            // The name of the table says what such a column has.
+            rule.identifiers.extend(column_names(table, |column| {
+                let column = &table.columns[column];
+                column.domain.is_text() && has_word("address adresse value", &fold(&column.name))
+            }));
+        }
         if is_of_person && has_addresses && !rule.identifiers.is_empty() {
             let mut names = table.columns.iter().map(|column| &column.name);
             let is_proof = |name: &&String| {

@@ -29,7 +29,7 @@ fn is_membership(link: &Link<'_>) -> bool {
         describes_person(table, column)
             || table.columns[column].name.to_lowercase().contains("name")
     };
-    link.has_word("user userid")
+    link.has_word("user userid uid")
         && (is_in_key || is_named(table, "member"))
         && !(0..table.columns.len()).any(tells_who)
 }
@@ -94,7 +94,7 @@ impl<'a, 'm> Proposer<'a, 'm> {
                 .links
                 .from(table)
                 .any(|link| self.model.is(link.parent, TableKind::Tenants));
-        if has_members || self.owner(table) == Some(Owner::Person) {
+        if has_members || self.lines[table.index].is_some_and(|(_, line)| line.has_persons()) {
             return false;
         }
         let is_member = |link: &Link<'_>| {

@@ -254,8 +254,12 @@ impl<'a, 'm> Proposer<'a, 'm> {
         is_group || matches!(table.primary[..], [key] if self.names_tenants(&table.label(key)))
     }
 
-    /// Returns true if each person is a tenant, and a link names this tenant.
+    /// Returns true if a link to a table of persons names the tenant of a row.
     fn is_tenant_link(&self, link: &Link<'_>) -> bool {
+        if self.lines[link.parent.index].is_some_and(|(_, line)| !line.when.is_empty()) {
+            let line = self.lines[link.child.index];
+            return line.is_some_and(|(_, line)| line.column.as_deref() == Some(link.name()));
+        }
         self.holds_tenants(link.parent) || self.names_tenants(link.name())
     }
 

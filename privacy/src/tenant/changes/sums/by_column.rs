@@ -16,7 +16,7 @@ use super::{Context, Sum, Sums, common, lent::LentColumns, versions::VersionRead
 use crate::{
     PrivacyError,
     input::{Input, stop_if_asked},
-    map::{Map, Owner, ReferenceKind, Role},
+    map::{ReferenceKind, Role},
     model::TableKind,
     subset::{keys::KeyReader, paths::Path, settled::Settled},
     tenant::{
@@ -98,9 +98,7 @@ impl<'a> Adder<'a> {
     fn basis(&self) -> [u8; 32] {
         let context = self.context;
         let mut request = context.request.clone();
-        request.map.places = Map::default().places;
-        // The first round sets this. The rules for columns have its effect.
-        request.map.delivered = None;
+        request.map = request.map.without_text();
         let parts = (
             env!("CARGO_PKG_VERSION"),
             request,
@@ -189,9 +187,7 @@ impl<'a> Adder<'a> {
 pub(super) fn key_columns(keys: &KeyReader<'_>, settled: &Settled, table: &Table) -> Vec<usize> {
     let mut columns = BTreeSet::from_iter(keys.uses_of(table).columns);
     columns.extend(settled.paths[table.index].column());
-    if let Some(rules) = &settled.scope.rules {
-        columns.extend(&rules[table.index].owner_columns);
-    }
+    columns.extend(&settled.scope.rule(table.index).owner_columns);
     columns.into_iter().collect()
 }
 
@@ -218,8 +214,8 @@ struct VersionedTable<'a> {
 
 impl<'a> VersionedTable<'a> {
     fn all(context: &Context<'a>, settled: &Settled) -> Vec<Self> {
-        let references = settled.all_references();
-        let reader = KeyReader::new(context.schema, &references);
+        let references = &settled.map.references;
+        let reader = KeyReader::new(context.schema, references);
         let parents = BTreeSet::from_iter(
             references
                 .iter()
@@ -227,16 +223,15 @@ impl<'a> VersionedTable<'a> {
                 .map(|key| key.table),
         );
         let lenders = lenders(context, settled);
-        let roles = settled.scope.excluded_owners.roles(&settled.map);
         let new = |table: &'a Table| {
             let at = table.index;
             let keys = key_columns(&reader, settled, table);
             let lends = lenders.contains(&at) && parents.contains(&at);
             Self {
                 table,
-                is_read: roles[at] != Role::Excluded,
+                is_read: settled.map.roles[at] != Role::Excluded,
                 may_merge: !parents.contains(&at) && keys == settled.paths[at].column().as_slice(),
-                has_persons: settled.scope.owner(at) == Some(Owner::Person),
+                has_persons: settled.scope.has_persons(at),
                 lent_columns: lends
                     .then(|| LentColumns::new(context, settled, table, &keys))
                     .flatten(),
@@ -290,17 +285,16 @@ impl<'a> VersionedTable<'a> {
 /// Returns the tables whose rows are often in the excerpts of others, so that reading their values pays off.
 fn lenders(context: &Context<'_>, settled: &Settled) -> BTreeSet<usize> {
     let scope = &settled.scope;
-    if scope.rules.is_none() {
-        return BTreeSet::new();
-    }
     let lends = |table: &&Table| {
         matches!(settled.paths[table.index], Path::Parent(_))
             || scope.lists_columns(table.index)
             || context.model.is(table, TableKind::Persons)
     };
-    let memberships = settled.map.references.iter().filter(|one| {
-        one.kind == ReferenceKind::Part && scope.owner(one.child.table) == Some(Owner::Person)
-    });
+    let memberships = settled
+        .map
+        .references
+        .iter()
+        .filter(|one| one.kind == ReferenceKind::Part && scope.has_persons(one.child.table));
     let tables = context
         .schema
         .tables

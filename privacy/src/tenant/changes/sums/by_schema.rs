@@ -251,17 +251,12 @@ impl<'a> Group<'_, 'a> {
         } = *self;
         let scope = &settled.scope;
         let mut shared = common::of_decisions(&mut reader.input, context, settled)?;
-        let references = settled.all_references();
-        let key_reader = KeyReader::new(context.schema, &references);
+        let references = &settled.map.references;
+        let key_reader = KeyReader::new(context.schema, references);
         let values = self.tenant_values(&mut reader.input)?;
         // Tables in which the keys of another tenant's row can affect an export.
-        let mut consulted = scope.columns.unproven.clone();
-        consulted.extend(
-            references
-                .iter()
-                .flat_map(|one| &one.parents)
-                .map(|key| key.table),
-        );
+        let parents = references.iter().flat_map(|one| &one.parents);
+        let mut consulted: BTreeSet<usize> = parents.map(|key| key.table).collect();
         consulted.extend(
             scope
                 .guests
@@ -279,7 +274,7 @@ impl<'a> Group<'_, 'a> {
                 continue;
             }
             let at = table.index;
-            let is_lent = scope.rules.is_some() && matches!(settled.paths[at], Path::Parent(_));
+            let is_lent = matches!(settled.paths[at], Path::Parent(_));
             let lent = LentColumns::new(
                 context,
                 settled,
@@ -329,11 +324,6 @@ impl<'a> Group<'_, 'a> {
                 })?;
             }
             for (home, value) in self.homes.iter_mut().zip(&values) {
-                let value = if scope.by_schema_name == Some(at) {
-                    home.name
-                } else {
-                    value.as_str()
-                };
                 home.sum.add(
                     by_value
                         .get(&*domain.canonical(value))

@@ -44,17 +44,19 @@ pub(super) fn of_decisions(
     settled: &Settled,
 ) -> Result<Sum, PrivacyError> {
     let scope = &settled.scope;
+    // The paths show a table that waits as a whole. Only a pass over all rows finds the lines that match none.
+    let waiting_types = scope.undecided.iter().filter(|one| !one.types.is_empty());
     let decisions = (
         &settled.paths,
         Vec::from_iter(
             settled
-                .all_references()
+                .map
+                .references
                 .iter()
                 .map(|one| one.label(context.schema)),
         ),
-        Vec::from_iter(scope.undecided.iter().map(|one| (one.table, &one.types))),
+        Vec::from_iter(waiting_types.map(|one| (one.table, &one.types))),
         &scope.columns.by_table,
-        &scope.columns.unproven,
         &scope.mentioned_keys,
         &scope.other_schemas,
     );

@@ -21,8 +21,6 @@ pub(super) struct LentColumns {
 
 impl LentColumns {
     /// Returns `None` if a tenant can get the whole row of another one. `keys` are the columns that the rule for rows reads.
-    ///
-    /// Without `[owners]`, the result holds only for the rows of other tenants. A row without a tenant then leaves as a whole.
     pub(super) fn new(
         context: &Context<'_>,
         settled: &Settled,
@@ -40,10 +38,6 @@ impl LentColumns {
             return None;
         }
         let mut lent = Self::default();
-        if scope.rules.is_none() {
-            lent.values.extend(keys);
-            return Some(lent);
-        }
         for (column, own) in table.columns.iter().enumerate() {
             let is_checked = is_checked(context.schema, table, column);
             // To satisfy a CHECK, a placeholder can take on the shape or the length of a text.

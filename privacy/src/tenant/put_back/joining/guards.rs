@@ -123,9 +123,7 @@ impl Plan<'_> {
                 }
                 self.has_persons(at)
                     && !group.key.is_empty()
-                    && group
-                        .tenant_column
-                        .is_none_or(|column| layout.value(&row.new.record, column).is_none())
+                    && layout.named_tenant(at, &row.new.record).is_none()
             };
             cases.extend(
                 inserted(&rows[at])

@@ -7,11 +7,9 @@ use tables::values::TypeKind;
 use super::{inserted, patterns::Pattern};
 use crate::{
     PrivacyError,
+    path_field::{decode_url, is_url, texts},
     tenant::{
-        files::{
-            field::{decode_url, is_url, texts},
-            sample::suggests_paths,
-        },
+        files::sample::suggests_paths,
         put_back::{layout::Layout, new_values::Moving, refuse_any},
     },
 };

@@ -8,8 +8,9 @@ use super::inserted;
 use crate::{
     PrivacyError,
     input::Input,
+    path_field::is_url,
     tenant::{
-        files::{field::is_url, places::Place, row_pattern::RowPattern},
+        files::{places::Place, row_pattern::RowPattern},
         put_back::{layout::Layout, new_values::Moving, paths, refuse_any},
     },
 };

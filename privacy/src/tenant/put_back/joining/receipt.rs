@@ -15,7 +15,7 @@ use super::{Columns, Joining, inserted};
 use crate::{
     PrivacyError,
     tenant::put_back::{
-        Wanted,
+        Credentials, Wanted,
         checks::find,
         layout::{Layout, project},
         new_values::{Fate, Moving},
@@ -179,7 +179,7 @@ impl Receipt {
         key: &ContentKey,
         progress: &Progress,
     ) -> Result<Holding, PrivacyError> {
-        let mut reader = Reader::new(database, wanted, progress)?;
+        let mut reader = Reader::new(database, wanted, Credentials::Leave, progress)?;
         if let Some(tenant) = &mut reader.request.tenant {
             tenant.value.clone_from(&self.tenant);
         }

@@ -18,6 +18,7 @@ fn service(sql: &str) -> Service {
         url: new_database(),
     };
     service.sql(sql);
+    service.sandbox.write("bare.toml", "shared = []");
     service
 }
 
@@ -67,7 +68,7 @@ fn tenant_with_a_schema_gets_it_and_learns_nothing_of_others() {
         service.sandbox.write(file, file);
     }
     service.ok("export DB media --tag all");
-    service.ok("plan add one DB --tenant-schema bluefin");
+    service.ok("plan add one DB --tenant-schema bluefin --map bare.toml");
     let draft = service.ok("export --from all --tenant-schema bluefin --draft");
     service.sandbox.write(
         "map.toml",
@@ -79,7 +80,7 @@ fn tenant_with_a_schema_gets_it_and_learns_nothing_of_others() {
     let exports = [
         "run one",
         "export --from all --tenant-schema bluefin --tenant customer_id=1 --map map.toml --files media/{schema}/{orders.scan}",
-        "export --from all --tenant customers.id=1 --shared bluefin.* --exclude-table rivalcorp.* --exclude-table orders",
+        "export --from all --tenant customers.id=1 --map bare.toml --shared bluefin.* --exclude-table rivalcorp.* --exclude-table orders",
     ];
     let mut exports = exports.map(|command| service.run(command).succeeded());
     let mut words = exports[0].stdout.split([' ', ',', '\n']);

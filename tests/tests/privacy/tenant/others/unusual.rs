@@ -65,13 +65,16 @@ fn objects_for_the_keys_of_others_are_left_out_or_named() {
         CREATE TABLE docs (tenant_id int REFERENCES tenants, v text); CREATE INDEX rival_third ON docs (v) WHERE tenant_id IN (2, 3);
         CREATE VIEW report_rival AS SELECT * FROM docs WHERE tenant_id = 2; CREATE VIEW rest AS SELECT * FROM docs WHERE NOT (tenant_id = 2)",
     );
-    let made = service.run("export DB --tenant tenant_id=1").succeeded();
+    let made = service
+        .run("export DB --tenant tenant_id=1 --map bare.toml")
+        .succeeded();
     assert!(
-        made.stderr.contains("tenants: b_both, rest") && made.stderr.contains("tenants: c_even"),
+        made.stderr.contains("b_both_tenant_id_check, view rest")
+            && made.stderr.contains("tenants: c_even"),
         "{made:?}"
     );
     assert_tells_nothing(&service, &made);
-    let rows = "INSERT INTO a VALUES (1); INSERT INTO b_both VALUES (1); SELECT count(*) FROM rest";
+    let rows = "INSERT INTO a VALUES (1); INSERT INTO b_both VALUES (1); SELECT count(*) FROM pg_views WHERE viewname = 'rest'";
     assert!(SERVER.psql(&service.restore(made), rows).ends_with("0\n"));
 }
 
@@ -112,8 +115,13 @@ fn secrets_under_a_check_are_replaced_or_stop_the_export() {
     assert_tells_nothing(&service, &made);
     let rows = "SELECT length(otp_secret), length(api_token) FROM users ORDER BY id";
     assert_eq!(SERVER.psql(&service.restore(made), rows), "|12\n|12\n");
-    let draft =
-        "secret = ['users.password_hash', 'users.otp_secret', 'users.api_token']".to_owned();
+    let draft = "tenant = 'tenants.id'
+        secret = ['users.password_hash', 'users.otp_secret', 'users.api_token']
+        [owners]
+        tenants.column = 'id'
+        members.column = 'tenant_id'
+        users = { owner = 'person', columns = ['password_hash', 'otp_secret', 'otp_on', 'api_token'] }"
+        .to_owned();
     service.sandbox.write("map.toml", &draft);
     let made = service
         .run("export DB --tenant tenant_id=1 --map map.toml")

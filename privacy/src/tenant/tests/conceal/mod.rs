@@ -1,9 +1,14 @@
 //! The schema that tenant 1 gets.
 
+mod code;
+
+use std::path::Path;
+
 use snapshot::progress::Progress;
-use tables::rows::Value;
+use tables::{database::Database, rows::Value};
 
 use crate::{
+    map::Map,
     subset::Request,
     tenant::TenantSource,
     tests::{assert_parts, database},
@@ -18,12 +23,29 @@ fn export(engine: &'static str, sql: &str) -> Result<(String, String), String> {
 }
 
 fn export_beside(other: &str, engine: &'static str, sql: &str) -> Result<(String, String), String> {
+    let source = select(other, engine, sql, "")?;
+    Ok((
+        source.scripts.concat() + &source.sequences.to_sql(source.schema.syntax),
+        source.cautions().join("\n"),
+    ))
+}
+
+fn select(
+    other: &str,
+    engine: &'static str,
+    sql: &str,
+    map: &str,
+) -> Result<TenantSource<'static>, String> {
     let mut database = database(engine, sql);
+    let width = database.description().tables[0].row_columns().count();
     for row in [["5", "1"], ["900", other]] {
-        database.insert(0, &row.map(|text| Some(Value::text(text))));
+        let mut row = row.map(|text| Some(Value::text(text))).to_vec();
+        row.resize(width, None);
+        database.insert(0, &row);
     }
     let request = Request {
         tenant: "tenant_id=1".parse().ok(),
+        map: Map::parse(map, Path::new("map.toml")).unwrap(),
         ..Request::default()
     };
     let mut source = TenantSource::select(Box::new(database), request, &Progress::default())
@@ -32,10 +54,7 @@ fn export_beside(other: &str, engine: &'static str, sql: &str) -> Result<(String
         .sequences
         .read(&mut source.input, &source.schema, &source.subset)
         .unwrap();
-    Ok((
-        source.scripts.concat() + &source.sequences.to_sql(source.schema.syntax),
-        source.cautions().join("\n"),
-    ))
+    Ok(source)
 }
 
 fn postgres(sql: &str) -> (String, String) {
@@ -172,21 +191,24 @@ fn sqlite_loses_the_views_and_indexes_of_others_in_any_spelling() {
             "CREATE TABLE orders (id, tenant_id);
 CREATE VIEW bolt_view AS SELECT id FROM orders WHERE {condition};
 CREATE INDEX bolt_index ON orders (id) WHERE {condition};
-CREATE UNIQUE INDEX needed ON orders (id) WHERE {condition};
+CREATE UNIQUE INDEX unique_one ON orders (id) WHERE {condition};
 CREATE VIEW ours AS SELECT id FROM orders WHERE tenant_id = 1;"
         );
         let (sql, cautions) = export("sqlite", &script).unwrap();
-        assert_parts(&sql, &["ours", "needed"], &["bolt"]);
+        assert_parts(&sql, &["ours"], &["bolt", "unique_one"]);
         assert_parts(
             &cautions,
-            &["objects: bolt_index, bolt_view", "tenants: needed"],
+            &[
+                "objects: bolt_index, bolt_view",
+                "needs: index orders.unique_one",
+            ],
             &["ours"],
         );
     }
 }
 
 #[test]
-fn view_that_may_have_own_rows_stays_with_a_caution() {
+fn view_that_compares_the_tenant_column_with_a_key_stays_behind() {
     for condition in [
         "tenant_id <> 2",
         "NOT tenant_id = 2",
@@ -195,8 +217,6 @@ fn view_that_may_have_own_rows_stays_with_a_caution() {
         "tenant_id = 2 IS FALSE",
         "id + tenant_id = 2",
         "tenant_id = 2 - 1",
-        "tenant_id = 0",
-        "tenant_id = 0 OR id > 3",
         "tenant_id = 2 OR id > 3",
         "tenant_id IN (id, 2)",
         "tenant_id = \"bolt\"",
@@ -208,13 +228,13 @@ fn view_that_may_have_own_rows_stays_with_a_caution() {
             "CREATE TABLE orders (id, tenant_id);\nCREATE VIEW paying AS SELECT id FROM orders WHERE {condition};"
         );
         let (sql, cautions) = export("sqlite", &script).unwrap();
-        assert_parts(&sql, &["paying"], &[]);
-        assert_parts(&cautions, &["may name other tenants: paying"], &[]);
+        assert_parts(&sql, &[], &["paying"]);
+        assert_parts(&cautions, &["needs: view paying"], &[]);
     }
 }
 
 #[test]
-fn default_with_the_key_of_another_tenant_gives_a_caution() {
+fn default_with_the_key_of_a_tenant_stays_behind() {
     for (engine, table) in [
         ("postgres", "public.orders"),
         ("mysql", "orders"),
@@ -224,13 +244,14 @@ fn default_with_the_key_of_another_tenant_gives_a_caution() {
             ("2", true),
             ("'2'", true),
             ("(2)", true),
-            ("1", false),
+            ("1", true),
             ("0", false),
             ("NULL", false),
         ] {
             let script =
                 format!("CREATE TABLE {table} (id bigint, tenant_id bigint DEFAULT {default});");
-            let (_, cautions) = export(engine, &script).unwrap();
+            let (sql, cautions) = export(engine, &script).unwrap();
+            assert_eq!(!sql.contains(default), is_of_other, "{sql}");
             assert_eq!(
                 cautions.contains("orders.tenant_id"),
                 is_of_other,
@@ -246,14 +267,19 @@ fn objects_that_name_no_other_tenant_stay_silently() {
         "COMMENT ON COLUMN public.orders.tenant_id IS 'the owner';
 CREATE VIEW public.built_in AS SELECT id FROM public.orders WHERE (tenant_id <> 0);
 CREATE VIEW public.padded AS SELECT id FROM public.orders WHERE (tenant_id = '01');
+CREATE VIEW public.unowned AS SELECT id FROM public.orders WHERE (tenant_id = 0 OR id > 3);
 CREATE VIEW public.short AS SELECT id FROM public.orders WHERE (length((tenant_id)::text) = 2);",
     );
-    assert_parts(&sql, &["the owner", "built_in", "padded", "short"], &[]);
+    assert_parts(
+        &sql,
+        &["the owner", "built_in", "padded", "unowned", "short"],
+        &[],
+    );
     assert_eq!(cautions, "");
 }
 
 #[test]
-fn view_stays_if_a_trigger_names_it_in_single_quotes() {
+fn trigger_goes_with_a_view_that_it_names_in_single_quotes() {
     let (sql, cautions) = export(
         "sqlite",
         "CREATE TABLE orders (id, tenant_id);
@@ -261,12 +287,12 @@ CREATE VIEW b AS SELECT * FROM orders WHERE tenant_id = 2;
 CREATE TRIGGER g INSTEAD OF INSERT ON main.'B' BEGIN SELECT 1; END;",
     )
     .unwrap();
-    assert_parts(&sql, &["VIEW b", "TRIGGER g"], &[]);
-    assert_parts(&cautions, &["may name other tenants: b"], &[]);
+    assert_parts(&sql, &[], &["VIEW b", "TRIGGER g"]);
+    assert_parts(&cautions, &["objects: b, g"], &[]);
 }
 
 #[test]
-fn comparisons_that_postgres_rewrites_give_a_caution() {
+fn comparisons_that_postgres_rewrites_count() {
     for condition in [
         "((tenant_id)::character(1) = '2'::bpchar)",
         "((tenant_id >= 2) AND (tenant_id <= 3))",
@@ -275,13 +301,13 @@ fn comparisons_that_postgres_rewrites_give_a_caution() {
         let (sql, cautions) = postgres(&format!(
             "CREATE VIEW public.some_rows AS SELECT id FROM public.orders WHERE {condition};"
         ));
-        assert_parts(&sql, &["some_rows"], &[]);
-        assert_parts(&cautions, &["may name other tenants: some_rows"], &[]);
+        assert_parts(&sql, &[], &["some_rows"]);
+        assert_parts(&cautions, &["needs: view some_rows"], &[]);
     }
 }
 
 #[test]
-fn key_of_another_tenant_gives_a_caution_however_it_reaches_the_column() {
+fn key_of_another_tenant_stays_behind_however_it_reaches_the_column() {
     for (other, constant) in [("2", "2"), ("b", "'b'"), ("bolt", "'Bolt'")] {
         for object in [
             "VIEW x AS SELECT tenant_id t FROM orders WHERE t = KEY",
@@ -301,25 +327,21 @@ fn key_of_another_tenant_gives_a_caution_however_it_reaches_the_column() {
             "TRIGGER x AFTER DELETE ON orders BEGIN INSERT INTO orders VALUES (old.id, KEY); END",
             "TRIGGER x AFTER DELETE ON orders BEGIN INSERT INTO orders SELECT old.id, KEY; END",
         ] {
-            for (key, warns) in [(constant, true), ("1", false)] {
+            for (key, is_key) in [(constant, true), ("0", false)] {
                 let script = format!(
                     "CREATE TABLE orders (id, tenant_id);\nCREATE VIEW renamed AS SELECT tenant_id AS id FROM orders;\nCREATE {};",
                     object.replace("KEY", key)
                 );
-                let (_, cautions) = export_beside(other, "sqlite", &script).unwrap();
-                assert_eq!(
-                    cautions.ends_with("may name other tenants: x"),
-                    warns,
-                    "{script}: {cautions}"
-                );
+                let (sql, _) = export_beside(other, "sqlite", &script).unwrap();
+                assert_eq!(!sql.contains(key), is_key, "{script}: {sql}");
             }
         }
     }
 }
 
 #[test]
-fn key_in_the_body_of_a_function_gives_a_caution() {
-    for (body, warns) in [
+fn function_with_a_key_in_its_body_stays_behind() {
+    for (body, has_key) in [
         ("DECLARE t int := 2; BEGIN NEW.tenant_id := t; END", true),
         ("EXECUTE 'DELETE FROM orders WHERE tenant_id = 2'", true),
         ("PERFORM set_config('app.current_tenant', '2', true)", true),
@@ -331,13 +353,9 @@ fn key_in_the_body_of_a_function_gives_a_caution() {
             false,
         ),
     ] {
-        let (_, cautions) = postgres(&format!("CREATE FUNCTION public.f() RETURNS trigger LANGUAGE plpgsql AS $$ {body} $$;
+        let (sql, _) = postgres(&format!("CREATE FUNCTION public.f() RETURNS trigger LANGUAGE plpgsql AS $$ {body} $$;
             CREATE PROCEDURE public.purge(t integer) LANGUAGE sql AS $$ DELETE FROM orders WHERE tenant_id = t $$;"));
-        assert_eq!(
-            cautions.ends_with("may name other tenants: f"),
-            warns,
-            "{body}: {cautions}"
-        );
+        assert_eq!(!sql.contains("public.f("), has_key, "{body}");
     }
 }
 

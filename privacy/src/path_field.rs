@@ -5,8 +5,8 @@ use serde_json::Value as Json;
 use tables::rows::Array;
 
 #[derive(Clone, Debug, Default)]
-pub(in crate::tenant) struct Field {
-    pub(in crate::tenant) column: String,
+pub(crate) struct Field {
+    pub(crate) column: String,
     /// Name of the members of JSON objects that have the paths.
     key: Option<String>,
     /// Text with which the values that name files begin.
@@ -14,12 +14,12 @@ pub(in crate::tenant) struct Field {
     is_url: bool,
     /// The number 7 stands for `000/000/007`.
     is_partitioned: bool,
-    pub(super) is_optional: bool,
+    pub(crate) is_optional: bool,
 }
 
 impl Field {
     /// Reads the text between the braces. Returns the name of the table too.
-    pub(super) fn parse(text: &str) -> Result<(&str, Self), String> {
+    pub(crate) fn parse(text: &str) -> Result<(&str, Self), String> {
         let mut words = text.split('|');
         let name = words.next().unwrap_or_default();
         let (table, column) = name
@@ -51,7 +51,7 @@ impl Field {
     }
 
     /// Returns the paths in a value. None of them is empty.
-    pub(in crate::tenant) fn paths(&self, value: &str) -> Vec<String> {
+    pub(crate) fn paths(&self, value: &str) -> Vec<String> {
         let path = |text: String| {
             let rest = self.without_prefix(&text)?;
             if self.is_url {
@@ -69,22 +69,18 @@ impl Field {
     }
 
     /// Returns the value with a folder before each relative path. All other bytes stay.
-    pub(in crate::tenant) fn moved(&self, value: &str, folder: &str) -> String {
+    pub(crate) fn moved(&self, value: &str, folder: &str) -> String {
         self.with_paths(value, |path| format!("{folder}/{path}"))
     }
 
     /// Returns true if one of the [`texts`] of a value is a path of this field.
-    pub(in crate::tenant) fn describes(&self, key: Option<&str>, text: &str) -> bool {
+    pub(crate) fn describes(&self, key: Option<&str>, text: &str) -> bool {
         (self.key.is_none() || self.key.as_deref() == key)
             && self.without_prefix(text).is_some_and(|rest| !is_url(rest))
     }
 
     /// Returns the value with each relative path changed. A path keeps the escapes and the query of its URL.
-    pub(in crate::tenant) fn with_paths(
-        &self,
-        value: &str,
-        change: impl Fn(&str) -> String,
-    ) -> String {
+    pub(crate) fn with_paths(&self, value: &str, change: impl Fn(&str) -> String) -> String {
         let moved = |text: &str| match self.without_prefix(text) {
             Some(rest)
                 if !rest.is_empty()
@@ -134,7 +130,7 @@ impl Field {
 }
 
 /// Returns the strings in JSON with the names of their members, the elements of an array, or else the value itself.
-pub(in crate::tenant) fn texts(value: &str) -> Vec<(Option<String>, String)> {
+pub(crate) fn texts(value: &str) -> Vec<(Option<String>, String)> {
     let mut found = Vec::new();
     if let Some(json) = json(value) {
         add_strings(json, None, &mut found);
@@ -146,18 +142,18 @@ pub(in crate::tenant) fn texts(value: &str) -> Vec<(Option<String>, String)> {
     found
 }
 
-pub(in crate::tenant) fn is_url(text: &str) -> bool {
+pub(crate) fn is_url(text: &str) -> bool {
     text.starts_with("https://") || text.starts_with("http://")
 }
 
 /// Removes the query and the escapes.
-pub(in crate::tenant) fn decode_url(text: &str) -> String {
+pub(crate) fn decode_url(text: &str) -> String {
     let path = text.split(['?', '#']).next().unwrap_or_default();
     percent_decode_str(path).decode_utf8_lossy().into_owned()
 }
 
 /// Returns the folders of Paperclip's `:id_partition`.
-pub(super) fn partitioned(id: &str) -> String {
+pub(crate) fn partitioned(id: &str) -> String {
     let characters = Vec::from_iter(format!("{id:0>9}").chars());
     Vec::from_iter(characters.chunks(3).take(3).map(String::from_iter)).join("/")
 }

@@ -1,0 +1,251 @@
+//! Gives each export of a tenant a map with owners, and keeps that of a plan.
+//!
+//! A plan has two files for this in `plans/`. `NAME.map.toml` has the drafted or translated owners, if no other map has them.
+//! `NAME.seen` has what the operator has seen, as far as the map does not list it.
+
+use std::path::{Path, PathBuf};
+
+use connectors::SourceOptions;
+use privacy::{map::Map, subset::Request, tenant};
+use tables::database::Database;
+
+use super::{Options, TenantOptions, last_round};
+use crate::{Error, Session, plan_files, shared_state::write_file, text::Printable};
+
+/// Ends of the names of the two files.
+pub(crate) const MAP: &str = "map.toml";
+pub(crate) const SEEN: &str = "seen";
+
+#[derive(Clone, Copy)]
+pub(super) struct Occasion<'a> {
+    /// Tenants of which one can stand for all, if each has a schema or a database.
+    pub(super) ids: &'a [String],
+    /// True if a plan keeps the result.
+    pub(super) saves: bool,
+}
+
+impl<'a> Occasion<'a> {
+    pub(super) fn dry(ids: &'a [String]) -> Self {
+        Self { ids, saves: false }
+    }
+}
+
+impl Options {
+    /// Stores the map of a plan, and what its operator has seen, unless the plan has both.
+    pub(crate) fn store_map(&self, session: &Session) -> Result<(), Error> {
+        let tenant = &self.tenant;
+        let options = self.table_options();
+        let example = self.example(session, &tenant.known_ids(session)?)?;
+        tenant.with_database(session, &example.sources, &options, |mut database, _| {
+            let occasion = Occasion {
+                ids: example.id.as_slice(),
+                saves: true,
+            };
+            tenant.mapped_request(session, &mut *database, &options, occasion)?;
+            Ok(())
+        })
+    }
+
+    /// Returns the file with the owners of a plan, and the text that it gets if the operator accepts all that is new.
+    pub(crate) fn propose_map(&self, session: &Session) -> Result<Proposal, Error> {
+        let tenant = &self.tenant;
+        let options = self.table_options();
+        let example = self.example(session, &tenant.known_ids(session)?)?;
+        tenant.with_database(session, &example.sources, &options, |mut database, _| {
+            let occasion = Occasion {
+                ids: example.id.as_slice(),
+                saves: true,
+            };
+            let request = tenant.mapped_request(session, &mut *database, &options, occasion)?;
+            let example = tenant.example(session, &mut *database, &request, occasion.ids)?;
+            let example = example.ok_or_else(|| {
+                Error::failed("cannot propose a map: the database has no schema of a tenant yet")
+            })?;
+
+            let (_, given) = tenant.request(session, &*database, &options)?;
+            let path = given
+                .filter(|path| Map::read(path).is_ok_and(|map| map.has_owners()))
+                .unwrap_or(plan_files::path(&session.home()?, &tenant.plan, MAP));
+            let _bar = session.step("reading");
+            let text =
+                tenant::draft_for_plan(&mut *database, example, Some(&path), &session.progress)?;
+
+            let mut proposed = request.map.clone();
+            proposed.extend(Map::parse(&text, &path)?);
+            Ok(Proposal {
+                decisions: proposed.decisions_since(&request.map),
+                seen: proposed.seen.unwrap_or_default().to_toml(),
+                path,
+                text,
+            })
+        })
+    }
+}
+
+pub(crate) struct Proposal {
+    pub(crate) path: PathBuf,
+    pub(crate) text: String,
+    pub(crate) decisions: Vec<String>,
+    /// New text of the file [`SEEN`].
+    pub(crate) seen: String,
+}
+
+impl TenantOptions {
+    /// Returns the same as [`TenantOptions::request`], and drafts or translates the owners that its map lacks.
+    pub(super) fn mapped_request(
+        &self,
+        session: &Session,
+        database: &mut dyn Database,
+        options: &SourceOptions,
+        occasion: Occasion<'_>,
+    ) -> Result<Request, Error> {
+        let (mut request, file) = self.request(session, database, options)?;
+        let home = self.plan_home(session);
+        let is_complete = home.is_none() || request.map.has_seen_its_tables();
+        if request.map.has_owners() && is_complete {
+            return Ok(request);
+        }
+        let Some(mut example) = self.example(session, database, &request, occasion.ids)? else {
+            return Ok(request);
+        };
+
+        let earlier = home
+            .as_ref()
+            .and_then(|home| last_round::columns(home, &self.plan));
+        let saved = home.as_deref().filter(|_| occasion.saves);
+        if !request.map.has_owners() {
+            // A plan that has run keeps its rows, and so does a map that someone has written.
+            let exists = |kind| {
+                home.iter()
+                    .any(|home| plan_files::path(home, &self.plan, kind).exists())
+            };
+            let has_run = exists("json") && !exists(SEEN);
+            let is_written = match &file {
+                // `subject map` has proposed the map of the home, and only a person decides there on tables.
+                Some(path) if self.rows.map.is_none() => {
+                    let map = Map::read(path)?;
+                    !(map.shared.is_empty() && map.exclude.is_empty())
+                }
+                file => file.is_some(),
+            };
+            let is_translated = has_run || is_written || !self.references.is_empty();
+            let text = if is_translated {
+                tenant::translate(database, &example, &session.progress)?
+            } else {
+                let _bar = session.step("drafting a map");
+                tenant::draft_for_plan(database, example.clone(), None, &session.progress)?
+            };
+            session.progress.reset();
+
+            let path = saved.map(|home| plan_files::path(home, &self.plan, MAP));
+            let map = Map::parse(&text, path.as_deref().unwrap_or(Path::new("the map")))?;
+            example.map.extend(map.clone());
+            request.map.extend(map);
+            if let Some(path) = &path {
+                write_file(path, text.as_bytes())?;
+            }
+            describe(session, &request.map, is_translated, path.as_deref());
+        }
+
+        if let Some(home) = &home {
+            let path = plan_files::path(home, &self.plan, SEEN);
+            let found =
+                tenant::newly_seen(database, &example, earlier.as_ref(), &session.progress)?;
+            if occasion.saves {
+                let mut kept = read_if_any(&path)?
+                    .and_then(|map| map.seen)
+                    .unwrap_or_default();
+                kept.complete(found.clone());
+                plan_files::keep(home, &self.plan, SEEN, kept.to_toml().as_bytes())?;
+            }
+            request.map.seen.get_or_insert_default().complete(found);
+        }
+
+        // Workers and later rounds read the files, and must get an equal request.
+        if saved.is_some() {
+            return Ok(self.request(session, database, options)?.0);
+        }
+        Ok(request)
+    }
+
+    /// Adds the files of a plan to the map that was read from `file`.
+    pub(super) fn add_stored(
+        &self,
+        session: &Session,
+        map: &mut Map,
+        file: Option<&Path>,
+    ) -> Result<(), Error> {
+        let Some(home) = self.plan_home(session) else {
+            return Ok(());
+        };
+        let exists = |kind: &str| plan_files::path(&home, &self.plan, kind).exists();
+        if !map.has_owners() {
+            let stored = read_if_any(&plan_files::path(&home, &self.plan, MAP))?;
+            let is_stored = stored.as_ref().is_some_and(Map::has_owners);
+            if let Some(file) = file {
+                last_round::refuse_emptied_map(&home, &self.plan, file, is_stored)?;
+            } else if !is_stored && exists(SEEN) && !exists("owners") {
+                return Err(last_round::emptied_map(&plan_files::path(
+                    &home, &self.plan, MAP,
+                )));
+            }
+            map.extend(stored.unwrap_or_default());
+        }
+        let kept = read_if_any(&plan_files::path(&home, &self.plan, SEEN))?;
+        if let Some(seen) = kept.and_then(|kept| kept.seen) {
+            map.seen.get_or_insert_default().complete(seen);
+        }
+        Ok(())
+    }
+
+    /// Returns the request of a tenant that stands for all, or `None` if each has a schema and there is none yet.
+    fn example(
+        &self,
+        session: &Session,
+        database: &mut dyn Database,
+        request: &Request,
+        ids: &[String],
+    ) -> Result<Option<Request>, Error> {
+        let Some(each) = &self.each_tenant else {
+            return Ok(Some(request.clone()));
+        };
+        // A hosted tenant need not have rows, so the draft chooses one by itself.
+        let mut all = Vec::new();
+        if each.may_name_schemas() {
+            let (_, census) = self.census(session, database, request, ids, None)?;
+            all.extend(ids.iter().cloned());
+            all.extend(census.tenants().map(|row| row.id.clone()));
+        }
+        Ok(each.example(database, request, &all)?)
+    }
+
+    fn plan_home(&self, session: &Session) -> Option<PathBuf> {
+        session.home().ok().filter(|_| !self.plan.is_empty())
+    }
+}
+
+fn read_if_any(path: &Path) -> Result<Option<Map>, Error> {
+    if !path.try_exists()? {
+        return Ok(None);
+    }
+    Ok(Some(Map::read(path)?))
+}
+
+/// Says what leaves and what stays.
+fn describe(session: &Session, map: &Map, is_translated: bool, path: Option<&Path>) {
+    let origin = if is_translated {
+        "translated"
+    } else {
+        "drafted"
+    };
+    session.note(match path.map(store::backing::portable_path) {
+        Some(path) => format!(
+            "the plan has a {origin} map, which you can edit: {}",
+            path.display()
+        ),
+        None => format!("using a {origin} map; `export --draft` prints one to edit:"),
+    });
+    for line in map.summary() {
+        session.note(format!("  {}", Printable(&line)));
+    }
+}

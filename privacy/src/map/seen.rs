@@ -1,0 +1,137 @@
+//! The tables, columns and code that the operator has seen. Anything else is new, and waits for a decision.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use tables::schema::Table;
+use toml_edit::{Decor, DocumentMut, Item, Key, Value};
+
+use super::{Map, document::section};
+
+pub(crate) const HEADER: &str = "\n# What you have seen. Anything else waits until `souverain plan accept` or a new draft adds it here.\n";
+/// Stands between the type of a column and the table that its foreign key leads to.
+const ARROW: &str = " -> ";
+
+/// Treatment of what the operator has not seen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum New {
+    #[default]
+    Wait,
+    /// Delivers what a draft would deliver without a question.
+    Deliver,
+}
+
+/// Decision on a trigger, function, view, default or comment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum CodeLine {
+    Deliver,
+    Withhold,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Seen {
+    /// Columns of each table in their order, such as `org_id: integer -> orgs`.
+    pub tables: BTreeMap<String, Vec<String>>,
+    /// Digest of each piece of code, by its name.
+    pub code: BTreeMap<String, String>,
+}
+
+impl Map {
+    /// Returns true if the list has each table that the map names. A table that the operator has added by hand is not on it yet.
+    #[must_use]
+    pub fn has_seen_its_tables(&self) -> bool {
+        let lines = self.owners.iter().flat_map(BTreeMap::keys);
+        let mut names = lines.chain(&self.shared).chain(&self.framework);
+        self.seen.as_ref().is_some_and(|seen| {
+            names.all(|name| {
+                let is_pattern = name.trim_start_matches("*.").contains(['*', '?', '[', '{']);
+                is_pattern || seen.tables.contains_key(name)
+            })
+        })
+    }
+}
+
+impl Seen {
+    /// Adds the tables and the code of another list, as far as this one lacks them.
+    pub fn complete(&mut self, mut other: Self) {
+        other.tables.append(&mut self.tables);
+        other.code.append(&mut self.code);
+        *self = other;
+    }
+
+    /// Returns the text of a map that has only this list.
+    #[must_use]
+    pub fn to_toml(&self) -> String {
+        let mut map = DocumentMut::new();
+        self.write(&mut map);
+        map.to_string()
+    }
+
+    /// Replaces the list at the end of a map. The lines that stay keep their comments.
+    pub(crate) fn write(&self, map: &mut DocumentMut) {
+        let earlier = map.remove("seen");
+        let is_first = earlier.is_none();
+        map.extend(earlier.map(|item| ("seen", item)));
+        let seen = section(map, "seen");
+        seen.set_implicit(!self.tables.is_empty() || !self.code.is_empty());
+
+        let tables = self.tables.iter();
+        let tables = tables.map(|(name, columns)| (name, columns.iter().collect::<Value>()));
+        let code = self.code.iter().map(|(name, digest)| (name, digest.into()));
+        for (key, lines) in [("tables", tables.collect()), ("code", code.collect())] {
+            let lines: BTreeMap<&String, Value> = lines;
+            let own = section(seen, key);
+            own.set_implicit(true);
+            own.set_position(Some(isize::MAX));
+            own.retain(|name, _| lines.contains_key(&name.to_owned()));
+
+            for (name, mut value) in lines {
+                // With the indent, a search for the line of a table finds only that under `[owners]`.
+                let key = Key::new(name).with_leaf_decor(Decor::new("  ", " "));
+                let line = own.entry_format(&key).or_insert(Item::None);
+                if let Some(old) = line.as_value() {
+                    *value.decor_mut() = old.decor().clone();
+                }
+                *line = value.into();
+            }
+            if is_first && key == "tables" {
+                own.decor_mut().set_prefix(HEADER);
+            }
+        }
+    }
+}
+
+/// Returns the entry of each column of a table. A generated column has no data of its own, and no entry.
+pub(crate) fn entries(table: &Table) -> Vec<String> {
+    let columns = 0..table.columns.len();
+    columns
+        .filter(|&column| !table.columns[column].is_rowid)
+        .map(|column| entry(table, column))
+        .collect()
+}
+
+pub(crate) fn entry(table: &Table, column: usize) -> String {
+    let own = &table.columns[column];
+    let mut keys = table.description.keys.foreign.iter();
+    let parent = keys.find(|key| key.columns.contains(&own.name)).map(|key| {
+        let name = table.codec.syntax.plain_name(&key.table);
+        format!("{ARROW}{}", name.rsplit('.').next().unwrap_or_default())
+    });
+    // The schema of a tenant can have its own copy of a type.
+    let kind = own.domain.sql.rsplit('.').next().unwrap_or_default();
+    format!("{}: {kind}{}", own.name, parent.unwrap_or_default())
+}
+
+/// Returns the name and the type in an entry. One that was written by hand needs no type.
+pub(crate) fn parts(entry: &str) -> (&str, &str) {
+    let (name, rest) = entry.rsplit_once(": ").unwrap_or((entry, ""));
+    (name, rest.split(ARROW).next().unwrap_or(rest))
+}
+
+/// Returns true if an entry shows that its column had no foreign key.
+pub(crate) fn lacks_parent(entry: &str) -> bool {
+    entry.contains(": ") && !entry.contains(ARROW)
+}

@@ -1,0 +1,429 @@
+//! Finds the tables and columns that wait for a decision: those that are new, or whose meaning has changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tables::schema::{Column, ConstraintKind, Schema, Table};
+
+use super::{Scope, columns::ColumnId, owners::decisions::DRAFT_HINT};
+use crate::{
+    Problem,
+    map::{Map, New, Owner, OwnerLine, Reference, ResolvedMap, Role, is_similar, seen},
+    model::{Model, names::short_name, purposes},
+};
+
+/// Reason why a column waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ColumnDoubt {
+    /// Nothing else speaks against it.
+    New,
+    Credential,
+    Note,
+    /// The map hides a column with this name, which is gone.
+    Successor(String),
+}
+
+/// Reason why a table waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum TableDoubt {
+    NoLine,
+    /// Only a pattern, or the schema of the tenant, gives the table an owner.
+    New,
+    /// Each tenant gets all rows, but this column can now name their owner.
+    Divided(String),
+    /// A key or the owner needs this waiting column.
+    Needs(String),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Waiting {
+    pub(crate) tables: BTreeMap<usize, TableDoubt>,
+    pub(crate) columns: BTreeMap<ColumnId, ColumnDoubt>,
+}
+
+/// Comparison of a schema with its map.
+pub(crate) struct Review<'a> {
+    schema: &'a Schema,
+    model: &'a Model<'a>,
+    declared: &'a Map,
+    map: &'a ResolvedMap,
+    scope: &'a Scope,
+    lines: Vec<Option<(&'a str, &'a OwnerLine)>>,
+    by_child: Vec<Vec<usize>>,
+    /// Columns that the map names, and so decides on.
+    named: BTreeSet<ColumnId>,
+    /// Entries of `withhold` and `secret` that name no column.
+    gone: Vec<&'a str>,
+}
+
+impl<'a> Review<'a> {
+    pub(crate) fn new(
+        schema: &'a Schema,
+        model: &'a Model<'a>,
+        declared: &'a Map,
+        map: &'a ResolvedMap,
+        scope: &'a Scope,
+    ) -> Self {
+        let mut named = BTreeSet::new();
+        let mut gone = Vec::new();
+        for (names, hides) in [
+            (&declared.withhold, true),
+            (&declared.secret, true),
+            (&declared.not_secret, false),
+        ] {
+            for name in names {
+                let columns = schema.columns_named(name);
+                gone.extend((hides && columns.is_empty()).then_some(name.as_str()));
+                named.extend(columns.iter().map(|(table, column)| (table.index, *column)));
+            }
+        }
+
+        let lines = declared.owner_lines(schema);
+        for (table, line) in schema.tables.iter().zip(&lines) {
+            let Some((_, line)) = line else { continue };
+            let names = line.column.iter().chain(&line.via);
+            let columns = names
+                .chain(line.columns.iter().flatten())
+                .filter_map(|name| table.column(name).ok());
+            named.extend(columns.map(|column| (table.index, column)));
+        }
+
+        Self {
+            schema,
+            model,
+            declared,
+            map,
+            scope,
+            lines,
+            by_child: map.by_child(),
+            named,
+            gone,
+        }
+    }
+
+    pub(crate) fn waiting(&self) -> Waiting {
+        let mut waiting = Waiting::default();
+        for table in self
+            .schema
+            .user_tables()
+            .filter(|table| self.may_leave(table))
+        {
+            if let Some(doubt) = self.table_doubt(table) {
+                waiting.tables.insert(table.index, doubt);
+                continue;
+            }
+            for column in 0..table.columns.len() {
+                let doubt = self.column_doubt(table, column);
+                waiting
+                    .columns
+                    .extend(doubt.map(|doubt| ((table.index, column), doubt)));
+            }
+        }
+
+        for (at, column) in self.needed(&waiting) {
+            let table = &self.schema.tables[at];
+            waiting.columns.retain(|id, _| id.0 != at);
+            let name = table.columns[column].name.clone();
+            waiting.tables.insert(at, TableDoubt::Needs(name));
+        }
+        waiting
+    }
+
+    /// Returns the name of a table in a map that serves each tenant.
+    pub(crate) fn name(&self, table: &Table) -> String {
+        self.scope.name_in_map(self.schema, table)
+    }
+
+    /// Returns true if the map has the name of a table, and not only a pattern for it.
+    pub(crate) fn is_named(&self, table: &Table) -> bool {
+        let own = self.name(table);
+        let is_own = |name: &str| {
+            let named = self.schema.named(name);
+            name == own || named.iter().any(|other| other.index == table.index)
+        };
+        if self.map.roles[table.index] == Role::Shared {
+            let mut names = self.declared.shared.iter().chain(&self.declared.framework);
+            return names.any(|name| is_own(name));
+        }
+        self.lines[table.index].is_some_and(|(name, _)| is_own(name))
+    }
+
+    /// Returns true if the map has the name of a column.
+    pub(crate) fn names(&self, table: &Table, column: usize) -> bool {
+        self.named.contains(&(table.index, column))
+    }
+
+    /// Returns true if a new table may be the operator's or a person's, or has rows of single tenants although all would get them.
+    pub(crate) fn is_delicate(&self, table: &Table) -> bool {
+        purposes::is_operators(table)
+            || purposes::is_private(table)
+            || self.resembles_hidden(table)
+            || (self.is_shared(table.index) && self.new_way(table, &[]).is_some())
+    }
+
+    /// Returns the reason why a column of a table that leaves must wait.
+    pub(crate) fn column_doubt(&self, table: &Table, column: usize) -> Option<ColumnDoubt> {
+        let own = &table.columns[column];
+        if own.is_rowid || self.names(table, column) {
+            return None;
+        }
+
+        let known = self.known(table);
+        let is_seen = known.map(|known| known.iter().any(|one| seen::parts(one).0 == own.name));
+        let is_suspect = |name: &&str| {
+            let (home, old) = name.rsplit_once('.').unwrap_or_default();
+            let tables = self.schema.matching(home);
+            if tables.iter().any(|other| other.index == table.index) {
+                let was_seen =
+                    known.is_some_and(|all| all.iter().any(|one| seen::parts(one).0 == old));
+                let is_typo = !was_seen && strsim::damerau_levenshtein(old, &own.name) == 1;
+                return is_seen != Some(true) || is_typo || is_similar(old, &own.name);
+            }
+            // A dropped table would still have its line, and a dropped column would have been seen.
+            let is_wrong = match tables.first().and_then(|other| self.known(other)) {
+                Some(known) => known.iter().all(|one| seen::parts(one).0 != old),
+                None => tables.is_empty() && self.declared.line(home).is_none(),
+            };
+            old == own.name && (is_seen != Some(true) || is_wrong)
+        };
+        if let Some(name) = self.gone.iter().copied().find(is_suspect)
+            && (is_seen == Some(false) || !self.is_link(table, column))
+        {
+            return Some(ColumnDoubt::Successor(name.to_owned()));
+        }
+
+        if let Some(name) = known.and_then(|known| self.predecessor(table, column, known)) {
+            return Some(ColumnDoubt::Successor(name));
+        }
+
+        match is_seen {
+            Some(true) => None,
+            // The secrets of shared rows are blank anyway.
+            None if self.is_shared(table.index) => None,
+            // The key that a column refers to shows if it is a credential.
+            _ if self.model.secret(table, column).is_some()
+                && self.references(table, column).next().is_none() =>
+            {
+                Some(ColumnDoubt::Credential)
+            }
+            None => None,
+            _ if purposes::is_operators_column(table, column) => Some(ColumnDoubt::Note),
+            _ => (self.declared.new == New::Wait).then_some(ColumnDoubt::New),
+        }
+    }
+
+    /// Returns the hidden column whose place a new one has. A migration may have renamed it, and used its name again.
+    fn predecessor(&self, table: &Table, column: usize, known: &[String]) -> Option<String> {
+        let place = |own: &Column| known.iter().position(|one| seen::parts(one).0 == own.name);
+        if place(&table.columns[column]).is_some() {
+            return None;
+        }
+
+        let before = table.columns[..column].iter().rev().find_map(place);
+        let name = seen::parts(known.get(before.map_or(0, |at| at + 1))?).0;
+        let now = table.column(name).ok().filter(|&now| now > column)?;
+        let mut hidden = self.declared.withhold.iter().chain(&self.declared.secret);
+        let is_same = |(own, at): (&Table, usize)| own.index == table.index && at == now;
+        let entry = hidden.find(|one| self.schema.columns_named(one).into_iter().any(is_same));
+        entry.cloned()
+    }
+
+    /// Returns true if a new table has the columns of one that tenants do not get, and so may be that one under another name.
+    pub(crate) fn resembles_hidden(&self, table: &Table) -> bool {
+        let Some(seen) = self.declared.seen.as_ref() else {
+            return false;
+        };
+        let is_plain = |&column: &usize| {
+            !table.columns[column].is_rowid && self.model.secret(table, column).is_none()
+        };
+        let plain: Vec<usize> = (0..table.columns.len()).filter(is_plain).collect();
+        let is_twin = |(name, entries): (&String, &Vec<String>)| {
+            let mut columns = entries.iter().map(|one| table.column(seen::parts(one).0));
+            entries.len() >= plain.len()
+                && columns.all(|column| column.is_ok())
+                && (self.schema.named(name).iter())
+                    .any(|own| self.has_line(own) && !self.may_leave(own))
+        };
+        self.known(table).is_none() && seen.tables.iter().any(is_twin)
+    }
+
+    /// Returns true if a tenant can get whole rows of a table, or the map does not say.
+    pub(crate) fn may_leave(&self, table: &Table) -> bool {
+        let at = table.index;
+        match (self.map.roles[at], self.lines[at]) {
+            (Role::Excluded, _) => false,
+            (Role::Shared, _) => true,
+            (_, Some((_, line))) => line.gives_whole_rows(),
+            // The tenant uses its own table of that name.
+            (_, None) => self.scope.is_own(at) || !self.has_own_twin(table),
+        }
+    }
+
+    pub(crate) fn has_line(&self, table: &Table) -> bool {
+        let at = table.index;
+        self.lines[at].is_some() || self.map.roles[at] != Role::Ordinary || self.scope.is_own(at)
+    }
+
+    /// Returns the entries of the columns that the operator has seen, or `None` if the table is not on that list.
+    pub(crate) fn known(&self, table: &Table) -> Option<&'a [String]> {
+        let seen = self.declared.seen.as_ref()?;
+        seen.tables.get(&self.name(table)).map(Vec::as_slice)
+    }
+
+    fn table_doubt(&self, table: &Table) -> Option<TableDoubt> {
+        let delivers_new = self.declared.new == New::Deliver;
+        if self.holds_tenants(table) {
+            return None;
+        }
+        if !self.has_line(table) {
+            return (!delivers_new || self.resembles_hidden(table)).then_some(TableDoubt::NoLine);
+        }
+
+        let is_shared = self.is_shared(table.index);
+        match self.known(table) {
+            Some(known) if is_shared => self.new_way(table, known).map(TableDoubt::Divided),
+            None if self.declared.seen.is_some() && !self.is_named(table) => {
+                let is_clear = delivers_new && !is_shared && !self.is_delicate(table);
+                (!is_clear).then_some(TableDoubt::New)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns a column of a shared table that can lead to an owner, and did not when it had the `known` entries.
+    fn new_way(&self, table: &Table, known: &[String]) -> Option<String> {
+        let first = self.model.first(table).index;
+        let names_tenant = |column: usize| {
+            let mut lines = self.lines.iter().flatten();
+            table.primary != [column]
+                && lines.any(|(_, line)| line.column.as_ref() == Some(&table.columns[column].name))
+        };
+        let is_way = |&column: &usize| {
+            let mut ways = self.references(table, column);
+            let own = &table.columns[column].name;
+            if let Some(entry) = known.iter().find(|entry| seen::parts(entry).0 == own) {
+                return seen::lacks_parent(entry)
+                    && ways.any(|way| way.is_constraint && !self.is_shared(way.parents[0].table));
+            }
+
+            let mut guesses = self.model.guesses.iter();
+            ways.any(|way| !self.is_shared(way.parents[0].table))
+                || guesses.any(|one| one.child == (first, column) && !self.is_shared(one.parent))
+                || self.model.pairs.contains_key(&(first, column))
+                || names_tenant(column)
+        };
+        let column = (0..table.columns.len()).find(is_way)?;
+        Some(table.columns[column].name.clone())
+    }
+
+    /// Returns the waiting columns without which a copy would not load, or its rows would have no owner.
+    fn needed(&self, waiting: &Waiting) -> Vec<ColumnId> {
+        let waits = |table: usize, column: usize| waiting.columns.contains_key(&(table, column));
+        let stays = |reference: &Reference| {
+            let child = &reference.child;
+            waiting.tables.contains_key(&child.table)
+                || !self.may_leave(&self.schema.tables[child.table])
+                || child.columns.iter().any(|&own| waits(child.table, own))
+        };
+        let is_needed = |&(at, column): &ColumnId| {
+            let table = &self.schema.tables[at];
+            let via = self.lines[at].into_iter().flat_map(|(_, line)| &line.via);
+            let via: Vec<usize> = via.filter_map(|name| table.column(name).ok()).collect();
+            let is_referred = self.map.references.iter().any(|one| {
+                let mut keys = one.parents.iter();
+                !stays(one) && keys.any(|key| key.table == at && key.columns.contains(&column))
+            });
+            let decides = self
+                .references(table, column)
+                .any(|one| via.iter().any(|own| one.child.columns.contains(own)));
+
+            is_referred || decides || is_structural(self.schema, table, column)
+        };
+        let columns = waiting.columns.keys().copied().filter(is_needed);
+        // Nobody gets anything without the table of tenants, so its column gets a placeholder instead.
+        columns
+            .filter(|(at, _)| !self.holds_tenants(&self.schema.tables[*at]))
+            .collect()
+    }
+
+    fn references(&self, table: &Table, column: usize) -> impl Iterator<Item = &Reference> {
+        let own = self.by_child[table.index].iter();
+        own.map(|&index| &self.map.references[index])
+            .filter(move |one| one.child.columns.contains(&column))
+    }
+
+    fn is_link(&self, table: &Table, column: usize) -> bool {
+        table.primary.contains(&column) || self.references(table, column).next().is_some()
+    }
+
+    fn is_shared(&self, table: usize) -> bool {
+        match self.map.roles[table] {
+            Role::Ordinary => self.lines[table].is_some_and(|one| one.1.owner == Owner::Everybody),
+            role => role == Role::Shared,
+        }
+    }
+
+    fn holds_tenants(&self, table: &Table) -> bool {
+        let asked = self.scope.tenant.as_ref().map(|tenant| &tenant.column);
+        let key = self.declared.tenant.as_ref().or(asked);
+        let name = key.and_then(|key| key.rsplit_once('.'));
+        let tables = name.map(|(name, _)| self.schema.named(name));
+        tables.iter().flatten().any(|own| own.index == table.index)
+    }
+
+    fn has_own_twin(&self, table: &Table) -> bool {
+        self.scope.own_schema.as_ref().is_some_and(|own| {
+            let twin = format!("{own}.{}", short_name(table));
+            !self.schema.named(&twin).is_empty()
+        })
+    }
+}
+
+/// Returns true if a table cannot be declared without a column.
+pub(crate) fn is_structural(schema: &Schema, table: &Table, column: usize) -> bool {
+    let name = &table.columns[column].name;
+    let mut described = table.description.columns.iter();
+    let mut inheritance = schema.inherits.iter();
+    let mut constraints = schema.constraints(table);
+
+    table.primary.contains(&column)
+        || described.any(|own| own.name == *name && own.identity.is_some())
+        || inheritance.any(|(child, parents)| {
+            child == table.own_name() || parents.iter().any(|own| own == table.own_name())
+        })
+        || constraints.any(|one| {
+            matches!(one.kind, ConstraintKind::Partitioning)
+                && schema.mentioned(table, &one.expression).contains(&column)
+        })
+}
+
+impl TableDoubt {
+    pub(crate) fn problem(&self, table: &Table) -> Problem {
+        let name = table.name();
+        let what = match self {
+            Self::NoLine => format!("the map gives the table {name} no owner"),
+            Self::New => format!("the table {name} is new, and the map does not name it"),
+            Self::Divided(column) => {
+                format!("the table {name} is for everybody, but {column} can now name an owner")
+            }
+            Self::Needs(column) => format!("the table {name} needs its undecided column {column}"),
+        };
+        Problem::new(what, DRAFT_HINT)
+    }
+}
+
+impl ColumnDoubt {
+    pub(crate) fn problem(&self, label: &str) -> Problem {
+        let (what, hint) = match self {
+            Self::New | Self::Note => (format!("the column {label} is new"), DRAFT_HINT),
+            Self::Credential => (
+                format!("the column {label} looks like a credential"),
+                "list it in `withhold` of the map, or in `not-secret` if tenants may have it; `souverain plan accept PLAN` withholds it",
+            ),
+            Self::Successor(old) => (
+                format!("the map hides {old}, and {label} may be that column under another name"),
+                "correct that entry, or name the column in `withhold` or `not-secret`; `souverain plan accept PLAN` withholds it",
+            ),
+        };
+        Problem::new(what, hint)
+    }
+}

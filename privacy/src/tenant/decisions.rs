@@ -1,0 +1,285 @@
+//! Writes down what the operator has seen, and proposes a decision on all that is new.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
+
+use snapshot::progress::Progress;
+use tables::{
+    database::Database,
+    schema::{Schema, Table},
+};
+use toml_edit::{DocumentMut, Item, Value};
+
+use super::conceal::code;
+use crate::{
+    PrivacyError, Problem,
+    input::Input,
+    map::{
+        Map, Owner, OwnerLine, Seen,
+        document::{append, section},
+        seen,
+    },
+    model::{Model, TableKind, purposes},
+    subset::{
+        Request, Scope, translation,
+        waiting::{ColumnDoubt, Review, TableDoubt},
+        withheld::fixed_columns,
+    },
+};
+
+/// Columns of each table in an earlier round of a plan.
+pub type EarlierColumns = BTreeMap<String, BTreeSet<String>>;
+
+/// Returns the entries that a map without `[owners]` lacks.
+pub fn translate(
+    database: &mut dyn Database,
+    request: &Request,
+    progress: &Progress,
+) -> Result<String, PrivacyError> {
+    let schema = Schema::read(database.description())?;
+    let mut input = Input::new(Box::new(database), progress);
+    translation::translate(&mut input, &schema, request, true)
+}
+
+/// Returns the text of a draft that lacks the `shared` and `exclude` of a plan, so that a change of these options takes effect.
+pub fn draft_for_plan(
+    database: &mut dyn Database,
+    request: Request,
+    file: Option<&Path>,
+    progress: &Progress,
+) -> Result<String, PrivacyError> {
+    let given = file.map(Map::read).transpose()?.unwrap_or_default();
+    let options = request.map.clone();
+    let text = super::draft(Box::new(database), request, file, &[], progress)?.text;
+
+    let mut document: DocumentMut = text.parse().expect("a draft is TOML");
+    for (key, all, own) in [
+        ("shared", &options.shared, &given.shared),
+        ("exclude", &options.exclude, &given.exclude),
+    ] {
+        let is_option =
+            |name: &str| all.iter().any(|one| one == name) && own.iter().all(|one| one != name);
+        if let Some(list) = document.get_mut(key).and_then(Item::as_array_mut) {
+            list.retain(|name| !name.as_str().is_some_and(is_option));
+        }
+    }
+    Ok(document
+        .to_string()
+        .replace("\nshared = [\n]", "")
+        .replace("\nexclude = [\n]", ""))
+}
+
+/// Returns what counts as seen although the map does not list it.
+///
+/// If the map has no list, that is the whole database, or what the `earlier` round of a plan knew of it. Otherwise it is the tables
+/// that the operator has named since. A column that waits is never seen.
+pub fn newly_seen(
+    database: &mut dyn Database,
+    request: &Request,
+    earlier: Option<&EarlierColumns>,
+    progress: &Progress,
+) -> Result<Seen, PrivacyError> {
+    let schema = Schema::read(database.description())?;
+    let mut input = Input::new(Box::new(database), progress);
+    let declared = &request.map;
+    let model = Model::new(&schema, declared)?;
+    let map = declared.resolve(&schema)?;
+    let scope = Scope::locate(&mut input, &schema, &model, &mut map.clone(), request)?;
+    let review = Review::new(&schema, &model, declared, &map, &scope);
+
+    let is_first = declared.seen.is_none();
+    // Nothing shows yet if a missing table was dropped, or if its name is misspelled.
+    for name in declared
+        .exclude
+        .iter()
+        .filter(|_| is_first && earlier.is_none())
+    {
+        if schema.matching(name).is_empty() {
+            let unknown = schema.find(name).map_err(Problem::from);
+            unknown.map_err(|problem| declared.places.locate("exclude", name, problem))?;
+        }
+    }
+
+    let mut found = Seen::default();
+    for table in model.tables() {
+        let name = review.name(table);
+        // The list of a round lacks the tables that inherit, whose names can be those of tenants.
+        let earlier = earlier.filter(|_| is_first && !schema.inherits.contains_key(table.name()));
+        let is_known = is_first && earlier.is_none_or(|tables| tables.contains_key(&name));
+        if review.known(table).is_some() || !(is_known || review.is_named(table)) {
+            continue;
+        }
+
+        let delivered = earlier.and_then(|tables| tables.get(&name));
+        let is_seen = |column: usize| {
+            let was_delivered = delivered.map(|all| all.contains(&table.columns[column].name));
+            match review.column_doubt(table, column) {
+                // Earlier drafts gave a tenant its own secrets, such as that of a webhook, and said so only in a comment.
+                Some(ColumnDoubt::Credential) => {
+                    was_delivered == Some(true)
+                        && !is_central(&model, declared, table)
+                        && !purposes::may_open_service(table, column)
+                }
+                Some(_) => false,
+                None => was_delivered != Some(false) || review.names(table, column),
+            }
+        };
+        record(&mut found, name, table, is_seen);
+    }
+
+    if is_first {
+        let all = code::inventory(&schema, declared).into_iter();
+        found.code = all.map(|code| (code.name, code.digest)).collect();
+    }
+    Ok(found)
+}
+
+/// Prepares the text of a map for a draft: applies the renames, decides on the new columns, and counts all tables as seen.
+///
+/// Removes the lines that have lost their meaning from the text and from the request, so that the draft proposes others.
+pub(super) fn propose(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    request: &mut Request,
+    text: &str,
+) -> Result<String, PrivacyError> {
+    // The request has the same map, so the text is valid.
+    let mut document: DocumentMut = text.parse().unwrap_or_default();
+    if request.map.has_owners() {
+        let renames = request
+            .map
+            .renames(schema, request.tenant_schema.as_deref());
+        renames.apply(&mut document);
+        *request = request.completed(input, schema)?.into_owned();
+        if let Some(owners) = &mut request.map.owners {
+            owners.retain(|name, _| !renames.0.contains_key(name));
+        }
+    }
+
+    let declared = request.map.clone();
+    let model = Model::new(schema, &declared)?;
+    let map = declared.resolve(schema)?;
+    // The map serves each tenant, so the schemas of the others count too.
+    let scope = Scope::locate(input, schema, &model, &mut map.clone(), request)?;
+    let review = Review::new(schema, &model, &declared, &map, &scope);
+    let waiting = review.waiting();
+    let keys = fixed_columns(schema, &map, &vec![None; schema.tables.len()]);
+
+    let mut all = Seen::default();
+    let mut added = Map::default();
+    for table in model.tables() {
+        let name = review.name(table);
+        record(&mut all, name.clone(), table, |_| true);
+        let is_open = !review.has_line(table) && !review.resembles_hidden(table);
+        if is_open || !review.may_leave(table) {
+            continue;
+        }
+
+        let is_doubtful = match waiting.tables.get(&table.index) {
+            Some(TableDoubt::NoLine) => true,
+            Some(TableDoubt::Divided(_)) => true,
+            Some(TableDoubt::New) => review.is_delicate(table),
+            _ => false,
+        };
+        let owners = request.map.owners.as_mut();
+        if is_doubtful
+            && map.is_ordinary(table)
+            && owners.and_then(|all| all.remove(&name)).is_some()
+        {
+            section(&mut document, "owners").remove(&name);
+            continue;
+        }
+
+        let mut stays_behind = is_doubtful;
+        for (column, own) in table.columns.iter().enumerate() {
+            if matches!(
+                review.column_doubt(table, column),
+                None | Some(ColumnDoubt::New)
+            ) {
+                continue;
+            }
+            if keys.contains(&(table.index, column)) {
+                stays_behind |= table.primary.contains(&column);
+            } else {
+                added.withhold.push(format!("{name}.{}", own.name));
+            }
+        }
+        if stays_behind && map.is_ordinary(table) {
+            let line = OwnerLine::from(Owner::Operator);
+            section(&mut document, "owners").insert(&name, line.to_toml().into());
+            if let Some(owners) = &mut request.map.owners {
+                owners.insert(name, line);
+            }
+        } else if stays_behind {
+            // Only `exclude` outranks `shared`.
+            added.exclude.push(name);
+        }
+    }
+
+    all.write(&mut document);
+    append(&mut document, "exclude", &added.exclude);
+    append(&mut document, "withhold", &added.withhold);
+    request.map.extend(added);
+    Ok(document.to_string())
+}
+
+/// Withholds the doubtful code that is new or has changed, and counts all code as seen. `earlier` is the list before the draft.
+///
+/// This comes last, because the lines of the owners show which columns name tenants.
+pub(super) fn conclude(
+    schema: &Schema,
+    model: &Model<'_>,
+    earlier: Option<&Seen>,
+    document: &mut DocumentMut,
+) {
+    // The rehearsal reports a text that is no map.
+    let Ok(map) = Map::parse(&document.to_string(), Path::new("")) else {
+        return;
+    };
+    let mut all = map.seen.clone().unwrap_or_default();
+
+    // If the operator gives such a table to the tenants later, its credentials need a decision of their own.
+    let lines = map.owner_lines(schema);
+    for table in model.tables() {
+        let is_hidden = lines[table.index].is_some_and(|(_, line)| !line.gives_whole_rows());
+        if let Some(entries) = all.tables.get_mut(table.name()).filter(|_| is_hidden) {
+            entries.retain(|entry| {
+                let column = table.column(seen::parts(entry).0);
+                !column.is_ok_and(|column| model.secret(table, column).is_some())
+            });
+        }
+    }
+
+    all.code.clear();
+    for code in code::inventory(schema, &map) {
+        let digest = earlier.and_then(|seen| seen.code.get(&code.name));
+        let has_changed = digest.is_some_and(|digest| *digest != code.digest);
+        if let Some(doubt) = code.doubt
+            && (has_changed || !map.code.contains_key(&code.name))
+        {
+            let line = Value::from("withhold").decorated(" ", format!("  # {}", doubt.reason()));
+            section(document, "code").insert(&code.name, line.into());
+        }
+        all.code.insert(code.name, code.digest);
+    }
+    all.write(document);
+}
+
+/// Adds the accepted columns of a table. The schemas of all tenants share one entry.
+fn record(seen: &mut Seen, name: String, table: &Table, accepts: impl Fn(usize) -> bool) {
+    let known = seen.tables.entry(name).or_default();
+    for (column, own) in table.columns.iter().enumerate() {
+        let is_known = known.iter().any(|entry| seen::parts(entry).0 == own.name);
+        if !own.is_rowid && !is_known && accepts(column) {
+            known.push(seen::entry(table, column));
+        }
+    }
+}
+
+/// Returns true for the table of tenants, and for one of persons.
+fn is_central(model: &Model<'_>, map: &Map, table: &Table) -> bool {
+    let key = map.tenant.as_ref().and_then(|key| key.rsplit_once('.'));
+    model.is(table, TableKind::Persons) || key.is_some_and(|(name, _)| name == table.name())
+}
