@@ -76,7 +76,8 @@ function passDown({ graph, rules }, tenantless, claims) {
   for (const parent of drain(pending)) {
     const claim = claims.get(parent) ?? 0;
     for (const { row, reference } of graph.children(parent).sort((left, right) => left.row - right.row)) {
-      if (tenantless.has(row) && rules.isVia(reference) && claims.get(row) !== OTHERS && add(claims, row, claim)) pending.push(row);
+      const inherits = tenantless.has(row) && (rules.isVia(reference) || rules.namesAnOwner(reference));
+      if (inherits && claims.get(row) !== OTHERS && add(claims, row, claim)) pending.push(row);
     }
   }
 }

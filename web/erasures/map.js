@@ -15,6 +15,8 @@ import { isBoolean, isText, listOf, objectOf, optional, tableOf } from './shape.
  * @property {string[]} [identifiers]
  * @property {string[]} [via]
  * @property {string[]} [about]
+ * @property {string[]} [personalVia]
+ * @property {Record<string, string[]>} [tenantsWhen]
  * @property {boolean} [shared]
  * @property {'delete' | 'overwrite' | 'keep'} [erase]
  * @property {string[]} [overwrite]
@@ -44,7 +46,8 @@ const isReference = objectOf({
 });
 
 const isPersonalTable = objectOf({
-  ...each('identifiers via about provided hidden overwrite', names),
+  ...each('identifiers via about personal-via provided hidden overwrite', names),
+  'tenants-when': optional(tableOf(listOf(isText))),
   ...each('shared names-owner', optional(isBoolean)),
   ...each('verified language purpose ground until since', optional(isText)),
   ...each('descriptions replacements', optional(tableOf(isText))),
@@ -73,13 +76,15 @@ export function parseMap(text) {
   }
   if (!isMap(map)) throw new ErasureError('later-version', 'the map of an erasure is malformed, or needs a later reader');
   const { reference = [], personal = {}, 'not-personal': notPersonal = [], framework = [], 'not-tenant': notTenant = [], tenant } = map;
-  return { references: reference, personal: Object.entries(personal), notPersonal, framework, notTenant, tenant };
+  /** @type {[string, PersonalTable][]} */
+  const rules = Object.entries(personal).map(([name, rule]) => [name, { ...rule, personalVia: rule['personal-via'], tenantsWhen: rule['tenants-when'] }]);
+  return { references: reference, personal: rules, notPersonal, framework, notTenant, tenant };
 }
 
 /**
  * Returns true if a table has one row for each person.
  * @param {PersonalTable} table
  */
-export function hasPersons({ shared, via = [], about = [], identifiers = [] }) {
-  return !shared && via.length === 0 && (about.length === 0 || identifiers.length > 0);
+export function hasPersons({ shared, via = [], about = [], personalVia = [], identifiers = [] }) {
+  return !shared && via.length === 0 && (about.length + personalVia.length === 0 || identifiers.length > 0);
 }

@@ -65,7 +65,8 @@ export class Plan {
     const undated = new Map();
     for (const row of rows) {
       const treatment = found.ruleOf(row)?.treatment;
-      if (treatment) this.#actions.set(row, treatment);
+      // No tenant needs a private record.
+      if (treatment) this.#actions.set(row, treatment === 'overwrite' && found.private.has(row) ? 'delete' : treatment);
     }
     await found.read(rows.filter((row) => this.#actions.get(row) === 'keep'), (number, row) => {
       const last = lastDay(/** @type {Required<Rule>} */ (found.ruleOf(number)).retention, row, today);

@@ -32,7 +32,7 @@ export async function recognise({ database, rules, tenants }, erased) {
     await database.scan(table, (row) => {
       const [key, identifiers] = [known.size > 0 ? keyOf(row) : 0n, matchingIdentifiers(row, rule.identifiers)];
       const named = identifiers.filter((digest) => erased.identifiers.has(digest));
-      if ((named.length === 0 && !known.has(key)) || tenants.isForeign(row)) return;
+      if ((named.length === 0 && !known.has(key)) || rules.isTenant(row) || tenants.isForeign(row)) return;
       similar.push({ table, position: row.position });
       const values = evidenceOf(row, telling);
       const byKey = named.length === 0 || !isNaturalKey ? known.get(key) : undefined;

@@ -4,6 +4,7 @@ import { ensureFits, ensureSupported } from './errors.js';
 import { resolveReferences, tablesOf } from './references.js';
 
 /**
+ * @import { Row } from './database.js'
  * @import { Guesses } from './guesses.js'
  * @import { DatabaseMap, PersonalTable } from './map.js'
  * @import { Reference } from './references.js'
@@ -11,6 +12,8 @@ import { resolveReferences, tablesOf } from './references.js';
  * @typedef {object} Rule
  * @property {number[]} identifiers
  * @property {number[]} via
+ * @property {number[]} personalVia
+ * @property {[number, string[]][]} tenantsWhen values of the tenants in a table whose other rows are persons
  * @property {boolean} isShared
  * @property {PersonalTable['erase']} treatment absent if an erasure leaves the rows of a shared table alone
  * @property {number[]} overwrite
@@ -19,6 +22,9 @@ import { resolveReferences, tablesOf } from './references.js';
  */
 
 export const LAST_DAY = '9999-12-31';
+
+/** @type {Map<string, (string | null)[]>} */
+const SPELLINGS = new Map([['NULL', [null]], ['true', ['true', 't', '1']], ['false', ['false', 'f', '0']]]);
 
 export class Rules {
   /** @type {Map<Table, Rule>} */
@@ -68,6 +74,26 @@ export class Rules {
   }
 
   /**
+   * Returns true for a reference in `personal-via`.
+   * @param {Reference} reference
+   */
+  namesAnOwner({ child }) {
+    return child.columns.some((column) => this.byTable.get(child.table)?.personalVia.includes(column));
+  }
+
+  /**
+   * Returns true for a tenant in a table of persons. It is nobody, even with the address of a person.
+   * @param {Row} row
+   */
+  isTenant(row) {
+    const when = this.byTable.get(row.table)?.tenantsWhen ?? [];
+    return when.length > 0 && when.every(([column, accepted]) => {
+      const canonical = (/** @type {string | null} */ text) => text && row.table.columns[column].domain.canonical(text);
+      return accepted.flatMap((text) => SPELLINGS.get(text) ?? [text]).map(canonical).includes(canonical(row.text(column)));
+    });
+  }
+
+  /**
    * Throws if the program would replace a rule that does not fit by one of its own. The rows of other tables can depend on it.
    * @param {Guesses} guesses
    */
@@ -99,7 +125,8 @@ export class Rules {
  * @param {Reference[]} references
  * @returns {Rule}
  */
-function adapt({ identifiers, via, shared = false, erase, overwrite, replacements = {}, until, years, since }, table, references) {
+function adapt(declared, table, references) {
+  const { identifiers, via, personalVia = [], tenantsWhen = {}, shared = false, erase, overwrite, replacements = {}, until, years, since } = declared;
   const positions = (/** @type {string[]} */ names = []) => names.map((name) => table.position(name)).filter((column) => column >= 0);
   const refers = (/** @type {number} */ column) => references.some(({ child }) => child.table === table && child.columns.includes(column));
   ensureFits(!table.isShadow, `cannot search the rows of the virtual table ${table.name}`);
@@ -107,9 +134,15 @@ function adapt({ identifiers, via, shared = false, erase, overwrite, replacement
   ensureFits(hasEnd === (erase === 'keep'), `the map does not say until which day the rows of ${table.name} are kept`);
   const [start] = positions(since === undefined ? [] : [since]);
   const retention = start === undefined ? { until: until ?? LAST_DAY } : { years: Number(years), since: start };
+  const owners = positions(personalVia).filter(refers);
+  /** @type {[number, string[]][]} */
+  const when = Object.entries(tenantsWhen).map(([name, accepted]) => [table.position(name), accepted]);
   return {
     identifiers: positions(identifiers),
     via: positions(via).filter(refers),
+    // Without one of its owners, the row of a tenant could seem to be personal.
+    personalVia: owners.length === personalVia.length ? owners : [],
+    tenantsWhen: when.every(([column]) => column >= 0) ? when : [],
     isShared: shared,
     treatment: erase ?? (shared ? undefined : 'delete'),
     overwrite: positions(overwrite),

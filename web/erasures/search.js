@@ -25,6 +25,8 @@ import { findUnused } from './shared.js';
 export class Found {
   /** @type {Set<number>} */
   own = new Set();
+  /** @type {Set<number>} rows of the person that `personal-via` has found */
+  private = new Set();
   /** @type {Set<number>} rows of the person that other tenants need, or that the tenant of the erasure does not have */
   spared = new Set();
   /** @type {Set<number>} rows that refer to the person's rows, and that an erasure for one tenant must not change */
@@ -89,7 +91,8 @@ export async function find(search, person) {
   const { graph, own, naming } = found;
   await trace(found, person);
   for (const [table, positions] of matches.roots) positions.forEach((position) => own.add(graph.number({ table, position })));
-  addAll(own, found.orphans);
+  found.private = findPrivate(found, own);
+  addAll(own, [...found.private, ...found.orphans]);
   for (const { columns, ...located } of matches.naming) {
     const row = graph.number(located);
     if (graph.parents(row).some(({ reference }) => rules.isVia(reference))) naming.set(row, columns);
@@ -100,6 +103,21 @@ export async function find(search, person) {
   if (tenants.isLimited) await limit(found, person);
   found.unused = findUnused(found);
   return found;
+}
+
+/**
+ * Returns the rows whose owners are only the roots, or such rows.
+ * @param {Found} found
+ * @param {Set<number>} roots
+ */
+function findPrivate({ graph, rules }, roots) {
+  const reached = new Set(roots);
+  graph.spread(reached, (reference) => rules.namesAnOwner(reference));
+  const rows = [...reached].filter((row) => !roots.has(row));
+  const hasOtherOwner = (/** @type {number} */ row) => graph.parents(row).some((one) => rules.namesAnOwner(one.reference) && !reached.has(one.row));
+  const ofOthers = new Set(rows.filter(hasOtherOwner));
+  graph.spread(ofOthers, (reference) => rules.namesAnOwner(reference));
+  return new Set(rows.filter((row) => !ofOthers.has(row)));
 }
 
 /**
@@ -119,7 +137,7 @@ async function match({ database, rules, tenants }, person) {
       const columns = identifiers.filter((column) => overlaps(matchingIdentifiers(row, [column]), person.identifiers));
       const evidence = rows?.get(keyOf(row))?.evidence;
       const isKnown = evidence !== undefined && (evidence.size === 0 || overlaps(evidenceOf(row, telling), evidence));
-      if ((!isKnown && columns.length === 0) || tenants.isForeign(row)) return;
+      if ((!isKnown && columns.length === 0) || rules.isTenant(row) || tenants.isForeign(row)) return;
       if (isKnown || via.length === 0) entry(roots, table, () => new Set()).add(row.position);
       else naming.push({ table, position: row.position, columns });
     });

@@ -53,7 +53,7 @@ export class Tenants {
     const references = [...rules.allReferences, ...guesses.clear].filter(({ child }) => !others.has(child.table.schemaName));
     const isInTenantSchema = (/** @type {Table} */ table) => tenants.#ofSchemas.has(table.schemaName);
     const matters = (/** @type {Table} */ table) => rules.byTable.has(table);
-    const owning = await tenants.#readKeys(database, { schema, map, references, isInTenantSchema, matters }, key);
+    const owning = await tenants.#readKeys(database, { schema, map, references, isInTenantSchema, matters }, key, rules);
     const twins = 'key' in name ? schemas.allTwins() : new Set();
     ensureFits(twins.size === 0 || owning.some(({ schemaName }) => twins.has(schemaName)), 'the tenants of this database have schemas');
     return tenants;
@@ -97,14 +97,16 @@ export class Tenants {
    * @param {Database} database
    * @param {Layout} layout
    * @param {{ column: string, value: string }} key
+   * @param {Rules} rules
    */
-  async #readKeys(database, layout, key) {
+  async #readKeys(database, layout, key, rules) {
     const { byTable, unproven } = findTenantColumns(layout, key.column);
     const places = layout.schema.tables.flatMap((table) => {
       const column = byTable.get(table);
       return column === undefined || layout.isInTenantSchema(table) ? [] : [{ table, column }];
     });
     await this.#readColumns(database, places, key.value);
+    await this.#dropPersons(database, rules);
     for (const place of unproven) {
       const isHarmless = this.#named.get(place.table)?.every((tenant) => tenant === LIMIT || tenant === NONE);
       ensureSupported(isHarmless, `cannot tell if ${labelOf(place)} names the tenant`);
@@ -120,6 +122,24 @@ export class Tenants {
     const references = owned.filter((reference) => tablesOf(reference).every(hasOwners) && needing.has(reference.child.table));
     this.#graph = await Graph.read(database, [...new Set(references.flatMap(tablesOf))], references);
     return [...owning].filter(hasOwners);
+  }
+
+  /**
+   * Leaves only the ids of tenants, if their table also has persons.
+   * @param {Database} database
+   * @param {Rules} rules
+   */
+  async #dropPersons(database, rules) {
+    const mixed = [...this.#named].filter(([table]) => rules.byTable.get(table)?.tenantsWhen.length);
+    if (mixed.length === 0) return;
+
+    const tenants = new Set();
+    for (const [table, named] of mixed) {
+      await database.scan(table, (row) => {
+        if (rules.isTenant(row)) tenants.add(named[row.position]);
+      });
+    }
+    for (const [table, named] of this.#named) this.#named.set(table, named.map((tenant) => (tenants.has(tenant) ? tenant : NONE)));
   }
 
   /**

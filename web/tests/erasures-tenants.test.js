@@ -129,3 +129,28 @@ test('leaves a person out of each delivery that has the person as a row of anoth
   service.erase(ALICE, '--all-tenants');
   assert.deepEqual(await compareAll(service, deliveries), [[3, 0], [2, 0]]);
 });
+
+test('leaves out the private rows of a person who shares her table with tenants', async () => {
+  for (const scope of [['--all-tenants'], ['--tenant', 'users.id=1']]) {
+    const service = new Service(`
+      CREATE TABLE users (id INTEGER PRIMARY KEY, email TEXT, type INT);
+      CREATE TABLE members (org_id INT NOT NULL REFERENCES users, user_id INT NOT NULL REFERENCES users);
+      CREATE TABLE repos (id INTEGER PRIMARY KEY, owner_id INT REFERENCES users);
+      CREATE TABLE changes (id INTEGER PRIMARY KEY, base_id INT REFERENCES repos, head_id INT REFERENCES repos);
+      INSERT INTO users VALUES (1, '${ALICE}', 1), (2, '${ALICE}', 0);
+      INSERT INTO members VALUES (1, 2); INSERT INTO repos VALUES (1, 1), (2, 2); INSERT INTO changes VALUES (1, 2, 2), (2, 1, 2);`);
+    service.setMap(`tenant = 'users.id'
+      personal.users.identifiers = ['email']
+      personal.members.via = ['user_id']
+      personal.repos.personal-via = ['owner_id']
+      personal.changes.personal-via = ['base_id', 'head_id']
+      owners.users = { column = 'id', when = { type = 1 } }
+      owners.members.column = 'org_id'
+      owners.repos.column = 'owner_id'
+      owners.changes.via = ['base_id', 'head_id']`);
+    const car = service.snapshot();
+    service.erase(ALICE, ...scope);
+    const { lines } = await service.compare(car);
+    assert.deepEqual(['users', 'members', 'repos', 'changes'].map((table) => lines[table]?.length), [1, undefined, 1, 1]);
+  }
+});

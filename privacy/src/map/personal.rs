@@ -16,6 +16,8 @@ pub struct PersonalTable {
     pub(crate) names_owner: bool,
     #[serde(rename = "personal-without")]
     pub(crate) personal_without: Option<String>,
+    #[serde(rename = "personal-via")]
+    pub(crate) personal_via: Vec<String>,
     pub(crate) verified: Option<String>,
     pub(crate) provided: Vec<String>,
     pub(crate) hidden: Vec<String>,
@@ -30,7 +32,7 @@ pub struct PersonalTable {
     pub(crate) years: Option<u8>,
     pub(crate) since: Option<String>,
     /// `when` of the line in `[owners]`, for a stored erasure, whose map has no owners.
-    #[serde(skip)]
+    #[serde(rename = "tenants-when")]
     pub(crate) tenants_when: BTreeMap<String, Vec<String>>,
 }
 

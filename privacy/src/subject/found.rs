@@ -26,6 +26,8 @@ pub(super) struct Found {
     /// References that find the same rows again.
     pub(super) person: Person,
     pub(super) own: RowSet,
+    /// Rows of the person that `personal-via` has found.
+    pub(super) private: RowSet,
     /// Rows of the person that the tenant of the request shares with other tenants. They are exported, but not erased.
     pub(super) spared: RowSet,
     /// Rows of `spared` that the tenant still has after an erasure, because they belong to it by themselves.
@@ -57,6 +59,7 @@ impl Found {
             graph,
             person,
             own: RowSet::default(),
+            private: RowSet::default(),
             spared: RowSet::default(),
             bound: RowSet::default(),
             outside: RowSet::default(),

@@ -1,4 +1,4 @@
-//! Finds the rows that belong to a person because they have no tenant, in tables with `personal-without`.
+//! Finds the rows that belong to a person because they have no tenant, by `personal-without` and `personal-via`.
 
 use super::{
     found::{Found, neighbours},
@@ -7,25 +7,54 @@ use super::{
 use crate::{PrivacyError, subset::RowSet};
 
 impl Found {
-    /// Adds these rows and their parts to the person's. The references to the person get their keys, because older releases find
-    /// them in no other way.
-    pub(super) fn add_private_rows(&mut self, search: &mut Search<'_>) -> Result<(), PrivacyError> {
-        if search
-            .map
-            .rules
-            .iter()
-            .flatten()
-            .all(|rule| rule.personal_without.is_none())
-        {
-            return Ok(());
+    /// Adds these rows and their parts to the person's. `roots` are the rows that stand for her.
+    pub(super) fn add_private_rows(
+        &mut self,
+        search: &mut Search<'_>,
+        mut roots: RowSet,
+    ) -> Result<(), PrivacyError> {
+        roots.extend(self.without_tenant(search)?.iter());
+
+        let map = &search.map;
+        let mut private = roots.clone();
+        self.graph
+            .to_children
+            .spread(&mut private, |child| map.names_an_owner(child.reference))?;
+
+        // A row with another owner, such as a pull request from her fork, is not hers. Nor are the rows that it owns.
+        let mut of_others = RowSet::default();
+        for row in private.iter().filter(|&row| !roots.contains(row)) {
+            let owners = neighbours(&mut self.graph.to_parents, row)?;
+            let mut owners = owners
+                .iter()
+                .filter(|one| map.names_an_owner(one.reference));
+            of_others.extend(owners.any(|one| !private.contains(one.row)).then_some(row));
         }
+        self.graph
+            .to_children
+            .spread(&mut of_others, |child| map.names_an_owner(child.reference))?;
+        private.remove_all(&of_others);
+
+        self.own.extend(private.iter().chain(roots.iter()));
+        private.remove_all(&roots);
+        self.private = private;
+        self.graph
+            .to_children
+            .spread(&mut self.own, |child| map.is_via(child.reference))
+    }
+
+    /// Returns her rows in the tables with `personal-without`. The references to the person get their keys, because the browser
+    /// reader finds them in no other way.
+    fn without_tenant(&mut self, search: &mut Search<'_>) -> Result<RowSet, PrivacyError> {
         let mut linked = RowSet::default();
         for row in self.own.iter() {
             let mut children = neighbours(&mut self.graph.to_children, row)?;
             children.retain(|child| search.map.is_about(child.reference));
             linked.extend(children.iter().map(|child| child.row));
         }
-        let mut private = Positions::new();
+
+        let mut rows = RowSet::default();
+        let mut positions = Positions::new();
         for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
             let Some(column) = rule.as_ref().and_then(|rule| rule.personal_without) else {
                 continue;
@@ -37,18 +66,14 @@ impl Found {
                 &linked,
                 |number, row| {
                     if row.value(column)?.is_none() {
-                        self.own.insert(number);
-                        private.entry(table.index).or_default().insert(row.number);
+                        rows.insert(number);
+                        positions.entry(table.index).or_default().insert(row.number);
                     }
                     Ok(())
                 },
             )?;
         }
-        self.person.extend(search.describe(&private)?);
-        self.graph
-            .to_children
-            .spread(&mut self.own, |child| search.map.is_via(child.reference))?;
-        self.naming.retain(|row, _| !self.own.contains(*row));
-        Ok(())
+        self.person.extend(search.describe(&positions)?);
+        Ok(rows)
     }
 }

@@ -214,6 +214,7 @@ impl<'a> Search<'a> {
                     .map(|position| graph.rows[*table].start + position),
             );
         }
+        let roots = own.clone();
         own.extend(traced.orphans.iter());
         for ((table, position), columns) in matches.naming {
             let row = graph.rows[table].start + position;
@@ -244,8 +245,8 @@ impl<'a> Search<'a> {
                 .to_children
                 .spread(own, |child| map.is_via(child.reference))?;
         }
-        naming.retain(|row, _| !own.contains(*row));
-        found.add_private_rows(self)?;
+        found.add_private_rows(self, roots)?;
+        found.naming.retain(|row, _| !found.own.contains(*row));
         if self.tenants.is_limited() {
             found.limit(self)?;
         }

@@ -8,7 +8,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use tables::{schema::Schema, values::Type};
 
-use super::{limit::Claims, map::TableRule, ownership::Ownership, refusal};
+use super::{limit::Claims, map::TableRule, ownership::Ownership, refusal, search::all_columns};
 use crate::{
     PrivacyError, Problem, Reason,
     error::printable,
@@ -327,6 +327,7 @@ impl Tenants {
             let mut owners = RowTenants::read(input, schema, references, &scope, |table| {
                 rules[table].is_some()
             })?;
+            drop_persons(input, schema, rules, &mut owners)?;
             let name = |value: &String| TenantName::Key {
                 column: column.clone(),
                 value: value.clone(),
@@ -378,6 +379,32 @@ impl Tenants {
             None => Ok(()),
         }
     }
+}
+
+/// Leaves only the ids of tenants, if their table also has persons. The map of a stored erasure has no owners to say so.
+fn drop_persons(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    rules: &[Option<TableRule>],
+    owners: &mut RowTenants,
+) -> Result<(), PrivacyError> {
+    let mut tenants = None::<BTreeSet<usize>>;
+    for (table, rule) in schema.tables.iter().zip(rules) {
+        let Some(rule) = rule.as_ref().filter(|rule| rule.has_tenants()) else {
+            continue;
+        };
+        let tenants = tenants.get_or_insert_default();
+        input.rows(table, &all_columns(table), |row| {
+            if rule.is_tenant(row)? {
+                tenants.extend(owners.of(table.index, row.number)?);
+            }
+            Ok(())
+        })?;
+    }
+    if let Some(tenants) = tenants {
+        owners.keep_only(&tenants);
+    }
+    Ok(())
 }
 
 /// Returns the schemas that look like another one.

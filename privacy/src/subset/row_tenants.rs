@@ -121,6 +121,15 @@ impl RowTenants {
         })
     }
 
+    /// Treats all other ids as NULL.
+    pub(crate) fn keep_only(&mut self, tenants: &BTreeSet<usize>) {
+        for named in &mut self.named {
+            if *named != PERSONAL && !tenants.contains(&(*named as usize)) {
+                *named = NONE;
+            }
+        }
+    }
+
     /// Returns the position of a tenant in `keys`, if a row names it.
     pub(crate) fn find(&self, value: &str) -> Option<usize> {
         let value = self.domain.canonical(value);

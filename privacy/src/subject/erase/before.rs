@@ -119,8 +119,7 @@ impl Before<'_> {
             by_table.retain(|table, _| tables.has(table));
         }
         let main = Erasure {
-            map: tables.reduce_map(&entry_map::encode(stored, &search)?)?
-                + &entry_map::last_line(&stored.map),
+            map: tables.reduce_map(&entry_map::encode(stored, &search)?)?,
             tables: tables.names(),
             person,
             exports: Exports::default(),

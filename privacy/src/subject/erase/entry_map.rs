@@ -1,4 +1,4 @@
-//! Writes a map for the list of erasures, with only the keys that all releases and the browser reader know.
+//! Writes a map for the list of erasures, with only the keys that the browser reader knows.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +19,6 @@ const KNOWN_KEYS: &str = "database variable tenant not-tenant shared exclude fra
 /// Start of a line that older releases would refuse, and the comment in its place.
 const LATER_RULE: &str = "\npersonal-without = ";
 const HIDDEN_RULE: &str = "\n#+ personal-without = ";
-/// Start of a last line, which has the table with both persons and tenants, and its `when`, in JSON.
-const HIDDEN_WHEN: &str = "\n#+ when ";
 
 /// Returns the text for an entry. If the search is limited, the references in it give each row the same tenant as the owners.
 pub(super) fn encode(stored: &StoredMap, search: &Search<'_>) -> Result<String, PrivacyError> {
@@ -57,26 +55,17 @@ pub(super) fn encode(stored: &StoredMap, search: &Search<'_>) -> Result<String, 
             json!(namesakes(&search.schema, ownership)),
         );
     }
-    Ok(to_text(&keys)?.replace(LATER_RULE, HIDDEN_RULE) + &last_line(map))
-}
-
-pub(super) fn last_line(map: &Map) -> String {
-    let mut lines = map.owners.iter().flatten();
-    match lines.find(|(_, line)| !line.when.is_empty()) {
-        Some((table, line)) => format!("{HIDDEN_WHEN}{}", json!([table, line.when])),
-        None => String::new(),
+    let lines = map.owners.iter().flatten();
+    for (table, line) in lines.filter(|(_, line)| !line.when.is_empty()) {
+        if let Some(rule) = keys.get_mut("personal").and_then(|all| all.get_mut(table)) {
+            rule["tenants-when"] = json!(line.when);
+        }
     }
+    Ok(to_text(&keys)?.replace(LATER_RULE, HIDDEN_RULE))
 }
 
 pub(super) fn decode(text: &str) -> Result<Map, PrivacyError> {
-    let mut map: Map = from_toml(&text.replace(HIDDEN_RULE, LATER_RULE))?;
-    let json = text.rsplit_once(HIDDEN_WHEN).map(|(_, json)| json);
-    if let Some(Ok((table, when))) = json.map(serde_json::from_str::<(String, _)>)
-        && let Some(rule) = map.personal.get_mut(&table)
-    {
-        rule.tenants_when = when;
-    }
-    Ok(map)
+    Ok(from_toml(&text.replace(HIDDEN_RULE, LATER_RULE))?)
 }
 
 /// Returns TOML with a line for each key of a rule.

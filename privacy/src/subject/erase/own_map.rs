@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map as Object, Value};
+use serde_json::{Map as Object, Value, json};
 use tables::schema::{Schema, Table};
 
 use crate::{
@@ -17,12 +17,13 @@ use crate::{
 /// Keys of a map that list tables, and those that list columns.
 const TABLE_LISTS: [&str; 4] = ["shared", "exclude", "framework", "not-personal"];
 const COLUMN_LISTS: [&str; 3] = ["not-tenant", "secret", "not-secret"];
-/// Keys of a table's rule with free text, which no restore needs.
-const TEXTS: [&str; 2] = ["purpose", "descriptions"];
+/// Keys of a table's rule that no restore of a delivery needs: free text, and the way to rows that have no tenant.
+const NEEDLESS: [&str; 3] = ["purpose", "descriptions", "personal-via"];
 
 /// The tables that are in no schema of another tenant.
 pub(super) struct OwnTables<'a> {
     schema: &'a Schema,
+    map: &'a Map,
     is_own: Vec<bool>,
 }
 
@@ -30,7 +31,7 @@ impl<'a> OwnTables<'a> {
     /// `search` is limited to `tenant`, and `found` is its result.
     pub(super) fn new(
         search: &'a Search<'_>,
-        map: &Map,
+        map: &'a Map,
         found: &Found,
         tenant: &TenantName,
     ) -> Result<Self, PrivacyError> {
@@ -46,7 +47,11 @@ impl<'a> OwnTables<'a> {
         }
         let is_own = |(table, name)| !others.contains(name) && !search.tenants.is_of_other(table);
         let is_own = schemas.of_tables.iter().enumerate().map(is_own).collect();
-        Ok(Self { schema, is_own })
+        Ok(Self {
+            schema,
+            map,
+            is_own,
+        })
     }
 
     pub(super) fn names(&self) -> Vec<String> {
@@ -85,9 +90,9 @@ impl<'a> OwnTables<'a> {
                 true
             }
             ("personal", Value::Object(rules)) => {
-                rules.retain(|table, _| self.has(table));
+                rules.retain(|table, rule| self.has(table) && self.finds_delivered(table, rule));
                 for rule in rules.values_mut().filter_map(Value::as_object_mut) {
-                    rule.retain(|key, _| !TEXTS.contains(&key.as_str()));
+                    rule.retain(|key, _| !NEEDLESS.contains(&key.as_str()));
                 }
                 true
             }
@@ -99,6 +104,16 @@ impl<'a> OwnTables<'a> {
                 "check the map with `souverain subject map`",
             )
         })
+    }
+
+    /// Returns false for a rule that only finds rows without a tenant. No delivery has these.
+    fn finds_delivered(&self, table: &str, rule: &Value) -> bool {
+        let column = self.map.line(table).and_then(|line| line.column.as_ref());
+        let has = |key: &str| rule.get(key).is_some();
+        !has("personal-via")
+            || has("about")
+            || has("identifiers")
+            || (has("via") && rule["via"] != json!([column]))
     }
 
     /// Checks one `TABLE.COLUMN` or `COLUMN`, or a list of them.

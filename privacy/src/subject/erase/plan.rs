@@ -240,6 +240,8 @@ fn by_rules(
         let rule = search.map.rules[found.graph.locate(row).0].as_ref();
         let action = match rule.and_then(|rule| rule.treatment) {
             Some(Treatment::Delete) => Action::Delete,
+            // No tenant needs such a record.
+            Some(Treatment::Overwrite) if found.private.contains(row) => Action::Delete,
             Some(Treatment::Overwrite) => Action::Overwrite,
             Some(Treatment::Keep) => {
                 kept.insert(row);

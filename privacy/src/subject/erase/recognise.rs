@@ -54,6 +54,7 @@ pub(super) fn recognise(
                 .copied()
                 .collect();
             if (named.is_empty() && !known.contains_key(&key))
+                || rule.is_tenant(row)?
                 || search.tenants.is_foreign((table.index, row.number))?
             {
                 return Ok(());

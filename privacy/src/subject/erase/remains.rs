@@ -7,7 +7,11 @@ use crate::{
     PrivacyError, Problem,
     detect::column::Category,
     model::names::{category, describes_person},
-    subject::{found::neighbours, person, search::Search},
+    subject::{
+        found::neighbours,
+        person::{self, Person},
+        search::{Search, all_columns},
+    },
     subset::RowSet,
 };
 
@@ -42,6 +46,7 @@ impl Remains {
             }
         }
         let mut remains = Self::default();
+        remains.find_addresses(search, survey)?;
         if records.first_from(0).is_none() {
             return Ok(remains);
         }
@@ -72,9 +77,7 @@ impl Remains {
                             continue;
                         };
                         let text = value.text.to_lowercase();
-                        let is_named = addresses(&text)
-                            .flat_map(person::equivalent_identifiers)
-                            .any(|digest| found.person.identifiers.contains(&digest));
+                        let is_named = has_address(&text, &found.person);
                         let is_telling = || {
                             describes_person(table, column)
                                 || category(table, column) == Category::FreeText
@@ -93,6 +96,40 @@ impl Remains {
             )?;
         }
         Ok(remains)
+    }
+
+    /// Searches the tables that only the owners in the map have classified. Their rows can quote her without a reference.
+    fn find_addresses(
+        &mut self,
+        search: &mut Search<'_>,
+        survey: &Survey,
+    ) -> Result<(), PrivacyError> {
+        let found = &survey.found;
+        for (table, rule) in search.schema.tables.iter().zip(&search.map.rules) {
+            let Some(rule) = rule.as_ref().filter(|rule| !rule.personal_via.is_empty()) else {
+                continue;
+            };
+            let mut columns = all_columns(table);
+            columns.retain(|column| {
+                !table.columns[*column].domain.is_number() && !rule.identifiers.contains(column)
+            });
+
+            let first = found.graph.rows[table.index].start;
+            search.input.rows(table, &columns, |row| {
+                for &column in &columns {
+                    let text = row.value(column)?.map(|value| value.text);
+                    if text.is_some_and(|text| has_address(&text, &found.person))
+                        && !found.own.contains(first + row.number)
+                        && !found.foreign.contains(first + row.number)
+                        && !search.tenants.is_foreign((table.index, row.number))?
+                    {
+                        self.certain.insert(table.label(column));
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        Ok(())
     }
 
     /// Returns the reason for which the request stays open.
@@ -147,12 +184,14 @@ fn names(search: &mut Search<'_>, survey: &Survey) -> Result<BTreeSet<String>, P
     Ok(names)
 }
 
-/// Returns the parts of a text that can be e-mail addresses.
-fn addresses(text: &str) -> impl Iterator<Item = &str> {
-    let parts = text.split(|c: char| !c.is_alphanumeric() && !"@.+-_'".contains(c));
-    parts
-        .filter(|part| part.contains('@'))
-        .map(|part| part.trim_matches(['.', '\'']))
+/// Returns true if a text has an e-mail address of the person.
+fn has_address(text: &str, person: &Person) -> bool {
+    text.contains('@')
+        && text
+            .split(|c: char| !c.is_alphanumeric() && !"@.+-_'".contains(c))
+            .filter(|part| part.contains('@'))
+            .flat_map(|part| person::equivalent_identifiers(part.trim_matches(['.', '\''])))
+            .any(|digest| person.identifiers.contains(&digest))
 }
 
 fn list(columns: &BTreeSet<String>) -> String {

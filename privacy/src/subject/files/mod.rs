@@ -74,7 +74,9 @@ impl Search<'_> {
         self.map.rules[table].as_ref().is_some_and(|rule| {
             rule.treatment.is_some()
                 && rule.overwrite.is_empty()
-                && (!self.map.has_records(table) || rule.personal_without.is_some())
+                && (!self.map.has_records(table)
+                    || rule.personal_without.is_some()
+                    || !rule.personal_via.is_empty())
         })
     }
 

@@ -98,6 +98,8 @@ pub(super) struct TableRule {
     pub(super) about: Vec<usize>,
     /// Column that is NULL in the rows that belong to the person in `about`.
     pub(super) personal_without: Option<usize>,
+    /// References to all owners of a row. It is the person's if they lead only to her, or to such rows.
+    pub(super) personal_via: Vec<usize>,
     /// Values of the rows that are tenants, in a table whose other rows are persons.
     tenants_when: Vec<(usize, String)>,
     pub(super) is_shared: bool,
@@ -211,8 +213,14 @@ impl SubjectMap {
 
     /// Does the same as [`SubjectMap::is_via`] for a row without a tenant.
     pub(super) fn leads_to_person(&self, reference: usize) -> bool {
-        self.links.references[reference].is_owned
-            && self.uses(reference, TableRule::leading_to_person)
+        self.names_an_owner(reference)
+            || (self.links.references[reference].is_owned
+                && self.uses(reference, TableRule::leading_to_person))
+    }
+
+    /// Returns true for a reference in `personal-via`.
+    pub(super) fn names_an_owner(&self, reference: usize) -> bool {
+        self.uses(reference, |rule| &rule.personal_via)
     }
 
     /// Returns true for a table with rows that persons only entered or worked on.
@@ -255,6 +263,7 @@ impl PersonalTable {
                 .as_ref()
                 .map(|name| table.column(name))
                 .transpose()?,
+            personal_via: columns(&self.personal_via)?,
             tenants_when: Vec::new(),
             is_shared: self.shared,
             names_owner: self.names_owner,
@@ -282,7 +291,7 @@ impl PersonalTable {
                 "erase its rows in the application, and list it in `not-personal`",
             ));
         }
-        for name in self.via.iter().chain(&self.about) {
+        for name in self.via.iter().chain(&self.about).chain(&self.personal_via) {
             if !referring.contains(&(table.index, table.column(name)?)) {
                 return Err(Problem::new(
                     format!("the column {name} refers to no table"),
@@ -361,6 +370,11 @@ impl PersonalTable {
                 .is_ok_and(|column| referring.contains(&(table.index, column)))
         };
         let had_links = self.has_links();
+        // Without one of its owners, the row of a tenant could seem to be personal.
+        let had_owners = !self.personal_via.is_empty();
+        if !self.personal_via.iter().all(refers) {
+            self.personal_via.clear();
+        }
         for names in [
             &mut self.identifiers,
             &mut self.provided,
@@ -383,14 +397,13 @@ impl PersonalTable {
         if self.since.take_if(|since| !exists(since)).is_some() {
             (self.years, self.until) = (None, Some(Date::MAX.to_string()));
         }
-        self.has_links() || !had_links
+        (self.has_links() || !had_links) && !(had_owners && self.has_persons())
     }
 
     /// Returns true if the table has one row for each person.
     pub(crate) fn has_persons(&self) -> bool {
-        !self.shared
-            && self.via.is_empty()
-            && (self.about.is_empty() || !self.identifiers.is_empty())
+        let has_no_owner = self.about.is_empty() && self.personal_via.is_empty();
+        !self.shared && self.via.is_empty() && (has_no_owner || !self.identifiers.is_empty())
     }
 
     fn has_links(&self) -> bool {

@@ -23,6 +23,7 @@ impl PersonalTable {
             ("identifiers", &self.identifiers),
             ("via", &self.via),
             ("about", &self.about),
+            ("personal-via", &self.personal_via),
             ("overwrite", &self.overwrite),
             ("provided", &self.provided),
             ("hidden", &self.hidden),
@@ -68,6 +69,10 @@ impl PersonalTable {
                 format!("rows of persons, via {via}, who are identified by {columns}")
             }
             (Some(via), _) => format!("rows of persons, via {via}"),
+            _ if !self.personal_via.is_empty() => format!(
+                "records of tenants, or rows of persons, via {}",
+                self.personal_via.join(", ")
+            ),
             _ if !self.has_persons() => {
                 format!("rows that persons worked on, by {}", self.about.join(", "))
             }

@@ -234,3 +234,78 @@ fn tenant_in_the_table_of_persons_is_nobody_even_with_her_address() {
         assert_eq!(shop.sql_in(url, content), "1|ann@corp.test|1\n1|\n");
     }
 }
+
+/// Ann is a member of organisation 1, and has repository 2. Change 2 goes from there to the repository of the organisation.
+const FORGE: &str = "
+    CREATE TABLE users (id integer PRIMARY KEY, email text, type int);
+    CREATE TABLE members (org_id int NOT NULL, user_id int NOT NULL);
+    CREATE TABLE repos (id integer PRIMARY KEY, owner_id int);
+    CREATE TABLE changes (id integer PRIMARY KEY, base_id int, head_id int, doer_id int);
+    CREATE TABLE hooks (id integer PRIMARY KEY, owner_id int, repo_id int);
+    CREATE TABLE stages (id integer PRIMARY KEY, change_id int);
+    INSERT INTO users VALUES (1, 'org@corp.test', 1), (2, 'ann@corp.test', 0), (3, 'bob@corp.test', 0);
+    INSERT INTO members VALUES (1, 2), (1, 3);
+    INSERT INTO repos VALUES (1, 1), (2, 2), (3, 3);
+    INSERT INTO changes VALUES (1, 2, 2, 3), (2, 1, 2, 2), (3, 3, 3, 2);
+    INSERT INTO hooks VALUES (1, 0, 2), (2, 2, 0), (3, 0, 1), (4, 1, 0);
+    INSERT INTO stages VALUES (1, 1), (2, 2), (3, 3)";
+
+const FORGE_MAP: &str = r#"
+tenant = "users.id"
+[owners]
+users = { column = "id", when = { type = 1 }, columns = ["email"] }
+members = { column = "org_id" }
+repos = { column = "owner_id" }
+changes = { via = ["base_id", "head_id"] }
+hooks = { column = "owner_id", no-tenant = "0", via = "repo_id" }
+stages = { via = "change_id" }
+[links]
+"members.user_id" = "users.id"
+"changes.base_id" = "repos.id"
+"changes.head_id" = "repos.id"
+"changes.doer_id" = "users.id"
+"hooks.repo_id" = "repos.id"
+"stages.change_id" = "changes.id"
+"#;
+
+fn forge(sql: &str) -> Shop {
+    let shop = Shop::with(Engine::Sqlite, sql);
+    shop.sandbox.write("map.toml", FORGE_MAP);
+    shop.ok("plan add first DB --tenant users.id=1 --map map.toml");
+    shop.write_map("");
+    shop.ok("subject map DB");
+    shop
+}
+
+#[test]
+fn address_in_a_row_of_a_tenant_keeps_the_request_open() {
+    let payload = "ALTER TABLE hooks ADD payload text; UPDATE hooks SET payload = '{\"by\":\"Ann@corp.test\"}'";
+    let shop = forge(&format!("{FORGE}; {payload}"));
+
+    let output = shop.run("subject erase ann@corp.test --all-tenants --yes");
+    output
+        .succeeded()
+        .assert_stderr_has("address in hooks.payload");
+    assert_eq!(shop.open_requests(), [1]);
+}
+
+#[test]
+fn erasure_takes_the_rows_that_the_map_of_the_plan_gives_to_her_alone() {
+    for scope in ["--all-tenants", "--tenant users.id=1"] {
+        let shop = forge(FORGE);
+        let old = shop.ok("export DB");
+
+        shop.ok(&format!("subject erase ann@corp.test {scope} --yes"));
+        assert!(shop.open_requests().is_empty(), "{scope}");
+        let target = shop.new_target("restored");
+        shop.ok(&format!("import {old} --into {target}"));
+        for url in [&shop.url, &target] {
+            let ids =
+                ["hooks", "stages"].map(|table| format!("SELECT group_concat(id) FROM {table}"));
+            assert_eq!(shop.sql_in(url, &ids.join(";")), "3,4\n2,3\n", "{scope}");
+            let rest = "SELECT id FROM users; SELECT id FROM repos; SELECT * FROM changes";
+            let expected = "1\n3\n1\n3\n2|1||\n3|3|3|\n";
+            assert_eq!(shop.sql_in(url, rest), expected, "{scope}");
+        }
+    }
+}

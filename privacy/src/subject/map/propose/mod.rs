@@ -4,6 +4,7 @@
 
 mod links;
 mod names;
+mod of_lines;
 mod others;
 mod owners;
 mod records;
@@ -150,6 +151,7 @@ pub(super) fn propose<'a>(
         }
     }
     proposer.add_children(&left);
+    proposer.follow_lines(&left);
     proposer.add_others(&left);
     if records == Records::OfTenants {
         proposer.add_guesses();

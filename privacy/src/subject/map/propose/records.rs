@@ -255,7 +255,7 @@ impl<'a, 'm> Proposer<'a, 'm> {
     }
 
     /// Returns true if a link to a table of persons names the tenant of a row.
-    fn is_tenant_link(&self, link: &Link<'_>) -> bool {
+    pub(super) fn is_tenant_link(&self, link: &Link<'_>) -> bool {
         if self.lines[link.parent.index].is_some_and(|(_, line)| !line.when.is_empty()) {
             let line = self.lines[link.child.index];
             return line.is_some_and(|(_, line)| line.column.as_deref() == Some(link.name()));
