@@ -42,6 +42,9 @@ pub use self::{
 };
 use crate::{PrivacyError, Problem, schema::by_table, toml_file};
 
+/// Maximum number of lines under `[owners]`.
+const OWNERS_MAX: usize = 50_000;
+
 /// Facts about a database that its schema does not contain.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
@@ -174,6 +177,14 @@ impl Map {
     pub fn parse(text: &str, path: &Path) -> Result<Self, PrivacyError> {
         let mut map: Self =
             toml_file::from_toml(text).map_err(|problem| problem.at(path.display()))?;
+        if map.owners.as_ref().map_or(0, BTreeMap::len) > OWNERS_MAX {
+            let problem = Problem::new(
+                format!("[owners] has more than {OWNERS_MAX} lines"),
+                "write one pattern, such as \"log_*\", for tables with the same owner",
+            );
+            return Err(problem.at(path.display()).into());
+        }
+
         map.record_lines(text, &path.display().to_string());
         map.expand_lines();
         map.text = text.into();

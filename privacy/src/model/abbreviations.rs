@@ -8,7 +8,7 @@ use tables::schema::Table;
 
 use super::{
     ColumnId, Guess, Model, TableKind,
-    guess::{can_be_key, fits},
+    guess::{can_be_key, fits, is_flag},
     names::{KEY_ENDINGS, abbreviates, namespace, short_name, singular},
     purposes,
     values::Values,
@@ -71,6 +71,7 @@ impl<'a> Model<'a> {
             for (column, name) in self.index.columns[table.index].iter().enumerate() {
                 let id = (table.index, column);
                 if can_be_key(&table.columns[column].domain)
+                    && !is_flag(table, column)
                     && table.primary != [column]
                     && !guessed.contains(&id)
                     && !self.index.declared.contains_key(&id)

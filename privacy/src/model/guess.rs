@@ -37,6 +37,7 @@ impl<'a> Model<'a> {
                 if self.index.declared.contains_key(&child)
                     || paired.contains(&child)
                     || !can_be_key(&table.columns[column].domain)
+                    || is_flag(table, column)
                     || self.is_external(table, column)
                 {
                     continue;
@@ -243,6 +244,15 @@ impl<'a> Model<'a> {
 
 pub(super) fn can_be_key(domain: &Type) -> bool {
     domain.is_text() || domain.is_number() || domain.kind == TypeKind::Uuid
+}
+
+/// Returns true for a number such as `trusted_client`, whose default shows that it is a truth value.
+pub(super) fn is_flag(table: &Table, column: usize) -> bool {
+    let mut described = table.description.columns.iter();
+    let own = described.find(|one| one.name == table.columns[column].name);
+    let default = own.and_then(|own| own.default.as_ref());
+    default.is_some_and(|default| has_word("true false 1", &default.to_lowercase()))
+        && !super::purposes::looks_like_key(table, column)
 }
 
 /// Returns true if the values of a key would be stored in a column of this type.

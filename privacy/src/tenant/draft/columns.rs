@@ -1,12 +1,14 @@
 //! Proposes the columns that a tenant gets of a person, and those to withhold from its own rows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use tables::{schema::Table, values::TypeKind};
 
 use super::{Drafter, text::Topic};
 use crate::{
-    map::{Owner, OwnerLine},
+    PrivacyError,
+    input::Input,
+    map::{Missing, Owner, OwnerLine},
     model::{TableKind, names::short_name, purposes},
     subset::withheld::fixed_columns,
 };
@@ -49,18 +51,13 @@ const ENDED: &[&str] = &[
     "suspended",
 ];
 
-/// Words in the names of tables or columns with credentials that can open the operator's service.
-const LIVE: &[&str] = &[
-    "token", "password", "passwd", "api", "otp", "totp", "passcode", "grant", "db", "database",
-];
-
 /// Last words in the names of columns with copies of other rows.
 const COPIES: &[&str] = &[
     "object", "changes", "values", "before", "after", "snapshot", "diff",
 ];
 
 impl Drafter<'_> {
-    pub(super) fn choose_columns(&mut self) {
+    pub(super) fn choose_columns(&mut self, input: &mut Input<'_>) -> Result<(), PrivacyError> {
         let fixed = fixed_columns(
             self.schema,
             &self.base,
@@ -91,29 +88,26 @@ impl Drafter<'_> {
             for column in (0..table.columns.len())
                 .filter(|_| is_lent || self.lines[&at].owner == Owner::Tenant)
             {
-                let name = &table.columns[column].name;
                 let label = table.label(column);
                 let is_secret = self.model.secret(table, column).is_some();
                 let is_live = is_central
                     || has_persons
-                    || purposes::has_any(name, LIVE)
-                    || purposes::has_any(short_name(table), LIVE)
+                    || purposes::may_open_service(table, column)
                     || self
                         .edges
                         .from(at)
                         .any(|edge| self.is_account(edge) && purposes::is_private(table))
-                    || purposes::ends_with(short_name(table), &["key", "factor"])
                     || self.given.secret.contains(&label);
-                let is_judgement = purposes::is_operators_column(table, column)
-                    && (is_central
-                        || purposes::has_any(name, &["fraud", "risk", "abuse", "operator"]));
+                let is_judgement = purposes::is_note_on_tenant(table, column, is_central);
                 let is_key = fixed.contains(&(at, column))
                     || !self.edges.is_free((at, column))
                     || self
                         .edges
                         .to(at)
                         .any(|edge| edge.reference.parents[0].columns.contains(&column));
-                if !is_key && (is_judgement || (is_secret && is_live)) {
+                let is_doubtful =
+                    is_secret && (is_live || self.may_be_copied(input, table, column)?);
+                if !is_key && (is_judgement || is_doubtful) {
                     self.proposal.withhold.insert(label);
                 } else if is_secret && !is_lent {
                     delivered.push(label);
@@ -137,6 +131,27 @@ impl Drafter<'_> {
                 .questions
                 .push((Topic::Stays, text.to_owned(), None));
         }
+        Ok(())
+    }
+
+    /// Returns true if a secret in a tenant's row can come from a template of the operator, such as a default webhook.
+    fn may_be_copied(
+        &self,
+        input: &mut Input<'_>,
+        table: &Table,
+        column: usize,
+    ) -> Result<bool, PrivacyError> {
+        let mut is_copied = self.lines[&table.index].missing == Some(Missing::Operator);
+        let mut values = HashSet::new();
+        for (part, column) in self.schema.find_column(&table.label(column))? {
+            input.rows(part, &[column], |row| {
+                if let Some(value) = row.value(column)?.filter(|one| !one.text.is_empty()) {
+                    is_copied |= !values.insert(blake3::hash(value.text.as_bytes()));
+                }
+                Ok(())
+            })?;
+        }
+        Ok(is_copied)
     }
 
     /// Withholds the copies that a history keeps of rows with withheld columns.

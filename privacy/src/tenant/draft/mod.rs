@@ -86,7 +86,7 @@ pub fn draft(
     drafter.hold_back();
     drafter.hold_behind_exclusions()?;
     drafter.ask_of_guesses();
-    drafter.choose_columns();
+    drafter.choose_columns(&mut input)?;
     let owned = Vec::from_iter(
         drafter
             .tables

@@ -4,6 +4,7 @@ use snapshot::progress::Progress;
 
 use super::{outcome, sample::Sample};
 use crate::{
+    map::Map,
     subset::{ForeignRows, Request},
     tenant::draft,
 };
@@ -11,12 +12,13 @@ use crate::{
 /// Organisations 2 and 4 share their table with persons. Person 3 is a member of both, and repository 3 is her own.
 const FORGE: &str = "
     CREATE TABLE user (id INTEGER PRIMARY KEY, name TEXT, passwd TEXT, login_type INT, type INT, location TEXT);
-    INSERT INTO user VALUES (1, 'admin', 'other', 0, 0, 'other'), (2, 'own', '', 0, 1, 'own town'), (3, 'ann', 'other', 1, 0, 'other'),
+    INSERT INTO user VALUES (1, 'admin', 'other', 0, 0, 'other'), (2, 'own', '', 0, 1, 'own town'), (3, 'Ann', 'other', 1, 0, 'other'),
         (4, 'other', '', 0, 1, 'other'), (5, 'other', 'other', 1, 0, 'other');
+    ALTER TABLE user ADD lower_name TEXT; UPDATE user SET lower_name = lower(name);
     CREATE TABLE org_user (id INTEGER PRIMARY KEY, uid INT, org_id INT, deleted_at TEXT);
     INSERT INTO org_user VALUES (1, 3, 2, NULL), (2, 3, 4, NULL), (3, 5, 4, NULL);
-    CREATE TABLE access_token (id INTEGER PRIMARY KEY, uid INT, name TEXT);
-    INSERT INTO access_token VALUES (1, 1, 'other'), (2, 3, 'other'), (3, 5, 'other');
+    CREATE TABLE access_token (id INTEGER PRIMARY KEY, uid INT, name TEXT, trusted_client INT DEFAULT 1);
+    INSERT INTO access_token VALUES (1, 1, 'other', 1), (2, 3, 'other', 1), (3, 5, 'other', 1);
     CREATE TABLE repository (id INTEGER PRIMARY KEY, owner_id INT, name TEXT);
     INSERT INTO repository VALUES (1, 4, 'other'), (2, 2, 'own repository'), (3, 3, 'other');
     CREATE TABLE issue (id INTEGER PRIMARY KEY, milestone_id INT, repo_id INT, title TEXT);
@@ -68,8 +70,9 @@ fn organisation_among_persons_gets_its_rows_and_none_of_theirs() {
     ] {
         assert!(rows.contains(&format!("own {own}")), "{own}: {rows}\n{map}");
     }
-    assert!(rows.contains("ann"), "{rows}");
+    assert!(rows.contains("Ann") && rows.contains("ann"), "{rows}");
     assert!(map.contains("when = { type = 1 }"), "{map}");
+    assert!(!map.contains("access_token.trusted_client"), "{map}");
     assert!(
         map.contains("members-when = { deleted_at = \"NULL\" }"),
         "{map}"
@@ -114,4 +117,23 @@ fn list_of_tenants_is_a_question() {
         map.contains("#       flags = { column = \"org_ids\" }"),
         "{map}"
     );
+}
+
+#[test]
+fn secret_that_the_application_has_copied_from_a_template_stays_behind() {
+    let hooks = "CREATE TABLE hook (org_id INT NOT NULL, secret TEXT); INSERT INTO hook VALUES (1, 'other'), (2, 'other');
+        CREATE TABLE relay (org_id INT, secret TEXT); INSERT INTO relay VALUES (NULL, 'other'), (1, 'other too'), (2, '');
+        CREATE TABLE mirror (org_id INT NOT NULL, secret TEXT); INSERT INTO mirror VALUES (1, 'own secret'), (2, 'other')";
+    let (map, rows) = deliver(&format!("{REPOSITORIES}; {hooks}"), "orgs.id=1");
+
+    assert!(rows.contains("own secret"), "{map}");
+}
+
+#[test]
+fn map_with_too_many_lines_is_refused() {
+    let lines = (0..=50_000).map(|number| format!("t{number} = 'operator'\n"));
+    let text = format!("[owners]\n{}", String::from_iter(lines));
+    let error = Map::parse(&text, "map.toml".as_ref()).unwrap_err();
+
+    assert!(error.to_string().contains("more than 50000"), "{error}");
 }
