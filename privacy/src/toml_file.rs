@@ -58,7 +58,7 @@ pub(crate) fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
         };
         Problem::new(
             format!("line {line}: {what}"),
-            "docs/anonymize.md describes rules, and docs/map.md maps",
+            "docs/map.md describes maps, and docs/anonymize.md rules for masking",
         )
     })
 }

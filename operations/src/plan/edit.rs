@@ -32,8 +32,6 @@ pub struct Planned {
 }
 
 /// Prepares a new plan. Relative paths in the settings become absolute.
-///
-/// If the plan exists with the same settings but without their map, it gets the map.
 pub fn prepare_add(session: &Session, name: &str, settings: &[Setting]) -> Result<Planned, Error> {
     let (home, mut settings) = (session.open_home()?, settings.to_vec());
     if home.identity_path().is_none() {
@@ -50,18 +48,6 @@ pub fn prepare_add(session: &Session, name: &str, settings: &[Setting]) -> Resul
         .iter()
         .any(|plan| plan.name == name)
     {
-        let (map, others): (Vec<_>, Vec<_>) = settings
-            .into_iter()
-            .partition(|one| one.stage == Some(Stage::Export) && one.key == "map");
-        let (saved, _) = lines::cut(
-            &before,
-            document_with(&path, &before, name)?.as_table(),
-            name,
-        );
-        if !map.is_empty() && saved.trim() == text_of(name, &others)?.trim() {
-            drop(lock);
-            return prepare_set(session, name, &map, &[]);
-        }
         let message = format!("there is already a plan {name}");
         let hint = format!("choose another name, or change it with `souverain plan set {name}`");
         return Err(Error::failed(message)

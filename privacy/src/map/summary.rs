@@ -97,6 +97,12 @@ impl Map {
             }
         }
 
+        for (name, line) in &self.links {
+            if earlier.links.get(name) != Some(line) {
+                decisions.push(format!("set the link: {name} = {}", line.to_toml()));
+            }
+        }
+
         for (name, digest) in &seen.code {
             let line = self.code.get(name);
             if before.code.get(name) != Some(digest) || line != earlier.code.get(name) {
