@@ -16,8 +16,6 @@ pub enum PrivacyError {
     /// The map, the rules or the options are malformed, or do not fit the database.
     #[error("{}", problems(.0))]
     Rules(Vec<Problem>),
-    #[error("cannot tell which rows of these tables belong to the tenant:{}", list(.0))]
-    NoPath(Vec<String>),
     #[error(
         "selected rows refer to rows that must be left out (references: {count}):{}",
         list(examples)

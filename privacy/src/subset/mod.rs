@@ -113,7 +113,7 @@ impl Subset {
         request: &Request,
     ) -> Result<Self, PrivacyError> {
         let scope = Scope::settle(input, schema, &mut map, request)?;
-        let mut subset = Self::new(schema, map, scope)?;
+        let mut subset = Self::new(schema, map, scope);
         let may_dangle = subset
             .map
             .references
@@ -126,8 +126,8 @@ impl Subset {
         Ok(subset)
     }
 
-    fn new(schema: &Schema, map: ResolvedMap, mut scope: Scope) -> Result<Self, PrivacyError> {
-        let paths = paths::find(schema, &map, &scope)?;
+    fn new(schema: &Schema, map: ResolvedMap, mut scope: Scope) -> Self {
+        let paths = paths::find(&map, &scope);
         let keys = map.key_columns();
         let nullable = map
             .references
@@ -141,7 +141,7 @@ impl Subset {
                 )
             })
             .collect();
-        Ok(Self {
+        Self {
             is_reverse: paths::reverse_references(schema, &map.references),
             cautions: std::mem::take(&mut scope.cautions),
             map,
@@ -160,7 +160,7 @@ impl Subset {
             dangling: BTreeSet::new(),
             warnings: Vec::new(),
             warned: BTreeSet::new(),
-        })
+        }
     }
 
     pub(crate) fn references(&self) -> &[Reference] {

@@ -62,16 +62,9 @@ impl Path {
 }
 
 /// Returns the path of each table.
-pub(super) fn find(
-    schema: &Schema,
-    map: &ResolvedMap,
-    scope: &Scope,
-) -> Result<Vec<Path>, PrivacyError> {
-    let paths = trace(map, scope);
-    let lost = (schema.tables.iter()).filter(|table| paths[table.index].is_none());
-    let lost: BTreeSet<String> = lost.map(|table| table.name().to_owned()).collect();
-    let paths: Option<_> = paths.into_iter().collect();
-    paths.ok_or_else(|| PrivacyError::NoPath(lost.into_iter().collect()))
+pub(super) fn find(map: &ResolvedMap, scope: &Scope) -> Vec<Path> {
+    let paths: Option<_> = trace(map, scope).into_iter().collect();
+    paths.expect("a settled scope excludes each table without a path")
 }
 
 /// Returns the path of each table that has one.

@@ -60,7 +60,7 @@ impl Settled {
         let request = request.completed(input, schema)?;
         let mut map = request.map.resolve(schema)?;
         let scope = Scope::settle(input, schema, &mut map, &request)?;
-        let paths = paths::find(schema, &map, &scope)?;
+        let paths = paths::find(&map, &scope);
         let has_labels = schema.syntax.objects().is_some()
             && (schema.tables.iter().any(|table| table.names.len() > 1) || !scope.has_one_schema);
         Ok(Self {
@@ -100,7 +100,7 @@ impl Settled {
         request: &Request,
         extent: Extent,
     ) -> Result<Subset, PrivacyError> {
-        let mut subset = self.subset(schema, request, extent)?;
+        let mut subset = self.subset(schema, request, extent);
         subset.graph = Some(subset.close(input, schema, request)?);
         subset.fill_or_withhold(input, schema, request)?;
         Ok(subset)
@@ -114,7 +114,7 @@ impl Settled {
         request: &Request,
         rows: Undisputed,
     ) -> Result<Subset, PrivacyError> {
-        let mut subset = self.subset(schema, request, Extent::Share)?;
+        let mut subset = self.subset(schema, request, Extent::Share);
         let tables = rows.rows.iter().zip(&self.paths);
         let lent = tables.filter(|(_, path)| matches!(path, Path::Parent(_)));
         subset.reduced.listed = lent.flat_map(|(rows, _)| rows.clone()).collect();
@@ -125,17 +125,12 @@ impl Settled {
         Ok(subset)
     }
 
-    fn subset(
-        &self,
-        schema: &Schema,
-        request: &Request,
-        extent: Extent,
-    ) -> Result<Subset, PrivacyError> {
+    fn subset(&self, schema: &Schema, request: &Request, extent: Extent) -> Subset {
         let mut scope = self.scope.clone();
         scope.tenant = request.tenant.clone().or(scope.tenant);
-        Ok(Subset {
+        Subset {
             extent,
-            ..Subset::new(schema, self.map.clone(), scope)?
-        })
+            ..Subset::new(schema, self.map.clone(), scope)
+        }
     }
 }

@@ -28,7 +28,7 @@ use protocol::{
 };
 use serde::Serialize;
 use snapshot::{
-    omission::{self, Omission, OmissionKind},
+    omission::{self, Omission},
     progress::Progress,
     source::{Source, SourceError},
     writing::SnapshotWriter,
@@ -54,7 +54,7 @@ pub use lookup::dangling::BrokenKeys;
 use self::{
     analysis::Analysis,
     conceal::{Concealment, Sequences},
-    secrets::{BLANKS_RULE, Blanks},
+    secrets::Blanks,
 };
 use crate::{
     PrivacyError,
@@ -485,21 +485,8 @@ impl Source for TenantSource<'_> {
         // A connection that gave up waiting must not hide the error that has stopped the export.
         crate::input::stop_if_asked(&self.input.progress)?;
         written?;
-        // Only the manifest has this rule: the series of a tenant must not change with its blanks.
         let mut selection = self.selection();
         let earlier = &self.input.database.description().source.selection;
-        let misleads = |one: &Omission| {
-            matches!(
-                one.kind,
-                OmissionKind::Columns | OmissionKind::ColumnsOfOthers | OmissionKind::Rows
-            ) || (one.kind == OmissionKind::Undecided && !one.items.is_empty())
-        };
-        if self.blanks.are_in_own_rows()
-            || self.omissions.iter().any(misleads)
-            || earlier.only.contains(BLANKS_RULE)
-        {
-            selection.only.insert(BLANKS_RULE.to_owned());
-        }
         let masking = earlier
             .only
             .iter()

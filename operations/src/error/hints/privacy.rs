@@ -22,9 +22,6 @@ impl Explain for PrivacyError {
                     .filter(|hint| seen.insert(*hint));
                 usage(hints.take(HINTS_MAX).collect::<Vec<_>>().join("\n  "))
             }
-            Self::NoPath(_) => failed(
-                "`export --draft` prints a map that decides on each table, for `--map FILE`; or pass `--shared TABLE` for all rows, or `--exclude-table TABLE` for none: docs/tenants.md",
-            ),
             Self::ForeignRows {
                 can_unlink: true, ..
             } => failed(
@@ -64,7 +61,6 @@ impl Explain for PrivacyError {
             Self::Row { .. } => Some(ErrorCode::RowRefused),
             Self::Subject(problem) => code_of(problem),
             Self::PutBack(_) => Some(ErrorCode::PutBackRefused),
-            Self::NoPath(_) => Some(ErrorCode::InvalidRules),
             Self::ForeignRows { .. } => Some(ErrorCode::ForeignRows),
             Self::Leak { .. } => Some(ErrorCode::Leak),
             _ => None,

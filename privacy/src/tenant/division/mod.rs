@@ -194,7 +194,7 @@ impl EachTenant {
         let mut first_error = None;
         for example in self.examples(schema, request, ids)? {
             match Settled::new(input, schema, &example) {
-                Err(error @ (PrivacyError::Rules(_) | PrivacyError::NoPath(_))) => {
+                Err(error @ PrivacyError::Rules(_)) => {
                     first_error.get_or_insert(error);
                 }
                 settled => return settled,

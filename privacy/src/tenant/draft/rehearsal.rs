@@ -68,7 +68,7 @@ impl Drafter<'_> {
                         .iter()
                         .map(|one| format!("an export would stop: {}; {}", one.what, one.hint)),
                 ),
-                Err(error @ (PrivacyError::ForeignRows { .. } | PrivacyError::NoPath(_))) => {
+                Err(error @ PrivacyError::ForeignRows { .. }) => {
                     cautions.push(format!("an export would stop: {error}"))
                 }
                 Err(error) => return Err(error),

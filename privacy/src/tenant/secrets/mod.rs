@@ -31,10 +31,6 @@ use crate::{
 /// New values of a row, by column.
 type Changes = BTreeMap<usize, Option<Value<'static>>>;
 
-/// Rule in the selection of a delivery that has blanks in rows of the tenant. Older programs would put these back. They take the
-/// first rule for the name of the tenant, so this one, which sorts before `tenant`, makes them refuse. They still restore all.
-pub(super) const BLANKS_RULE: &str = "a tenant with blanks that older programs cannot put back";
-
 /// Reason why a value, or a part of it, is a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Finding {
@@ -52,8 +48,6 @@ pub(super) enum Finding {
 pub(super) struct Found {
     rows: u64,
     findings: BTreeSet<Finding>,
-    /// True if one of the rows is the tenant's too, so that a put-back can write it.
-    is_in_own_row: bool,
 }
 
 /// Replacement of a secret.
@@ -289,11 +283,6 @@ impl Blanks {
         self.columns.get(&table.index).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns true if a put-back can write a row with a blank.
-    pub(super) fn are_in_own_rows(&self) -> bool {
-        self.found.values().any(|found| found.is_in_own_row)
-    }
-
     /// Returns the records for the manifest, with those of a `source` that is itself the export of a tenant.
     pub(super) fn records(&self, schema: &Schema, source: &SourceMeta) -> Vec<SourceWarning> {
         let mut records = source.warnings.clone();
@@ -410,8 +399,6 @@ pub(super) fn find(
                 let found = counts.entry(column).or_default();
                 found.rows += 1;
                 found.findings.insert(finding);
-                found.is_in_own_row |=
-                    subset.owns_alone(table, row.number) || subset.is_joint(table, row.number);
             }
         }
         Ok(())

@@ -315,8 +315,6 @@ fn no_map_lets_a_put_back_write_blanked_settings_or_passwords() {
     ));
     let file = shop.sandbox.read("one.json");
     assert!(!file.contains("praline"));
-    // Older programs refuse a put-back unless the first rule names the tenant.
-    assert!(file.contains(r#""only":["a tenant with blanks"#));
 
     shop.deliver_secrets("not-secret = ['accounts.password', 'prefs.value']", &lines);
     shop.sql("DELETE FROM members WHERE tenant_id = 2; DELETE FROM prefs WHERE id = 2");

@@ -58,7 +58,7 @@ pub(super) fn sums(
         };
         let settled = match known.map_or_else(settle, Ok) {
             // The export of this tenant reports the error.
-            Err(PrivacyError::Rules(_) | PrivacyError::NoPath(_)) => {
+            Err(PrivacyError::Rules(_)) => {
                 unclear.push(example);
                 continue;
             }
