@@ -11,6 +11,7 @@ mod mixed;
 pub(crate) mod names;
 mod polymorphic;
 pub(crate) mod purposes;
+pub(crate) mod secret_texts;
 pub(crate) mod secrets;
 pub(crate) mod values;
 

@@ -1,7 +1,6 @@
 //! Collects the data of a person, and writes it as JSON, tables for spreadsheets, and a page.
 
 mod files;
-mod in_text;
 mod page;
 mod secrets;
 mod spreadsheet;
@@ -18,7 +17,6 @@ use tables::{
     values::{Type, TypeKind},
 };
 
-pub use in_text::without_secrets as text_without_secrets;
 pub use page::Language;
 pub use write::ExportedFile;
 

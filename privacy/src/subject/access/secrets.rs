@@ -7,7 +7,7 @@ use tables::{
     schema::{Schema, Table},
 };
 
-use super::in_text;
+use crate::model::secret_texts;
 use crate::{
     PrivacyError,
     detect::column_name::has_word,
@@ -138,7 +138,7 @@ impl Secrets {
 /// Removes the secret members of JSON, and the secrets in text. Returns `None` if there are none.
 fn without_secrets(text: &str) -> Option<String> {
     let cleaned = secrets::without_secrets(text);
-    in_text::without_secrets(cleaned.as_deref().unwrap_or(text)).or(cleaned)
+    secret_texts::without_secrets(cleaned.as_deref().unwrap_or(text)).or(cleaned)
 }
 
 /// Removes the secrets from the elements of an array of PostgreSQL. Returns `None` if they have none.
