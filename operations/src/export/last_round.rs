@@ -73,7 +73,7 @@ pub(super) fn refuse_emptied_map(
 
 pub(super) fn emptied_map(map: &Path) -> Error {
     let error = format!(
-        "the map {} is gone, empty or without its [owners], so tenants would get withheld data",
+        "the map {} is empty, gone or without its [owners], so tenants would get withheld data",
         map.display()
     );
     Error::failed(error).with_hint(

@@ -248,9 +248,7 @@ pub(super) fn can_be_key(domain: &Type) -> bool {
 
 /// Returns true for a number such as `trusted_client`, whose default shows that it is a truth value.
 pub(super) fn is_flag(table: &Table, column: usize) -> bool {
-    let mut described = table.description.columns.iter();
-    let own = described.find(|one| one.name == table.columns[column].name);
-    let default = own.and_then(|own| own.default.as_ref());
+    let default = table.described(column).and_then(|own| own.default.as_ref());
     default.is_some_and(|default| has_word("true false 1", &default.to_lowercase()))
         && !super::purposes::looks_like_key(table, column)
 }

@@ -3,6 +3,7 @@
 //! The sources, from the strongest to the weakest: the map, foreign keys, the conventions of frameworks, and names.
 
 mod abbreviations;
+pub(crate) mod constants;
 mod conventions;
 mod guess;
 mod index;
@@ -30,6 +31,7 @@ use self::{
 };
 use crate::{
     PrivacyError,
+    detect::column_name::has_word,
     input::Input,
     map::{DeclaredReference, Map},
 };
@@ -191,6 +193,17 @@ impl<'a> Model<'a> {
     /// Returns true if a convention says that a column names something outside the database.
     pub(crate) fn is_external(&self, table: &Table, column: usize) -> bool {
         (self.convention(table, column, |known| &known.not_references)).is_some()
+    }
+
+    /// Returns true for a column such as `shop_id`, `created_by` or `tenant`.
+    pub(crate) fn may_name_owner(&self, table: &Table, column: usize) -> bool {
+        let words = names::words(&table.columns[column].name);
+        let has_name = purposes::looks_like_key(table, column)
+            || names::names_person(table, column)
+            || words
+                .first()
+                .is_some_and(|word| has_word(names::GROUPS, word));
+        has_name && !self.is_external(table, column)
     }
 
     pub(crate) fn is(&self, table: &Table, kind: TableKind) -> bool {

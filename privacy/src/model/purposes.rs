@@ -71,6 +71,7 @@ const PRIVATE: &[&str] = &[
     "bookmark",
     "star",
     "archive",
+    "draft",
     "preference",
     "passkey",
     "session",

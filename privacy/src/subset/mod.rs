@@ -11,6 +11,7 @@ mod homonyms;
 pub(crate) mod keys;
 mod legend;
 pub(crate) mod mentioned;
+mod moves;
 pub(crate) mod namesakes;
 pub(crate) mod objections;
 pub(crate) mod owners;

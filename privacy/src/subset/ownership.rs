@@ -177,7 +177,7 @@ impl Subset {
                     "no row has the value {:?} in the column {}",
                     tenant.value, tenant.column
                 ),
-                "check the value of `--tenant`, or correct an invited tenant with `souverain tenant set NAME --id VALUE`",
+                "check the value of `--tenant` and any `when` in the map, or correct an invited tenant with `souverain tenant set NAME --id VALUE`",
             ).because(Reason::NoTenant)),
         }
     }

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tables::schema::{Column, ConstraintKind, Schema, Table};
+use tables::schema::{ConstraintKind, Schema, Table};
 
-use super::{Scope, columns::ColumnId, owners::decisions::DRAFT_HINT};
+use super::{Scope, columns::ColumnId, moves::Move, owners::decisions::DRAFT_HINT};
 use crate::{
     Problem,
     map::{Map, New, Owner, OwnerLine, Reference, ResolvedMap, Role, is_similar, seen},
-    model::{Model, names::short_name, purposes},
+    model::{Model, constants::has_secret_default, names::short_name, purposes},
 };
 
 /// Reason why a column waits.
@@ -191,8 +191,19 @@ impl<'a> Review<'a> {
             return Some(ColumnDoubt::Successor(name.to_owned()));
         }
 
-        if let Some(name) = known.and_then(|known| self.predecessor(table, column, known)) {
-            return Some(ColumnDoubt::Successor(name));
+        let place = known.and_then(|known| Move::of(table, column, known));
+        let mut hidden = self.declared.withhold.iter().chain(&self.declared.secret);
+        let was_here = |name: &&String| {
+            let (home, old) = name.rsplit_once('.').unwrap_or_default();
+            place.as_ref().is_some_and(|place| place.may_be(old))
+                && self
+                    .schema
+                    .matching(home)
+                    .iter()
+                    .any(|own| own.index == table.index)
+        };
+        if let Some(name) = hidden.find(was_here) {
+            return Some(ColumnDoubt::Successor(name.clone()));
         }
 
         match is_seen {
@@ -200,7 +211,8 @@ impl<'a> Review<'a> {
             // The secrets of shared rows are blank anyway.
             None if self.is_shared(table.index) => None,
             // The key that a column refers to shows if it is a credential.
-            _ if self.model.secret(table, column).is_some()
+            _ if (self.model.secret(table, column).is_some()
+                || has_secret_default(table, column))
                 && self.references(table, column).next().is_none() =>
             {
                 Some(ColumnDoubt::Credential)
@@ -209,22 +221,6 @@ impl<'a> Review<'a> {
             _ if purposes::is_operators_column(table, column) => Some(ColumnDoubt::Note),
             _ => (self.declared.new == New::Wait).then_some(ColumnDoubt::New),
         }
-    }
-
-    /// Returns the hidden column whose place a new one has. A migration may have renamed it, and used its name again.
-    fn predecessor(&self, table: &Table, column: usize, known: &[String]) -> Option<String> {
-        let place = |own: &Column| known.iter().position(|one| seen::parts(one).0 == own.name);
-        if place(&table.columns[column]).is_some() {
-            return None;
-        }
-
-        let before = table.columns[..column].iter().rev().find_map(place);
-        let name = seen::parts(known.get(before.map_or(0, |at| at + 1))?).0;
-        let now = table.column(name).ok().filter(|&now| now > column)?;
-        let mut hidden = self.declared.withhold.iter().chain(&self.declared.secret);
-        let is_same = |(own, at): (&Table, usize)| own.index == table.index && at == now;
-        let entry = hidden.find(|one| self.schema.columns_named(one).into_iter().any(is_same));
-        entry.cloned()
     }
 
     /// Returns true if a new table has the columns of one that tenants do not get, and so may be that one under another name.
@@ -292,6 +288,7 @@ impl<'a> Review<'a> {
     /// Returns a column of a shared table that can lead to an owner, and did not when it had the `known` entries.
     fn new_way(&self, table: &Table, known: &[String]) -> Option<String> {
         let first = self.model.first(table).index;
+        let plain = self.declared.plain_columns(self.schema);
         let names_tenant = |column: usize| {
             let mut lines = self.lines.iter().flatten();
             table.primary != [column]
@@ -305,9 +302,13 @@ impl<'a> Review<'a> {
                     && ways.any(|way| way.is_constraint && !self.is_shared(way.parents[0].table));
             }
 
-            let mut guesses = self.model.guesses.iter();
-            ways.any(|way| !self.is_shared(way.parents[0].table))
-                || guesses.any(|one| one.child == (first, column) && !self.is_shared(one.parent))
+            let guesses = self.model.guesses.iter();
+            let guessed = guesses.filter(|one| one.child == (first, column));
+            let declared = ways.map(|way| way.parents[0].table);
+            let parents: Vec<usize> = declared.chain(guessed.map(|one| one.parent)).collect();
+            let is_unexplained = parents.is_empty() && !plain.contains(&(table.index, column));
+            parents.iter().any(|&parent| !self.is_shared(parent))
+                || (is_unexplained && self.model.may_name_owner(table, column))
                 || self.model.pairs.contains_key(&(first, column))
                 || names_tenant(column)
         };
@@ -380,13 +381,13 @@ impl<'a> Review<'a> {
 
 /// Returns true if a table cannot be declared without a column.
 pub(crate) fn is_structural(schema: &Schema, table: &Table, column: usize) -> bool {
-    let name = &table.columns[column].name;
-    let mut described = table.description.columns.iter();
     let mut inheritance = schema.inherits.iter();
     let mut constraints = schema.constraints(table);
 
     table.primary.contains(&column)
-        || described.any(|own| own.name == *name && own.identity.is_some())
+        || table
+            .described(column)
+            .is_some_and(|own| own.identity.is_some())
         || inheritance.any(|(child, parents)| {
             child == table.own_name() || parents.iter().any(|own| own == table.own_name())
         })

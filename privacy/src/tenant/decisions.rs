@@ -172,6 +172,10 @@ pub(super) fn propose(
     for table in model.tables() {
         let name = review.name(table);
         record(&mut all, name.clone(), table, |_| true);
+        if review.known(table).is_none() {
+            added.withhold.extend(inherited(&declared, table, &name));
+        }
+
         let is_open = !review.has_line(table) && !review.resembles_hidden(table);
         if is_open || !review.may_leave(table) {
             continue;
@@ -218,6 +222,8 @@ pub(super) fn propose(
         }
     }
 
+    added.withhold.sort();
+    added.withhold.dedup();
     all.write(&mut document);
     append(&mut document, "exclude", &added.exclude);
     append(&mut document, "withhold", &added.withhold);
@@ -265,6 +271,21 @@ pub(super) fn conclude(
         all.code.insert(code.name, code.digest);
     }
     all.write(document);
+}
+
+/// Returns the columns of a new table that the map withholds in one with most of the same columns. It can be a backup of that one.
+fn inherited(map: &Map, table: &Table, name: &str) -> Vec<String> {
+    let inherit = |entry: &String| {
+        let (old, column) = entry.rsplit_once('.')?;
+        let known = map.seen.as_ref()?.tables.get(old)?;
+        let common = known
+            .iter()
+            .filter(|one| table.has_column(seen::parts(one).0));
+        let label = format!("{name}.{column}");
+        let is_alike = table.has_column(column) && common.count() * 2 > known.len();
+        (is_alike && !map.withhold.contains(&label)).then_some(label)
+    };
+    map.withhold.iter().filter_map(inherit).collect()
 }
 
 /// Adds the accepted columns of a table. The schemas of all tenants share one entry.

@@ -186,6 +186,12 @@ impl Table {
         self.columns.iter().any(|column| column.name == name)
     }
 
+    /// Returns what the manifest says of a column. It says nothing of a hidden rowid.
+    pub fn described(&self, column: usize) -> Option<&protocol::manifest::Column> {
+        let mut described = self.description.columns.iter();
+        described.find(|one| one.name == self.columns[column].name)
+    }
+
     /// Returns true for a column `x_id` beside a column `x_type`.
     pub fn looks_polymorphic(&self, column: usize) -> bool {
         self.columns[column]

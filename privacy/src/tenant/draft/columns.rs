@@ -9,7 +9,7 @@ use crate::{
     PrivacyError,
     input::Input,
     map::{Missing, Owner, OwnerLine},
-    model::{TableKind, names::short_name, purposes},
+    model::{TableKind, constants::has_secret_default, names::short_name, purposes},
     subset::withheld::fixed_columns,
 };
 
@@ -55,6 +55,9 @@ const ENDED: &[&str] = &[
 const COPIES: &[&str] = &[
     "object", "changes", "values", "before", "after", "snapshot", "diff",
 ];
+
+/// Words in the names of columns with the content of a call, which can quote a secret or the profile of a person.
+const CALLS: &[&str] = &["payload", "request", "response", "header"];
 
 impl Drafter<'_> {
     pub(super) fn choose_columns(&mut self, input: &mut Input<'_>) -> Result<(), PrivacyError> {
@@ -105,8 +108,10 @@ impl Drafter<'_> {
                         .edges
                         .to(at)
                         .any(|edge| edge.reference.parents[0].columns.contains(&column));
-                let is_doubtful =
-                    is_secret && (is_live || self.may_be_copied(input, table, column)?);
+                let is_doubtful = has_secret_default(table, column)
+                    || (is_secret && is_live)
+                    || ((is_secret || self.is_endpoint(table, column))
+                        && self.may_be_copied(input, table, column)?);
                 if !is_key && (is_judgement || is_doubtful) {
                     self.proposal.withhold.insert(label);
                 } else if is_secret && !is_lent {
@@ -134,6 +139,13 @@ impl Drafter<'_> {
         Ok(())
     }
 
+    /// Returns true for the URL that goes with a secret, in a table that also has rows of the operator.
+    fn is_endpoint(&self, table: &Table, column: usize) -> bool {
+        purposes::ends_with(&table.columns[column].name, &["url", "uri", "endpoint"])
+            && self.lines[&table.index].missing == Some(Missing::Operator)
+            && self.has_secrets(table)
+    }
+
     /// Returns true if a secret in a tenant's row can come from a template of the operator, such as a default webhook.
     fn may_be_copied(
         &self,
@@ -154,7 +166,7 @@ impl Drafter<'_> {
         Ok(is_copied)
     }
 
-    /// Withholds the copies that a history keeps of rows with withheld columns.
+    /// Withholds the copies that a history keeps of rows with withheld columns, and the calls of webhooks with withheld secrets.
     fn withhold_histories(&mut self) {
         let labels = self.proposal.withhold.iter().chain(&self.given.withhold);
         let delicate = BTreeSet::from_iter(
@@ -163,17 +175,29 @@ impl Drafter<'_> {
                 .map(|(table, _)| table.index),
         );
         for table in self.open_tables() {
-            if self.is_owned(table.index)
-                && purposes::is_log(table)
-                && self.edges.from(table.index).any(|edge| {
-                    edge.is_typed() && !edge.is_actor && delicate.contains(&edge.parent)
-                })
-            {
-                let copies = (0..table.columns.len())
-                    .filter(|&column| purposes::ends_with(&table.columns[column].name, COPIES));
-                self.proposal
-                    .withhold
-                    .extend(copies.map(|column| table.label(column)));
+            let edges = self.edges.from(table.index);
+            let parents: Vec<_> = edges
+                .filter(|edge| !edge.is_actor && delicate.contains(&edge.parent))
+                .collect();
+            let is_history = purposes::is_log(table) && parents.iter().any(|edge| edge.is_typed());
+            let has_calls = parents.iter().any(|edge| {
+                purposes::ends_with(
+                    short_name(&self.schema.tables[edge.parent]),
+                    &["webhook", "hook"],
+                )
+            });
+
+            for (column, own) in table.columns.iter().enumerate() {
+                let is_copy = (is_history && purposes::ends_with(&own.name, COPIES))
+                    || (has_calls
+                        && purposes::has_any(&own.name, CALLS)
+                        && !own.domain.is_number());
+                if is_copy
+                    && self.is_owned(table.index)
+                    && self.edges.is_free((table.index, column))
+                {
+                    self.proposal.withhold.insert(table.label(column));
+                }
             }
         }
     }

@@ -136,8 +136,11 @@ impl Drafter<'_> {
             purposes::is_public_list(table)
                 || (purposes::is_code_list(table) && self.edges.to(table.index).next().is_some())
         };
+        let plain = self.given.plain_columns(self.schema);
         let is_delicate = |column: usize| {
+            let is_unexplained = self.edges.is_free((at, column)) && !plain.contains(&(at, column));
             names::names_person(table, column)
+                || (is_unexplained && self.model.may_name_owner(table, column))
                 || purposes::has_any(&table.columns[column].name, NOT_PUBLIC)
         };
         let is_plain = |parent: usize| {
@@ -299,13 +302,7 @@ impl Drafter<'_> {
 
     /// Takes the doubtful tables from the tenants. The lines of their children stay, and follow the answer.
     pub(super) fn hold_back(&mut self) {
-        let gone = Vec::from_iter(self.given.drift(self.schema).hidden_tables).join(" or ");
-        let renamed = (self.given.has_owners() && !gone.is_empty()).then(|| {
-            (
-                Owner::Operator,
-                format!("it may be {gone} under a new name, of which the map withholds data"),
-            )
-        });
+        let gone = self.given.drift(self.schema).hidden_tables;
         for table in self.open_tables() {
             let at = table.index;
             if !self.is_owned(at) || self.tenants.are_in(at) {
@@ -345,10 +342,32 @@ impl Drafter<'_> {
                 None => has_token_as_key
                     .then(|| (Owner::Operator, "its key is a credential".to_owned())),
             };
-            if let Some((owner, reason)) = self.held.remove(&at).or(doubt).or(renamed.clone()) {
+            let renamed = gone.iter().find(|old| self.would_disclose(table, old));
+            let renamed = renamed.map(|old| {
+                let reason =
+                    format!("it may be {old} under a new name, of which the map withholds data");
+                (Owner::Operator, reason)
+            });
+            if let Some((owner, reason)) = self.held.remove(&at).or(doubt).or(renamed) {
                 self.hold(table, owner, &reason);
             }
         }
+    }
+
+    /// Returns true if tenants would get more of a table than of the `old` one, which is gone.
+    fn would_disclose(&self, table: &Table, old: &str) -> bool {
+        let given = self.given;
+        let hidden = given.withhold.iter().chain(&given.secret);
+        let mut columns = hidden.filter_map(|name| name.strip_prefix(old)?.strip_prefix('.'));
+        let is_withheld = |column| {
+            given
+                .withhold
+                .contains(&format!("{}.{column}", table.name()))
+        };
+        let is_alike = given.line(old).is_some_and(OwnerLine::gives_whole_rows)
+            && !given.exclude.iter().any(|name| name == old)
+            && columns.all(is_withheld);
+        given.has_owners() && !is_alike
     }
 
     /// Takes the tables from the tenants in which only an excluded table can show whose a row is.

@@ -121,8 +121,9 @@ fn list_of_tenants_is_a_question() {
 
 #[test]
 fn secret_that_the_application_has_copied_from_a_template_stays_behind() {
-    let hooks = "CREATE TABLE hook (org_id INT NOT NULL, secret TEXT); INSERT INTO hook VALUES (1, 'other'), (2, 'other');
-        CREATE TABLE relay (org_id INT, secret TEXT); INSERT INTO relay VALUES (NULL, 'other'), (1, 'other too'), (2, '');
+    let hooks = "CREATE TABLE hook (id INTEGER PRIMARY KEY, org_id INT NOT NULL, secret TEXT); INSERT INTO hook VALUES (1, 1, 'other'), (2, 2, 'other');
+        CREATE TABLE hook_task (hook_id INT NOT NULL REFERENCES hook, request TEXT); INSERT INTO hook_task VALUES (1, 'other');
+        CREATE TABLE relay (org_id INT, url TEXT, secret TEXT); INSERT INTO relay VALUES (NULL, 'other', 'other'), (1, 'other', 'other too'), (2, '', '');
         CREATE TABLE mirror (org_id INT NOT NULL, secret TEXT); INSERT INTO mirror VALUES (1, 'own secret'), (2, 'other')";
     let (map, rows) = deliver(&format!("{REPOSITORIES}; {hooks}"), "orgs.id=1");
 

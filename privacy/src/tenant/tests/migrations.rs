@@ -101,6 +101,12 @@ fn new_data_waits_and_only_harmless_data_leaves_after_the_acceptance() {
     );
     let rotated = "ALTER TABLE orders RENAME margin TO earlier; ALTER TABLE orders ADD margin TEXT";
     let archived = "ALTER TABLE verdicts RENAME TO earlier; CREATE TABLE verdicts (tenant_id INT NOT NULL REFERENCES tenants, opinion TEXT)";
+    let unknown = |name: &str| {
+        format!("ALTER TABLE colours ADD {name} INT; INSERT INTO colours VALUES (2, 'THEIRS', 7)")
+    };
+    let swapped = "ALTER TABLE orders RENAME margin TO x; ALTER TABLE orders RENAME remark TO margin; ALTER TABLE orders RENAME x TO remark";
+    let with_default = "ALTER TABLE orders ADD hook TEXT DEFAULT 'https://me:KEY@corp.test/'";
+    let backup = "CREATE TABLE orders_old AS SELECT *, 'fresh' AS reason FROM orders";
     let cases = [
         (rotated.to_owned(), "orders.earlier", "orders.earlier"),
         (archived.to_owned(), "earlier", "earlier"),
@@ -127,6 +133,12 @@ fn new_data_waits_and_only_harmless_data_leaves_after_the_acceptance() {
         (new_table("log_fraud", "NOTE"), "log_fraud", "log_fraud"),
         (divided.to_owned(), "colours", "colours"),
         (by_name, "colours", "colours"),
+        (unknown("shop_id"), "colours", "colours"),
+        (unknown("created_by"), "colours", "colours"),
+        (unknown("organization"), "colours", "colours"),
+        (swapped.to_owned(), "orders.remark", "orders.remark"),
+        (with_default.to_owned(), "orders.hook", "orders.hook"),
+        (backup.to_owned(), "orders_old", "orders_old"),
         (new_key.to_owned(), "log_a", ""),
     ];
 
@@ -168,6 +180,39 @@ fn new_data_waits_and_only_harmless_data_leaves_after_the_acceptance() {
             assert!(sample.map.contains("# what we earn") && sample.map.contains("# The heart"));
         }
     }
+}
+
+#[test]
+fn hidden_column_does_not_leave_under_the_name_of_a_dropped_one() {
+    let sql = format!("{SHOP} ALTER TABLE orders ADD rank INT; ALTER TABLE orders ADD city TEXT");
+    let shop = Sample::new(sql, MAP.into());
+    for name in ["rank", "city"] {
+        let migration =
+            format!("ALTER TABLE orders DROP {name}; ALTER TABLE orders RENAME margin TO {name}");
+        let (rows, waiting) = shop.migrated(&migration).delivery();
+        assert!(!rows.contains("MARGIN"), "{rows}");
+        assert_eq!(waiting, format!("orders.{name}"));
+    }
+
+    let (rows, waiting) = shop.migrated("ALTER TABLE orders DROP margin").delivery();
+    assert!(rows.contains("urgent") && waiting.is_empty(), "{waiting}");
+}
+
+#[test]
+fn table_that_is_renamed_and_extended_keeps_its_owner_and_its_hidden_columns() {
+    let migration = format!(
+        "ALTER TABLE orders RENAME TO sales; {}",
+        new_column("sales", "size", "fresh")
+    );
+    let mut sample = Sample::new(SHOP.into(), MAP.into()).migrated(&migration);
+    sample.accept();
+
+    let (rows, _) = sample.delivery();
+    assert!(
+        rows.contains("anvil") && !rows.contains("MARGIN"),
+        "{}",
+        sample.map
+    );
 }
 
 #[test]
