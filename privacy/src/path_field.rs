@@ -4,6 +4,14 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value as Json;
 use tables::rows::Array;
 
+/// Start of the text that an erasure writes into a column that refuses NULL.
+pub(crate) const ERASED: &str = "erased";
+
+/// Returns true for such a text. The erasure has deleted the file that the column named.
+pub(crate) fn is_erased(value: &str) -> bool {
+    value.split('-').next() == Some(ERASED)
+}
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Field {
     pub(crate) column: String,

@@ -59,6 +59,9 @@ export class Columns {
     const isPersonal = (/** @type {number} */ position) => {
       const column = this.table.columns[position];
       const refers = this.outgoing.some(({ path, child }) => !path && child.columns.includes(position));
+      // The application needs to know which kind of person the row was.
+      const isKind = (column.name === 'type' && rule.via.length === 0) || rule.tenantsWhen.some(([at]) => at === position);
+      if (isKind && !refers) return false;
       return refers ? this.#isFree(position) && !rule.via.includes(position) : !column.domain.isRequired || mayBePersonal(column);
     };
     return [...[...this.table.columns.keys()].filter(isPersonal), ...rule.replacements.keys()];

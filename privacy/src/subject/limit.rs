@@ -56,7 +56,10 @@ impl Found {
                 if !self.own.contains(child.row) {
                     let of_child = search.tenants.claims(self.graph.locate(child.row))?;
                     self.foreign.extend(of_child.others.then_some(child.row));
-                    let is_record = search.map.has_records(self.graph.locate(child.row).0);
+                    let table = self.graph.locate(child.row).0;
+                    let rule = search.map.rules[table].as_ref();
+                    let is_record = search.map.has_records(table)
+                        || rule.is_some_and(|rule| !rule.personal_via.is_empty());
                     in_records.extend((is_record && of_child.own).then_some(row));
                     // The records of a tenant that the person has left need only an overwritten row.
                     if tenantless.contains(row) && !(is_record && is_member && !of_child.own) {

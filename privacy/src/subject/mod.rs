@@ -27,8 +27,8 @@ mod search;
 mod tenants;
 mod traces;
 
-pub use access::{ExportedFile, Language, PersonalData, Scope};
 pub use crate::model::secret_texts::without_secrets as text_without_secrets;
+pub use access::{ExportedFile, Language, PersonalData, Scope};
 pub(crate) use erase::PersonColumns;
 pub use erase::{
     Action, Addressee, CompletedErasure, DatabasePlan, DeliveredPersons, ErasureList, FileAction,

@@ -2,11 +2,31 @@
 
 use super::{
     found::{Found, neighbours},
+    map::TableRule,
     search::{Positions, Search},
 };
 use crate::{PrivacyError, subset::RowSet};
 
+/// Data that a person has in the same way as a tenant has its own. An export for one tenant leaves it out.
+#[derive(Default)]
+pub(super) struct Unasked {
+    pub(super) rows: RowSet,
+    /// Rows that name the folders with the files of these.
+    pub(super) folders: RowSet,
+}
+
 impl Found {
+    pub(super) fn beside_tenants(&self, search: &Search<'_>) -> Unasked {
+        let mut unasked = Unasked::default();
+        for (rows, rule) in self.graph.rows.iter().zip(&search.map.rules) {
+            if search.tenants.is_limited() && rule.as_ref().is_some_and(TableRule::has_tenants) {
+                unasked.rows = self.private.clone();
+                unasked.folders.extend(rows.clone());
+            }
+        }
+        unasked
+    }
+
     /// Adds these rows and their parts to the person's. `roots` are the rows that stand for her.
     pub(super) fn add_private_rows(
         &mut self,

@@ -125,16 +125,22 @@ impl PersonalData {
             data.digests.extend(found.person.digests(&stored.database));
             let mut wanted = found.visible();
             data.is_known |= wanted.first_from(0).is_some() || !found.naming.is_empty();
+            let unasked = found.beside_tenants(&search);
+            wanted.remove_all(&unasked.rows);
             wanted.extend(found.unshared.iter());
             wanted.extend(found.about.iter().filter(|_| scope == Scope::All));
             data.add(stored, &mut search, &found, &wanted)?;
             wanted.remove_all(&found.about);
+            wanted.remove_all(&unasked.folders);
             data.add_files(&mut search, &found, &wanted)?;
             data.gaps
                 .extend(search.unsearched("export the person again"));
             data.warnings.append(&mut search.warnings);
             let naming = found.tables(&search.schema, found.naming.keys().copied());
-            let outside = found.tables(&search.schema, found.outside.iter());
+            let outside = found.tables(
+                &search.schema,
+                found.outside.iter().chain(unasked.rows.iter()),
+            );
             for (tables, what) in [
                 (naming, "of others that name the person"),
                 (outside, "of the person outside this tenant"),

@@ -7,7 +7,6 @@ use tables::{
     schema::{Schema, Table},
 };
 
-use crate::model::secret_texts;
 use crate::{
     PrivacyError,
     detect::column_name::has_word,
@@ -16,6 +15,7 @@ use crate::{
     model::{
         Model,
         names::words,
+        secret_texts,
         secrets::{self, is_secret_member, may_grant_access},
     },
     schema::{Array, hstore},

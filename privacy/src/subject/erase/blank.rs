@@ -9,6 +9,7 @@ use tables::{
 use crate::{
     detect::column::{Category, classify},
     map::Reference,
+    path_field::ERASED,
     schema::kind_of,
     subject::{
         files::TablePattern,
@@ -16,9 +17,6 @@ use crate::{
         person::Digest,
     },
 };
-
-/// New text of a column that refuses NULL.
-const ERASED: &str = "erased";
 
 /// The constraints on the columns of one table.
 pub(super) struct Columns<'a> {
@@ -69,6 +67,9 @@ impl Columns<'_> {
             };
             match self.references.iter().any(has_key) {
                 true => self.is_free(position) && !rule.via.contains(&position),
+                // The application needs to know which kind of person the row was.
+                false if column.name == "type" && rule.via.is_empty() => false,
+                false if rule.tenants_when.iter().any(|(at, _)| *at == position) => false,
                 false => {
                     !column.domain.is_required
                         || classify(&column.name, &column.domain, &[]).0 != Category::Harmless

@@ -101,7 +101,7 @@ pub(super) struct TableRule {
     /// References to all owners of a row. It is the person's if they lead only to her, or to such rows.
     pub(super) personal_via: Vec<usize>,
     /// Values of the rows that are tenants, in a table whose other rows are persons.
-    tenants_when: Vec<(usize, String)>,
+    pub(super) tenants_when: Vec<(usize, String)>,
     pub(super) is_shared: bool,
     /// The identifiers are those of the person whose row it is.
     pub(super) names_owner: bool,

@@ -5,7 +5,11 @@ use std::path::{Path, PathBuf};
 use tables::schema::{Schema, Table, UnknownName};
 
 use super::{Tree, is_inside, normal};
-use crate::{PrivacyError, input::Row, path_field::Field};
+use crate::{
+    PrivacyError,
+    input::Row,
+    path_field::{Field, is_erased},
+};
 
 #[derive(Clone, Debug)]
 pub(in crate::tenant) struct RowPattern {
@@ -206,7 +210,8 @@ impl RowPattern {
                     .iter()
                     .all(|list| list.len() <= 1 || list.len() == count),
                 is_optional: self.fields.iter().any(|field| field.is_optional)
-                    || lists.iter().any(Vec::is_empty),
+                    || lists.iter().any(Vec::is_empty)
+                    || values.iter().any(|value| is_erased(value)),
             };
             for part in &self.parts {
                 let Part::Field(at) = *part else {

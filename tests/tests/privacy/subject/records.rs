@@ -158,8 +158,8 @@ email_addresses = "person"
 "email_addresses.user_id" = "users.id"
 "#;
 
-fn with_plan() -> Shop {
-    let shop = Shop::with(Engine::Sqlite, PROJECTS);
+fn with_plan(sql: &str) -> Shop {
+    let shop = Shop::with(Engine::Sqlite, sql);
     for name in ["ann.png", "bob.png", "taxi.pdf"] {
         shop.sandbox.write(&format!("media/{name}"), name);
     }
@@ -170,7 +170,7 @@ fn with_plan() -> Shop {
 
 #[test]
 fn erasure_follows_the_map_of_the_plan() {
-    let shop = with_plan();
+    let shop = with_plan(PROJECTS);
     let old = shop.ok("export DB");
     let erase = "subject erase ann@corp.test --tenant projects.id=1 --yes";
     shop.run(erase).failed(1, "time_entries to tenants");
@@ -192,7 +192,7 @@ fn erasure_follows_the_map_of_the_plan() {
 
 #[test]
 fn upload_out_of_reach_keeps_the_request_open() {
-    let shop = with_plan();
+    let shop = with_plan(PROJECTS);
     shop.ok("subject map DB --not-personal projects");
     fs::remove_dir_all(shop.sandbox.path("media")).expect("removes");
     let output = shop.run("subject erase ann@corp.test --yes").succeeded();
@@ -275,6 +275,55 @@ fn forge(sql: &str) -> Shop {
     shop.write_map("");
     shop.ok("subject map DB");
     shop
+}
+
+#[test]
+fn export_for_one_tenant_lacks_her_own_repository() {
+    let shop = forge(FORGE);
+    shop.ok("subject export ann@corp.test --tenant users.id=1 --output one");
+    shop.ok("subject export ann@corp.test --all-tenants --output all");
+
+    let has_repos = |folder| {
+        shop.sandbox
+            .read(&format!("{folder}/data.json"))
+            .contains("repos")
+    };
+    assert_eq!(["one", "all"].map(has_repos), [false, true]);
+}
+
+#[test]
+fn erasure_for_her_last_tenant_takes_her_account() {
+    let second = "INSERT INTO users VALUES (4, NULL, 1); INSERT INTO members VALUES (4, 2), (4, 3)";
+    let shop = forge(&format!("{FORGE}; {second}"));
+    let accounts = "SELECT count(*) FROM users WHERE email = 'ann@corp.test'";
+
+    shop.run("subject erase ann@corp.test --tenant users.id=1 --yes");
+    assert_eq!(shop.sql(accounts), "1\n");
+    shop.ok("subject erase ann@corp.test --tenant users.id=4 --yes");
+    assert_eq!(shop.sql(accounts), "0\n");
+}
+
+#[test]
+fn overwritten_person_keeps_her_kind_and_misses_no_file() {
+    let columns = "photo text NOT NULL, type text";
+    let sql = PROJECTS
+        .replace("photo text", columns)
+        .replace(".png')", ".png', 'User')")
+        .replace("user_id int, receipt", "user_id int NOT NULL, receipt");
+    let shop = with_plan(&sql);
+    let map = PROJECTS_MAP
+        .replace("|after=file://", "")
+        .replace("members = \"", "columns = ['photo'], members = \"");
+    shop.sql("UPDATE users SET photo = login || '.png'");
+    shop.sandbox.write("map.toml", map);
+    shop.ok("subject map DB --not-personal projects");
+
+    shop.ok("subject erase ann@corp.test --yes");
+    assert_eq!(
+        shop.sql("SELECT photo, type FROM users WHERE id = 1"),
+        "erased|User\n"
+    );
+    shop.ok("run first");
 }
 
 #[test]

@@ -110,8 +110,16 @@ impl<'a> Proposer<'a, '_> {
                 && !self.links.is_reference(table, column)
                 && !self.model.is_external(table, column)
         };
+        // A mere link gives the row of a tenant to no person.
+        let line = self.lines[table.index].map(|(_, line)| line);
+        let is_link = |link: &Link<'_>| {
+            line.is_some_and(|line| {
+                line.owner == Owner::Tenant && line.via.iter().all(|name| name != link.name())
+            }) && !self.stands_for_persons(link.parent)
+        };
         let is_person = |link: &Link<'_>| {
-            (self.has_owners(link.parent) || self.model.is(link.parent, TableKind::Persons))
+            ((self.has_owners(link.parent) && !is_link(link))
+                || self.model.is(link.parent, TableKind::Persons))
                 && !(link.is_polymorphic && kind == Some(TableKind::Things))
         };
         if columns().any(may_name_person) || links.clone().any(is_person) {
@@ -148,7 +156,10 @@ impl<'a> Proposer<'a, '_> {
             && !columns().any(|column| describes_person(table, column));
         matches!(kind, Some(TableKind::Things | TableKind::Transient))
             || links.clone().any(extends_thing)
-            || (is_harmless && matches!(self.owner(table), Some(Owner::Everybody)))
+            || (is_harmless && matches!(self.owner(table), Some(Owner::Everybody | Owner::Tenant)))
+            || (is_harmless
+                && line.is_some()
+                && columns().all(|column| table.columns[column].domain.is_number()))
             || (is_harmless && self.links.to(table).next().is_some())
             || (is_harmless
                 && links.clone().next().is_some()
