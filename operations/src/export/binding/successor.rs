@@ -71,7 +71,10 @@ impl Succession<'_> {
         }
 
         let (rows, overlap) = source.sample_rows(&known.rows)?;
-        if is_renamed && overlap.shows_successor(mark.has_several_new_names(&known.mark)) {
+        let has_several_new_names = mark.has_several_new_names(&known.mark);
+        // A young tenant often changes its name, and doubles its rows on the same day.
+        let is_same = overlap.has_only_grown() && !has_several_new_names;
+        if is_renamed && !is_same && overlap.shows_successor(has_several_new_names) {
             return Err(self.stop(&tenant)?);
         }
         if self.mode != SampleMode::Read {

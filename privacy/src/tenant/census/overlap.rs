@@ -36,6 +36,13 @@ struct TableSample {
 }
 
 impl Overlap {
+    /// Returns true if the tenant had rows, and still has each of them.
+    #[must_use]
+    pub fn has_only_grown(&self) -> bool {
+        self.0.iter().any(|table| table.then > 0)
+            && self.0.iter().all(|table| table.equal >= table.then)
+    }
+
     /// Returns true if a tenant whose row has [a new name](RowMark::is_renamed) seems to be another customer.
     #[must_use]
     pub fn shows_successor(&self, has_several_new_names: bool) -> bool {
