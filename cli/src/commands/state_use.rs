@@ -28,7 +28,10 @@ pub(crate) fn state_use(matches: &ArgMatches) -> StateUse {
             "export" | "forget" | "import" | "list" | "prune" | "run" | "show" | "stats" | "status"
             | "verify",
         ]
-        | ["plan", "add" | "check" | "list" | "remove" | "set"]
+        | [
+            "plan",
+            "accept" | "add" | "check" | "list" | "remove" | "set",
+        ]
         | [
             "log",
             "archive" | "auditor" | "bundle" | "checkpoint" | "cosign" | "deliveries" | "fork",

@@ -214,8 +214,7 @@ fn hints_after_a_migration_work_in_later_commands() {
         let output = fleet.run(line);
         let printed = output.stdout + &output.stderr;
         assert!(
-            printed.contains("home file files/nightly/map.toml")
-                && !printed.contains("souverain-cache-"),
+            printed.contains("plan accept nightly") && !printed.contains("souverain-cache-"),
             "{line}: {printed}"
         );
     }
@@ -230,6 +229,23 @@ fn hints_after_a_migration_work_in_later_commands() {
         "plan check --database sqlite:app.sqlite --map {MAP}"
     ));
     fleet.ok("run nightly");
+
+    fleet
+        .sandbox
+        .sqlite("app.sqlite", "ALTER TABLE tenants ADD motto TEXT");
+    fleet.run("run nightly").exited(1, "tenants.motto");
+    fleet.ok("plan accept nightly --yes");
+    assert!(fleet.ok(&format!("home file {MAP}")).contains("motto"));
+    fleet.ok("run nightly");
+
+    // The state also keeps a map that a plan has drafted.
+    fleet.ok("plan add second sqlite:app.sqlite --each-tenant tenants.id");
+    fleet
+        .sandbox
+        .sqlite("app.sqlite", "ALTER TABLE tenants ADD city TEXT");
+    fleet.run("run second").exited(1, "tenants.city");
+    fleet.ok("plan accept second --yes");
+    fleet.ok("run second");
 }
 
 #[test]
