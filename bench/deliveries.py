@@ -62,7 +62,8 @@ def scenario(args: argparse.Namespace, engine: Engine, work: Path, tenants: int)
         program.measure("add", "tenant", "add", f"t{tenant}", "--id", str(tenant), "--to", recipient, "--tenants", homes)
     program.measure("plan", "plan", "add", "nightly", url, "--each-tenant", "tenants.id", "--schedule", "15 3 * * *")
     program.measure("whole", "export", url)
-    program.measure("one", "export", url, "--tenant", f"tenants.id={tenants // 4}")
+    # Without a map, each export would draft one first.
+    program.measure("one", "export", url, "--tenant", f"tenants.id={tenants // 4}", "--map", next(work.rglob("nightly.map.toml")))
     grown = []
     for night in ["first", "later"]:
         before = size(homes)
