@@ -154,18 +154,14 @@ impl<'a> Proposer<'a, '_> {
         let is_harmless = !self.doubtful.contains(&table.index)
             && !is_named(table, BELONGINGS)
             && !columns().any(|column| describes_person(table, column));
+        let has_no_text =
+            || !columns().any(|column| has_content(column) || self.is_unknown_text(table, column));
+        let has_settled_links = links.clone().next().is_some() && links.clone().all(is_settled);
         matches!(kind, Some(TableKind::Things | TableKind::Transient))
             || links.clone().any(extends_thing)
-            || (is_harmless && matches!(self.owner(table), Some(Owner::Everybody | Owner::Tenant)))
-            || (is_harmless
-                && line.is_some()
-                && columns().all(|column| table.columns[column].domain.is_number()))
+            || (is_harmless && matches!(self.owner(table), Some(Owner::Everybody)))
             || (is_harmless && self.links.to(table).next().is_some())
-            || (is_harmless
-                && links.clone().next().is_some()
-                && links.clone().all(is_settled)
-                && !columns()
-                    .any(|column| has_content(column) || self.is_unknown_text(table, column)))
+            || (is_harmless && (has_settled_links || line.is_some()) && has_no_text())
     }
 
     /// Returns true for text that is neither a key nor needed by the application.
