@@ -77,6 +77,7 @@ fn run_command(arguments: Arguments, ui: Ui) -> Result<(), Error> {
     let span = tracing::error_span!("run", session = %context.id);
     let _entered = span.enter();
     let is_resumable = arguments.command.is_resumable();
+    let is_server = arguments.command.is_server();
     let outcome = context
         .logged(|| arguments.command.run(&context))
         .map_err(|error| error.interrupted_if(context.interrupted(), is_resumable));
@@ -85,6 +86,9 @@ fn run_command(arguments: Arguments, ui: Ui) -> Result<(), Error> {
     context
         .home()
         .map_or(Ok(()), |home| shared_state::commit(&home))?;
+    if !is_server {
+        context.reporter.require_complete()?;
+    }
     print_job_event(&context.ui, "job_done")
 }
 

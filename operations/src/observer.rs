@@ -15,6 +15,36 @@ use zeroize::Zeroizing;
 
 use crate::Error;
 
+/// Codes of the warnings which say that a result lacks data, or keeps data that should be gone.
+const GAPS: [&str; 26] = [
+    "changed-file",
+    "delivery-incomplete",
+    "delivery-smaller",
+    "disputed-file",
+    "erasure-incomplete",
+    "erasure-uncertain",
+    "erasures-lost",
+    "incomplete-snapshot",
+    "keys-stay",
+    "left-out",
+    "missing-columns",
+    "missing-file",
+    "missing-rows",
+    "more-warnings",
+    "not-repaired",
+    "open-database",
+    "permission-denied",
+    "put-back-incomplete",
+    "recipients-unchanged",
+    "request-stays-open",
+    "same-data-stays",
+    "state-outdated",
+    "undecided-owner",
+    "unowned-rows",
+    "unreadable-file",
+    "unreadable-snapshots",
+];
+
 /// Receiver of everything that a use case says while it works.
 pub trait Observer: Send + Sync {
     /// Shows a warning. An error stops the use case.
@@ -162,6 +192,18 @@ impl Reporter {
     /// Returns the number of serious warnings that were not accepted.
     pub fn unaccepted_warnings(&self) -> u64 {
         self.tally().others
+    }
+
+    /// Fails with the code `incomplete` if a warning has said that the result lacks something.
+    pub fn require_complete(&self) -> Result<(), Error> {
+        let mut codes = self.unaccepted_codes();
+        codes.retain(|code| GAPS.contains(code));
+        if codes.is_empty() {
+            return Ok(());
+        }
+
+        let message = format!("the result is incomplete: {}", codes.join(", "));
+        Err(Error::incomplete(message).with_hint("the warnings say what remains"))
     }
 
     pub(crate) fn unaccepted_codes(&self) -> Vec<&'static str> {

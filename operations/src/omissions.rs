@@ -1,6 +1,6 @@
 //! Tells a tenant what its snapshot lacks.
 //!
-//! A *decision* of the operator gets a note. A *loss*, which nobody has decided, gets a warning. The records of
+//! A *decision* of the operator gets a note, also while it is open. A *loss* gets a warning. The records of
 //! [`connectors::gaps`] are neither: they are sentences already, and the tenant can accept them.
 
 use std::collections::BTreeMap;
@@ -24,13 +24,10 @@ pub fn parse(warning: &str) -> Option<Omitted> {
     }
 }
 
-/// Returns true for data that the tenant may be owed.
+/// Returns true for data that is missing without an explanation.
 #[must_use]
 pub fn is_loss(omitted: &Omitted) -> bool {
-    matches!(
-        omitted.kind,
-        OmittedKind::Undecided | OmittedKind::Files | OmittedKind::Other
-    )
+    matches!(omitted.kind, OmittedKind::Files | OmittedKind::Other)
 }
 
 /// Returns a printable sentence with all items.

@@ -134,6 +134,10 @@ pub(crate) fn free(
         let store = Store::open_read(home.path(), "prune")?;
         warn_of_damage(session, &store, &pruned, &BTreeSet::new())?;
     }
+    require_space(&pruned)
+}
+
+fn require_space(pruned: &Pruned) -> Result<(), Error> {
     if pruned.lacks_space == 0 {
         return Ok(());
     }
@@ -248,14 +252,7 @@ pub(crate) fn dry_run(
     on_event(Event::WouldFree(freed(&pruned)))?;
     explain_rest(session, &pruned, options);
     warn_of_damage(session, store, &pruned, forgetting)?;
-    if pruned.lacks_space == 0 {
-        return Ok(());
-    }
-    session.warn("disk-full", format!(
-        "the disk is too full to free {} more; this needs {} of free space on the disk of the home",
-        Size(pruned.lacks_space),
-        Size(COPY_SPACE_MIN)
-    ))
+    require_space(&pruned)
 }
 
 /// Explains why some data stays.

@@ -18,6 +18,8 @@ pub enum ErrorKind {
     Usage,
     /// Data does not match its CID, hash or signature.
     Unverified,
+    /// The work is done, but its result lacks something.
+    Incomplete,
     /// The reader of standard output has gone. Nothing is printed.
     BrokenPipe,
     Interrupted,

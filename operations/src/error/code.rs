@@ -36,6 +36,8 @@ codes! {
     Usage = "usage",
     /// A check of data, of a signature or of a log failed.
     Unverified = "unverified",
+    /// The operation is done, but its result is incomplete.
+    Incomplete = "incomplete",
     /// A signal or the caller stopped the operation.
     Interrupted = "interrupted",
     /// The command would delete or change something, and got no consent.

@@ -21,6 +21,7 @@ const EXIT_FAILED: u8 = 1;
 const EXIT_USAGE: u8 = 2;
 /// Data does not match its CID, hash or signature.
 const EXIT_UNVERIFIED: u8 = 3;
+const EXIT_INCOMPLETE: u8 = 4;
 pub const EXIT_BUG: u8 = 255;
 
 /// Maximum number of printed causes.
@@ -47,6 +48,7 @@ impl Error {
             ErrorKind::OverQuota => ErrorCode::OverQuota,
             ErrorKind::Usage => ErrorCode::Usage,
             ErrorKind::Unverified => ErrorCode::Unverified,
+            ErrorKind::Incomplete => ErrorCode::Incomplete,
             ErrorKind::BrokenPipe => ErrorCode::OutputClosed,
             ErrorKind::Interrupted => ErrorCode::Interrupted,
             ErrorKind::Bug => ErrorCode::Bug,
@@ -74,6 +76,11 @@ impl Error {
     /// Creates an error of data that does not match its CID, hash or signature.
     pub fn unverified(message: impl fmt::Display) -> Self {
         Self::new(ErrorKind::Unverified, message)
+    }
+
+    /// Creates the error of work that is done, but whose result lacks something.
+    pub fn incomplete(message: impl fmt::Display) -> Self {
+        Self::new(ErrorKind::Incomplete, message)
     }
 
     /// Creates an error for a panic at `location`, a file and line of the source code.
@@ -220,6 +227,7 @@ impl Error {
             | ErrorKind::Interrupted => EXIT_FAILED,
             ErrorKind::Usage => EXIT_USAGE,
             ErrorKind::Unverified => EXIT_UNVERIFIED,
+            ErrorKind::Incomplete => EXIT_INCOMPLETE,
             ErrorKind::Bug => EXIT_BUG,
         }
     }

@@ -177,7 +177,7 @@ pub(crate) fn report_streams(
     let streams = reports.iter().flat_map(|source| &source.streams);
     if streams.map(|stream| stream.unfit).sum::<usize>() == skipped {
         let message = format!("entries that are renamed or left out: {skipped}");
-        return Err(Error::unverified(message).with_hint(
+        return Err(Error::incomplete(message).with_hint(
             "the content of all files is restored, and the snapshot is undamaged; for an exact \
              copy, restore to a Linux file system such as ext4",
         ));

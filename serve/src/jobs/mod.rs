@@ -84,13 +84,14 @@ pub(crate) enum JobState {
     Cancelled,
 }
 
-/// Kind of a failure. `error`, `usage`, `damage` and `bug` are the exit codes 1, 2, 3 and 255.
+/// Kind of a failure. `error`, `usage`, `damage`, `incomplete` and `bug` are the exit codes 1, 2, 3, 4 and 255.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Reason {
     Error,
     Usage,
     Damage,
+    Incomplete,
     Bug,
     Quota,
     Killed,

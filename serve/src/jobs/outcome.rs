@@ -51,6 +51,7 @@ pub(crate) fn read_results(process: &Process, job: &mut Job) -> bool {
                 Some(1) => Reason::Error,
                 Some(2) => Reason::Usage,
                 Some(3) => Reason::Damage,
+                Some(4) => Reason::Incomplete,
                 _ => Reason::Bug,
             };
             job.fail(reason, failure);

@@ -99,7 +99,7 @@ type OnEvent<'a> = &'a mut dyn FnMut(Event<'_>) -> Result<(), Error>;
 pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Result<(), Error> {
     let person = options.person();
     let mut censor = Censor::new(&options.who, &[]);
-    let (result, warnings) = session.reporter.holding_warnings(|| {
+    let answer = || {
         let mut search = Search::new(session, &person)?;
         censor = Censor::new(&options.who, &search.inquiry().file_roots());
         search.censor = Some(censor.clone());
@@ -113,8 +113,12 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
                 })
                 .map(|()| None),
         }
-    });
-    options.pass_on(session, &warnings, &censor, on_event)?;
+    };
+
+    // These warnings do not fail the job: its result says whether the request stays open, and has the download.
+    let reporter = &session.reporter;
+    let (result, warnings) = reporter.counting_anew(|| reporter.holding_warnings(answer));
+    reporter.counting_anew(|| options.pass_on(session, &warnings, &censor, on_event))?;
     match result {
         Ok(Some(outcome)) => outcome.report(&warnings, on_event),
         Ok(None) => Ok(()),
