@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use delivery::{
     Fingerprint, live_copy,
     periods::{OpenPromise, time},
-    subscription::{self, Problem, ShortPromise, Spared, Subscription},
+    subscription::{self, Health, Problem, ShortPromise, Spared, Subscription},
 };
 use jiff::Timestamp;
 use serde::Serialize;
@@ -17,7 +17,7 @@ use crate::{
     forget::subscribed::heir,
     omissions::{self, Omitted},
     subscribed_keys,
-    text::Printable,
+    text::{Printable, first_few},
 };
 
 #[derive(Clone, Debug, Serialize)]
@@ -87,9 +87,11 @@ pub(super) fn report(
         }
         let mut health = subscription.health(home.path())?;
         let copies = live_copy::health(home.path(), &subscription)?;
+        let lacking = lacking_data(&subscription, &health);
         health.problem = health
             .problem
-            .or_else(|| copies.iter().find_map(|copy| copy.problem.clone()));
+            .or_else(|| copies.iter().find_map(|copy| copy.problem.clone()))
+            .or(lacking);
         let short_promises = subscription.short_promises(&health.promises);
         let newest = subscription.received.values().max_by_key(|one| one.seq);
         on_event(Event::Subscription(&Subscribed {
@@ -152,17 +154,11 @@ pub(super) fn report(
             );
             warn("delivery-skipped", &text)?;
         }
-        report_omissions(session, &subscription.tenant, &health.omissions, &mut warn)?;
-        let mut losses = Vec::from_iter(health.losses.iter().map(ToString::to_string));
-        if losses.is_empty() && subscription.is_smaller() {
-            losses.push("a source is gone, incomplete or much smaller".to_owned());
-        }
-        for loss in losses {
-            let text = format!(
-                "in the newest delivery for {}, {loss}; `souverain sync --accept-smaller` accepts that",
-                subscription.tenant
-            );
-            warn("delivery-smaller", &text)?;
+        if let Some(first) = omissions::summarize(&health.omissions).first() {
+            session.note(format!(
+                "in the newest delivery for {}, {first}; `souverain show CID` lists all that is left out",
+                Printable(&subscription.tenant)
+            ));
         }
         if let Some(text) = earlier_loss(session, home, &subscription)? {
             remember("earlier-loss", &text);
@@ -229,24 +225,27 @@ fn earlier_loss(
     Ok(Some(text))
 }
 
-fn report_omissions(
-    session: &Session,
-    tenant: &str,
-    all: &[Omitted],
-    warn: &mut dyn FnMut(&'static str, &str) -> Result<(), Error>,
-) -> Result<(), Error> {
-    let place = format!("in the newest delivery for {}", Printable(tenant));
-    let (losses, others): (Vec<_>, Vec<_>) = all.iter().partition(|one| omissions::is_loss(one));
-    for text in omissions::summarize(losses) {
-        warn(
-            "delivery-incomplete",
-            &format!("{place}, {text}; ask the operator"),
-        )?;
-    }
-    if let Some(first) = omissions::summarize(others).first() {
-        session.note(format!(
-            "{place}, {first}; `souverain show CID` lists all that is left out"
+/// Describes the data that the newest delivery lacks without an explanation, unless the tenant has accepted that.
+fn lacking_data(subscription: &Subscription, health: &Health) -> Option<Problem> {
+    let is_smaller = subscription.is_smaller();
+    let mut lacking: Vec<String> = health.losses.iter().map(ToString::to_string).collect();
+    if is_smaller || subscription.accepted.is_empty() {
+        let missing = health.omissions.iter();
+        lacking.extend(omissions::summarize(
+            missing.filter(|one| omissions::is_loss(one)),
         ));
     }
-    Ok(())
+    if is_smaller && lacking.is_empty() {
+        lacking.push("a source is gone, incomplete or much smaller".to_owned());
+    }
+
+    (!lacking.is_empty()).then(|| Problem {
+        what: format!(
+            "in the newest delivery for {}, {}",
+            subscription.tenant,
+            first_few(lacking.into_iter())
+        ),
+        hint: "ask the operator; if nothing is lost, `souverain sync --accept-smaller` accepts that"
+            .to_owned(),
+    })
 }

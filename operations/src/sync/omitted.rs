@@ -24,10 +24,13 @@ impl Receiver<'_, '_> {
         let (losses, mut others): (Vec<_>, Vec<_>) =
             all.iter().partition(|one| omissions::is_loss(one));
         for text in omissions::summarize(losses) {
-            self.session.warn(
-                "delivery-incomplete",
-                format!("in the delivery {root}, {text}"),
-            )?;
+            let text = format!("in the delivery {root}, {text}");
+            // After the tenant's consent, only further missing files make a delivery smaller.
+            if self.subscription.accepted.contains_key(&delivery.plan) {
+                self.session.note(text);
+            } else {
+                self.session.warn("delivery-incomplete", text)?;
+            }
         }
         // With a key, the manifest says more about them.
         others.retain(|one| !omissions::is_gap(one) || self.home.identity_path().is_none());
