@@ -213,7 +213,7 @@ fn deleted_rows_leave_new_snapshots_in_time() {
     let purges = [
         (PurgeDeleted::Now, 1),
         (PurgeDeleted::AfterDays(30), 31),
-        (PurgeDeleted::Default, 360),
+        (PurgeDeleted::Default, 21),
     ];
     for (purge_deleted, gone_after) in purges {
         let (node, mut table) = (Node::new(), Table::new(20_000));
@@ -373,7 +373,7 @@ proptest! {
         for (night, edits) in nights.iter().enumerate() {
             edits.iter().for_each(|edit| table.apply(edit));
             let night = u32::try_from(night).expect("few");
-            let report = export(&node, &store, table.source(), &options(night * 120));
+            let report = export(&node, &store, table.source(), &options(night * 7));
             let snapshot = node.open(&store, &report);
             prop_assert_eq!(snapshot.manifest.snapshot.mode, Mode::Portable);
             prop_assert_eq!(lines(&store, &snapshot), expected(&table));
@@ -381,8 +381,8 @@ proptest! {
             prop_assert_eq!(snapshot.manifest.streams[0].meta.rows, Some(rows));
             last_seen.extend(table.rows.iter().filter_map(|row| Some((id(row.as_bytes())?, night))));
             for id in readable_ids(&store, &snapshot) {
-                let dead_days = night.saturating_sub(last_seen[&id] + 1) * 120;
-                prop_assert!(dead_days < 360, "row {} is {} days dead", id, dead_days);
+                let dead_days = night.saturating_sub(last_seen[&id] + 1) * 7;
+                prop_assert!(dead_days < 21, "row {} is {} days dead", id, dead_days);
             }
         }
     }

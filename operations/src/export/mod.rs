@@ -38,9 +38,11 @@ mod versions;
 use std::{sync::atomic::Ordering, time::Instant};
 
 use connectors::{SourceOptions, files::selection::Patterns};
+use jiff::SignedDuration;
 use protocol::{capsule::Mode, log::entry::Action};
 use snapshot::{
-    catalog::{self, SourceId, series},
+    catalog::{self, ListedSnapshot, SourceId, series},
+    clock,
     export::{self, Destination, ExportOptions, FullRead, PurgeDeleted},
     home::{ClassSecrets, Home},
     keys::{
@@ -80,6 +82,9 @@ pub use privacy::{
     subset::{OwnerCount, TableCount},
 };
 pub use snapshot::export::ExportReport;
+
+/// Longest time between two exports with which [`PurgeDeleted::Default`] removes deleted data within 30 days.
+const PAUSE_MAX: SignedDuration = SignedDuration::from_hours(8 * 24);
 
 /// Result that is known before [`run`] returns.
 #[derive(Clone, Copy, Debug)]
@@ -292,6 +297,14 @@ impl Options {
         let snapshot = self.encryption.snapshot(session, home);
         let full_read = FullRead::of(&sources, secrets);
         let purges = self.one_time.purge_deleted() == PurgeDeleted::Now;
+        let store = match destination {
+            Destination::Store(store) => Some(store),
+            Destination::Car(_) | Destination::DryRun(_) => None,
+        };
+        let ids: Vec<SourceId> = sources
+            .iter()
+            .map(|source| SourceId::new(&source.part_identity()))
+            .collect();
         let options = ExportOptions {
             chain: home.and_then(|home| session.chain(home, purges)),
             rereads: self.one_time.reread || self.reread.is_due(&full_read, &destination)?,
@@ -300,26 +313,15 @@ impl Options {
             padded: self.pad,
             keeps_summary: session.is_job(),
             commit_every: self.commit_every << 20,
-            // A row that has left a tenant may now belong to another one.
-            purge_deleted: match self.tenant.has_tenant() {
-                true => PurgeDeleted::Now,
-                false => self.one_time.purge_deleted(),
-            },
+            purge_deleted: self.purge_deleted(&ids, store)?,
             ..ExportOptions::default()
-        };
-        let store = match destination {
-            Destination::Store(store) => Some(store),
-            Destination::Car(_) | Destination::DryRun(_) => None,
         };
         if let Some(store) = store {
             for source in &sources {
                 catalog::record_source(store, &source.part_identity())?;
             }
         }
-        let ids = sources
-            .iter()
-            .map(|source| SourceId::new(&source.part_identity()));
-        let (ids, tags) = (ids.collect(), snapshot.tags.clone());
+        let tags = snapshot.tags.clone();
         let hints = sources.iter().map(|source| source.size_hint());
         if let Some(total) = hints.sum() {
             session.progress.bytes_total.store(total, Ordering::Relaxed);
@@ -358,6 +360,26 @@ impl Options {
             on_event(Event::Owners(&owners))?;
         }
         Ok(report)
+    }
+
+    fn purge_deleted(&self, ids: &[SourceId], store: Option<&Store>) -> Result<PurgeDeleted, Error> {
+        // A row that has left a tenant may now belong to another one.
+        if self.tenant.has_tenant() {
+            return Ok(PurgeDeleted::Now);
+        }
+        let chosen = self.one_time.purge_deleted();
+        let Some(store) = store.filter(|_| chosen == PurgeDeleted::Default) else {
+            return Ok(chosen);
+        };
+
+        // The age of deleted data counts from the export that finds it gone, so a long pause would add to it.
+        let listed = catalog::listed(store)?;
+        let has_paused = ids.iter().any(|id| {
+            let last = listed.iter().rfind(|one| one.record.source_ids.contains(id));
+            let exported = last.and_then(ListedSnapshot::created);
+            exported.is_some_and(|time| clock::now().duration_since(time) > PAUSE_MAX)
+        });
+        Ok(if has_paused { PurgeDeleted::Now } else { chosen })
     }
 
     /// Opens the sources, and calls `f` with them.

@@ -13,7 +13,7 @@ use crate::{Error, Session, input::PurgeAge, settings::text, text::Printable};
 #[serde(default, rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct OneTimeOptions {
-    /// Encrypt parts of old data again so that rows and files deleted this long ago, such as 30d, are not in the snapshot; with `now`, none are [default: after 180 to 360 days]
+    /// Encrypt parts of old data again so that rows and files deleted this long ago, such as 30d, are not in the snapshot; with `now`, none are [default: within 30 days]
     #[arg(long, value_name = "AGE|now")]
     #[serde(deserialize_with = "text::option")]
     pub purge_deleted: Option<PurgeAge>,

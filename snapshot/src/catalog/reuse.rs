@@ -49,8 +49,8 @@ const SEGMENT_VALUE_LEN: usize = 32 + 32 + 8 + 5 * 4;
 
 /// A segment is replaced this many days after a snapshot first left some of its bytes unused. The exact number depends
 /// on the segment, so that no single export has to replace many of them.
-const UNUSED_DAYS_MIN: u32 = 180;
-const UNUSED_DAYS_MORE: u32 = 180;
+const UNUSED_DAYS_MIN: u32 = 14;
+const UNUSED_DAYS_MORE: u32 = 8;
 
 impl SegmentRecord {
     /// Returns true if the last snapshot of the source used at least half of the segment. Otherwise, the next export

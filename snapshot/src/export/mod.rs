@@ -134,7 +134,7 @@ pub struct ExportOptions {
 /// it, for everybody who can decrypt the snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PurgeDeleted {
-    /// 180 to 360 days, so that segments are replaced a few at a time.
+    /// 14 to 21 days after an export has found the data gone, so that segments are replaced a few at a time.
     #[default]
     Default,
     AfterDays(u32),
