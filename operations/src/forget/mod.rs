@@ -344,6 +344,10 @@ impl<'a> Planned<'a> {
             if is_risky {
                 forgetting::begin(home.path(), roots)?;
             }
+            // Whoever names a snapshot wants its data gone, and not only its space.
+            if !self.options.snapshots.is_empty() {
+                snapshot::prune::require_complete(&store)?;
+            }
             let erased = forget::forget(&store, &roots.iter().copied().collect())?;
             drop(turn);
             drop(store);

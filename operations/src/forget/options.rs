@@ -103,10 +103,14 @@ impl Options {
     }
 
     pub(super) fn of_prune(&self) -> prune::Options {
-        prune::Options {
+        let mut options = prune::Options {
             leftovers: self.leftovers,
             ..prune::Options::default()
+        };
+        if !self.snapshots.is_empty() {
+            options.max_unused.fraction = 0.0;
         }
+        options
     }
 }
 

@@ -23,7 +23,7 @@ mod tests;
 use std::{collections::BTreeSet, io, sync::atomic::Ordering};
 
 use cid::Cid;
-use store::{DigestSet, Store, StoreError, StoredBlock};
+use store::{DigestSet, Store, StoreError, StoredBlock, Table};
 
 use crate::{
     catalog::CatalogError,
@@ -38,6 +38,9 @@ pub const LEFTOVER_HOURS: u32 = 7 * 24;
 
 /// Number of directories that are removed before other processes can write.
 const DIRECTORIES_PER_TURN: usize = 1 << 11;
+
+/// Key in [`Table::Config`] that exists from [`require_complete`] until a prune has left nothing unused.
+const KEY_COMPLETE: &[u8] = b"prune-completely";
 
 /// Returns further roots to keep, such as those of published logs.
 pub type OtherRoots<'a> = &'a dyn Fn(&Store) -> Result<Vec<Cid>, PruneError>;
@@ -91,6 +94,11 @@ pub enum PruneError {
     Interrupted,
 }
 
+/// Stages that the next prune leaves no unused data in the packs, whatever its options allow.
+pub fn require_complete(store: &Store) -> Result<(), StoreError> {
+    store.set(Table::Config, KEY_COMPLETE, &[])
+}
+
 /// Frees the space of unneeded blocks.
 ///
 /// # Errors
@@ -102,13 +110,17 @@ pub fn prune(
     progress: &Progress,
 ) -> Result<Pruned, PruneError> {
     Keyring::new(store).finish_destroying()?;
+    let max_unused = options.max_unused_in(store)?;
     let forgetting = BTreeSet::new();
     let mut needs = Needs::find(store, other_roots, &forgetting, options.removes_leftovers)?;
     let mut pruned = Pruned::default();
     // Directories last: after an interruption, they still lead to the other blocks of forgotten snapshots.
     let directories = remove_leaves(store, &mut needs, &mut pruned, progress)?;
     remove_directories(store, &mut needs, &directories, &mut pruned, progress)?;
-    packs::replace(store, options.max_unused, &mut pruned, progress)?;
+    packs::replace(store, max_unused, &mut pruned, progress)?;
+    if max_unused == 0.0 && pruned.in_use == 0 && pruned.lacks_space == 0 {
+        store.remove(Table::Config, KEY_COMPLETE)?;
+    }
     records::remove_outdated(store, &needs.unneeded_segments, progress)?;
     crate::format1::remove_reuse_records(store)?;
     needs.clear_marks()?;
@@ -144,11 +156,18 @@ pub fn dry_run(
         store,
         &usage,
         blocks,
-        options.max_unused,
+        options.max_unused_in(store)?,
         &mut pruned,
         progress,
     )?;
     Ok(pruned)
+}
+
+impl PruneOptions {
+    fn max_unused_in(self, store: &Store) -> Result<f64, StoreError> {
+        let is_complete = store.value(Table::Config, KEY_COMPLETE)?.is_some();
+        Ok(if is_complete { 0.0 } else { self.max_unused })
+    }
 }
 
 impl Pruned {
