@@ -16,10 +16,10 @@ pub(crate) enum Command {
     List(ListArgs),
     /// Let more recipients decrypt a snapshot, and print the new CID
     ///
-    /// This writes only a few KiB, whatever the size of the snapshot. But the new recipients can also read earlier snapshots
-    /// that share its keys, and data that was deleted from the sources before the export. `--isolate` prevents this.
+    /// This writes a copy with keys of its own, so the new recipients can read nothing else. The copy of a delivery lacks erased
+    /// persons.
     ///
-    /// A delivery, or another snapshot of another node, is always copied, with keys of its own and without erased persons.
+    /// `--all` is for a further key of your own. It writes only a few KiB for each snapshot, and gives access to all their data.
     Add(AddOptions),
     /// Remove recipients of a snapshot, and print the new CID
     ///

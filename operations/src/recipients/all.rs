@@ -36,7 +36,6 @@ pub struct Planned<'a> {
     session: &'a Session,
     home: Home,
     action: Action,
-    given: BTreeSet<String>,
     identities: Identities,
     outdated: Vec<Outdated>,
     /// Number of snapshots whose recipients are unknown.
@@ -79,12 +78,17 @@ pub(super) fn prepare<'a>(
     drop(store);
     if is_removal {
         refuse_lockout(&outdated, &identities)?;
+        if !strings(&home.default_recipients()?).is_disjoint(&given) {
+            let message = "later exports would still encrypt to a removed recipient";
+            return Err(Error::failed(message).with_hint(
+                "first delete it from recipients.txt in the home; nothing was changed",
+            ));
+        }
     }
     Ok(Planned {
         session,
         home,
         action,
-        given,
         identities,
         outdated,
         unknown,
@@ -104,14 +108,10 @@ impl Planned<'_> {
     fn change(&self, on_event: OnEvent<'_>) -> Result<(), Error> {
         let Self {
             session,
-            home,
-            action,
-            given,
             outdated,
             unknown,
             ..
         } = self;
-        let is_removal = *action == Action::RECIPIENTS_REMOVE;
         let mut old = Vec::new();
         // A log entry names each snapshot and its new version.
         for some in outdated.chunks(SUBJECTS_MAX / 2) {
@@ -124,12 +124,6 @@ impl Planned<'_> {
             "the recipients of {} cannot change: another home exported it, or only a passphrase decrypts it",
             snapshots(*unknown)
         ))?;
-        }
-        if is_removal && !strings(&home.default_recipients()?).is_disjoint(given) {
-            session.warn(
-                "removed-recipient-in-use",
-            "later exports still encrypt to a removed recipient: delete it from recipients.txt in the home",
-        )?;
         }
         if old.is_empty() {
             return Ok(());

@@ -23,7 +23,7 @@ use crate::{
 pub struct AddOptions {
     #[command(flatten)]
     pub change: ChangeOptions,
-    /// Write a full copy with new keys, so that the new recipients can read this snapshot and nothing else
+    /// Write a full copy with new keys, so that the new recipients can read this snapshot and nothing else [default without --all]
     #[arg(long, conflicts_with = "all")]
     pub isolate: bool,
 }
@@ -90,38 +90,22 @@ pub fn add(session: &Session, options: &AddOptions, on_event: OnEvent<'_>) -> Re
     if *isolate && change.snapshot.is_none() {
         return Err(Error::usage("`--isolate` needs one snapshot"));
     }
-    let mut has_own_keys = *isolate;
     change.run(
         session,
         action,
         on_event,
         |store, root, identities, more| {
             if hand_on::is_foreign(session, store, root, identities)? {
-                has_own_keys = true;
                 return hand_on::copy(session, store, root, &change.keys, identities, more);
             }
-            let change = Change::Add(more);
-            if !*isolate {
-                return Ok(access::change(store, root, identities, &change)?);
-            }
+
+            // With the keys of the original, a recipient could read other snapshots, and deleted data.
             let _step = session.step("copying");
             let _held = store.hold(root);
-            Ok(isolation::copy(
-                store,
-                root,
-                identities,
-                &change,
-                &session.progress,
-            )?)
+            let change = Change::Add(more);
+            let copy = isolation::copy(store, root, identities, &change, &session.progress);
+            Ok(copy?)
         },
-    )?;
-    if has_own_keys {
-        return Ok(());
-    }
-    session.warn(
-        "shared-keys",
-        "the new recipients can also read data that was deleted before the export, and earlier snapshots that share its \
-         keys; to give access to this snapshot only, add them with `--isolate`, and pass on that CID instead",
     )
 }
 

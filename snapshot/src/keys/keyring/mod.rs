@@ -153,8 +153,8 @@ impl<'a> Keyring<'a> {
     ///
     /// If the recipients are the same as before, the export continues the current epoch with the same capsule, and
     /// needs no identity. If a recipient was added or removed, a new epoch begins: new recipients must not be able
-    /// to read earlier exports. Segments of an older epoch can be reused if `identities` open its capsule and all
-    /// `recipients` can open it too. Without identities, the export continues the last epoch with the same recipients.
+    /// to read earlier exports. Segments of an older epoch can be reused if `identities` open its capsule, and
+    /// exactly the `recipients` can open it too. Without identities, the export continues the last epoch with the same recipients.
     ///
     /// Epochs are separate for each set of `sources`; see [`crate::export::key_sources`]. In erasable mode, nothing older is
     /// reused. So the keys of an epoch can be destroyed as soon as its own snapshots are forgotten. `renew` begins a new epoch
@@ -319,7 +319,7 @@ impl<'a> Keyring<'a> {
         stored.keys()
     }
 
-    /// Returns the identities of older epochs that all recipients can open already.
+    /// Returns the identities of older epochs that all recipients can open already, and nobody else.
     fn reusable(
         &self,
         current: &StoredEpoch,
@@ -341,8 +341,8 @@ impl<'a> Keyring<'a> {
             let Some(stored) = self.stored(epoch)? else {
                 continue;
             };
-            if stored.record.kind != kind
-                || stored.record.sources != audience.sources
+            if stored.record.sources != audience.sources
+                || !stored.record.can_continue(kind, recipients)
                 || !stored.record.is_readable_by_all(recipients)
             {
                 continue;
