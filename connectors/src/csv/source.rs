@@ -13,7 +13,7 @@ use snapshot::{
     source::{Source, SourceError},
     writing::{SnapshotWriter, Stopped, StreamWriter},
 };
-use tables::csv::{CsvError, CsvOptions, Findings, Reader};
+use tables::csv::{CsvError, CsvOptions, Doubt, Finding, Findings, Reader};
 
 use crate::{SourceOptions, table_file::TableFile};
 
@@ -39,6 +39,19 @@ impl CsvSource {
             options: options.csv,
             findings: options.csv_findings.clone(),
         })
+    }
+
+    /// As the names of the columns, a row would be missing from each restore, and no rule could mask it.
+    fn refuse_row_as_header(&self, finding: &Finding) -> Result<(), SourceError> {
+        let mut doubts = finding.doubts.iter();
+        match doubts.find(|doubt| matches!(doubt, Doubt::HeaderIsData { .. })) {
+            Some(doubt) => Err(SourceError::Dialect {
+                path: self.file.path().to_owned(),
+                problem: doubt.to_string(),
+                hint: "pass `--no-header` if the line is a row, and otherwise `--header`".into(),
+            }),
+            None => Ok(()),
+        }
     }
 
     fn failed(&self, error: CsvError) -> SourceError {
@@ -73,6 +86,7 @@ impl Source for CsvSource {
     fn read(&mut self, output: &SnapshotWriter) -> Result<SourceMeta, SourceError> {
         let failed = |error| self.failed(error);
         let mut reader = Reader::open(self.file.reader()?, self.options).map_err(failed)?;
+        self.refuse_row_as_header(&reader.finding())?;
         let columns = reader.names().iter().map(|name| Column {
             name: name.clone(),
             native_type: "text".to_owned(),

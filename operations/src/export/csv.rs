@@ -123,7 +123,7 @@ impl DialectOptions {
         Ok(())
     }
 
-    /// Refuses a file whose first row or title may have become the names of its columns, because no rule masks names.
+    /// Refuses a file whose title may have become the names of its columns, because no rule masks names.
     pub(crate) fn require_real_header(&self, database: &dyn Database) -> Result<(), Error> {
         let doubts = self
             .findings
@@ -134,32 +134,18 @@ impl DialectOptions {
         let has_sentence = (tables.iter().flat_map(|table| &table.columns))
             .any(|column| column.name.trim().contains(' '));
         for doubt in doubts {
-            let (line, kind, hint) = match doubt {
-                Doubt::HeaderIsData {
-                    line,
-                    may_be_personal: true,
-                } => (
-                    format!("line {line}"),
-                    "data",
-                    "pass `--no-header` if the line is a row, and otherwise `--header`".to_owned(),
-                ),
-                Doubt::Title { header, separator } if has_sentence => {
-                    let skip = header - 1;
-                    let hint = format!(
-                        "pass `--skip-lines {skip} --separator {separator}` if it is one, and otherwise `--skip-lines 0`"
-                    );
-                    ("the first line".to_owned(), "a title", hint)
-                }
-                _ => continue,
-            };
-            let problem = format!(
-                "{line} looks like {kind}, and would stay in clear as the names of the columns"
-            );
-            return Err(Error::failed(format!(
-                "cannot mask {}: {problem}",
-                Printable(&database.description().source.name)
-            ))
-            .with_hint(hint));
+            if let Doubt::Title { header, separator } = doubt
+                && has_sentence
+            {
+                let name = Printable(&database.description().source.name);
+                let skip = header - 1;
+                return Err(Error::failed(format!(
+                    "cannot mask {name}: the first line looks like a title, and would stay in clear as the names of the columns"
+                ))
+                .with_hint(format!(
+                    "pass `--skip-lines {skip} --separator {separator}` if it is one, and otherwise `--skip-lines 0`"
+                )));
+            }
         }
         Ok(())
     }

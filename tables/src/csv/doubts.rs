@@ -2,7 +2,7 @@
 
 use super::{
     CsvError, CsvOptions, Doubt, Separator,
-    header::{Signs, may_be_personal},
+    header::Signs,
     survey::Survey,
     title::Header,
 };
@@ -24,10 +24,7 @@ pub(super) fn about_header(
         doubts.push(Doubt::Spaces);
     }
     if options.header.is_none() && Signs::of(rows).is_data() {
-        doubts.push(Doubt::HeaderIsData {
-            line: first.line,
-            may_be_personal: may_be_personal(first),
-        });
+        doubts.push(Doubt::HeaderIsData { line: first.line });
     }
     let line = |index: usize| survey.shapes[index].line;
     match header {

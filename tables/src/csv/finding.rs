@@ -29,8 +29,8 @@ pub enum Doubt {
     Title { header: u64, separator: Separator },
     /// The user has skipped this line, which looks more like a header than the one below it.
     SkippedHeader { line: u64 },
-    /// The header looks like a row. It can be personal data, unless it has only small numbers.
-    HeaderIsData { line: u64, may_be_personal: bool },
+    /// The header looks like a row.
+    HeaderIsData { line: u64 },
     /// This separator also gives a table.
     OtherSeparator(Separator),
     /// Each separator of the first line is followed by a space.
@@ -63,10 +63,9 @@ impl fmt::Display for Doubt {
                 f,
                 "line {line} was skipped, but looks like the names of the columns; check `--skip-lines`"
             ),
-            Self::HeaderIsData { line, .. } => write!(
+            Self::HeaderIsData { line } => write!(
                 f,
-                "line {line} was taken as the names of the columns, but looks like data; pass `--no-header` if it is a row, and \
-                 otherwise `--header`"
+                "line {line} looks like data, and would become the names of the columns"
             ),
             Self::OtherSeparator(other) => write!(
                 f,

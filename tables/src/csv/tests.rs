@@ -186,48 +186,45 @@ fn skips_and_records_a_title() {
 #[test]
 fn warns_where_another_reading_is_possible() {
     let (comma, semicolon) = (Separator::COMMA, Separator::SEMICOLON);
-    let data = |may_be_personal| Doubt::HeaderIsData {
-        line: 1,
-        may_be_personal,
-    };
+    let data = || Doubt::HeaderIsData { line: 1 };
     for (text, names, doubt) in [
         (
             "Durand,d@example.test\nMoreau,m@example.test\n",
             "Durand|d@example.test",
-            data(true),
+            data(),
         ),
         (
             "Durand;16/05/1984\nMoreau;23/11/1990\n",
             "Durand|16/05/1984",
-            data(true),
+            data(),
         ),
         (
             "Durand,Lyon\nMoreau,Paris\nRoux,Lyon\n",
             "Durand|Lyon",
-            data(true),
+            data(),
         ),
         (
             "Roux;12 rue Hugo\nDurand;3 avenue Foch\n",
             "Roux|12 rue Hugo",
-            data(true),
+            data(),
         ),
         (
             "Roux;3 mars 1980\nDurand;inconnue\nBlanc;1 mai 1990\n",
             "Roux|3 mars 1980",
-            data(true),
+            data(),
         ),
         (
             "Smith,221 Baker Street\nJones,4 High Road\n",
             "Smith|221 Baker Street",
-            data(true),
+            data(),
         ),
         (
             "Roux;12 rue Hugo\nDurand;Le Bourg\n",
             "Roux|12 rue Hugo",
-            data(true),
+            data(),
         ),
-        ("Roux;2000\nDurand;1500\n", "Roux|2000", data(true)),
-        ("1,2\n3,4\n", "1|2", data(false)),
+        ("Roux;2000\nDurand;1500\n", "Roux|2000", data()),
+        ("1,2\n3,4\n", "1|2", data()),
         ("a,b;c\nd,e;f\n", "a|b;c", Doubt::OtherSeparator(semicolon)),
         (
             "nom, prénom;ville\nRoux, Léa;Lyon\n",
