@@ -125,9 +125,11 @@ impl Branch {
         })
     }
 
+    /// A row for which NULL leaves a test undecided goes the way that masks it.
     pub(super) fn selects(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
+        let masks = !self.rule.transformer.is_keep();
         for (test, result) in &self.tests {
-            if test.holds(row)? != *result {
+            if !test.holds(row)?.map_or(masks, |holds| holds == *result) {
                 return Ok(false);
             }
         }
@@ -169,24 +171,27 @@ impl Test {
         Ok(Self::Values(columns))
     }
 
-    fn holds(&self, row: Row<'_>) -> Result<bool, PrivacyError> {
+    /// Returns `None` for NULL.
+    fn holds(&self, row: Row<'_>) -> Result<Option<bool>, PrivacyError> {
         let columns = match self {
             Self::Sql(condition) => return evaluate(condition, row),
             Self::Values(columns) => columns,
         };
+        let mut result = Some(true);
         for (column, wanted) in columns {
             let Some(value) = row.value(*column)? else {
-                return Ok(false);
+                result = None;
+                continue;
             };
             let text = row.table.columns[*column].domain.canonical(&value.text);
             if !wanted.iter().any(|wanted| match wanted {
                 Wanted::Truth(wanted) => truth(&text) == Some(*wanted),
                 Wanted::Text(wanted) => *wanted == text,
             }) {
-                return Ok(false);
+                return Ok(Some(false));
             }
         }
-        Ok(true)
+        Ok(result)
     }
 }
 
@@ -212,7 +217,7 @@ impl Wanted {
     }
 }
 
-fn evaluate(condition: &Condition, row: Row<'_>) -> Result<bool, PrivacyError> {
+fn evaluate(condition: &Condition, row: Row<'_>) -> Result<Option<bool>, PrivacyError> {
     let values = condition.columns.iter().map(|&column| row.value(column));
     let values = values.collect::<Result<Vec<_>, _>>()?;
     let result = condition.evaluate(values.iter().map(Option::as_ref));
@@ -228,7 +233,7 @@ fn evaluate(condition: &Condition, row: Row<'_>) -> Result<bool, PrivacyError> {
             names.join(", ")
         )))
     };
-    Ok(result.map_err(failed)? == Some(true))
+    result.map_err(failed)
 }
 
 fn unusable(reason: String) -> Problem {

@@ -106,7 +106,7 @@ impl fmt::Display for Category {
             Self::City => "city",
             Self::Postcode => "postcode",
             Self::Attribute => "quasi-identifier",
-            Self::Sensitive => "sensitive, REVIEW",
+            Self::Sensitive => "sensitive",
             Self::Unknown => "unknown content",
             Self::Harmless => "no identifier found",
         })

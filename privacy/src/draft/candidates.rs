@@ -74,6 +74,8 @@ pub(super) fn substitutes(category: Category, domain: &Type, values: &Values) ->
     let mut rules = match category {
         _ if domain.is_search_vector() => return vec![rule("rebuild", "")],
         _ if domain.is_opaque() => return Vec::new(),
+        // Equal pseudonyms would show who shares the diagnosis of a known patient. Only a shuffle meets any CHECK.
+        Category::Sensitive => return [removals(domain), vec![rule("shuffle", "")]].concat(),
         Category::Structured(Kind::Email) => vec![Candidate::fake("email"), rule("permute", "")],
         Category::Structured(Kind::IpAddress) => vec![Candidate::replace("192.0.2.1")],
         Category::Structured(_) | Category::Code => permuted().into(),
@@ -163,7 +165,7 @@ pub(super) fn in_json(category: Category, values: &Values, is_mixed: bool) -> Ca
         Category::BirthDate => Some("2000-01-01"),
         Category::Location | Category::HouseNumber => Some("1"),
         Category::Structured(Kind::IpAddress) => Some("192.0.2.1"),
-        Category::FreeText => placeholder(values).or(Some("(removed)")),
+        Category::FreeText | Category::Sensitive => placeholder(values).or(Some("(removed)")),
         Category::Unknown => placeholder(values),
         _ => None,
     };

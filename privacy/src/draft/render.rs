@@ -45,8 +45,8 @@ impl Drafter<'_> {
 
     fn table(&self, out: &mut String, unit: &Unit<'_>) {
         let (table, name) = (unit.tables[0], key(&unit.name));
-        let (mut in_json, mut quasi_identifiers, mut sensitive) =
-            (String::new(), Vec::new(), Vec::new());
+        let mut in_json = String::new();
+        let mut quasi_identifiers = Vec::new();
         let _ = write!(out, "\n[tables.{name}]\n");
         for (position, column) in table
             .columns
@@ -81,7 +81,6 @@ impl Drafter<'_> {
                 &choice.rule().unwrap_or_default(),
                 &choice.comment(),
             );
-            sensitive.extend((choice.category == Category::Sensitive).then_some(&*column.name));
             quasi_identifiers.extend(
                 choice
                     .category
@@ -99,10 +98,6 @@ impl Drafter<'_> {
                 &list(quasi_identifiers.into_iter()),
                 reason,
             );
-            if !sensitive.is_empty() {
-                let reason = "the report measures what a class reveals about them";
-                line(out, "sensitive", &list(sensitive.into_iter()), reason);
-            }
         }
     }
 }

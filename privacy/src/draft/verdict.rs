@@ -84,6 +84,15 @@ impl Verdict {
             let reason = "UUIDs with such a name can be secrets".to_owned();
             return Self::hide((Category::Unknown, reason), values);
         }
+        // Whoever knows the id of a row could read such a fact, even if the schema lists its values.
+        let is_key = (facts.standing.as_ref()).is_some_and(|one| one.value == Standing::Structure);
+        let named = ColumnName::new(facts.name).category();
+        if let Some(finding @ (Category::Sensitive, _)) = named
+            && !is_key
+            && facts.rows != Rows::Catalogue
+        {
+            return Self::hide(finding, values).never_kept();
+        }
         let fixed = facts.standing.as_ref().and_then(|standing| {
             let finding = (Category::Structure, standing.reason.clone());
             Self::keep(standing.value, finding, values)
