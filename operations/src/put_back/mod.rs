@@ -212,11 +212,8 @@ impl<'a> Run<'a> {
         if let Some(doubt) = self.doubt.as_ref().filter(|_| attempt == 1) {
             doubt.settle(session, &plan)?;
         }
-        if self.options.put_back
-            && !self.options.delete_older_rows
-            && let Some(text) = plan.check_arrivals(wanted, time_ms)?
-        {
-            session.warn("put-back-deletes", Printable(&text))?;
+        if self.options.put_back && !self.options.delete_older_rows {
+            plan.check_arrivals(wanted, time_ms)?;
         }
         for text in plan.warnings.iter().filter(|_| attempt == 1) {
             session.warn("put-back-incomplete", Printable(text))?;

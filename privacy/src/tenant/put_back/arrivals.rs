@@ -8,7 +8,7 @@ use super::{
     Plan,
     diff::identities,
     layout::{Group, Row, project},
-    listed, refusal, refuse_any,
+    refusal, refuse_any,
     wanted::{Origin, Wanted},
 };
 use crate::{
@@ -17,6 +17,7 @@ use crate::{
     tenant::census::{Creation, creation_columns},
 };
 
+const REMEDY: &str = "give moved rows back in the application, or choose a later or a whole snapshot; `--delete-older-rows` deletes them";
 /// Greater keys can be random, so their order shows nothing.
 const COUNTER_MAX: i64 = 1 << 40;
 /// The time of a snapshot can lack its fraction of a second.
@@ -40,15 +41,10 @@ struct Clock {
 }
 
 impl Plan<'_> {
-    /// Fails if a row would be deleted that existed at `time_ms`, when the snapshot of one tenant was made without it. Returns
-    /// a warning that names the rows of unknown age.
-    pub fn check_arrivals(
-        &self,
-        wanted: &Wanted,
-        time_ms: u64,
-    ) -> Result<Option<String>, PrivacyError> {
+    /// Fails if a row would be deleted that can have existed at `time_ms`, when the snapshot of one tenant was made without it.
+    pub fn check_arrivals(&self, wanted: &Wanted, time_ms: u64) -> Result<(), PrivacyError> {
         if matches!(wanted.origin, Origin::Whole | Origin::Part) {
-            return Ok(None);
+            return Ok(());
         }
         let layout = self.layout();
         let mut older = Vec::new();
@@ -79,23 +75,23 @@ impl Plan<'_> {
         refuse_any(
             "these rows seem older than the snapshot, which lacks them, so they can have come from another tenant",
             &older,
-            "give them back in the application, or choose a later or a whole snapshot; `--delete-older-rows` deletes them",
+            REMEDY,
         )?;
         let deleted = self.diffs.iter().enumerate().flat_map(|(at, diff)| {
             (diff.deleted.iter()).map(move |&row| (&layout.groups[at], &self.present.own[at][row]))
         });
         let rules = [rule(deleted), rule(unknown.iter().copied())];
         if unknown.is_empty() || rules.iter().any(|rule| wanted.left_out.contains(rule)) {
-            return Ok(None);
+            return Ok(());
         }
         let names = unknown
             .iter()
             .map(|(group, row)| layout.name_of(group, &row.record));
-        Ok(Some(format!(
-            "the put-back deletes rows that can be new, or can have come from another tenant: {}; only a whole snapshot \
-             tells them apart, and the undo brings them back",
-            listed(&Vec::from_iter(names)).join(", ")
-        )))
+        refuse_any(
+            "the snapshot lacks these rows, which can be new, or can have come from another tenant",
+            &Vec::from_iter(names),
+            REMEDY,
+        )
     }
 
     /// Returns a rule for the selection of the undo snapshot, by which the undo recognises the inserted rows.
