@@ -65,9 +65,12 @@ pub(super) fn print(context: &Context, report: &ConversionReport) -> Result<(), 
     })
 }
 
-/// Fails the dry run of a load that no `--allow-loss` would let pass.
+/// Fails the dry run of an import that would be refused.
 pub(super) fn conclude(reports: &[ConversionReport]) -> Result<(), Error> {
-    if reports.iter().any(|report| !report.refusals.is_empty()) {
+    let is_refused = |report: &ConversionReport| {
+        !report.refusals.is_empty() || report.missing_options().is_some()
+    };
+    if reports.iter().any(is_refused) {
         return Err(Error::failed("the import would be refused")
             .with_hint("follow the warnings above, and repeat the dry run"));
     }

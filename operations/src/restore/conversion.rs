@@ -18,7 +18,7 @@ use snapshot::{
     import::{ImportError, PlannedSource},
     target::{Deletion, Target, TargetError},
 };
-use tables::convert::{Blueprint, LeftOut};
+use tables::convert::{Blueprint, Guard, LeftOut};
 
 use super::{
     Sequence, Settings, casts,
@@ -39,7 +39,7 @@ const SCRIPT_SUFFIX: &str = ".not-converted.sql";
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
 pub struct ConversionOptions {
-    /// Convert this column although it loses something (see --dry-run); can be repeated
+    /// Accept a loss that --dry-run names: in a column, of the `rules` that the target lacks, or of the rest of a source; can be repeated
     #[arg(long, value_name = "TABLE.COLUMN")]
     pub allow_loss: Vec<String>,
     /// Read this column as a type, such as boolean, uuid, unix-ms or date-dmy (see --dry-run); can be repeated
@@ -97,8 +97,11 @@ impl Conversions {
                     .with_hint("name a database as `sqlite:PATH` or by its URL, in the export and in `--into`"),
             );
         }
+        let mut names = planned.options.allow_loss.clone();
+        let sources = &sequence.sources;
+        names.retain(|name| name != losses::RULES && sources.iter().all(|one| one.source.name != *name));
         let plans = Vec::from_iter(planned.plans());
-        losses::refuse_unknown_names(&planned.options.allow_loss, &plans)?;
+        losses::refuse_unknown_names(&names, &plans)?;
         let of_loads = planned.loads.values().flat_map(|load| &load.casts);
         let applied = planned
             .iter()
@@ -227,7 +230,10 @@ impl Conversions {
         let created = self
             .all
             .iter()
-            .map(|(at, conversion)| ConversionReport::new(&planned[*at], conversion));
+            .map(|(at, conversion)| ConversionReport {
+                lost_rules: self.lost_rules(&planned[*at], conversion),
+                ..ConversionReport::new(&planned[*at], conversion)
+            });
         let loaded = self
             .loads
             .iter()
@@ -235,8 +241,29 @@ impl Conversions {
         created.chain(loaded).collect()
     }
 
+    /// Returns the rules of a source that its target would not enforce, unless the user allows that.
+    fn lost_rules(&self, part: &PlannedSource<'_>, conversion: &Conversion) -> Vec<LeftOut> {
+        if self.options.allow_loss.iter().any(|name| name == losses::RULES) {
+            return Vec::new();
+        }
+
+        // A part of a database is a copy to read, which no application changes.
+        let is_whole = part.source.selection.only.is_empty();
+        let mut objects = conversion.written.left_out.clone();
+        objects.retain(|object| match object.guard {
+            Some(Guard::Uniqueness) => true,
+            Some(Guard::Other) => is_whole,
+            None => false,
+        });
+        objects
+    }
+
     /// Fails if a known loss is not allowed, with a warning for each.
-    pub(crate) fn refuse_losses(&self, session: &Session) -> Result<(), Error> {
+    pub(crate) fn refuse_losses(
+        &self,
+        session: &Session,
+        planned: &[PlannedSource<'_>],
+    ) -> Result<(), Error> {
         let losses = self.iter().flat_map(|conversion| &conversion.losses);
         let mut obstacles = Vec::from_iter(losses.map(|loss| Obstacle {
             loss,
@@ -253,7 +280,9 @@ impl Conversions {
             }
         }
         obstacles.retain(|obstacle| !obstacle.loss.allowed);
-        losses::refuse(session, &obstacles)?;
+        let converted = self.all.iter();
+        let rules = converted.flat_map(|(at, one)| self.lost_rules(&planned[*at], one));
+        losses::refuse(session, &obstacles, &rules.collect::<Vec<_>>())?;
         for loss in self.plans().flat_map(|(_, losses)| losses) {
             session.log_entry.add_detail("allowed-loss", &loss.name());
         }
@@ -278,7 +307,7 @@ impl Conversions {
             .then(|| Self::plan(session, blocks, sequence, settings, true).ok())
             .flatten()
             .filter(|examined| examined.loads.len() == self.loads.len())
-            .and_then(|examined| examined.refuse_losses(session).err());
+            .and_then(|examined| examined.refuse_losses(session, &sequence.sources).err());
         refusal.unwrap_or_else(|| error.into())
     }
 

@@ -21,6 +21,8 @@ pub struct ConversionReport {
     pub retyped: Vec<Retyped>,
     pub renamed: Vec<Renamed>,
     pub left_out: Vec<LeftOut>,
+    /// Those of `left_out` that need `--allow-loss rules`.
+    pub lost_rules: Vec<LeftOut>,
     pub casts: Vec<AppliedCast>,
     pub proposals: Vec<Proposal>,
     pub changes: Vec<Change>,
@@ -91,14 +93,13 @@ impl ConversionReport {
 
     /// Returns the options for a shell without which the restore is refused, if there are any.
     pub fn missing_options(&self) -> Option<String> {
-        options_for(&Vec::from_iter(
-            self.losses.iter().filter(|loss| !loss.allowed),
-        ))
+        let losses: Vec<_> = self.losses.iter().filter(|loss| !loss.allowed).collect();
+        options_for(&losses, &self.lost_rules)
     }
 }
 
 /// Returns the options for a shell that allow some losses, unless there are none.
-pub(super) fn options_for(losses: &[&Loss]) -> Option<String> {
+pub(super) fn options_for(losses: &[&Loss], rules: &[LeftOut]) -> Option<String> {
     let option = |loss: &&Loss| {
         let name = loss.name();
         let is_plain = name
@@ -111,5 +112,8 @@ pub(super) fn options_for(losses: &[&Loss]) -> Option<String> {
     };
     let mut options = Vec::from_iter(losses.iter().map(option));
     options.dedup();
+    if !rules.is_empty() {
+        options.push(format!("--allow-loss {}", super::losses::RULES));
+    }
     (!options.is_empty()).then(|| options.join(" "))
 }

@@ -1,10 +1,16 @@
 //! `--allow-loss`: refuses the losses that the user has not named.
 
 use connectors::conversion::Loss;
-use tables::{convert::Blueprint, values::LossKind};
+use tables::{
+    convert::{Blueprint, LeftOut},
+    values::LossKind,
+};
 
 use super::conversion_report::options_for;
 use crate::{Error, Session, text::Printable};
+
+/// Value of `--allow-loss` for all unique rules, checks, triggers and policies that are not converted.
+pub(super) const RULES: &str = "rules";
 
 /// Loss that stops an import.
 pub(super) struct Obstacle<'a> {
@@ -14,11 +20,25 @@ pub(super) struct Obstacle<'a> {
     pub(super) can_be_allowed: bool,
 }
 
-/// Fails if there are obstacles, with a warning for each.
-pub(super) fn refuse(session: &Session, obstacles: &[Obstacle<'_>]) -> Result<(), Error> {
-    if obstacles.is_empty() {
+/// Fails if there are obstacles or lost rules, with a warning for each.
+pub(super) fn refuse(
+    session: &Session,
+    obstacles: &[Obstacle<'_>],
+    rules: &[LeftOut],
+) -> Result<(), Error> {
+    for rule in rules {
+        session.warn("would-lose", Printable(&rule.to_string()))?;
+    }
+    if obstacles.is_empty() && rules.is_empty() {
         return Ok(());
     }
+    if obstacles.is_empty() {
+        let message = "the conversion would lose rules that the source enforces";
+        return Err(Error::failed(message).with_hint(format!(
+            "add `--allow-loss {RULES}`, and write them again from the saved SQL; the target is unchanged"
+        )));
+    }
+
     for Obstacle {
         loss,
         existing_type,
@@ -60,7 +80,7 @@ pub(super) fn refuse(session: &Session, obstacles: &[Obstacle<'_>]) -> Result<()
     } else {
         "correct these rows in the source"
     };
-    let options = options_for(&losses).filter(|_| can_be_allowed);
+    let options = options_for(&losses, rules).filter(|_| can_be_allowed);
     let other = options
         .map(|options| format!(", or add `{options}`"))
         .unwrap_or_default();

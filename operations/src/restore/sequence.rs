@@ -102,7 +102,7 @@ impl<'a> Sequence<'a> {
         inputs.extend(blocks.file().and_then(|file| fs::canonicalize(file).ok()));
         refuse_deletion_of_inputs(session, &deletions, &inputs)?;
         if !settings.dry_run {
-            conversions.refuse_losses(session)?;
+            conversions.refuse_losses(session, &self.sources)?;
             warn_of_parts(session, &self.sources)?;
         }
         Ok(Checked {

@@ -20,6 +20,16 @@ pub struct LeftOut {
     /// Values are lost with the object, so the user must allow this.
     #[serde(skip)]
     pub loses_values: bool,
+    #[serde(skip)]
+    pub guard: Option<Guard>,
+}
+
+/// Rule of the source that the target does not enforce without an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Guard {
+    Uniqueness,
+    /// A check, a trigger or a policy.
+    Other,
 }
 
 /// Object whose name the target cannot have.
@@ -43,6 +53,10 @@ impl LeftOut {
             reason: reason.to_owned(),
             sql: sql.to_owned(),
             loses_values: false,
+            guard: match kind {
+                "check" | "trigger" | "constraint trigger" | "policy" => Some(Guard::Other),
+                _ => None,
+            },
         }
     }
 
@@ -56,6 +70,20 @@ impl LeftOut {
     #[must_use]
     pub fn with_values(mut self) -> Self {
         self.loses_values = true;
+        self
+    }
+
+    /// Says whether the object made values unique.
+    #[must_use]
+    pub fn unique_if(mut self, is_unique: bool) -> Self {
+        self.guard = is_unique.then_some(Guard::Uniqueness);
+        self
+    }
+
+    /// Says that the object goes as part of a loss of values, which the user allows by itself.
+    #[must_use]
+    pub fn after_loss(mut self) -> Self {
+        self.guard = None;
         self
     }
 

@@ -21,7 +21,7 @@ use snapshot::source::SourceError;
 pub use self::{
     cast::{Cast, CastMemory, ColumnCast, Notation, UnknownCast},
     converter::{Converter, Habits, ValueWriter},
-    left_out::{LeftOut, Renamed},
+    left_out::{Guard, LeftOut, Renamed},
     reader::RowReader,
 };
 use crate::{

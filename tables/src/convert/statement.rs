@@ -119,9 +119,11 @@ impl<'a> Statement<'a> {
         }
         if !unknown.is_empty() {
             let reason = "the conversion does not know it";
-            found
-                .left_out
-                .push(LeftOut::new("clause", unknown.join(" "), reason, sql));
+            let is_unique = unknown.iter().any(|word| {
+                *word == "NULLS NOT DISTINCT" || word.eq_ignore_ascii_case("EXCLUDE")
+            });
+            let object = LeftOut::new("clause", unknown.join(" "), reason, sql);
+            found.left_out.push(object.unique_if(is_unique));
         }
         found.column = element.column().map(|name| DraftColumn {
             name: name.to_owned(),
@@ -147,7 +149,7 @@ impl<'a> Statement<'a> {
         if index.key.has_equal_nulls {
             let reason = format!("index {} arrives, and accepts NULL twice", quoted(name));
             let clause = LeftOut::new("clause", "NULLS NOT DISTINCT", &reason, self.sql);
-            draft.leave_out(table, clause);
+            draft.leave_out(table, clause.unique_if(true));
         }
         draft.tables[table].constraints.push(Constraint {
             name: Some(name.to_owned()),

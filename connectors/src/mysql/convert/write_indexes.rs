@@ -131,8 +131,9 @@ impl<'a, 'b> Indexes<'a, 'b> {
             .name
             .clone()
             .unwrap_or_else(|| self.table.list(&columns));
-        self.layout
-            .leave_out(self.table, LeftOut::new(kind, name, reason, &index.sql));
+        let object = LeftOut::new(kind, name, reason, &index.sql);
+        let is_lost = index.is_unique && kind == "index";
+        self.layout.leave_out(self.table, object.unique_if(is_lost));
     }
 
     fn add(&mut self, index: &Index) -> Option<()> {

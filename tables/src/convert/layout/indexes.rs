@@ -44,7 +44,8 @@ impl Layout<'_> {
             let is_primary = number == 0 && table.primary.is_some();
             if !key.columns.iter().all(|&column| self.can_index(at, column)) {
                 let name = table.list(&key.columns);
-                self.leave_out(table, LeftOut::new("key", name, NOT_INDEXED, &key.sql));
+                let object = LeftOut::new("key", name, NOT_INDEXED, &key.sql);
+                self.leave_out(table, object.unique_if(true));
                 continue;
             }
             let index = key.to_index();
@@ -88,7 +89,8 @@ impl Layout<'_> {
             let reason = if is_plain { NOT_INDEXED } else { NO_EQUIVALENT };
             let name = index.name.clone().unwrap_or_default();
             let table = &self.schema.tables[at];
-            return self.leave_out(table, LeftOut::new("index", name, reason, &index.sql));
+            let object = LeftOut::new("index", name, reason, &index.sql);
+            return self.leave_out(table, object.unique_if(index.is_unique));
         };
         let name = self.name_index(at, index);
         if self.exceeded_limit(at, index).is_some() {
