@@ -4,10 +4,7 @@ use cid::Cid;
 use snapshot::source::Source;
 
 use super::{OpenSources, Options, report};
-use crate::{Error, Session};
-
-/// Tag of these snapshots.
-pub(crate) const UNDO_TAG: &str = "before-put-back";
+use crate::{Error, Session, input::UNDO_TAG};
 
 /// Exports a source to the home, with a log entry of its own. Durable on return.
 pub(crate) fn save_before_import(

@@ -58,7 +58,7 @@ use crate::{Error, Session, erasures::last_erasures, input::KeyOptions, pin, tex
 
 pub(crate) use self::census::require_decisions;
 pub(crate) use self::{
-    before_import::{UNDO_TAG, save_before_import},
+    before_import::save_before_import,
     divided::{Divided, TenantExport},
     handover::{HandoverHead, WorkerFindings},
     leftovers::Arrivals,

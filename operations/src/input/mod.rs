@@ -30,3 +30,4 @@ pub use since::Since;
 pub use snapshot_ref::{CID_START, Located, SnapshotInput, SnapshotRef, new_tag};
 pub use source_ref::SourceRef;
 pub use time_limit::TimeLimit;
+pub(crate) use snapshot_ref::UNDO_TAG;

@@ -22,6 +22,8 @@ const PREFIX_LEN_MIN: usize = 8;
 /// Length of the full CID of a snapshot, in Base32.
 const CID_LEN: usize = 59;
 const LATEST: &str = "latest";
+/// Tag of the snapshots with the rows that a put-back has replaced.
+pub(crate) const UNDO_TAG: &str = "before-put-back";
 const NOTHING_YET: &str = "it has no snapshots yet: `souverain sync` gets a subscription's deliveries, and `souverain export` makes a snapshot";
 
 /// Name of a snapshot in this home.
@@ -174,9 +176,11 @@ fn named(name: &str, snapshots: &[ListedSnapshot]) -> Result<Option<Cid>, Error>
     }
 }
 
-/// Finds the snapshot that was added last, or one of those before it. Copies with other recipients count as one.
+/// Finds the snapshot that was added last, or one of those before it. Copies with other recipients count as one, and the rows
+/// that a put-back has saved do not count.
 fn latest(store: &Store, source: Option<&str>, skipped: usize) -> Result<Option<Cid>, Error> {
     let mut snapshots = catalog::listed(store)?;
+    snapshots.retain(|listed| !listed.record.tags.iter().any(|tag| tag == UNDO_TAG));
     if let Some(source) = source {
         let source = SourceRef::find(source, store, &snapshots)?;
         snapshots.retain(|listed| source.is_in(&listed.record));

@@ -13,7 +13,7 @@ use snapshot::{blocks::arrivals::Arrivals, catalog, home::Home, open::OpenSnapsh
 use super::Options;
 use crate::{
     Error, Session, buckets,
-    export::UNDO_TAG,
+    input::UNDO_TAG,
     input::{SnapshotInput, SnapshotRef},
     place::PlaceOptions,
     pull::add_holders,

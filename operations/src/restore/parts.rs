@@ -1,8 +1,19 @@
-//! Warns about snapshots that contain only a part of a source.
+//! Warns about snapshots that contain only a part of a source, and keeps `--replace` from putting them in place of the whole.
 
-use snapshot::import::PlannedSource;
+use connectors::database::locate;
+use snapshot::{
+    blocks::Blocks,
+    catalog,
+    contents::{self, ContentsError},
+    import::PlannedSource,
+    location,
+    open::OpenSnapshot,
+    target::Deletion,
+};
+use system::names;
 
-use crate::{Error, Session, export::describe, omissions, text::Printable};
+use super::Sequence;
+use crate::{Error, Session, export::describe, omissions, plan, text::Printable};
 
 /// Warns about each source of which the snapshot contains only a part, and about the consequences that the export noticed,
 /// such as missing foreign keys.
@@ -32,4 +43,107 @@ pub(super) fn warn_of_parts(session: &Session, planned: &[PlannedSource<'_>]) ->
         }
     }
     Ok(())
+}
+
+/// Fails if a deletion can include data that the export has left out. `allowed` are the values of `--allow-loss`.
+pub(super) fn refuse_part_for_whole(
+    session: &Session,
+    blocks: &dyn Blocks,
+    sequence: &Sequence<'_>,
+    deletions: &[Deletion],
+    allowed: &[String],
+) -> Result<(), Error> {
+    for part in &sequence.sources {
+        let name = &part.source.name;
+        let Some(rules) = describe(&part.source.selection) else {
+            continue;
+        };
+        if deletions.is_empty() || allowed.contains(name) {
+            continue;
+        }
+
+        let target = part.target.to_string_lossy();
+        let loses_rest = if part.placement().is_tree {
+            // Another copy of a tenant's files has nothing that the export left out.
+            let can_have_rest = !part.source.selection.without.is_empty() || is_source(session, &target)?;
+            can_have_rest && has_other_files(session, blocks, sequence.snapshot, part, deletions)?
+        } else {
+            is_source(session, &target)?
+        };
+        if loses_rest {
+            let target = location::redact(&target);
+            let message = format!(
+                "cannot replace {target}: the snapshot has only a part of {name} ({rules}), and the rest would be deleted"
+            );
+            return Err(Error::failed(Printable(&message)).with_hint(Printable(&format!(
+                "choose a whole snapshot from `souverain list`, or pass `--merge` or `--put-back`; \
+                 `--allow-loss {name}` deletes the rest"
+            ))));
+        }
+    }
+    Ok(())
+}
+
+/// Returns true if this home exports the database or the directory, or a part of it.
+fn is_source(session: &Session, target: &str) -> Result<bool, Error> {
+    let Some(home) = session.open_home_if_any()? else {
+        return Ok(false);
+    };
+    let identity = |url: &str| match locate(url) {
+        Ok(database) => Some(database.identity),
+        Err(_) => {
+            let root = std::fs::canonicalize(url).ok()?;
+            Some([b"tree\0", root.as_os_str().as_encoded_bytes()].concat())
+        }
+    };
+    let Some(wanted) = identity(target) else {
+        return Ok(false);
+    };
+
+    // A damaged file of plans must not stop a restore.
+    let plans = plan::read(home.path()).unwrap_or_default();
+    let mut known: Vec<Vec<u8>> = plans
+        .iter()
+        .flat_map(|plan| &plan.sources)
+        .filter_map(|source| identity(source))
+        .collect();
+    known.extend(catalog::source_identities(&session.open_store_to_read("import")?)?);
+
+    // The identity of a part continues that of its source.
+    let mut rests = known.iter().filter_map(|known| known.strip_prefix(&wanted[..]));
+    Ok(rests.any(|rest| matches!(rest, [] | [0, ..])))
+}
+
+/// Returns true if the target of a file tree has files that the snapshot lacks.
+fn has_other_files(
+    session: &Session,
+    blocks: &dyn Blocks,
+    snapshot: &OpenSnapshot,
+    part: &PlannedSource<'_>,
+    deletions: &[Deletion],
+) -> Result<bool, Error> {
+    let target = location::redact(&part.target.to_string_lossy());
+    let Some(deletion) = deletions.iter().find(|deletion| match &deletion.path {
+        Some(path) => std::fs::canonicalize(&part.target).is_ok_and(|own| own == *path) || *path == part.target,
+        None => deletion.target == target,
+    }) else {
+        return Ok(false);
+    };
+    let Some(root) = &deletion.path else {
+        return Ok(deletion.files > 0);
+    };
+    if !root.is_dir() {
+        return Ok(false);
+    }
+
+    let mut known = 0;
+    let progress = &session.progress.uncounted();
+    for tree in contents::trees(std::slice::from_ref(part)) {
+        contents::list_files(blocks, snapshot, &tree, None, progress, |name, _| {
+            let found = root.join(names::path(name)).symlink_metadata();
+            known += u64::from(found.is_ok_and(|found| !found.is_dir()));
+            Ok::<(), ContentsError>(())
+        })?;
+    }
+    Ok(deletion.files > known)
 }

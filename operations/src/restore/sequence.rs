@@ -15,7 +15,7 @@ use snapshot::{
 };
 
 use super::{
-    Settings, conversion::Conversions, gaps::warn_of_gaps, parts::warn_of_parts,
+    Settings, conversion::Conversions, gaps::warn_of_gaps, parts::{refuse_part_for_whole, warn_of_parts},
     replace::refuse_deletion_of_inputs,
 };
 use crate::{Error, Session, erasures::Erased, text::Printable};
@@ -97,6 +97,8 @@ impl<'a> Sequence<'a> {
             &open,
         )?;
         deletions.extend(conversions.deletions(&self.sources));
+        let allowed = &settings.conversion.allow_loss;
+        refuse_part_for_whole(session, blocks, self, &deletions, allowed)?;
         conversions.announce(session)?;
         let mut inputs = [&settings.keys.files(), inputs].concat();
         inputs.extend(blocks.file().and_then(|file| fs::canonicalize(file).ok()));

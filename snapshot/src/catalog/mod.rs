@@ -10,7 +10,7 @@ use store::{Store, StoreError, Table};
 
 pub(crate) use self::circumstances::Circumstances;
 pub use self::{
-    sources::{SourceId, record_source, source_identity, source_location},
+    sources::{SourceId, record_source, source_identities, source_identity, source_location},
     unlisted::{
         begin_pull, clear_forgotten, clear_unerased, finish_pull, forgotten, keep, kept,
         remove_snapshot, set_unerased, unerased, unfinished_pulls,

@@ -49,3 +49,15 @@ pub fn source_location(store: &Store, id: &SourceId) -> Result<Option<String>, S
 pub fn source_identity(store: &Store, id: &SourceId) -> Result<Option<Vec<u8>>, StoreError> {
     store.value(Table::Config, &[KEY_SOURCE, id.0.as_bytes()].concat())
 }
+
+/// Returns the [identities](crate::source::Source::identity) of all sources that this home has exported.
+pub fn source_identities(store: &Store) -> Result<Vec<Vec<u8>>, StoreError> {
+    let mut identities = Vec::new();
+    for entry in store.scan(Table::Config) {
+        let (key, identity) = entry?;
+        if key.starts_with(KEY_SOURCE) {
+            identities.push(identity);
+        }
+    }
+    Ok(identities)
+}
