@@ -127,8 +127,7 @@ impl Contents {
     #[must_use]
     pub fn compare(&self, earlier: &Self) -> Shrinkage {
         let losses = self.losses(earlier);
-        let is_turnover =
-            |loss: &Loss| loss.is_turnover() || self.purged.contains(&loss.table.name);
+        let is_turnover = |loss: &Loss| self.is_turnover(loss);
         let lasting = losses.iter().filter(|loss| !is_turnover(loss));
         let missing = lasting.map(Loss::missing).fold(0, u64::saturating_add);
         let all = earlier.tables.iter().map(|table| table.rows);
@@ -138,6 +137,18 @@ impl Contents {
                 && (is_turnover(loss) || (is_little && loss.missing() <= ROUTINE_ROWS_MAX))
         });
         Shrinkage { lost, routine }
+    }
+
+    /// Returns the [`losses`](Self::losses) of all rows of a table, apart from normal turnover.
+    #[must_use]
+    pub fn emptied(&self, earlier: &Self) -> Vec<Loss> {
+        let mut losses = self.losses(earlier);
+        losses.retain(|loss| loss.rows == Some(0) && !self.is_turnover(loss));
+        losses
+    }
+
+    fn is_turnover(&self, loss: &Loss) -> bool {
+        loss.is_turnover() || self.purged.contains(&loss.table.name)
     }
 }
 

@@ -253,6 +253,9 @@ impl Divided<'_> {
             if store::backing::of(home.path()).is_none() {
                 session.record_export()?;
             }
+            if self.accepted_losses != AcceptedLosses::None {
+                snapshot::catalog::circumstances::accept_losses(&store, &root)?;
+            }
             options.one_time.record_accepted(&store, &root)?;
             let newest = Newest {
                 plan,

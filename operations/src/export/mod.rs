@@ -212,6 +212,9 @@ impl Options {
         report::add_to_log(session, &report, &root);
         let printed = on_event(exported(&report, started));
         session.log_entry.record_printed(printed)?;
+        if self.one_time.accept_smaller {
+            catalog::circumstances::accept_losses(&store, &root)?;
+        }
         self.one_time.record_accepted(&store, &root)?;
         if size_update == SizeUpdate::Now && self.one_time.accepts_sizes(&report) {
             series::accept_sizes(&store, &report.sizes)?;
@@ -311,7 +314,8 @@ impl Options {
             last_erasures: last_erasures(session, home, &sources)?,
             level: self.level,
             padded: self.pad,
-            keeps_summary: session.is_job(),
+            // A delivery has its list of tables.
+            keeps_summary: session.is_job() || !session.is_in_round(),
             commit_every: self.commit_every << 20,
             purge_deleted: self.purge_deleted(&ids, store)?,
             ..ExportOptions::default()

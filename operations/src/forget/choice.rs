@@ -11,7 +11,7 @@ use snapshot::{
 };
 use store::Store;
 
-use super::{Decision, Options, doubts, held, series, subscribed, undelivered};
+use super::{Decision, Options, before_loss, doubts, held, series, subscribed, undelivered};
 use crate::{
     Error, ErrorCode, Session,
     export::spared,
@@ -96,6 +96,14 @@ impl Options {
             }
         }
         held::keep_complete(session, &snapshots, &mut reasons)?;
+        // A subscription and the default rules of frequent deliveries know their losses already.
+        if self.series.is_none() && self.default_rules().is_none() {
+            let command = match &self.plan {
+                Some(plan) => format!("souverain run {plan} --accept-smaller"),
+                None => "souverain export … --accept-smaller".to_owned(),
+            };
+            before_loss::keep(session, store, &snapshots, &mut reasons, &command)?;
+        }
         let decisions = snapshots.iter().zip(reasons);
         let decisions = decisions.map(|(snapshot, reasons)| {
             Decision::new(snapshot.root, Some(snapshot), reasons, labels)

@@ -2,6 +2,7 @@
 //!
 //! [`prepare`] decides, and [`Planned::apply`] does what was decided. [`run`] does both, without a question in between.
 
+mod before_loss;
 mod choice;
 mod copies;
 mod decision;

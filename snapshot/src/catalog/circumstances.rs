@@ -19,6 +19,9 @@ pub(crate) struct Circumstances {
     pub(crate) is_compared: bool,
     /// True if a source was empty, much smaller than before or partly missing, and nobody accepted that.
     pub(crate) lacks_data: bool,
+    /// True if the user has accepted all that later snapshots lack of this one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_accepted_losses: bool,
     /// Size of each source in bytes, with 0 for an empty one. Only for exported and recovered snapshots.
     pub(crate) sizes: Vec<u64>,
     /// Hash of the rules that chose a part of each source. Only for recovered snapshots.
@@ -77,6 +80,21 @@ pub fn set_lacks_data(store: &Store, root: &Cid, lacks_data: bool) -> Result<(),
     change_circumstances(store, root, |circumstances| {
         circumstances.lacks_data = lacks_data
     })
+}
+
+/// Stages that the user accepts all that a snapshot lacks of the earlier ones with its first source.
+pub fn accept_losses(store: &Store, root: &Cid) -> Result<(), CatalogError> {
+    let mut backwards = listed(store)?.into_iter().rev();
+    let Some(new) = backwards.find(|one| one.root == *root) else {
+        return Ok(());
+    };
+    let source = new.record.source_ids.first();
+    for earlier in backwards.filter(|one| one.record.source_ids.first() == source) {
+        change_circumstances(store, &earlier.root, |circumstances| {
+            circumstances.has_accepted_losses = true;
+        })?;
+    }
+    Ok(())
 }
 
 /// Stages that the clock is right, and so are the gaps between the chosen snapshots.

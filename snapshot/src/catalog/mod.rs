@@ -164,6 +164,7 @@ pub fn set_copy(
     let Some(value) = store.value(Table::Snapshots, &original.to_bytes())? else {
         return Ok(());
     };
+    summary::copy(store, original, copy)?;
     let original = decode_snapshot(&value)?;
     let recorded = NumberedRecord {
         number: original.number,
@@ -284,6 +285,12 @@ impl ListedSnapshot {
     #[must_use]
     pub fn lacks_data(&self) -> bool {
         self.circumstances.lacks_data
+    }
+
+    /// See [`circumstances::accept_losses`].
+    #[must_use]
+    pub fn has_accepted_losses(&self) -> bool {
+        self.circumstances.has_accepted_losses
     }
 
     /// Returns true if the snapshot can take the place of an older one: it is not known to be damaged or to lack data.

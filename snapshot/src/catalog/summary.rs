@@ -1,4 +1,4 @@
-//! Keeps the names and sizes of the streams of a snapshot in clear text, for homes that cannot decrypt its manifest.
+//! Keeps the names and sizes of the streams of a snapshot in clear text, for the rules and for homes that cannot decrypt its manifest.
 
 use cid::Cid;
 use protocol::manifest::{Manifest, StreamKind};
@@ -9,8 +9,7 @@ use super::CatalogError;
 
 /// Key prefix in [`Table::Config`]. The value is JSON.
 pub(super) const KEY: &[u8] = b"summary/";
-/// Maximum number of streams in a summary, and of characters in a name.
-const STREAMS_MAX: usize = 1000;
+/// Maximum number of characters in a name.
 const NAME_LEN_MAX: usize = 200;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -46,10 +45,18 @@ pub(crate) fn set_summary(
 ) -> Result<(), StoreError> {
     let summary = Summary {
         session: manifest.snapshot.session.clone(),
-        streams: streams(manifest).take(STREAMS_MAX).collect(),
+        streams: streams(manifest).collect(),
     };
     let value = serde_json::to_vec(&summary).expect("plain structures serialize");
     store.set(Table::Config, &[KEY, &root.to_bytes()].concat(), &value)
+}
+
+/// Stages the summary of a snapshot for its copy with other recipients.
+pub(super) fn copy(store: &Store, original: &Cid, copy: &Cid) -> Result<(), StoreError> {
+    match store.value(Table::Config, &[KEY, &original.to_bytes()].concat())? {
+        Some(value) => store.set(Table::Config, &[KEY, &copy.to_bytes()].concat(), &value),
+        None => Ok(()),
+    }
 }
 
 /// Returns the tables and file trees of a manifest.

@@ -68,6 +68,8 @@ pub enum Reason {
     Tag(String),
     /// The newest snapshot of the source with this name, or its newest good one.
     Newest(String),
+    /// The snapshot is next to a loss of rows that nobody has accepted.
+    Loss(String),
     /// The time of the snapshot is unreadable, so no rule can apply.
     NoTime,
     /// The home does not know where the data of the snapshot comes from, for example because it was imported.
@@ -377,7 +379,7 @@ impl fmt::Display for Period {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Period(name) => f.write_str(name),
+            Self::Period(text) | Self::Loss(text) => f.write_str(text),
             Self::Oldest(period) => write!(f, "oldest {period}"),
             Self::Within(span) => write!(f, "within {span}"),
             Self::Tag(tag) => write!(f, "tag {tag}"),
