@@ -162,6 +162,8 @@ pub struct Conclusion {
     pub warnings: Vec<String>,
     /// Remarks about the form of data that is complete and exact, such as formulas in a CSV file.
     pub cautions: Vec<String>,
+    /// Values that the target lacks, although the snapshot is undamaged.
+    pub gaps: Vec<String>,
     /// Skipped parts, each with the reason.
     pub skipped: Vec<String>,
 }

@@ -67,6 +67,7 @@ fn failures(
         inputs: &inputs,
         collation: None,
         role: Role::Constraint,
+        result: None,
     };
     let Ok(predicate) = syntax.compile(&query) else {
         return Ok(rows);

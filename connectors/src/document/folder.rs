@@ -186,6 +186,7 @@ impl FolderSource {
             self.path.join(usual)
         };
         let expected = table.rows;
+        let computed = table.computed;
         let mut hasher = blake3::Hasher::new();
         (hasher.update_reader(open(&path)?)).map_err(unreadable(&path))?;
         let is_edited = hasher.finalize().to_string() != table.hash;
@@ -210,6 +211,7 @@ impl FolderSource {
         let forms = Replay::new(forms, names, is_edited);
         let has_types = registry::of(&self.source.engine)?.about().has_types;
         let mut rows = Rows::new(stream, (self.syntax, &table), forms, has_types);
+        rows.skip(computed);
         let line = match format {
             TableFormat::Csv => rows.read_csv(&path, self.edits)?,
             TableFormat::Parquet => rows.read_parquet(&path, expected).map(|()| rows.count)?,

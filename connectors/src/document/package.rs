@@ -63,6 +63,9 @@ pub(super) struct Table {
     pub(super) columns: Vec<Column>,
     #[serde(default)]
     pub(super) keys: TableKeys,
+    /// Generated columns in the file, which a restore computes again.
+    #[serde(default)]
+    pub(super) computed: Vec<String>,
     pub(super) format: String,
     pub(super) rows: u64,
     pub(super) hash: String,

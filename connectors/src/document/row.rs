@@ -35,6 +35,8 @@ pub(super) struct FieldRows {
     /// For a plain file, true for each column with a value that the file does not describe exactly.
     pub(super) doubts: Option<Vec<bool>>,
     pub(super) forms: Replay,
+    /// Members of a plain file that are no columns of the stream.
+    pub(super) skipped: Vec<String>,
 }
 
 impl LineCodec {
@@ -58,6 +60,7 @@ impl LineCodec {
             buffer: Vec::new(),
             doubts: None,
             forms: Replay::default(),
+            skipped: Vec::new(),
         }))
     }
 
@@ -161,6 +164,7 @@ impl FieldRows {
             match self.positions.get(name).map(|column| &mut values[*column]) {
                 Some(value @ None) => *value = Some(*cursor),
                 Some(_) => return Err(Stop::malformed(format!("the row has {name:?} twice"))),
+                None if self.skipped.iter().any(|skipped| skipped == name) => {}
                 None => {
                     return Err(Stop::malformed(format!(
                         "the table has no column {name:.100?}"

@@ -38,6 +38,8 @@ pub(super) struct Rows<'a> {
     forms: Replay,
     /// False if all values of the source are text.
     has_types: bool,
+    /// Further columns of the file.
+    skipped: Vec<String>,
     out: Vec<u8>,
     pub(super) count: u64,
 }
@@ -60,9 +62,18 @@ impl<'a> Rows<'a> {
             frame: RowCodec::new(syntax, table),
             forms,
             has_types,
+            skipped: Vec::new(),
             out: Vec::new(),
             count: 0,
         }
+    }
+
+    /// Names the columns of the file that the stream does not get.
+    pub(super) fn skip(&mut self, columns: Vec<String>) {
+        if let LineCodec::Fields(rows) = &mut self.codec {
+            rows.skipped.clone_from(&columns);
+        }
+        self.skipped = columns;
     }
 
     /// Returns true if the type or the spelling of a value in a column had to be guessed.
@@ -95,7 +106,7 @@ impl<'a> Rows<'a> {
         }
         let end: &[u8] = if last == *b"\n" { b"" } else { b"\n" };
         let mut reader = ExactReader::new(BufReader::with_capacity(BATCH_LEN, file.chain(end)));
-        let len = self.frame.names.len();
+        let len = self.frame.names.len() + self.skipped.len();
         let has_header = reader.next_row(len).map_err(failed)?;
         let order = has_header.then(|| {
             let names: Vec<_> = reader.values().take(len).flatten().collect();
@@ -193,7 +204,7 @@ impl<'a> Rows<'a> {
         let order = wanted.map(|wanted| names.iter().position(|name| *name == wanted));
         order
             .collect::<Option<Vec<_>>>()
-            .filter(|order| order.len() == names.len())
+            .filter(|order| order.len() + self.skipped.len() == names.len())
     }
 
     fn put(&mut self, column: usize, origin: Origin<'_>, cell: Value<'_>) -> Result<(), String> {

@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use bigdecimal::RoundingMode;
 use jiff::Timestamp;
 use tables::{
     expression::{Clock, Constant, Expression, Native, Operator},
-    rows::{Input, Predicate, Query, RowSyntax},
+    rows::{Input, Predicate, Query, RowSyntax, ValueKind},
+    values::Type,
 };
 
 use super::{
@@ -13,7 +15,7 @@ use super::{
     collation::{Collation, Strength},
     numbers,
     row::Test,
-    term::{Compiled, Kind, Term, truth},
+    term::{Compiled, Kind, OUT_OF_RANGE, Term, truth},
     times,
 };
 
@@ -94,13 +96,20 @@ pub(crate) fn compile(
         query,
         now: Timestamp::now(),
     };
-    let term = compiler.condition(&parsed)?;
+    let term = match query.result {
+        Some(result) => compiler.formula(&parsed, result)?,
+        None => compiler.condition(&parsed)?,
+    };
     if term.steps > STEPS_MAX {
         return Err(format!("it takes more than {STEPS_MAX} steps for a row"));
     }
     Ok(Arc::new(Test {
         term,
         role: query.role,
+        kind: match query.result {
+            Some(result) if Kind::of(result).is_number() => ValueKind::Number,
+            _ => ValueKind::Text,
+        },
     }))
 }
 
@@ -239,6 +248,30 @@ impl<'a> Compiler<'a> {
 
     fn condition(self, expression: &Expression) -> Compiled {
         self.convert(&self.term(expression)?, &Kind::Truth)
+    }
+
+    /// Compiles the text that the server writes for a generated column.
+    fn formula(self, expression: &Expression, result: &Type) -> Compiled {
+        let kind = Kind::of(result);
+        // Servers write these in different ways.
+        if matches!(kind, Kind::Instant | Kind::Bytes) {
+            return Err(self.refusal());
+        }
+
+        let term = self.convert(&self.term(expression)?, &kind)?;
+        Ok(match (&kind, result.scale) {
+            _ if term.constant() == Some(&Constant::Null) => term,
+            (Kind::Truth, _) if result.sql == "boolean" => term.map(Kind::Text, |value| {
+                let letter = if *value == truth(false) { "f" } else { "t" };
+                Ok(Constant::Text(letter.to_owned()))
+            }),
+            (Kind::Decimal, Some(scale)) => term.map(Kind::Text, move |value| {
+                let number = numbers::decimal(value).ok_or(OUT_OF_RANGE)?;
+                let rounded = number.with_scale_round(scale.into(), RoundingMode::HalfUp);
+                Ok(Constant::Text(rounded.to_plain_string()))
+            }),
+            _ => casts::convert(self, term, &Kind::Text)?,
+        })
     }
 
     fn constant(self, constant: &Constant) -> Compiled {

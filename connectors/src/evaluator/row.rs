@@ -2,9 +2,12 @@
 
 use std::cell::Cell;
 
-use tables::rows::{Failure, Predicate, Role, Value};
+use tables::{
+    expression::Constant,
+    rows::{Failure, Predicate, Role, Value, ValueKind},
+};
 
-use super::term::Term;
+use super::term::{Term, text};
 
 /// Number of ways in which servers can treat each [`Doubt`].
 const READINGS: usize = 3;
@@ -29,6 +32,8 @@ pub(crate) struct Row<'a> {
 pub(super) struct Test {
     pub(super) term: Term,
     pub(super) role: Role,
+    /// Kind of the values of a formula.
+    pub(super) kind: ValueKind,
 }
 
 impl Doubt {
@@ -85,8 +90,23 @@ impl<'a> Row<'a> {
 
 impl Predicate for Test {
     fn test(&self, values: &[Option<&Value<'_>>]) -> Result<Option<bool>, Failure> {
+        self.agreed(values, |row| self.term.truth(row))
+    }
+
+    fn compute(&self, values: &[Option<&Value<'_>>]) -> Result<Option<Value<'static>>, Failure> {
+        let value = self.agreed(values, |row| Ok(self.term.value(row)?.into_owned()))?;
+        Ok((value != Constant::Null).then(|| Value::new(self.kind, text(&value).to_owned())))
+    }
+}
+
+impl Test {
+    fn agreed<T: PartialEq>(
+        &self,
+        values: &[Option<&Value<'_>>],
+        evaluate: impl Fn(&Row<'_>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
         let mut row = Row::new(values, self.role);
-        let result = self.term.truth(&row)?;
+        let result = evaluate(&row)?;
         let Some(doubt) = row.doubt().filter(|_| self.role == Role::Selection) else {
             return Ok(result);
         };
@@ -94,7 +114,7 @@ impl Predicate for Test {
             row.readings = DOUBTS.map(|doubt| combination / READINGS.pow(doubt as u32) % READINGS);
             let mut readings = row.readings.iter().zip(&row.is_raised);
             let is_new = readings.any(|(reading, is_raised)| *reading > 0 && is_raised.get());
-            if is_new && self.term.truth(&row)? != result {
+            if is_new && evaluate(&row)? != result {
                 return Err(doubt.failure());
             }
         }

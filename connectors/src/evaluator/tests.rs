@@ -43,6 +43,7 @@ fn evaluate(syntax: RowSyntax, condition: &str) -> Result<Option<bool>, String> 
         inputs,
         collation: None,
         role: Role::Selection,
+        result: None,
     };
     Ok(syntax
         .compile(&query)?

@@ -165,25 +165,30 @@ impl Target for FolderTarget {
             import
                 .source
                 .write_rows(meta, content, (&mut file, Output::File), &path)?;
-        let command = import.source.syntax.load_command(meta, &name);
+        let Some(written) = described else {
+            return Ok(report);
+        };
+        let computed = written.table.row_columns().skip(meta.row_columns().count());
+        let computed: Vec<String> = computed.map(|column| column.name.clone()).collect();
+        let command = import.source.syntax.load_command(meta, &computed, &name);
         if let Some(command) = command.filter(|_| self.format == TableFormat::Csv) {
             let mut schema = import.files.append(SCHEMA)?;
             let written = schema.write_all(command.as_bytes());
             written.map_err(TargetError::unwritable(&schema.path))?;
             import.package.add_sql(None, command.len() as u64);
         }
-        if let Some((fields, forms)) = described {
-            import.package.add_table(Table {
-                meta: meta.clone(),
-                generated: import.source.generated.of(meta),
-                file: name,
-                rows: report.rows,
-                fields,
-                forms,
-                hash: file.hash(),
-                ignores_case: import.source.syntax.features().ignores_case,
-            });
-        }
+        import.package.add_table(Table {
+            meta: written.table,
+            stored: meta.columns.clone(),
+            computed,
+            generated: written.left_out,
+            file: name,
+            rows: report.rows,
+            fields: written.fields,
+            forms: written.forms,
+            hash: file.hash(),
+            ignores_case: import.source.syntax.features().ignores_case,
+        });
         Ok(report)
     }
 

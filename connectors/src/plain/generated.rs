@@ -1,10 +1,10 @@
-//! Finds the generated columns, which plain files lack.
+//! Finds the generated columns, which no snapshot has.
 
 use protocol::manifest::{SourceMeta, StreamMeta};
 use tables::{
     database::Description,
-    rows::RowSyntax,
-    schema::{GeneratedColumn, Schema},
+    rows::{RowSyntax, TableDescription},
+    schema::{Formulas, GeneratedColumn, Schema},
 };
 
 use crate::registry;
@@ -49,6 +49,12 @@ impl GeneratedColumns {
             None => GeneratedColumn::listed(&table.columns),
         }
     }
+
+    /// Returns `None` for a table without generated columns.
+    pub(super) fn formulas(&self, table: &StreamMeta) -> Option<Formulas> {
+        let schema = self.0.as_ref().filter(|_| !self.of(table).is_empty())?;
+        Some(schema.formulas(&TableDescription::of(table)))
+    }
 }
 
 /// Returns the statements that can give a table a generated column. Parsing all of them would slow down the dump of one table.
@@ -59,7 +65,8 @@ fn relevant_statements(syntax: RowSyntax, sql: &str) -> Option<String> {
         .into_iter()
         .map(|span| sql[span].trim_end());
     let relevant = statements.filter(|text| {
-        may_have_formula(text) || text.contains("INHERITS") || text.contains("ATTACH PARTITION")
+        let words = ["INHERITS", "ATTACH PARTITION", "CREATE DOMAIN"];
+        may_have_formula(text) || words.iter().any(|word| text.contains(word))
     });
     Some(relevant.flat_map(|text| [text, "\n"]).collect())
 }

@@ -15,6 +15,7 @@ mod long_value;
 pub(crate) mod package;
 mod parquet;
 pub(crate) mod rows;
+mod stored_rows;
 mod table;
 pub(crate) mod tally;
 mod workbook;

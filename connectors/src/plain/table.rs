@@ -11,8 +11,8 @@ use snapshot::target::{
     Conclusion, Content, Deletion, ImportOptions, StreamReport, TableFormat, Target, TargetError,
 };
 use tables::{
-    rows::{RowSyntax, TableDescription, TypedRows, decode::RowError},
-    schema::GeneratedColumn,
+    rows::RowSyntax,
+    schema::{Formulas, GeneratedColumn},
 };
 
 use super::{
@@ -22,19 +22,25 @@ use super::{
     generated::{GeneratedColumns, SCHEMA_SIZE_MAX},
     parquet::{self, ParquetRows},
     rows::{RowWriter, TextRows},
+    stored_rows::StoredRows,
     tally::Tally,
     workbook::{Column, Sheets, Workbook},
 };
-use crate::{
-    lines::{Lines, ROW_LEN_MAX},
-    registry,
-};
+use crate::registry;
 
-/// Maximum length of the part before the rows.
-const HEAD_LEN_MAX: u32 = 1 << 20;
 
-/// Types of the columns of a file, and the notes on its cells.
-pub(super) type Described = (Vec<Field>, Forms);
+/// A table as its file has it.
+pub(super) struct Described {
+    /// The table with its computed columns.
+    pub(super) table: StreamMeta,
+    /// Generated columns that the file lacks.
+    pub(super) left_out: Vec<GeneratedColumn>,
+    /// Types of the columns, and the notes on the cells.
+    pub(super) fields: Vec<Field>,
+    pub(super) forms: Forms,
+}
+
+type Typed = (Vec<Field>, Forms);
 
 /// Source whose tables are written, as known from its manifest and its schema.
 #[derive(Debug)]
@@ -48,10 +54,11 @@ pub(super) struct TableSource {
     workbook: Option<Workbook>,
     formulas: Tally,
     meta: SourceMeta,
-    pub(super) generated: GeneratedColumns,
+    generated: GeneratedColumns,
     /// Fields of the tables that have been examined, and are still to be written, by name.
     examined: HashMap<String, Vec<Field>>,
     cautions: Vec<String>,
+    gaps: Vec<String>,
 }
 
 /// Use of the output of a table.
@@ -87,6 +94,7 @@ impl TableSource {
             generated: GeneratedColumns::default(),
             examined: HashMap::new(),
             cautions: Vec::new(),
+            gaps: Vec::new(),
         })
     }
 
@@ -127,7 +135,7 @@ impl TableSource {
         }
         match GeneratedColumns::read(&self.meta, before) {
             Some(generated) => self.generated = generated,
-            None => self.cautions.push(format!(
+            None => self.gaps.push(format!(
                 "cannot read the schema of {}, so its files may lack generated columns",
                 self.meta.name
             )),
@@ -147,18 +155,50 @@ impl TableSource {
     /// Also returns the fields, unless [`TableSource::needs_again`]. They describe the values only for an [`Output::File`].
     pub(super) fn write_rows(
         &mut self,
-        table: &StreamMeta,
+        stored: &StreamMeta,
         content: &mut dyn Content,
-        (out, output): (&mut dyn Write, Output),
+        output: (&mut dyn Write, Output),
         path: &Path,
     ) -> Result<(StreamReport, Option<Described>), TargetError> {
-        let (syntax, skip_damaged) = (self.syntax, self.skip_damaged);
+        let mut formulas = self.generated.formulas(stored);
+        let mut table = stored.clone();
+        let mut left_out = Vec::new();
+        if let Some(formulas) = &formulas {
+            table.columns.clone_from(&formulas.table.columns);
+            left_out.clone_from(&formulas.left_out);
+        }
+
+        let mut rows = StoredRows {
+            table: stored,
+            syntax: self.syntax,
+            skip_damaged: self.skip_damaged,
+            formulas: formulas.as_mut(),
+            content,
+            path,
+        };
+        let (report, typed) = self.write_table(&table, &left_out, &mut rows, output)?;
+        let Some((fields, forms)) = typed else {
+            return Ok((report, None));
+        };
+
+        self.note_generated(&table.name, &left_out);
+        let lacking = formulas.iter().flat_map(Formulas::lacking);
+        self.gaps.extend(lacking.map(|column| {
+            format!("only the database can compute {}.{column}, so the file lacks its values", table.name)
+        }));
+        Ok((report, Some(Described { table, left_out, fields, forms })))
+    }
+
+    fn write_table(
+        &mut self,
+        table: &StreamMeta,
+        generated: &[GeneratedColumn],
+        stored: &mut StoredRows<'_>,
+        (out, output): (&mut dyn Write, Output),
+    ) -> Result<(StreamReport, Option<Typed>), TargetError> {
+        let path = stored.path;
         let examined = self.examined.remove(&table.name);
         let is_examined = examined.is_some();
-        let generated = self.generated.of(table);
-        if !is_examined {
-            self.note_generated(&table.name, &generated);
-        }
         let connector = registry::of(&self.meta.engine)?;
         let mut fields = examined.unwrap_or_else(|| Field::all(connector, table));
         let is_predictable = output == Output::File && fields.iter().all(Field::is_predictable);
@@ -166,22 +206,15 @@ impl TableSource {
         let mut recorder =
             Recorder::new(&fields, self.format).filter(|_| is_final && output == Output::File);
         let mut copy = |writer: &mut dyn RowWriter| match &mut recorder {
-            Some(recorder) => copy_rows(
-                table,
-                syntax,
-                skip_damaged,
-                content,
-                &mut recorder.before(writer),
-                path,
-            ),
-            None => copy_rows(table, syntax, skip_damaged, content, writer, path),
+            Some(recorder) => stored.copy_to(&mut recorder.before(writer)),
+            None => stored.copy_to(writer),
         };
         let forms =
             |recorder: Option<Recorder>| recorder.map_or_else(Forms::new, |all| all.finish(table));
         if self.format != TableFormat::Parquet {
             let report = match &mut self.workbook {
                 Some(workbook) => {
-                    let sheets = sheets(workbook, table, self.has_types, out);
+                    let sheets = sheets(workbook, table, self.has_types, self.syntax, out);
                     copy(&mut sheets.map_err(TargetError::unwritable(path))?)?
                 }
                 None => {
@@ -195,7 +228,7 @@ impl TableSource {
             return Ok((report, Some((fields, forms(recorder)))));
         }
         let (report, is_written) = if is_final {
-            let rows = ParquetRows::new(table, &generated, &mut fields, out);
+            let rows = ParquetRows::new(table, generated, &mut fields, out);
             let mut rows = rows.map_err(TargetError::unwritable(path))?;
             (copy(&mut rows)?, rows.is_exact())
         } else {
@@ -240,6 +273,7 @@ impl TableSource {
         cautions.append(&mut self.cautions);
         Ok(Conclusion {
             cautions,
+            gaps: std::mem::take(&mut self.gaps),
             ..Conclusion::default()
         })
     }
@@ -249,79 +283,15 @@ fn sheets<'a>(
     workbook: &'a mut Workbook,
     table: &'a StreamMeta,
     has_types: bool,
+    syntax: RowSyntax,
     out: &'a mut dyn Write,
 ) -> io::Result<impl RowWriter + 'a> {
     let columns = table.row_columns().map(|column| match has_types {
-        true => Column::declared(&column.name, &column.native_type),
+        true if syntax.features().is_strict => Column::declared(&column.name, &column.native_type),
+        true => Column::loose(&column.name, &column.native_type),
         false => Column::untyped(&column.name),
     });
     Sheets::new(workbook, &table.name, columns.collect(), out)
-}
-
-fn copy_rows(
-    table: &StreamMeta,
-    syntax: RowSyntax,
-    skip_damaged: bool,
-    content: &mut dyn Content,
-    writer: &mut dyn RowWriter,
-    path: &Path,
-) -> Result<StreamReport, TargetError> {
-    let unreadable = TargetError::unreadable(&table.name);
-    if table.head > HEAD_LEN_MAX {
-        return Err(TargetError::hostile(&table.name, "its head is too long"));
-    }
-    let description = TableDescription::of(table);
-    let (_, tail) = syntax
-        .head_and_tail(&description, &table.name)
-        .ok_or_else(|| TargetError::hostile(&table.name, "its name is malformed"))?;
-    let mut typed = TypedRows::new(syntax, &description);
-    let mut lines = Lines::new(content, ROW_LEN_MAX);
-    lines.read_head(table.head as usize).map_err(unreadable)?;
-    let mut rows = 0;
-    let mut at_end = tail.is_empty();
-    while lines.next().map_err(unreadable)? {
-        if !at_end && lines.line == tail {
-            at_end = true;
-            continue;
-        }
-        writer.begin_row();
-        if !lines.has_gaps() {
-            writer.keep_row();
-        }
-        let decoded = syntax.read_plain(&mut typed, &mut lines.line, writer);
-        if decoded.is_ok() && lines.is_whole() {
-            writer.end_row().map_err(TargetError::unwritable(path))?;
-            rows += 1;
-        } else if skip_damaged && lines.has_gaps() {
-            writer.undo_row();
-        } else {
-            return Err(refusal(table, rows + 1, decoded));
-        }
-    }
-    writer.end_table().map_err(TargetError::unwritable(path))?;
-    let expected = table.rows.unwrap_or_default();
-    let mut report = StreamReport {
-        rows,
-        ..StreamReport::default()
-    };
-    if lines.has_gaps() {
-        let lost = expected.saturating_sub(rows);
-        report.skipped.push(format!("{lost} rows"));
-    } else if !at_end || rows != expected {
-        let what = format!("it has {rows} rows, which is not the expected number");
-        return Err(TargetError::hostile(&table.name, what));
-    }
-    Ok(report)
-}
-
-fn refusal(table: &StreamMeta, row: u64, decoded: Result<(), RowError>) -> TargetError {
-    match decoded {
-        Err(RowError::NotUtf8) => TargetError::Unsuitable(format!(
-            "cannot write row {row} of table {} as text: it is not valid UTF-8",
-            table.name
-        )),
-        _ => TargetError::hostile(&table.name, format!("row {row} is malformed")),
-    }
 }
 
 /// Target that writes the rows of a single table to a [`Write`], such as standard output.

@@ -25,7 +25,7 @@ pub(crate) fn run(input: &[u8]) {
         let types = COLUMNS.map(|(name, sql)| (name, syntax.column_type(&Column { native_type: sql.into(), ..Column::default() })));
         let inputs = &types.each_ref().map(|(name, domain)| Input { name, domain, collation: None });
         let [certain, likely] = [Role::Selection, Role::Constraint].map(|role| {
-            let predicate = syntax.compile(&Query { table: "t", condition, inputs, collation: None, role }).ok()?;
+            let predicate = syntax.compile(&Query { table: "t", condition, inputs, collation: None, role, result: None }).ok()?;
             predicate.test(&[Some(&value); COLUMNS.len()]).ok()
         });
         assert!(certain.is_none() || certain == likely, "{certain:?} {likely:?}");

@@ -79,6 +79,9 @@ impl Options {
             let _step = session.step("writing");
             for source in import::import(&blocks, &snapshot, &planned, open()?, options, progress)?
             {
+                for gap in &source.gaps {
+                    session.warn("missing-columns", Printable(gap))?;
+                }
                 for caution in &source.cautions {
                     session.caution("plain-format", Printable(caution))?;
                 }

@@ -15,7 +15,7 @@ use snapshot::{
     target::{Content, ImportOptions, TableFormat, Target, TargetError},
 };
 
-use super::warn_of_cautions;
+use super::report::warn_of_format;
 use crate::{Error, Session, text::Printable};
 
 /// Function that returns the writer just before the data comes. Its argument is true for a binary format. Errors and
@@ -138,7 +138,7 @@ impl Output<'_> {
             options,
             progress,
         )? {
-            warn_of_cautions(self.session, &report.cautions);
+            warn_of_format(self.session, &report)?;
         }
         Ok(())
     }

@@ -168,7 +168,7 @@ pub(crate) fn report_streams(
                 session.caution("existing-schema", Printable(caution))?;
             }
         } else {
-            warn_of_cautions(session, &source.cautions);
+            warn_of_format(session, source)?;
         }
     }
     if skipped == 0 {
@@ -190,6 +190,13 @@ pub(crate) fn report_streams(
         "everything else is restored, and the warnings give the reasons; if parts of the \
          snapshot are damaged, get an undamaged copy",
     ))
+}
+
+/// Reports what plain files lack, or show in another way.
+pub(super) fn warn_of_format(session: &Session, source: &SourceReport) -> Result<(), Error> {
+    warn_of_cautions(session, &source.cautions);
+    let mut gaps = source.gaps.iter();
+    gaps.try_for_each(|gap| session.warn("missing-columns", Printable(gap)))
 }
 
 /// Reports remarks about data that is complete. They change no exit code, even if nobody can read them.

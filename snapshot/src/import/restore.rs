@@ -34,6 +34,8 @@ pub struct SourceReport {
     pub warnings: Vec<String>,
     /// Remarks about the form of data that is complete and exact.
     pub cautions: Vec<String>,
+    /// Values that the target lacks, although the snapshot is undamaged.
+    pub gaps: Vec<String>,
 }
 
 /// Result of an import for one stream.
@@ -276,6 +278,7 @@ fn finish(
         streams,
         warnings: conclusion.warnings,
         cautions: conclusion.cautions,
+        gaps: conclusion.gaps,
     })
 }
 

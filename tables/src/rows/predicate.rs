@@ -10,6 +10,9 @@ pub type Failure = &'static str;
 pub trait Predicate: Send + Sync {
     /// Returns the result for the values of [`Query::inputs`], or `None` for NULL.
     fn test(&self, values: &[Option<&Value<'_>>]) -> Result<Option<bool>, Failure>;
+
+    /// Returns the value of a query with a [`Query::result`], or `None` for NULL.
+    fn compute(&self, values: &[Option<&Value<'_>>]) -> Result<Option<Value<'static>>, Failure>;
 }
 
 /// Condition in the SQL of an engine, with all that its meaning depends on.
@@ -21,6 +24,8 @@ pub struct Query<'a> {
     /// Default collation of the database, if it is known.
     pub collation: Option<&'a str>,
     pub role: Role,
+    /// Type of the generated column whose formula this is. `None` for a condition.
+    pub result: Option<&'a Type>,
 }
 
 /// Column that a condition reads.

@@ -33,8 +33,9 @@ pub trait Syntax: Codec + Debug + Sync {
     /// Returns a lower limit of the size of a table in any plain format, in bytes.
     fn min_plain_size(&self, table: &StreamMeta) -> u64;
 
-    /// Returns the command for `schema.sql` that loads a table from a CSV file, if there is one.
-    fn load_command(&self, table: &StreamMeta, file: &str) -> Option<String>;
+    /// Returns the command for `schema.sql` that loads a table from a CSV file, if there is one. The file ends with
+    /// the `computed` columns.
+    fn load_command(&self, table: &StreamMeta, computed: &[String], file: &str) -> Option<String>;
 
     /// Returns the position of each statement in a script, or a description of content that no export can have written.
     fn statements(&self, sql: &str) -> Result<Vec<Range<usize>>, String>;

@@ -3,7 +3,10 @@
 use std::{fmt, sync::Arc};
 
 use super::{Fragment, Schema, Table};
-use crate::rows::{Failure, Input, Predicate, Query, Role, Value};
+use crate::{
+    rows::{Failure, Input, Predicate, Query, Role, Value},
+    values::Type,
+};
 
 #[derive(Clone)]
 pub struct Condition {
@@ -15,7 +18,17 @@ pub struct Condition {
 impl Condition {
     /// Compiles a user's choice of rows, or returns the reason why only the database can evaluate it.
     pub fn selection(schema: &Schema, table: &Table, sql: &str) -> Result<Self, String> {
-        Self::new(schema, table, sql, None, Role::Selection)
+        Self::new(schema, table, sql, None, Role::Selection, None)
+    }
+
+    /// Compiles the formula of a generated column with the type `result`.
+    pub(super) fn formula(
+        schema: &Schema,
+        table: &Table,
+        sql: &str,
+        result: &Type,
+    ) -> Result<Self, String> {
+        Self::new(schema, table, sql, None, Role::Selection, Some(result))
     }
 
     /// Compiles a condition of the schema. In the check of a domain, `VALUE` is the column `value`.
@@ -25,7 +38,7 @@ impl Condition {
         sql: &str,
         value: Option<usize>,
     ) -> Result<Self, String> {
-        Self::new(schema, table, sql, value, Role::Constraint)
+        Self::new(schema, table, sql, value, Role::Constraint, None)
     }
 
     /// Returns the result for the values of [`Condition::columns`], or `None` for NULL.
@@ -36,12 +49,19 @@ impl Condition {
         self.predicate.test(&Vec::from_iter(values))
     }
 
+    /// Returns the value of a formula for a row.
+    pub(super) fn compute(&self, row: &[Option<Value<'_>>]) -> Result<Option<Value<'static>>, Failure> {
+        let values: Vec<_> = self.columns.iter().map(|column| row[*column].as_ref()).collect();
+        self.predicate.compute(&values)
+    }
+
     fn new(
         schema: &Schema,
         table: &Table,
         sql: &str,
         value: Option<usize>,
         role: Role,
+        result: Option<&Type>,
     ) -> Result<Self, String> {
         let fragment = Fragment::parse(schema.syntax, sql);
         if fragment.has_any(&["select", "values"]) {
@@ -83,6 +103,7 @@ impl Condition {
             inputs: &Vec::from_iter(columns.iter().map(input)),
             collation: schema.collation.as_deref(),
             role,
+            result,
         })?;
         Ok(Self { columns, predicate })
     }

@@ -11,6 +11,7 @@ mod condition;
 mod constants;
 mod constraint;
 mod editor;
+mod formulas;
 mod fragment;
 mod generated;
 mod labelled;
@@ -39,6 +40,7 @@ pub use self::{
     constants::{Code, Meaning},
     constraint::{Constraint, ConstraintKind, Index},
     editor::Editor,
+    formulas::Formulas,
     fragment::Fragment,
     generated::GeneratedColumn,
     labelled::LabelledText,

@@ -76,7 +76,7 @@ impl Schema {
         self.lookup.views.clear();
     }
 
-    fn describe(&self, index: usize, table: &TableDescription) -> Table {
+    pub(super) fn describe(&self, index: usize, table: &TableDescription) -> Table {
         let name = self.syntax.plain_name(&table.name);
         let mut names = self.with_partitioned(&name);
         // A changed value can belong to another partition. The hash of an enum even differs between databases.

@@ -8,7 +8,7 @@ use rusqlite::{
     Connection,
     limits::Limit,
     params_from_iter,
-    types::{ToSqlOutput, Value as SqlValue},
+    types::{FromSql, ToSqlOutput, Value as SqlValue},
 };
 use tables::{
     expression::Constant,
@@ -26,6 +26,8 @@ use super::{
 const FAILED: Failure = "it fails for the values of the row";
 /// Collation of [`Use::Ordered`].
 const NUMBERS: &str = "souverain_numbers";
+/// Generated column that has the value of a formula.
+const RESULT: &str = "souverain_result";
 /// Maximum number of prepared statements of a thread.
 const STATEMENTS_MAX: usize = 256;
 
@@ -89,15 +91,22 @@ pub(crate) fn compile(syntax: RowSyntax, query: &Query<'_>) -> Result<Arc<dyn Pr
             rusqlite::Error::SqlInputError { msg, .. } => msg,
             error => error.to_string(),
         })?;
-    let columns = list(|input| {
+    let mut columns = list(|input| {
         format!(
             "{} {} COLLATE {}",
             quote(input.name),
-            affinity(input),
+            affinity(input.domain),
             collation(input)
         )
     });
+    if let Some(result) = query.result {
+        columns += &format!(", {RESULT} {} AS ({sql})", affinity(result));
+    }
     let table = format!("t{}", blake3::hash(columns.as_bytes()));
+    let read = match query.result {
+        Some(_) => format!("SELECT {RESULT} FROM {table}"),
+        None => select(&table),
+    };
     Ok(Arc::new(Embedded {
         parameters: positions
             .into_iter()
@@ -111,7 +120,7 @@ pub(crate) fn compile(syntax: RowSyntax, query: &Query<'_>) -> Result<Arc<dyn Pr
                 "REPLACE INTO {table} VALUES (0{})",
                 list(|_| "?".to_owned())
             ),
-            select(&table),
+            read,
         ],
     }))
 }
@@ -148,34 +157,54 @@ pub(crate) fn call(name: &str, kind: Kind, arguments: Vec<Term>) -> Term {
 
 impl Predicate for Embedded {
     fn test(&self, values: &[Option<&Value<'_>>]) -> Result<Option<bool>, Failure> {
-        let parameters = Vec::from_iter(self.parameters.iter().map(|(position, kind)| {
-            values[*position].map_or(ToSqlOutput::Owned(SqlValue::Null), |value| {
-                self.parameter(value, kind)
-            })
-        }));
-        let is_direct = parameters
-            .iter()
-            .zip(&self.parameters)
-            .all(|(value, (_, kind))| survives_cast(value, kind));
-        let parameters = params_from_iter(parameters);
+        let parameters = self.parameters(values);
+        let mut with_kinds = parameters.iter().zip(&self.parameters);
+        if !with_kinds.all(|(value, (_, kind))| survives_cast(value, kind)) {
+            return self.store_and_query(parameters);
+        }
+
         let result = DATABASE.with(|database| {
-            if is_direct {
-                return database
-                    .prepare_cached(&self.direct)?
-                    .query_row(parameters, |row| row.get(0));
-            }
-            let [create, store, select] = &self.stored;
-            database.prepare_cached(create)?.execute([])?;
-            database.prepare_cached(store)?.execute(parameters)?;
             database
-                .prepare_cached(select)?
-                .query_row([], |row| row.get(0))
+                .prepare_cached(&self.direct)?
+                .query_row(params_from_iter(parameters), |row| row.get(0))
         });
         result.map_err(|_| FAILED)
+    }
+
+    fn compute(&self, values: &[Option<&Value<'_>>]) -> Result<Option<Value<'static>>, Failure> {
+        Ok(Some(match self.store_and_query(self.parameters(values))? {
+            SqlValue::Null => return Ok(None),
+            SqlValue::Integer(integer) => Value::new(ValueKind::Number, integer.to_string()),
+            SqlValue::Real(real) if real.is_finite() => Value::new(ValueKind::Number, format!("{real:?}")),
+            SqlValue::Real(_) => return Err(FAILED),
+            SqlValue::Text(text) => Value::text(text),
+            SqlValue::Blob(bytes) => {
+                let digits = data_encoding::HEXLOWER.encode(&bytes);
+                Value::new(ValueKind::Binary, format!("\\x{digits}"))
+            }
+        }))
     }
 }
 
 impl Embedded {
+    fn store_and_query<T: FromSql>(&self, parameters: Vec<ToSqlOutput<'_>>) -> Result<T, Failure> {
+        let [create, store, select] = &self.stored;
+        let result = DATABASE.with(|database| {
+            database.prepare_cached(create)?.execute([])?;
+            database.prepare_cached(store)?.execute(params_from_iter(parameters))?;
+            database.prepare_cached(select)?.query_row([], |row| row.get(0))
+        });
+        result.map_err(|_| FAILED)
+    }
+
+    fn parameters<'v>(&self, values: &[Option<&'v Value<'v>>]) -> Vec<ToSqlOutput<'v>> {
+        let parameter = |(position, kind): &(usize, TypeKind)| match values[*position] {
+            Some(value) => self.parameter(value, kind),
+            None => ToSqlOutput::Owned(SqlValue::Null),
+        };
+        self.parameters.iter().map(parameter).collect()
+    }
+
     fn parameter<'v>(&self, value: &'v Value<'v>, kind: &TypeKind) -> ToSqlOutput<'v> {
         let text = &*value.text;
         let converted = if self.has_untyped_values && !kind.is_number() {
@@ -233,12 +262,12 @@ fn quote(name: &str) -> String {
 }
 
 /// Returns the type to which a column converts its values if it loses nothing.
-fn affinity(input: &Input<'_>) -> &'static str {
-    match input.domain.kind {
+fn affinity(domain: &Type) -> &'static str {
+    match domain.kind {
         TypeKind::Text { .. } => "TEXT",
         TypeKind::Float { .. } => "REAL",
         TypeKind::Binary => "BLOB",
-        _ if input.domain.sql.is_empty() || input.domain.sql.eq_ignore_ascii_case("any") => "BLOB",
+        _ if domain.sql.is_empty() || domain.sql.eq_ignore_ascii_case("any") => "BLOB",
         _ => "NUMERIC",
     }
 }
@@ -258,7 +287,7 @@ fn parameter_sql(input: &Input<'_>) -> String {
     let is_cast =
         domain.is_number() || domain.is_declared_text() || domain.kind == TypeKind::Boolean;
     let value = if is_cast {
-        &format!("CAST(? AS {})", affinity(input))
+        &format!("CAST(? AS {})", affinity(domain))
     } else {
         "?"
     };

@@ -66,7 +66,7 @@ impl Syntax for Objects {
         size_without(table, names.sum()) / 6
     }
 
-    fn load_command(&self, _: &StreamMeta, _: &str) -> Option<String> {
+    fn load_command(&self, _: &StreamMeta, _: &[String], _: &str) -> Option<String> {
         None
     }
 

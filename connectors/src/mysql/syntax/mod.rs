@@ -86,7 +86,7 @@ impl Syntax for Inserts {
     }
 
     /// `LOAD DATA` cannot tell NULL from empty text in these files, and would take the text `NULL` for NULL.
-    fn load_command(&self, _: &StreamMeta, _: &str) -> Option<String> {
+    fn load_command(&self, _: &StreamMeta, _: &[String], _: &str) -> Option<String> {
         None
     }
 

@@ -9,7 +9,7 @@ use std::{
     path::Path,
 };
 
-use protocol::manifest::{SnapshotMeta, SourceMeta, StreamKind, StreamMeta};
+use protocol::manifest::{Column, SnapshotMeta, SourceMeta, StreamKind, StreamMeta};
 use serde::Serialize;
 use serde_json::{Value, json};
 use snapshot::target::TableFormat;
@@ -50,6 +50,11 @@ struct Script {
 #[derive(Debug)]
 pub(super) struct Table {
     pub(super) meta: StreamMeta,
+    /// Columns in the snapshot.
+    pub(super) stored: Vec<Column>,
+    /// Names of the generated columns that the file has.
+    pub(super) computed: Vec<String>,
+    /// Generated columns that the file lacks.
     pub(super) generated: Vec<GeneratedColumn>,
     pub(super) file: String,
     pub(super) rows: u64,
@@ -146,9 +151,12 @@ impl Package {
             "title": meta.name,
             "type": "table",
             "schema": schema::describe(table, self.format, named),
-            OWN: { "name": meta.name, "columns": meta.columns, "keys": meta.keys, "rows": table.rows, "format": self.format.name() },
+            OWN: { "name": meta.name, "columns": table.stored, "keys": meta.keys, "rows": table.rows, "format": self.format.name() },
         });
         resource[OWN]["hash"] = table.hash.as_str().into();
+        if !table.computed.is_empty() {
+            resource[OWN]["computed"] = json!(table.computed);
+        }
         if let Some(remark) = GeneratedColumn::remark(&meta.name, &table.generated) {
             resource["description"] = remark.into();
             resource[OWN]["generated"] = json!(table.generated);

@@ -20,7 +20,7 @@ use tables::{
 };
 
 use super::{
-    name::{COPY_TAIL, CopyHead, TableName, literal},
+    name::{COPY_TAIL, CopyHead, TableName, literal, quote},
     restore, script, types,
 };
 use crate::evaluator::compiler;
@@ -86,15 +86,28 @@ impl Syntax for CopySyntax {
     }
 
     /// Returns a command of `psql`, in which no name can have a newline.
-    fn load_command(&self, table: &StreamMeta, file: &str) -> Option<String> {
+    fn load_command(&self, table: &StreamMeta, computed: &[String], file: &str) -> Option<String> {
         let columns = table.row_columns().map(|column| column.name.clone());
         let head = CopyHead {
             table: TableName::parse(&table.name)?,
             columns: columns.collect(),
         };
         let (relation, file) = (head.relation(), literal(file));
-        let command = format!("\\copy {relation} FROM {file} WITH (FORMAT csv, HEADER)\n\n");
-        (!relation.contains(['\n', '\r'])).then_some(command)
+        let copy = |into: &str| format!("\\copy {into} FROM {file} WITH (FORMAT csv, HEADER)\n");
+        if computed.is_empty() {
+            return (!relation.contains(['\n', '\r'])).then(|| copy(&relation) + "\n");
+        }
+
+        // COPY cannot skip the columns of a file.
+        let list = |names: &[String]| Vec::from_iter(names.iter().map(|name| quote(name))).join(", ");
+        let (stored, computed) = (list(&head.columns), list(computed));
+        Some(format!(
+            "CREATE TEMP TABLE plain_rows AS SELECT {stored}, {computed} FROM {} WITH NO DATA;\n{}\
+             INSERT INTO {relation} OVERRIDING SYSTEM VALUE SELECT {stored} FROM pg_temp.plain_rows;\n\
+             DROP TABLE pg_temp.plain_rows;\n\n",
+            head.table.quoted(),
+            copy("pg_temp.plain_rows"),
+        ))
     }
 
     fn statements(&self, sql: &str) -> Result<Vec<Range<usize>>, String> {

@@ -86,7 +86,7 @@ impl Syntax for Statements {
         restore::size::min_size(table)
     }
 
-    fn load_command(&self, _: &StreamMeta, _: &str) -> Option<String> {
+    fn load_command(&self, _: &StreamMeta, _: &[String], _: &str) -> Option<String> {
         None
     }
 

@@ -157,10 +157,7 @@ impl Contents<'_> {
         );
         let described = Vec::from_iter(tables.iter().map(|table| snapshot.restored_meta(table)));
         let mut described = serde_json::to_vec(&described).expect("plain structures serialize");
-        // These formats contain the formulas.
-        if self.format.is_binary()
-            && let Some(generated) = self.generated.get(&part.source.name)
-        {
+        if let Some(generated) = self.generated.get(&part.source.name) {
             described.extend(serde_json::to_vec(generated).expect("plain structures serialize"));
         }
         let path = places.of(path.as_bytes());
