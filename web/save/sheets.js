@@ -73,7 +73,8 @@ function storedField({ engine, columns }, position) {
   const { label, type } = columns[position];
   // Plain files declare no types. The values of JSON have their own, and those of CSV are all text.
   const declared = SQL_ENGINES.has(engine) ? type : '';
-  return { label, type: engine === 'csv' ? undefined : declared, values: (rows) => rows.map((row) => row[position]) };
+  const isLoose = engine === 'sqlite' || !SQL_ENGINES.has(engine);
+  return { label, type: engine === 'csv' ? undefined : declared, isLoose, values: (rows) => rows.map((row) => row[position]) };
 }
 
 /** @type {(catalog: Catalog, table: LogicalTable, column: ColumnInfo, options: ZipOptions) => Field[]} */

@@ -6,6 +6,8 @@ export interface SheetColumn {
   label: string;
   /** As an engine declares it. Without it, all values are text, and the first rows decide. */
   type?: string;
+  /** True if the engine does not enforce the type. */
+  isLoose?: boolean;
 }
 
 /** A table, which gets as many sheets as it needs. */

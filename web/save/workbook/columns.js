@@ -32,9 +32,9 @@ const FILTER_BUTTON_WIDTH = 2;
  * @param {Say} say
  */
 export function fitColumns(declared, rows, say) {
-  const columns = declared.flatMap(({ label, type }, position) => {
+  const columns = declared.flatMap(({ label, type, isLoose }, position) => {
     const texts = rows.map((row) => sampleText(row[position] ?? null)).filter(Boolean);
-    const kind = type === undefined ? guessKind(texts) : (KINDS.get(type.split(/[( ]/, 1)[0].toLowerCase()) ?? 'plain');
+    const kind = type === undefined ? untypedKind(texts) : (KINDS.get(type.split(/[( ]/, 1)[0].toLowerCase()) ?? plainKind(texts, isLoose));
     const shape = { label, position, kind, scale: Math.min(Number(SCALE.exec(type ?? '')?.[1] ?? 0), DECIMALS_MAX) };
     const column = new Column(shape, texts, say);
     const coarse = coarseKind(kind, rows.map((row) => row[position]));
@@ -155,13 +155,28 @@ function coarseKind(kind, values) {
 const writtenNumber = (text) => (/e/i.test(text) ? undefined : numberCell(text));
 
 /**
+ * Returns the kind of a column of a CSV file.
+ * @param {string[]} texts
+ */
+function untypedKind(texts) {
+  const withPoint = texts.filter((text) => text.includes('.'));
+  return withPoint.length && withPoint.every((text) => MAY_BE_GROUPED.test(text)) ? 'plain' : guessKind(texts, true);
+}
+
+/**
+ * In SQLite and JSON, applications keep dates and exact decimals as text. Whole numbers as text are codes there.
+ * @type {(texts: string[], isLoose?: boolean) => Kind}
+ */
+const plainKind = (texts, isLoose) => (isLoose ? guessKind(texts, texts.some((text) => text.includes('.'))) : 'plain');
+
+/**
  * Returns the kind that all texts have. One postcode with a leading zero thus keeps all postcodes text.
  * @param {string[]} texts
+ * @param {boolean} mayBeNumbers
  * @returns {Kind}
  */
-function guessKind(texts) {
-  const withPoint = texts.filter((text) => text.includes('.'));
-  if (!texts.length || (withPoint.length && withPoint.every((text) => MAY_BE_GROUPED.test(text)))) return 'plain';
-  if (texts.every(writtenNumber)) return 'number';
-  return texts.every(dateCell) ? 'date' : 'plain';
+function guessKind(texts, mayBeNumbers) {
+  if (!texts.length) return 'plain';
+  if (mayBeNumbers && texts.every(writtenNumber)) return 'number';
+  return texts.every(secondsCell) ? 'date' : 'plain';
 }

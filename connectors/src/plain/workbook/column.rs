@@ -34,6 +34,8 @@ enum Kind {
     Number,
     /// The first rows decide.
     Unknown,
+    /// The first rows decide, in a source that has real numbers too. Whole numbers as text are codes there.
+    Loose,
 }
 
 impl Column {
@@ -55,6 +57,15 @@ impl Column {
         }
     }
 
+    /// Returns a column of SQLite or JSON, where applications keep dates and exact decimals as text.
+    pub(in crate::plain) fn loose(name: &str, sql_type: &str) -> Self {
+        let mut column = Self::declared(name, sql_type);
+        if column.kind == Kind::Plain {
+            column.kind = Kind::Loose;
+        }
+        column
+    }
+
     /// Returns a column of a CSV file, whose values are all text.
     pub(in crate::plain) fn untyped(name: &str) -> Self {
         Self {
@@ -70,9 +81,14 @@ impl Column {
             Stored::Null | Stored::Boolean(_) => None,
         });
         let texts: Vec<&str> = texts.filter(|text| !text.is_empty()).collect();
-        if self.kind == Kind::Unknown {
-            self.kind = guess(&texts);
-        }
+        let with_point = || texts.iter().filter(|text| text.contains('.'));
+        let has_points = with_point().next().is_some();
+        self.kind = match self.kind {
+            Kind::Unknown if has_points && with_point().all(|text| may_be_grouped(text)) => Kind::Plain,
+            Kind::Unknown => guess(&texts, true),
+            Kind::Loose => guess(&texts, has_points),
+            kind => kind,
+        };
         if self.kind == Kind::Date && texts.iter().any(|text| text.contains(':')) {
             self.width = TIMESTAMP_WIDTH;
         }
@@ -97,13 +113,10 @@ impl Column {
 }
 
 /// Returns the kind that all texts have. One postcode with a leading zero thus keeps all postcodes text.
-fn guess(texts: &[&str]) -> Kind {
-    let with_point = || texts.iter().filter(|text| text.contains('.'));
-    let is_ambiguous =
-        with_point().next().is_some() && with_point().all(|text| may_be_grouped(text));
-    if texts.is_empty() || is_ambiguous {
+fn guess(texts: &[&str], may_be_numbers: bool) -> Kind {
+    if texts.is_empty() {
         Kind::Plain
-    } else if texts.iter().all(|text| written_number(text).is_some()) {
+    } else if may_be_numbers && texts.iter().all(|text| written_number(text).is_some()) {
         Kind::Number
     } else if texts.iter().all(|text| Cell::date(text).is_some()) {
         Kind::Date
