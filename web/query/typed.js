@@ -27,9 +27,9 @@ export const isDated = ({ kind }) => kind === 'date' || kind === 'datetime';
  * @returns {Filter['op'][]}
  */
 export function operatorsOf(column) {
-  if (column.reference !== undefined || column.kind === 'text' || column.kind === 'json') {
-    return ['contains', 'is', 'isNot', 'empty', 'notEmpty'];
-  }
+  if (column.kind === 'json') return ['contains', 'is', 'isNot', 'empty', 'notEmpty'];
+  // With `contains`, `paid` would also sum the unpaid invoices, and `1` those of customer 10.
+  if (column.reference !== undefined || column.kind === 'text') return ['is', 'contains', 'isNot', 'empty', 'notEmpty'];
   if (column.kind === 'binary') return ['notEmpty', 'empty'];
   if (column.kind === 'boolean') return ['is', 'isNot', 'empty', 'notEmpty'];
   return ['is', 'isNot', 'atLeast', 'atMost', 'above', 'below', 'between', 'empty', 'notEmpty'];
