@@ -40,6 +40,8 @@ pub(super) struct Plan<'a> {
     pub(super) tables: Vec<Planned>,
     /// Our tables that the delivery no longer has.
     pub(super) dropped: Vec<String>,
+    /// Name in the source of each table, also of an unchanged one, by its name in the target.
+    pub(super) origins: HashMap<String, String>,
     pub(super) losses: Vec<Loss>,
     pub(super) notes: Vec<String>,
 }
@@ -144,7 +146,7 @@ impl<'a> Planner<'a, '_> {
         {
             let mut planned = Planned {
                 source: self.plan.sources.len(),
-                name: self.name(source.name(), &placed.name),
+                name: self.name(source.name(), &declared, table, &placed.name),
                 table: Table::default(),
                 shape: Shape::default(),
                 digests: Digests {
@@ -205,16 +207,38 @@ impl<'a> Planner<'a, '_> {
         Ok(())
     }
 
-    /// Returns the name of a table. It begins with that of its source if another source has the plain one.
-    fn name(&mut self, source: &str, wanted: &str) -> String {
+    /// Returns the name of a table. A table keeps its name, because the tenant's views and queries use it.
+    fn name(&mut self, source: &str, schema: &Blueprint, table: &Table, wanted: &str) -> String {
+        let mut records = self.state.tables.iter();
+        let known = records.find(|(_, one)| one.source == source && one.table == table.source_name);
+        let name = match known {
+            Some((name, _)) => name.clone(),
+            None => self.new_name(source, schema, table, wanted),
+        };
+        self.taken.insert((self.target.catalog.fold)(&name));
+        self.plan.origins.insert(name.clone(), table.source_name.clone());
+        name
+    }
+
+    /// The name begins with that of the source if another table has the plain one.
+    fn new_name(&self, source: &str, schema: &Blueprint, table: &Table, wanted: &str) -> String {
         let rules = self.target.dialect.layout().table_names();
+        // Only a table with exactly that name can take the place of one that is gone.
+        let is_reserved = |name: &str| {
+            let Some(known) = self.recorded.get(&(rules.fold)(name)) else {
+                return false;
+            };
+            let record = &self.state.tables[*known];
+            let exists = schema.tables.iter().any(|one| one.source_name == record.table);
+            record.source == source && !record.table.is_empty() && (exists || name != table.name)
+        };
         let owner =
             |name: &str| Some(&*self.state.tables[*self.recorded.get(&(rules.fold)(name))?].source);
         let is_free = |name: &str| {
             let folded = (rules.fold)(name);
             let is_of_other =
                 owner(name).is_some_and(|other| other != source && self.sources.contains(other));
-            !is_of_other && !self.taken.contains(&folded) && !folded.starts_with(PREFIX)
+            !is_of_other && !is_reserved(name) && !self.taken.contains(&folded) && !folded.starts_with(PREFIX)
         };
         let mut long = format!("{source}.{wanted}");
         if (rules.fold)(&long).starts_with(PREFIX) {
@@ -228,13 +252,8 @@ impl<'a> Planner<'a, '_> {
         while !is_free(&name) {
             name = others.invent(&long);
         }
-        let folded = (rules.fold)(&name);
-        let name = self
-            .recorded
-            .get(&folded)
-            .map_or(name, |known| (*known).clone());
-        self.taken.insert(folded);
-        name
+        let known = self.recorded.get(&(rules.fold)(&name));
+        known.map_or(name, |known| (*known).clone())
     }
 
     fn note_names(

@@ -39,6 +39,9 @@ pub(super) struct State {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Record {
     pub(super) source: String,
+    /// Name in that source. Empty until the first update by a release that records it.
+    #[serde(default)]
+    pub(super) table: String,
     pub(super) digests: Digests,
     /// Our columns. Any other one belongs to the tenant.
     pub(super) columns: BTreeMap<String, ColumnRecord>,

@@ -26,6 +26,7 @@ pub(super) fn write(
         mut sources,
         tables,
         dropped,
+        mut origins,
         mut losses,
         mut notes,
     } = Plan::new(copy, &mut target, &state, new, depth)?;
@@ -48,6 +49,11 @@ pub(super) fn write(
             .name()
             .clone_into(&mut record.source);
         step.announce(&planned.shape, record);
+    }
+    for (name, record) in &mut state.tables {
+        if let Some(table) = origins.remove(name) {
+            record.table = table;
+        }
     }
     let mut views = Vec::new();
     if reshapes {
