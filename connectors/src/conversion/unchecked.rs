@@ -1,11 +1,11 @@
 //! Plans tables that get the types of an import, but no checks, counters or foreign keys. So each table can be read alone.
 
-use std::mem;
+use std::{collections::BTreeSet, mem};
 
 use snapshot::source::SourceError;
 use tables::{
-    convert::{Blueprint, Table, ValueWriter, Written},
-    database::Database,
+    convert::{Blueprint, Column, Index, Key, Part, Table, ValueWriter, Written},
+    database::{Database, Description},
     values::{TypeKind, Value},
 };
 
@@ -36,7 +36,40 @@ pub(crate) fn read(
             column.identity = None;
         }
     }
+    add_inherited_rows(&mut schema, database.description())?;
     Ok(schema)
+}
+
+/// Gives each table the rows of those that inherit from it, as a query of the source would.
+fn add_inherited_rows(schema: &mut Blueprint, description: &Description) -> Result<(), SourceError> {
+    let mut inherited = BTreeSet::new();
+    for table in schema.tables.iter().filter(|table| !table.parents.is_empty()) {
+        let mut ancestors = BTreeSet::new();
+        let mut next: Vec<&String> = table.parents.iter().collect();
+        while let Some(name) = next.pop() {
+            let found = schema.tables.iter().position(|one| one.source_name == *name);
+            if let Some(parent) = found.filter(|parent| ancestors.insert(*parent)) {
+                next.extend(&schema.tables[parent].parents);
+                inherited.extend(table.parts.iter().map(|part| (parent, part.table)));
+            }
+        }
+    }
+
+    for (parent, stream) in inherited {
+        let parent = &mut schema.tables[parent];
+        let child = &description.tables[stream];
+        let position = |column: &Column| child.row_columns().position(|own| own.name == column.name);
+        let positions: Option<Vec<usize>> = parent.stored().iter().map(position).collect();
+        let positions = positions.ok_or_else(|| SourceError::Unsupported {
+            what: format!("the rows of {} lack a column of its parent", child.name),
+        })?;
+        parent.parts.push(Part { table: stream, positions });
+
+        // No key of a parent covers the rows of its children.
+        let keys: Vec<Key> = parent.primary.take().into_iter().chain(parent.unique.drain(..)).collect();
+        parent.indexes.extend(keys.iter().map(|key| Index { is_unique: false, ..key.to_index() }));
+    }
+    Ok(())
 }
 
 /// Gives the tables the types and keys that the rows of `database` allow, and finds all their losses. Within one engine, the

@@ -288,7 +288,10 @@ impl<'a> Planner<'a, '_> {
         declared: &Blueprint,
         tables: &mut [Planned],
     ) -> Result<Vec<Loss>, SourceError> {
-        for (table, planned) in declared.tables.iter().zip(&*tables) {
+        // A parent shares the streams of its children, so the table that needs the most rows comes last.
+        let mut shown: Vec<_> = declared.tables.iter().zip(&*tables).collect();
+        shown.sort_by_key(|(_, planned)| planned.surveyed);
+        for (table, planned) in shown {
             source.show(table, planned.surveyed);
         }
         let mut schema = declared.clone();

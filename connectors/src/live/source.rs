@@ -43,7 +43,7 @@ struct Stream<'a> {
     shown: Rows,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rows {
     None,
     Removed,

@@ -164,6 +164,7 @@ impl<'a> Assembly<'a> {
             source_name: declared.name.full.clone(),
             namespace: declared.name.namespace.clone(),
             name: declared.name.own.clone(),
+            parents: declared.parents.clone(),
             ..Table::default()
         };
         let mut assembly = Self {

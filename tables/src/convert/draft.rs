@@ -24,6 +24,8 @@ pub struct DraftTable {
     pub columns: Vec<DraftColumn>,
     pub constraints: Vec<Constraint>,
     pub role: Role,
+    /// See [`Table::parents`](super::Table::parents).
+    pub parents: Vec<String>,
     pub sql: String,
 }
 

@@ -74,6 +74,8 @@ pub struct Table {
     /// Namespace, unless it is the default of the engine.
     pub namespace: Option<String>,
     pub name: String,
+    /// Source names of the tables from which this one inherits, and which show its rows in the source.
+    pub parents: Vec<String>,
     /// Streams with the rows: several for a table with partitions, and none if the rows were not exported.
     pub parts: Vec<Part>,
     /// Columns. The generated ones come last. All keys and expressions name columns by their index in this list.

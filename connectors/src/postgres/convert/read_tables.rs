@@ -33,7 +33,8 @@ pub(super) fn create(
             table,
             &Vec::from_iter(parents.iter().filter_map(|p| draft.find(&p.full))),
         );
-        let names = Vec::from_iter(parents.into_iter().map(|parent| parent.full)).join(", ");
+        draft.tables[table].parents = parents.into_iter().map(|parent| parent.full).collect();
+        let names = draft.tables[table].parents.join(", ");
         let reason = "the table arrives with all columns, and its parent does not show its rows";
         draft.leave_out(
             table,
