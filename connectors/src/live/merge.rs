@@ -97,7 +97,7 @@ impl<'a> Merge<'a> {
             .iter()
             .all(|column| column.generated.is_none());
         if is_plain && !self.target.exists(&self.table)? {
-            let namespace = self.target.dialect.words().namespace.map(str::to_owned);
+            let namespace = self.target.dialect.namespace().map(str::to_owned);
             let name = TableName {
                 namespace,
                 name: self.found.name.clone(),

@@ -64,13 +64,13 @@ pub fn is_database(target: &OsStr) -> bool {
 
 /// Checks that the account can create tables and temporary tables in a database. Leaves none.
 pub fn check(target: &OsStr) -> Result<(), LiveError> {
-    schema::rehearse(&mut Target::open(target, Mode::Live)?)
+    schema::rehearse(&mut Target::open(target, "", Mode::Live)?)
 }
 
 impl LiveCopy<'_> {
     /// Returns the stamp of the last update. Returns `None` if that is unfinished, or if a table has lost its form since.
     pub fn stamp(&self) -> Result<Option<Stamp>, LiveError> {
-        let mut target = Target::open(self.target, Mode::Inspect)?;
+        let mut target = Target::open(self.target, &self.id(), Mode::Inspect)?;
         let state = State::read(&mut target, self)?;
         let mut tables = state.tables.iter();
         let is_intact = tables.all(|(name, record)| record.describes(target.catalog.own(name)));

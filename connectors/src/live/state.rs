@@ -68,11 +68,17 @@ pub(super) struct ColumnRecord {
     pub(super) reported: Option<String>,
 }
 
+impl LiveCopy<'_> {
+    /// Returns the key of its row.
+    pub(super) fn id(&self) -> String {
+        digest(&serde_json::json!([self.subscription, self.plan]).to_string())
+    }
+}
+
 impl State {
     pub(super) fn read(target: &mut Target, copy: &LiveCopy<'_>) -> Result<Self, LiveError> {
-        let id = digest(&serde_json::json!([copy.subscription, copy.plan]).to_string());
         let mut state = Self {
-            id,
+            id: copy.id(),
             ..Self::default()
         };
         if !target.catalog.has(MARK) {

@@ -30,14 +30,15 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Begins the transaction. With [`Mode::Live`], waits until no other one writes.
-    pub(super) fn open(given: &OsStr, mode: Mode) -> Result<Self, TargetError> {
+    /// Begins the transaction. With [`Mode::Live`], waits until no other one writes. `id` is that of the live copy.
+    pub(super) fn open(given: &OsStr, id: &str, mode: Mode) -> Result<Self, TargetError> {
         let unknown = || TargetError::Unknown(redact(&given.to_string_lossy()));
         let resolved = environment::resolve(given)?;
         let connector = registry::by_prefix(&resolved).ok_or_else(unknown)?;
         let dbms = connector.dbms().ok_or_else(unknown)?;
         let mut session = dbms.open_session(&resolved, SessionOptions::new(mode))?;
         let mut dialect = dbms.live_dialect();
+        dialect.choose_namespace(&mut *session, id)?;
         if mode == Mode::Live {
             dialect.begin(&mut *session)?;
         }
@@ -99,8 +100,8 @@ impl Target {
     /// Returns a table for SQL.
     pub(super) fn table(&self, name: &str) -> String {
         let name = self.quote(self.catalog.own(name).map_or(name, |found| &found.name));
-        match self.dialect.words().namespace {
-            Some(namespace) => format!("{namespace}.{name}"),
+        match self.dialect.namespace() {
+            Some(namespace) => format!("{}.{name}", self.quote(namespace)),
             None => name,
         }
     }

@@ -20,7 +20,7 @@ pub(super) fn write(
     depth: Depth<'_>,
     stamp: &Stamp,
 ) -> Result<Report, LiveError> {
-    let mut target = Target::open(copy.target, Mode::Live)?;
+    let mut target = Target::open(copy.target, &copy.id(), Mode::Live)?;
     let mut state = State::read(&mut target, copy)?;
     let Plan {
         mut sources,
@@ -120,7 +120,7 @@ pub(super) fn write(
 
 /// Compares all tables. Writes only temporary ones.
 pub(super) fn compare(copy: &LiveCopy<'_>, held: Delivery<'_>) -> Result<Report, LiveError> {
-    let mut target = Target::open(copy.target, Mode::Live)?;
+    let mut target = Target::open(copy.target, &copy.id(), Mode::Live)?;
     let state = State::read(&mut target, copy)?;
     let mut plan = Plan::new(copy, &mut target, &state, held, Depth::Everything)?;
     let mut report = Report {

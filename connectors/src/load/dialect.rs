@@ -19,6 +19,15 @@ pub(crate) const PREFIX: &str = "souverain_live_";
 
 /// Statements of one engine. Names have no quotes, unless a method says that it takes SQL.
 pub trait Dialect {
+    /// Finds the namespace for the tables of the live copy with this id, in an engine that has several.
+    fn choose_namespace(&mut self, _: &mut dyn Session, _id: &str) -> Result<(), TargetError> {
+        Ok(())
+    }
+
+    fn namespace(&self) -> Option<&str> {
+        None
+    }
+
     /// Prepares a session that will write.
     fn begin(&mut self, session: &mut dyn Session) -> Result<(), TargetError>;
 
@@ -126,7 +135,6 @@ pub trait Dialect {
 /// Constant parts of the SQL of an engine.
 #[derive(Debug)]
 pub struct Words {
-    pub namespace: Option<&'static str>,
     pub temporary_namespace: Option<&'static str>,
     /// Text before a table that keeps a statement out of the tables that inherit from it.
     pub only: &'static str,

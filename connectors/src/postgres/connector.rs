@@ -158,7 +158,7 @@ impl Dbms for Postgres {
     }
 
     fn live_dialect(&self) -> Box<dyn Dialect> {
-        Box::new(Live)
+        Box::new(Live::default())
     }
 
     fn schema_check(&self) -> Option<SchemaCheck> {

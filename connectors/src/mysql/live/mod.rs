@@ -37,7 +37,6 @@ const EXACT: [&str; 3] = ["utf8mb4_0900_bin", "utf8mb4_nopad_bin", "utf8mb4_bin"
 const OPTIONS: &str = "ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 ROW_FORMAT=DYNAMIC";
 
 const WORDS: Words = Words {
-    namespace: None,
     temporary_namespace: None,
     only: "",
     delete: "DELETE t FROM",

@@ -1,4 +1,4 @@
-//! SQL of live copies. Their tables are in the schema `public`.
+//! SQL of live copies. Their tables are in the first schema of the search path.
 
 pub(super) mod types;
 
@@ -20,14 +20,13 @@ use crate::{
     fault::Fault,
     load::{
         dialect::{
-            Alteration, Column, Dialect, Found, PREFIX, Removal, Words, list, rows, unique_name,
+            Alteration, Column, Dialect, Found, MARK, PREFIX, Removal, Words, list, rows, unique_name,
         },
         session::Session,
     },
 };
 
 const WORDS: Words = Words {
-    namespace: Some("public"),
     temporary_namespace: Some("pg_temp"),
     only: "ONLY ",
     delete: "DELETE FROM",
@@ -35,21 +34,43 @@ const WORDS: Words = Words {
     generated: "STORED",
     fingerprint_type: "bytea",
     tables: "SELECT relname, (oid IN (SELECT conrelid FROM pg_constraint WHERE conname = 'souverain_live_copy' AND conislocal))::int \
-        FROM pg_class WHERE relnamespace = to_regnamespace('public')",
+        FROM pg_class WHERE relnamespace = to_regnamespace(quote_ident(current_setting('souverain.schema')))",
     columns: "SELECT relname, attname, format_type(atttypid, atttypmod), (attgenerated <> '')::int \
         FROM pg_class c JOIN pg_attribute ON attrelid = c.oid \
-        WHERE relnamespace = to_regnamespace('public') AND relkind = 'r' AND attnum > 0 AND NOT attisdropped ORDER BY c.oid, attnum",
+        WHERE relnamespace = to_regnamespace(quote_ident(current_setting('souverain.schema'))) AND relkind = 'r' AND attnum > 0 AND NOT attisdropped ORDER BY c.oid, attnum",
     indexes: "SELECT c.relname, i.relname, \
         CASE WHEN indisprimary THEN 'primary' WHEN indisunique OR indisexclusion THEN 'unique' ELSE 'plain' END, attname \
         FROM pg_index JOIN pg_class c ON c.oid = indrelid JOIN pg_class i ON i.oid = indexrelid \
         CROSS JOIN unnest(indkey::int2[]) WITH ORDINALITY k (number, place) \
         LEFT JOIN pg_attribute ON attrelid = c.oid AND attnum = number \
-        WHERE c.relnamespace = to_regnamespace('public') ORDER BY i.oid, place",
+        WHERE c.relnamespace = to_regnamespace(quote_ident(current_setting('souverain.schema'))) ORDER BY i.oid, place",
 };
 
-pub(super) struct Live;
+#[derive(Default)]
+pub(super) struct Live {
+    namespace: String,
+}
 
 impl Dialect for Live {
+    fn choose_namespace(&mut self, session: &mut dyn Session, id: &str) -> Result<(), TargetError> {
+        let chosen = rows::<1>(session, "SELECT current_setting('souverain.schema')")?;
+        self.namespace = chosen.concat().concat();
+        // A copy that is left behind would get no erasures.
+        if self.namespace != "public" && is_in_public(session, id)? {
+            session.execute("SET LOCAL souverain.schema = 'public'")?;
+            "public".clone_into(&mut self.namespace);
+        }
+        if self.namespace.is_empty() {
+            let what = "no schema in the search path exists, or the role may not use it";
+            return Err(TargetError::Unsuitable(what.to_owned()));
+        }
+        Ok(())
+    }
+
+    fn namespace(&self) -> Option<&str> {
+        Some(&self.namespace)
+    }
+
     fn begin(&mut self, session: &mut dyn Session) -> Result<(), TargetError> {
         // Fingerprints are made of texts, which must show all digits.
         session
@@ -123,7 +144,7 @@ impl Dialect for Live {
         table: &Found,
         change: &Alteration<'_>,
     ) -> Result<(), TargetError> {
-        let alter = format!("ALTER TABLE {}", public(&table.name));
+        let alter = format!("ALTER TABLE {}", self.qualified(&table.name));
         let key = change
             .drops_key
             .then(|| format!("DROP CONSTRAINT {}", quote(&table.primary.name)));
@@ -145,12 +166,13 @@ impl Dialect for Live {
         }
         for Column { name, sql, .. } in &change.retyped {
             let name = quote(name);
-            let retype = format!("{alter} ALTER {name} TYPE {sql} USING");
-            if self
-                .attempt(session, &format!("{retype} {name}::text::{sql}"))?
-                .is_none()
+            let retype = format!("{alter} ALTER {name} TYPE {sql}");
+            // With `USING`, the server always rewrites the table, which then looks empty to a running report.
+            let through_text = format!("{retype} USING {name}::text::{sql}");
+            if self.attempt(session, &retype)?.is_none()
+                && self.attempt(session, &through_text)?.is_none()
             {
-                session.execute(&format!("{retype} NULL"))?;
+                session.execute(&format!("{retype} USING NULL"))?;
             }
         }
         Ok(())
@@ -162,7 +184,7 @@ impl Dialect for Live {
         table: &Found,
         columns: &str,
     ) -> Result<(), TargetError> {
-        let table = public(&table.name);
+        let table = self.qualified(&table.name);
         session
             .execute(&format!(
                 "ALTER TABLE {table} ADD CONSTRAINT {} PRIMARY KEY ({columns})",
@@ -172,7 +194,7 @@ impl Dialect for Live {
     }
 
     fn drop_index(&self, _: &str, index: &str) -> String {
-        format!("DROP INDEX {}", public(index))
+        format!("DROP INDEX {}", self.qualified(index))
     }
 
     fn dependents(
@@ -204,7 +226,7 @@ impl Dialect for Live {
              LEFT JOIN pg_rewrite r ON d.classid = 'pg_rewrite'::regclass AND r.oid = d.objid \
              LEFT JOIN pg_class c ON d.classid = 'pg_class'::regclass AND c.oid = d.objid \
              WHERE d.refclassid = 'pg_class'::regclass AND d.refobjid = {}::regclass AND ({condition})",
-            literal(&public(table))
+            literal(&self.qualified(table))
         );
         Ok(rows::<1>(session, &sql)?.into_flattened())
     }
@@ -216,7 +238,7 @@ impl Dialect for Live {
              JOIN pg_attribute a ON a.attrelid = conrelid AND a.attnum = own \
              JOIN pg_attribute b ON b.attrelid = confrelid AND b.attnum = other \
              WHERE confrelid = {}::regclass ORDER BY c.oid",
-            literal(&public(table))
+            literal(&self.qualified(table))
         )
     }
 
@@ -234,6 +256,18 @@ impl Dialect for Live {
     }
 }
 
-fn public(name: &str) -> String {
-    format!("public.{}", quote(name))
+impl Live {
+    fn qualified(&self, name: &str) -> String {
+        format!("{}.{}", quote(&self.namespace), quote(name))
+    }
+}
+
+/// Returns true if `public` has the state of a live copy.
+fn is_in_public(session: &mut dyn Session, id: &str) -> Result<bool, TargetError> {
+    let readable = format!(
+        "SELECT 1 FROM pg_class WHERE relname = '{MARK}' AND relnamespace = to_regnamespace('public') \
+         AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')"
+    );
+    let own = format!("SELECT 1 FROM public.{MARK} m WHERE to_jsonb(m) ->> 'id' = {}", literal(id));
+    Ok(!session.query(&readable)?.is_empty() && !session.query(&own)?.is_empty())
 }

@@ -31,6 +31,8 @@ use crate::{
 const USUAL_PATH: &str = "SET LOCAL search_path TO DEFAULT";
 /// Keeps objects of users out of the queries of the catalog.
 const EMPTY_PATH: &str = "SET LOCAL search_path = ''";
+/// Parameters with which the addresses of applications give the search path.
+const PATH_PARAMETERS: [&str; 4] = ["currentSchema", "schema", "schema_search_path", "search_path"];
 
 pub(super) struct PostgresSession {
     client: Client,
@@ -47,7 +49,9 @@ pub(super) struct PostgresSession {
 impl PostgresSession {
     pub(super) fn open(address: &str, options: SessionOptions) -> Result<Self, TargetError> {
         let (endpoint, mut client) = connect(address)?;
-        begin(&mut client, options).map_err(failed(format!("cannot write to {endpoint}")))?;
+        begin(&mut client, options)
+            .and_then(|()| note_schema(&mut client, address))
+            .map_err(failed(format!("cannot write to {endpoint}")))?;
         Ok(Self {
             client,
             mode: options.mode,
@@ -287,6 +291,19 @@ fn begin(client: &mut Client, options: SessionOptions) -> Result<(), Failure> {
         client.execute("SELECT pg_advisory_xact_lock(hashtext('souverain load'), 0)")?;
     }
     Ok(())
+}
+
+/// Sets `souverain.schema` to the schema in which a client with this address would create a table.
+fn note_schema(client: &mut Client, address: &str) -> Result<(), Failure> {
+    let (_, query) = address.split_once('?').unwrap_or_default();
+    let mut pairs = url::form_urlencoded::parse(query.as_bytes());
+    let path = match pairs.find(|(key, _)| PATH_PARAMETERS.contains(&&**key)) {
+        Some((_, path)) => format!("SELECT set_config('search_path', {}, true)", literal(&path)),
+        None => USUAL_PATH.to_owned(),
+    };
+    client.execute(&format!(
+        "{path}; SELECT pg_catalog.set_config('souverain.schema', coalesce(pg_catalog.current_schema(), ''), true); {EMPTY_PATH}"
+    ))
 }
 
 fn check_rights(client: &mut Client, tables: &[u32]) -> Result<(), Failure> {

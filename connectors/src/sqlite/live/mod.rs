@@ -84,7 +84,6 @@ const TYPE_WORDS: &[&str] = &[
 const CHAIN_LEN: usize = 50;
 
 const WORDS: Words = Words {
-    namespace: None,
     temporary_namespace: Some("temp"),
     only: "",
     delete: "DELETE FROM",
