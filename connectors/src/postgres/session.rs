@@ -11,6 +11,7 @@ use super::{
     failure::Failure,
     name::literal,
 };
+use crate::wire::SILENCE_MAX_S;
 
 /// Settings for writing and reading values. The scripts, the source and the target all use them, because they
 /// determine the text form of values.
@@ -104,6 +105,15 @@ pub(crate) fn begin(client: &mut Client, purpose: Purpose) -> Result<(), Failure
     }
     if client.major_version() >= 17 {
         settings.push(("transaction_timeout", "0"));
+    }
+    // Behind the locks of a frozen process, the next migration would wait for ever, and all queries behind that.
+    let limit = format!("{SILENCE_MAX_S}s");
+    if reads_rows {
+        client.start_heartbeat()?;
+        settings.push(("idle_in_transaction_session_timeout", &limit));
+        if client.major_version() >= 12 {
+            settings.push(("tcp_user_timeout", &limit));
+        }
     }
     for (name, value) in settings {
         write!(sql, "SET LOCAL {name} = {};", literal(value)).expect("writing to a string");

@@ -1,12 +1,14 @@
 //! Sockets and TLS for the clients of database servers.
 
 mod certificate;
+mod heartbeat;
 mod pace;
 mod pem;
 mod transport;
 
 pub(crate) use self::{
     certificate::{Trust, Verifier, decode_certificate, explain},
+    heartbeat::{Beat, SILENCE_MAX_S},
     pem::{decode_key, read_all, read_paths, unreadable},
     transport::{Framing, Stop, Transport},
 };

@@ -4,10 +4,11 @@
 //! notices during a COPY would otherwise stop reading.
 
 use std::{
+    collections::VecDeque,
     io::{self, BufReader, ErrorKind, Read, Write},
     ops::Range,
     sync::{
-        Arc,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
@@ -18,7 +19,10 @@ use socket2::{SockAddr, Socket, TcpKeepalive, Type};
 use system::sockets::waiting::{self, Interest};
 use tables::rows::memory;
 
-use super::pace::Pace;
+use super::{
+    heartbeat::{self, Beat, Input, Link},
+    pace::Pace,
+};
 
 const KEEPALIVE: TcpKeepalive = TcpKeepalive::new()
     .with_time(Duration::from_secs(60))
@@ -62,8 +66,8 @@ impl Framing {
 
 pub(crate) struct Transport {
     framing: &'static Framing,
-    socket: BufReader<Socket>,
-    tls: Option<Box<ClientConnection>>,
+    socket: Arc<Socket>,
+    link: Arc<Mutex<Link>>,
     buffer: Vec<u8>,
     /// Received bytes in `buffer` that were not taken yet.
     unread: Range<usize>,
@@ -92,10 +96,23 @@ impl Transport {
             (socket.set_tcp_keepalive(&KEEPALIVE.with_retries(KEEPALIVE_RETRIES)))
                 .or_else(|_| socket.set_tcp_keepalive(&KEEPALIVE))?;
         }
+        let socket = Arc::new(socket);
+        let input = Input {
+            socket: socket.clone(),
+            ahead: VecDeque::new(),
+        };
+        let link = Link {
+            input: BufReader::with_capacity(BUFFER_SIZE, input),
+            tls: None,
+            beat: None,
+            is_idle: false,
+            is_used: true,
+            unanswered: 0,
+        };
         let transport = Self {
             framing,
-            socket: BufReader::with_capacity(BUFFER_SIZE, socket),
-            tls: None,
+            socket,
+            link: Arc::new(Mutex::new(link)),
             buffer: vec![0; BUFFER_SIZE],
             unread: 0..0,
             body: 0..0,
@@ -114,11 +131,42 @@ impl Transport {
     }
 
     pub(crate) fn socket(&self) -> &Socket {
-        self.socket.get_ref()
+        &self.socket
     }
 
-    pub(crate) fn tls(&self) -> Option<&ClientConnection> {
-        self.tls.as_deref()
+    /// Returns `None` for a connection without TLS.
+    pub(crate) fn with_tls<T>(&self, read: impl FnOnce(&ClientConnection) -> T) -> Option<T> {
+        self.link().tls.as_deref().map(read)
+    }
+
+    /// Keeps the session alive from now on, for as long as this process runs.
+    pub(crate) fn start_heartbeat(&self, beat: &'static Beat) -> io::Result<()> {
+        heartbeat::start(&self.link, beat)
+    }
+
+    /// Says that the server waits for a request, so that a heartbeat may send one.
+    pub(crate) fn rest(&self) {
+        self.link().is_idle = true;
+    }
+
+    fn link(&self) -> MutexGuard<'_, Link> {
+        let mut link = heartbeat::lock(&self.link);
+        link.is_used = true;
+        link
+    }
+
+    /// Takes the connection back from the heartbeat, and skips the answers to its requests.
+    fn end_rest(&mut self) -> io::Result<()> {
+        let mut link = self.link();
+        link.is_idle = false;
+        let unanswered = std::mem::take(&mut link.unanswered);
+        let answer = link.beat.map(|beat| beat.answer);
+        drop(link);
+
+        for _ in 0..unanswered {
+            while Some(self.next()?) != answer {}
+        }
+        Ok(())
     }
 
     /// Returns the server's answer to a request for TLS.
@@ -138,10 +186,10 @@ impl Transport {
         if !self.unread.is_empty() {
             return Err(self.framing.unexpected());
         }
-        self.tls = Some(Box::new(connection));
+        self.link().tls = Some(Box::new(connection));
         loop {
             self.send(&[])?;
-            if !self.tls().is_some_and(|tls| tls.is_handshaking()) {
+            if self.with_tls(|tls| tls.is_handshaking()) != Some(true) {
                 return Ok(());
             }
             if !self.try_decrypt()? {
@@ -151,11 +199,12 @@ impl Transport {
     }
 
     pub(crate) fn send(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        self.end_rest()?;
         self.pace.begin_answer();
         loop {
-            let socket = self.socket.get_mut();
-            let sent = match &mut self.tls {
-                Some(tls) if tls.wants_write() => tls.write_tls(socket).map(|_| 0),
+            let mut socket = &*self.socket;
+            let sent = match &mut self.link().tls {
+                Some(tls) if tls.wants_write() => tls.write_tls(&mut socket).map(|_| 0),
                 _ if bytes.is_empty() => return Ok(()),
                 Some(tls) => tls.writer().write(bytes),
                 None => socket.write(bytes),
@@ -239,10 +288,13 @@ impl Transport {
         self.make_room()?;
         loop {
             let room = &mut self.buffer[self.unread.end..];
-            let read = match &mut self.tls {
+            let mut link = heartbeat::lock(&self.link);
+            link.is_used = true;
+            let read = match &mut link.tls {
                 Some(tls) => tls.reader().read(room),
-                None => self.socket.get_mut().read(room),
+                None => link.input.get_mut().read(room),
             };
+            drop(link);
             match read {
                 Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
                 Ok(len) => {
@@ -259,16 +311,17 @@ impl Transport {
 
     /// Passes received bytes to TLS. Returns false if there are none.
     fn try_decrypt(&mut self) -> io::Result<bool> {
-        let Some(tls) = &mut self.tls else {
+        let mut link = self.link();
+        let Link { tls: Some(tls), input, .. } = &mut *link else {
             return Ok(false);
         };
-        match tls.read_tls(&mut self.socket) {
+        match tls.read_tls(input) {
             Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
             Ok(_) => match tls.process_new_packets() {
                 Ok(_) => Ok(true),
                 Err(error) => {
                     // The alert tells the server why. The connection ends anyway.
-                    let _ = tls.write_tls(self.socket.get_mut());
+                    let _ = tls.write_tls(&mut &*self.socket);
                     Err(io::Error::new(ErrorKind::InvalidData, error))
                 }
             },
@@ -310,7 +363,8 @@ impl Transport {
             if deadline.is_some_and(|end| Instant::now() >= end) {
                 return Err(ErrorKind::TimedOut.into());
             }
-            if waiting::is_ready(self.socket(), interest, POLL_INTERVAL)? {
+            let has_arrived = !self.link().input.get_ref().ahead.is_empty();
+            if has_arrived || waiting::is_ready(self.socket(), interest, POLL_INTERVAL)? {
                 return Ok(());
             }
         }

@@ -162,15 +162,23 @@ impl Client {
         };
         let ran = run();
         // After a failure of this, the session refuses all further commands.
-        self.is_ready = self.allow_several_statements(false).is_ok();
+        let is_reset = self.allow_several_statements(false).is_ok();
+        self.set_ready(is_reset);
         ran.map_err(|failure| (done, failure))
     }
 
     fn allow_several_statements(&mut self, is_allowed: bool) -> Result<(), Failure> {
         self.command(SET_OPTION, &[u8::from(!is_allowed), 0])?;
         self.receive()?;
-        self.is_ready = true;
+        self.set_ready(true);
         Ok(())
+    }
+
+    fn set_ready(&mut self, is_ready: bool) {
+        self.is_ready = is_ready;
+        if is_ready {
+            self.transport.rest();
+        }
     }
 
     fn command(&mut self, kind: u8, body: &[u8]) -> Result<(), Failure> {
@@ -212,7 +220,7 @@ impl Client {
             }
         };
         let outcome = outcome.ok_or_else(unexpected)?;
-        self.is_ready = !outcome.has_more;
+        self.set_ready(!outcome.has_more);
         Ok(outcome)
     }
 
@@ -239,14 +247,12 @@ impl Client {
         if self.transport.body().len() == BODY_LEN_MAX {
             return self.receive_long();
         }
-        match self.transport.body() {
-            error @ [0xff, ..] => {
-                let failure = packet::error(error);
-                self.is_ready = failure.is_refusal();
-                Err(failure)
-            }
-            body => Ok(body),
+        if let error @ [0xff, ..] = self.transport.body() {
+            let failure = packet::error(error);
+            self.set_ready(failure.is_refusal());
+            return Err(failure);
         }
+        Ok(self.transport.body())
     }
 
     #[cold]

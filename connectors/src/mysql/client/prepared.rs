@@ -36,7 +36,7 @@ impl Client {
             Err(failure) => return Err(failure),
         };
         let encodings = self.read_encodings()?;
-        self.is_ready = true;
+        self.set_ready(true);
         if encodings.is_none() {
             return self.close(statement).map(|()| None);
         }
@@ -57,7 +57,7 @@ impl Client {
             loop {
                 let packet = self.receive()?;
                 if is_end(packet) {
-                    self.is_ready = true;
+                    self.set_ready(true);
                     return Ok(());
                 }
                 let row = BinaryRow::parse(packet, &encodings).ok_or_else(unexpected)?;
@@ -90,7 +90,7 @@ impl Client {
     fn close(&mut self, statement: Prepared) -> Result<(), Failure> {
         self.command(CLOSE, &statement.id)?;
         // The server does not answer.
-        self.is_ready = true;
+        self.set_ready(true);
         Ok(())
     }
 }

@@ -3,12 +3,19 @@
 use std::{thread, time::Duration};
 
 use super::{Client, Stop};
-use crate::mysql::{address::Endpoint, failure::Failure};
+use crate::{
+    mysql::{address::Endpoint, failure::Failure},
+    wire::{Beat, SILENCE_MAX_S},
+};
 
 /// A limit on time would end a long export. Locks wait for 10 minutes.
 const SETTINGS: &str = "SET NAMES utf8mb4, sql_mode='', time_zone='+00:00', autocommit=1, completion_type=0, sql_quote_show_create=1, \
     sql_big_selects=1, sql_safe_updates=0, sql_auto_is_null=0, sql_buffer_result=0, sql_notes=1, \
-    net_read_timeout=3600, net_write_timeout=86400, wait_timeout=86400, lock_wait_timeout=600";
+    net_read_timeout=3600, lock_wait_timeout=600";
+const PING: Beat = Beat {
+    request: &[1, 0, 0, 0, 0x0e],
+    answer: 1,
+};
 /// Settings that not all versions have.
 const OF_MYSQL: &[&str] = &[
     "max_execution_time=0",
@@ -37,7 +44,11 @@ impl Client {
             }
             other => other,
         }?;
-        client.execute(SETTINGS)?;
+        // Behind the locks of a frozen process, the next migration would wait, and all queries behind that.
+        client.transport.start_heartbeat(&PING)?;
+        client.execute(format!(
+            "{SETTINGS}, wait_timeout={SILENCE_MAX_S}, net_write_timeout={SILENCE_MAX_S}"
+        ))?;
         // A limit on rows would cut a table in silence. Only this value means no limit to the optimiser.
         if !client.attempt(&format!("SET sql_select_limit={}", u64::MAX))? {
             client.adapt_to_vitess()?;

@@ -211,11 +211,10 @@ impl Attempt<'_> {
     fn scram(&self, client: &mut Client, mechanisms: &[u8]) -> Result<(), Failure> {
         let rules = &self.endpoint.login;
         let offers = |name: &str| message::texts(mechanisms).any(|text| text == name.as_bytes());
-        let tls = client
-            .transport
-            .tls()
+        let tls = (client.transport)
+            .with_tls(|tls| binding::end_point(tls.peer_certificates()?.first()?))
             .filter(|_| rules.binding != Some(false));
-        let end_point = tls.and_then(|tls| binding::end_point(tls.peer_certificates()?.first()?));
+        let end_point = tls.clone().flatten();
         let (mechanism, binding) = match end_point {
             Some(hash) if offers(SCRAM_SHA_256_PLUS) => {
                 (SCRAM_SHA_256_PLUS, Binding::EndPoint(hash))

@@ -35,7 +35,7 @@ use super::{
     failure::{Failure, Notice},
 };
 pub(crate) use crate::wire::Stop;
-use crate::wire::Transport;
+use crate::wire::{Beat, Transport};
 
 /// Maximum number of notices to keep of one query.
 const NOTICES_MAX: usize = 16;
@@ -115,6 +115,15 @@ impl Client {
     pub(crate) fn with_silence_max(mut self, limit: Option<Duration>) -> Self {
         self.transport.silence_max = limit;
         self
+    }
+
+    /// Keeps an idle transaction from reaching a limit of the server, for as long as this process runs.
+    pub(crate) fn start_heartbeat(&self) -> Result<(), Failure> {
+        const SYNC: Beat = Beat {
+            request: b"S\0\0\0\x04",
+            answer: b'Z',
+        };
+        Ok(self.transport.start_heartbeat(&SYNC)?)
     }
 
     pub(crate) fn is_in_transaction(&self) -> bool {
@@ -314,6 +323,9 @@ impl Client {
             b'Z' => {
                 self.state = State::Ready;
                 self.is_in_transaction = body != b"I";
+                if self.is_in_transaction {
+                    self.transport.rest();
+                }
             }
             b'E' if self.error.is_none() => {
                 self.error = Some(message::notice(body, &self.charset).into());

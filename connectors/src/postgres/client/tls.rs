@@ -294,8 +294,8 @@ impl Handshake {
         let connection = connection.map_err(|error| wire::explain(&error, &OPTIONS))?;
         transport.begin_tls(connection).map_err(explain)?;
         // Without the request, only this shows that the other side is PostgreSQL.
-        let has_protocol = transport.tls().and_then(|tls| tls.alpn_protocol());
-        match self.is_direct && has_protocol.is_none() {
+        let has_protocol = transport.with_tls(|tls| tls.alpn_protocol().is_some()) == Some(true);
+        match self.is_direct && !has_protocol {
             true => Err(Failure::new(
                 "the server does not support sslnegotiation=direct",
                 "leave it out: it needs PostgreSQL 17",

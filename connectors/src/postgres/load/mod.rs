@@ -296,9 +296,12 @@ fn begin(client: &mut Client, options: SessionOptions) -> Result<(), Failure> {
 /// Sets `souverain.schema` to the schema in which a client with this address would create a table.
 fn note_schema(client: &mut Client, address: &str) -> Result<(), Failure> {
     let (_, query) = address.split_once('?').unwrap_or_default();
-    let mut pairs = url::form_urlencoded::parse(query.as_bytes());
-    let path = match pairs.find(|(key, _)| PATH_PARAMETERS.contains(&&**key)) {
-        Some((_, path)) => format!("SELECT set_config('search_path', {}, true)", literal(&path)),
+    let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+    let path = match pairs.find(|(key, _)| PATH_PARAMETERS.contains(key)) {
+        Some((_, path)) => {
+            let path = percent_encoding::percent_decode_str(path).decode_utf8_lossy();
+            format!("SELECT set_config('search_path', {}, true)", literal(&path))
+        }
         None => USUAL_PATH.to_owned(),
     };
     client.execute(&format!(
