@@ -173,6 +173,13 @@ pub fn open_database_with(
     }
 }
 
+/// See [`connector::Dbms::remedy_for_locks`].
+#[must_use]
+pub fn remedy_for_locks(given: &OsStr) -> Option<&'static str> {
+    let given = &*environment::resolve(given).ok()?;
+    by_prefix(given)?.dbms()?.remedy_for_locks(given)
+}
+
 /// Returns true if the name of a source is an address, or begins with a prefix such as `sqlite:`. Returns false for a path.
 #[must_use]
 pub fn has_prefix(given: &OsStr) -> bool {

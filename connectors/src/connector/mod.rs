@@ -171,6 +171,11 @@ pub trait Dbms: Sync {
         options: &SourceOptions,
     ) -> Result<Box<dyn Database>, SourceError>;
 
+    /// Returns the statement after which a reader no longer stops the commits of the application, if it does now.
+    fn remedy_for_locks(&self, _given: &OsStr) -> Option<&'static str> {
+        None
+    }
+
     /// Begins a transaction that can change rows.
     fn open_writer(&self, given: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError>;
 

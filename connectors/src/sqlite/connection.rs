@@ -11,8 +11,9 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use rusqlite::{Connection, OpenFlags, config::DbConfig, ffi};
+use rusqlite::{Connection, OpenFlags, backup::Backup, config::DbConfig, ffi};
 use system::{files, locks};
+use tables::rows::memory;
 
 use super::{
     LOCK_WAIT,
@@ -21,6 +22,8 @@ use super::{
 
 /// Number of times to look at the locks. A program that opens or closes a database briefly locks only the main file.
 const LOOKS_MAX: u32 = 100;
+/// Size up to which a database is read from a copy in memory.
+const COPY_SIZE_MAX: u64 = 256 << 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Connection to a database file. The order of the fields matters: the connection must be dropped first.
@@ -56,9 +59,13 @@ pub(crate) fn connect(path: &Path, flags: OpenFlags) -> rusqlite::Result<FileCon
         registration,
     };
     connection.busy_timeout(LOCK_WAIT)?;
-    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
-    connection.execute_batch("PRAGMA mmap_size=0; PRAGMA cell_size_check=ON")?;
+    distrust(&connection)?;
     Ok(connection)
+}
+
+fn distrust(connection: &Connection) -> rusqlite::Result<()> {
+    connection.set_db_config(DbConfig::SQLITE_DBCONFIG_TRUSTED_SCHEMA, false)?;
+    connection.execute_batch("PRAGMA mmap_size=0; PRAGMA cell_size_check=ON")
 }
 
 /// Size and time of a database file that must not change during a transaction.
@@ -76,6 +83,23 @@ impl FileConnection {
         self.check_name()?;
         // A transaction that begins with an empty log stops all checkpoints under this name.
         Ok(self.has_empty_log()?.then(|| self.version()).flatten())
+    }
+
+    /// Continues a read transaction on a copy in memory, if its lock would stop all commits of the application.
+    pub(crate) fn release_writers(&mut self) -> rusqlite::Result<()> {
+        let fits = self.version().is_some_and(|file| file.0 <= COPY_SIZE_MAX);
+        if self.is_wal()? || !fits || memory::is_limited() {
+            return Ok(());
+        }
+        let mut copy = Connection::open_in_memory()?;
+        let page_size: u32 = self.query_row("PRAGMA page_size", [], |row| row.get(0))?;
+        copy.pragma_update(None, "page_size", page_size)?;
+        Backup::new(&self.connection, &mut copy)?.run_to_completion(i32::MAX, POLL_INTERVAL, None)?;
+        distrust(&copy)?;
+        copy.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
+        copy.execute_batch("PRAGMA query_only=ON; BEGIN")?;
+        self.connection = copy;
+        Ok(())
     }
 
     /// Fails if a program has written to the database under another name.
@@ -104,7 +128,7 @@ impl FileConnection {
         Err(used_under_another_name())
     }
 
-    fn is_wal(&self) -> rusqlite::Result<bool> {
+    pub(crate) fn is_wal(&self) -> rusqlite::Result<bool> {
         let mode: String = self.query_row("PRAGMA journal_mode", [], |row| row.get(0))?;
         Ok(mode == "wal")
     }

@@ -100,6 +100,11 @@ impl Dbms for Sqlite {
         SqliteSource::open(path(given), 0)?.into_database()
     }
 
+    fn remedy_for_locks(&self, given: &OsStr) -> Option<&'static str> {
+        let connection = super::connection::connect_read_only(path(given), super::LOCK_WAIT).ok()?;
+        (!connection.is_wal().ok()?).then_some("PRAGMA journal_mode=WAL")
+    }
+
     fn open_writer(&self, given: &str, intent: Intent) -> Result<Box<dyn Writer>, SourceError> {
         SqliteSource::open(path(given.as_ref()), 0)?.into_writer(intent)
     }

@@ -21,7 +21,7 @@ pub(super) struct SqliteDatabase {
 impl SqliteSource {
     /// Begins a transaction, and reads the schema.
     pub(crate) fn into_database(self) -> Result<Box<dyn Database>, SourceError> {
-        Ok(Box::new(SqliteDatabase::new(Reader::begin(self)?)?))
+        Ok(Box::new(SqliteDatabase::new(Reader::begin_aside(self)?)?))
     }
 }
 

@@ -29,9 +29,23 @@ pub(super) struct Reader {
 
 impl Reader {
     pub(super) fn begin(source: SqliteSource) -> Result<Self, SourceError> {
-        let connection = source.connect()?;
+        Self::begin_with(source, |_| Ok(()))
+    }
+
+    /// Begins a transaction that lets the application commit as soon as possible, at the cost of memory.
+    pub(super) fn begin_aside(source: SqliteSource) -> Result<Self, SourceError> {
+        Self::begin_with(source, FileConnection::release_writers)
+    }
+
+    fn begin_with(
+        source: SqliteSource,
+        prepare: fn(&mut FileConnection) -> rusqlite::Result<()>,
+    ) -> Result<Self, SourceError> {
+        let mut connection = source.connect()?;
+        let begun = connection.begin_reading().map_err(source.failed())?;
+        prepare(&mut connection).map_err(source.failed())?;
         Ok(Self {
-            begun: connection.begin_reading().map_err(source.failed())?,
+            begun,
             // Without its collation, SQLite does not even scan a table that has no rowid.
             stand_ins: StandIns::for_schema(&connection).map_err(source.failed())?,
             source,
