@@ -18,6 +18,8 @@ use crate::sqlite::{message, quoted, table::ROWID_NAMES};
 
 /// Table with samples of indexed values, which `ANALYZE` writes.
 const SAMPLES: &str = "sqlite_stat4";
+/// Start of the names of the indexes of [`pin_rowids`].
+const PIN: &str = "souverain_keeps_rowids_of_";
 
 impl SqliteDatabase {
     pub(super) fn edit_rows(&mut self, edits: &[Edit]) -> Result<(), SourceError> {
@@ -48,22 +50,52 @@ impl SqliteDatabase {
 
     pub(super) fn commit_erasure(&self) -> Result<Vec<String>, SourceError> {
         let (connection, path) = (&self.reader.connection, self.reader.source.path.display());
-        let committed =
-            merge_text_indexes(connection).and_then(|()| connection.execute_batch("COMMIT"));
-        committed.map_err(|cause| database(format!("cannot change {path}"), cause))?;
+        let commit = || {
+            merge_text_indexes(connection)?;
+            pin_rowids(connection)?;
+            connection.execute_batch("COMMIT")
+        };
+        commit().map_err(|cause| database(format!("cannot change {path}"), cause))?;
         // Earlier updates can have left copies of the rows in free space, and in the write-ahead log.
         let checkpoint =
             |()| connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |row| row.get(0));
-        let reason = match connection.execute_batch("VACUUM").and_then(checkpoint) {
+        let vacuumed = connection.execute_batch("VACUUM");
+        let unpinned = unpin_rowids(connection);
+        let reason = match vacuumed.and(unpinned).and_then(checkpoint) {
             Ok(false) => return Ok(Vec::new()),
             Ok(true) => "another program reads the database".to_owned(),
             Err(cause) => message(&cause),
         };
         Ok(vec![format!(
             "the files of {path} may still contain old bytes of the rows: {reason}; later, run \
-             `VACUUM; PRAGMA wal_checkpoint(TRUNCATE)` in it"
+             `VACUUM; PRAGMA wal_checkpoint(TRUNCATE)` in it, unless the application uses hidden rowids"
         )])
     }
+}
+
+/// Gives an empty index to each table without a key or an index. `VACUUM` renumbers the rowids of just these tables.
+fn pin_rowids(connection: &Connection) -> rusqlite::Result<()> {
+    let bare = "SELECT name FROM pragma_table_list t WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'
+        AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name)) AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk)";
+    for table in names(connection, bare)? {
+        let index = quoted(&format!("{PIN}{table}"));
+        let table = quoted(&table);
+        connection.execute_batch(&format!("CREATE INDEX main.{index} ON {table}(+0) WHERE 0"))?;
+    }
+    Ok(())
+}
+
+fn unpin_rowids(connection: &Connection) -> rusqlite::Result<()> {
+    let pins = format!("SELECT name FROM main.sqlite_master WHERE type = 'index' AND name GLOB '{PIN}*'");
+    for index in names(connection, &pins)? {
+        connection.execute_batch(&format!("DROP INDEX main.{}", quoted(&index)))?;
+    }
+    Ok(())
+}
+
+fn names(connection: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
+    let mut select = connection.prepare(sql)?;
+    select.query_map([], |row| row.get(0))?.collect()
 }
 
 /// Removes the words of deleted rows from full-text indexes, which otherwise only mark them as deleted.
