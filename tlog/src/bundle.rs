@@ -22,7 +22,7 @@ use protocol::{
     },
     note::PublicKey,
 };
-use snapshot::keys::Identities;
+use snapshot::{clock, home::Home, keys::Identities};
 use store::{StoreError, log::LogReader};
 
 use super::{
@@ -98,7 +98,7 @@ impl From<StoreError> for BundleFileError {
 /// Additional content of a bundle.
 #[derive(Debug, Default)]
 pub struct Inclusions<'a> {
-    /// Home that contains the details.
+    /// Home that contains the details, and the key that signs the time.
     pub home: Option<&'a Path>,
     /// Directory of the log, which has its earlier cosignatures. The default is the own log of `home`.
     pub directory: Option<&'a Path>,
@@ -169,10 +169,18 @@ pub fn write_bundle(
         forks: with.forks.clone(),
         disclosures,
         sealed: sealed.len() as u64,
+        time: None,
     };
     let times_left_out = attach_times(&mut bundle, &blocks, with)?;
     // Verify the bundle before writing it.
-    bundle::verify(&bundle, blocks.clone(), TrustedKeys::default())?;
+    let verified = bundle::verify(&bundle, blocks.clone(), TrustedKeys::default())?;
+    // A home that has lost its key still shows its entries.
+    let own_key = |home| crate::signing_key(&Home::open(home).ok()?, &verified.keys).ok();
+    if let Some(key) = with.home.filter(|_| last + 1 == size).and_then(own_key) {
+        let time_ms = clock::now_ms();
+        let signature = key.sign(&verified.time_message(time_ms));
+        bundle.time = Some((time_ms, signature.to_vec().into()));
+    }
     let root = bundle.block()?;
     let mut car = car::Writer::new(out, &[*root.cid()]).map_err(BundleFileError::Write)?;
     let blocks = blocks.iter().map(UnverifiedEntry::block);

@@ -32,6 +32,9 @@ pub struct Head {
     /// Witness policy of the operator.
     pub policy: Option<String>,
     pub forks: Vec<String>,
+    /// Time at which the log had no later round, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub time: Option<u64>,
 }
 
 /// Block after the entries.
@@ -87,6 +90,7 @@ impl Head {
             operator: None,
             policy: None,
             forks: Vec::new(),
+            time: None,
         }
     }
 

@@ -34,6 +34,26 @@ pub struct Report {
     pub open: Vec<OpenPromise>,
 }
 
+impl Report {
+    /// Leaves out the periods before a time.
+    #[must_use]
+    pub fn since(mut self, since: Option<Timestamp>) -> Self {
+        self.periods.retain_mut(|period| {
+            let (Some(since), Some(start)) = (since, period.delivered.or(period.due)) else {
+                return true;
+            };
+            let Ok(before_ms @ 1..) = u64::try_from(since.duration_since(start).as_millis()) else {
+                return true;
+            };
+            let skipped = before_ms.div_ceil(period.step_ms.max(1));
+            period.count = period.count.saturating_sub(skipped);
+            period.due = Some(time(start.as_millisecond().cast_unsigned() + skipped * period.step_ms));
+            period.count > 0
+        });
+        self
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Period {
     pub plan: String,
@@ -57,6 +77,9 @@ pub struct Period {
     pub doubt: Option<Doubt>,
     #[serde(skip)]
     pub contents: Option<Cid>,
+    /// Time between the missing periods that `count` joins.
+    #[serde(skip)]
+    pub step_ms: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -305,6 +328,7 @@ impl Timeline<'_> {
             },
             due: due_ms.map(time),
             count: 1,
+            step_ms: 0,
             delivered: Some(time(delivery.time_ms)),
             cid: Some(delivery.root.to_string()),
             entry: Some(delivery.seq),
@@ -343,6 +367,7 @@ impl Timeline<'_> {
                 state: State::Missing,
                 due: Some(time(running.due_ms)),
                 count,
+                step_ms: interval_ms,
                 delivered: None,
                 cid: None,
                 entry: None,

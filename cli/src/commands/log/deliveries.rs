@@ -42,10 +42,15 @@ struct Rounds<'a> {
 }
 
 pub(super) fn run(context: &Context, options: &Options) -> Result<(), Error> {
-    let reports = match deliveries::examine(context, options)? {
-        Findings::Logs(reports) => reports,
-        Findings::Rounds(all) => return print_rounds(context, &all),
-    };
+    let findings = deliveries::examine(context, options)?;
+    match &findings {
+        Findings::Logs(reports) => print_logs(context, reports)?,
+        Findings::Rounds(all) => print_rounds(context, all)?,
+    }
+    findings.require_kept(options)
+}
+
+fn print_logs(context: &Context, reports: &[Report]) -> Result<(), Error> {
     for report in reports.iter().filter(|report| !report.hosted) {
         for period in &report.periods {
             context.ui.print_result("period", period, line(period))?;
@@ -57,7 +62,7 @@ pub(super) fn run(context: &Context, options: &Options) -> Result<(), Error> {
             context.note(Printable(&remark));
         }
     }
-    let Some(total) = Total::of(&reports) else {
+    let Some(total) = Total::of(reports) else {
         return Ok(());
     };
     let mut list = ShortList::default();
@@ -72,7 +77,7 @@ pub(super) fn run(context: &Context, options: &Options) -> Result<(), Error> {
         .ui
         .print_result("deliveries_total", &total, &total)?;
     context.note("`--origin NAME` prints all periods of one tenant");
-    total.require_complete()
+    Ok(())
 }
 
 fn print_rounds(context: &Context, all: &AllTenants) -> Result<(), Error> {
@@ -119,8 +124,7 @@ fn print_rounds(context: &Context, all: &AllTenants) -> Result<(), Error> {
     if !prints_all {
         context.note("`--json` and `--html FILE` have all periods; with a bundle, `--origin LABEL` prints those of one tenant");
     }
-    ui.print_result("deliveries_total", &total, &total)?;
-    all.require_complete()
+    ui.print_result("deliveries_total", &total, &total)
 }
 
 fn print_tenant(context: &Context, report: &Report) -> Result<(), Error> {

@@ -8,7 +8,7 @@ use protocol::{
     car,
     log::bundle::BundleError,
 };
-use snapshot::home::Home;
+use snapshot::{clock, home::Home};
 use store::log::BUNDLE_WIDTH;
 use tlog::{BundleFileError, statement::stored::digest, witness_journal};
 
@@ -44,6 +44,7 @@ pub fn write_bundle(
     with: Disclosed,
     out: impl Write,
 ) -> Result<u64, DeliveryError> {
+    let time_ms = clock::now_ms();
     let reader = log.reader()?;
     let key = tlog::signing_key(&Home::open(log.path())?, &tlog::key_history(&reader)?)?;
     if reading::newest_round(&reader)?.is_none() {
@@ -51,6 +52,7 @@ pub fn write_bundle(
     }
     let replica = log.replica();
     let mut head = Head::new(&reader.head().note);
+    head.time = Some(time_ms);
     head.operator = with.operator;
     head.policy = with.policy;
     head.forks = with.forks;

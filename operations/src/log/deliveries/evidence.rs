@@ -85,6 +85,7 @@ impl Options {
                 tree.root(size)
             })
         });
+        let signed_ms = verified.signed_ms(&bundle).unwrap_or(0).min(clock::now_ms());
         Ok(Evidence {
             tenant: None,
             label: label(&history, &verified.keys),
@@ -93,7 +94,7 @@ impl Options {
             from: bundle.first,
             later_size: held.later_size,
             horizon: Horizon {
-                complete_ms: history.end_ms,
+                complete_ms: history.end_ms.max(signed_ms),
                 witnessed_ms: cosigned
                     .iter()
                     .map(|(_, time_s)| time_s.saturating_mul(1000))

@@ -19,7 +19,7 @@ pub use delivery::{
         EventKind, Lapse, RoundState, RoundsSummary, ShortVerdict, Span, TenantEvent, Unaccounted,
     },
 };
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 use snapshot::clock;
 
@@ -31,6 +31,9 @@ pub use self::{
 };
 use super::{LogOption, verify::Requirements};
 use crate::{Error, Session, input::OrName, output_file::OutputFile, types::VerifierKey};
+
+/// Precision of the times in a report.
+const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[non_exhaustive]
@@ -46,7 +49,11 @@ pub struct Options {
     /// Require cosignatures by a quorum of this witness policy, and use their times
     #[arg(long, value_name = "FILE")]
     pub policy: Option<PathBuf>,
-    /// Take the log as complete until this time, such as 2027-01-31T12:00Z or `now` [default: as far as it is known to be]
+    /// Leave out the periods before this time, such as 2027-01-01
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub since: Option<Timestamp>,
+
+    /// Take the log as complete until this time, such as 2027-01-31T12:00Z or `now` [default: the signed time of the bundle, or of the last contact]
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<Timestamp>,
     /// In an audit of all tenants, take the operator's word for the lost and revoked rounds up to this one
@@ -111,14 +118,42 @@ pub enum Findings {
     Rounds(Box<AllTenants>),
 }
 
-/// Returns a report for each log. Needs no network and no identity, and for a bundle no home.
-pub fn run(session: &Session, options: &Options) -> Result<Vec<Report>, Error> {
-    Ok(match examine(session, options)? {
-        Findings::Logs(reports) => reports,
-        Findings::Rounds(all) => {
-            all.require_complete()?;
-            all.tenants
+impl Findings {
+    /// Fails if a period is missing, or if the reports lack a tenant or the recent periods.
+    pub fn require_kept(&self, options: &Options) -> Result<(), Error> {
+        let reports = match self {
+            Self::Logs(reports) => reports,
+            Self::Rounds(all) => {
+                all.require_complete()?;
+                &all.tenants
+            }
+        };
+        let mut total = Total::default();
+        reports.iter().for_each(|report| total.add(report));
+        total.require_complete()?;
+        if total.missing > 0 {
+            let periods = if total.missing == 1 { "period is" } else { "periods are" };
+            return Err(Error::failed(format!("{} {periods} missing", total.missing))
+                .with_hint("`--since TIME` leaves out earlier periods"));
         }
+        let old = reports.iter().find(|report| report.is_outdated());
+        match old.filter(|report| options.until.is_none_or(|until| until > report.until + SECOND)) {
+            Some(Report { until, .. }) => Err(Error::incomplete(format!(
+                "nothing shows a delivery after {until}, which is longer ago than the promise allows"
+            ))
+            .with_hint("get a new bundle, or name the end of the audited time with `--until TIME`")),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Returns a report for each log, unless [`Findings::require_kept`] fails. Needs no network and no identity, and for a bundle no home.
+pub fn run(session: &Session, options: &Options) -> Result<Vec<Report>, Error> {
+    let findings = examine(session, options)?;
+    findings.require_kept(options)?;
+    Ok(match findings {
+        Findings::Logs(reports) => reports,
+        Findings::Rounds(all) => all.tenants,
     })
 }
 
@@ -183,7 +218,7 @@ impl Options {
             witnessed_ms: log.witnessed_ms(index),
             ..Dating::default()
         };
-        let judged = periods::judge_dated(&log.history, log.horizon, &dating);
+        let judged = periods::judge_dated(&log.history, log.horizon, &dating).since(self.since);
         Report {
             tenant: log.tenant,
             label: log.label,
@@ -208,6 +243,12 @@ impl Report {
     fn lapses(&self) -> usize {
         let all = self.short_promises.iter().flat_map(|one| &one.lapses);
         all.filter(|one| !one.unproven).count()
+    }
+
+    /// Returns true if the end of the judged time is longer ago than a promise allows.
+    fn is_outdated(&self) -> bool {
+        let age_s = u64::try_from(clock::now().duration_since(self.until).as_secs()).unwrap_or(0);
+        self.promises.iter().any(|open| age_s > open.promise.max_age_s)
     }
 
     fn is_stalled(&self) -> bool {

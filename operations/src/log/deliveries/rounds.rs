@@ -4,12 +4,14 @@ use std::{cmp::Reverse, path::Path};
 
 use delivery::{
     format::round::Label,
+    periods::time,
     rounds::{
         Replica, RoundLog,
         audit::{Audit, EventKind, RoundState, RoundsSummary, Unaccounted},
         gossip,
     },
 };
+use jiff::Timestamp;
 use protocol::log::bundle::TrustedKeys;
 use serde::Serialize;
 use snapshot::clock;
@@ -56,6 +58,9 @@ pub struct AllTenants {
     #[serde(skip)]
     audit: Audit,
     #[serde(skip)]
+    since: Option<Timestamp>,
+    /// End of the judged time, if it is not that of the rounds.
+    #[serde(skip)]
     until_ms: Option<u64>,
 }
 
@@ -68,12 +73,12 @@ impl AllTenants {
                 .judge(&tenant.label.as_ref()?.parse().ok()?, self.until_ms)
         };
         judge()
-            .map(|judged| judged.report.periods)
+            .map(|judged| judged.report.since(self.since).periods)
             .unwrap_or_default()
     }
 
     /// Fails if the report may lack a tenant.
-    pub fn require_complete(&self) -> Result<(), Error> {
+    pub(super) fn require_complete(&self) -> Result<(), Error> {
         require_all_tenants(&self.audit)
     }
 
@@ -193,8 +198,11 @@ impl AllTenants {
             outcome: Some(judged.outcome),
             events: judged.events,
             short_promises: judged.short,
-            ..Report::counting(judged.report)
+            ..Report::counting(judged.report.since(self.since))
         };
+        for promise in &mut report.short_promises {
+            promise.lapses.retain(|lapse| Some(lapse.until) > self.since);
+        }
         report
             .periods
             .retain(|period| matches!(period.state, State::Late | State::Missing));
@@ -214,9 +222,14 @@ impl Options {
             None if self.names_rounds(session)? => (self.read_rounds(session)?, None),
             _ => return Ok(None),
         };
+        // A bundle that is known to be old, and a clock that was ahead, must accuse nobody.
+        let signed_ms = (all.until_ms.map(|time_ms| time_ms.min(clock::now_ms())))
+            .filter(|time_ms| all.later_size.is_none() && time(*time_ms) > all.summary.until);
         all.until_ms = self
             .until_ms()
-            .filter(|_| all.later_size.is_none() || self.until < Some(all.summary.until));
+            .filter(|_| all.later_size.is_none() || self.until < Some(all.summary.until))
+            .or(signed_ms);
+        all.since = self.since;
         let is_wanted = |label: &&Label| {
             wanted.is_none_or(|text| {
                 all.audit.names.get(label).is_some_and(|name| name == text)
@@ -295,7 +308,8 @@ impl Options {
             former_logs: audit.former_logs(),
             tenants: Vec::new(),
             audit,
-            until_ms: None,
+            since: None,
+            until_ms: log.head.time,
         })
     }
 
@@ -336,7 +350,8 @@ impl Options {
             former_logs: audit.former_logs(),
             tenants: Vec::new(),
             audit,
-            until_ms: None,
+            since: None,
+            until_ms: own.is_some().then(clock::now_ms),
         })
     }
 }

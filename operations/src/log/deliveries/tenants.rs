@@ -86,7 +86,7 @@ impl Total {
     }
 
     /// Fails if the numbers lack a tenant.
-    pub fn require_complete(&self) -> Result<(), Error> {
+    pub(super) fn require_complete(&self) -> Result<(), Error> {
         match self.unchecked {
             0 => Ok(()),
             count => Err(Error::failed(format!(

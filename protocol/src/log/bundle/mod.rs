@@ -116,6 +116,8 @@ pub struct Bundle {
     pub disclosures: Vec<Disclosure>,
     /// Number of blocks with encrypted details after the entries.
     pub sealed: u64,
+    /// Time at which the log had no later entry, in milliseconds since 1970, with the signature of its key.
+    pub time: Option<(u64, serde_bytes::ByteBuf)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -133,6 +135,8 @@ struct Wire {
     forks: Vec<String>,
     disclosures: Vec<Disclosure>,
     sealed: u64,
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    time: Option<(u64, serde_bytes::ByteBuf)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -166,6 +170,7 @@ impl Bundle {
             forks: self.forks.clone(),
             disclosures: self.disclosures.clone(),
             sealed: self.sealed,
+            time: self.time.clone(),
         };
         serde_ipld_dagcbor::to_vec(&wire).expect("plain structures serialize")
     }
@@ -208,6 +213,7 @@ impl Bundle {
             forks: wire.forks,
             disclosures: wire.disclosures,
             sealed: wire.sealed,
+            time: wire.time,
         };
         bundle.check()?;
         if bundle.encode() != bytes {
@@ -293,6 +299,25 @@ pub struct VerifiedBundle {
     pub disclosed: Vec<(u64, String, Vec<u8>)>,
     /// CIDs of the encrypted details of the entries.
     pub sealed: Vec<Cid>,
+}
+
+impl VerifiedBundle {
+    /// Returns the bytes that the key of the log signs for [`Bundle::time`].
+    #[must_use]
+    pub fn time_message(&self, time_ms: u64) -> Vec<u8> {
+        let checkpoint = self.checkpoint.checkpoint();
+        let text = format!("souverain bundle time\0{}\0{time_ms}\0", checkpoint.origin());
+        [text.as_bytes(), checkpoint.root()].concat()
+    }
+
+    /// Returns the signed time of a bundle that ends with the last entry.
+    #[must_use]
+    pub fn signed_ms(&self, bundle: &Bundle) -> Option<u64> {
+        let (time_ms, signature) = bundle.time.as_ref()?;
+        let is_whole = bundle.first + bundle.count == self.checkpoint.checkpoint().size();
+        let is_signed = (self.vkey.public()).has_signed(&self.time_message(*time_ms), signature);
+        (is_whole && is_signed).then_some(*time_ms)
+    }
 }
 
 /// Verifies a bundle. `entries` are the entries after the root block of the CAR file, in order.

@@ -69,6 +69,7 @@ fn bundled(log: &Log, first: u64, count: u64) -> (Bundle, Vec<UnverifiedEntry>) 
         forks: Vec::new(),
         disclosures: Vec::new(),
         sealed: 0,
+        time: None,
     };
     (bundle, entries)
 }
