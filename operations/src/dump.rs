@@ -146,7 +146,15 @@ pub fn run(session: &Session, options: &Options, open: &OpenWriter<'_>) -> Resul
                 warn_of_gaps(session, &snapshot.manifest, sources, files)?;
                 let progress = &session.progress;
                 match PLANNER.plan_files(blocks, snapshot, &into, &selection, files, progress) {
-                    Ok(files) => return output.write_file(&files),
+                    Ok(files) => {
+                        options.apply_erasures(session, blocks, snapshot, &files)?;
+                        // The file may be an erased person's.
+                        let files = match snapshot.erased_files() {
+                            0 => files,
+                            _ => PLANNER.plan_files(blocks, snapshot, &into, &selection, slice::from_ref(item), progress)?,
+                        };
+                        return output.write_file(&files);
+                    }
                     Err(error) => find_table(snapshot, &tables, &name)?.ok_or(error)?,
                 }
             }

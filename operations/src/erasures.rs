@@ -3,10 +3,10 @@
 use std::{fs::File, io::Read, path::Path};
 
 use cid::Cid;
-use connectors::{AllEngines, PLANNER, may_have_erasures};
+use connectors::{AllEngines, PLANNER, is_tree, may_have_erasures};
 use delivery::{lost_erasures::is_incomplete, subscription::lacking_erasures};
-use privacy::subject::{ErasureList, lost_erasures};
-use protocol::manifest::Stream;
+use privacy::subject::{ErasureList, Restored, lost_erasures};
+use protocol::manifest::{Engine, Stream};
 use snapshot::{
     blocks::Blocks,
     clock,
@@ -118,7 +118,12 @@ impl Erasures {
         snapshot: &'s OpenSnapshot,
         planned: &[PlannedSource<'_>],
     ) -> Vec<&'s Stream> {
-        let mut sources = databases(planned);
+        let mut sources = match planned_of(planned, is_tree)[..] {
+            [] => planned_of(planned, may_have_erasures),
+            _ => sources_of(snapshot, |_| true),
+        };
+        // Of a tree, only the list of its files is read.
+        sources.retain(|source| !is_tree(&snapshot.manifest.sources[*source].engine));
         sources.retain(|_| {
             self.list
                 .as_ref()
@@ -138,13 +143,8 @@ impl Erasures {
         snapshot: &OpenSnapshot,
         planned: &[PlannedSource<'_>],
     ) -> Result<Erased, Error> {
-        self.apply_to(
-            session,
-            blocks,
-            snapshot,
-            &databases(planned),
-            "are restored too",
-        )?;
+        let sources = planned_of(planned, |_| true);
+        self.apply_to(session, blocks, snapshot, &sources, "are restored too")?;
         Ok(Erased(()))
     }
 
@@ -156,10 +156,9 @@ impl Erasures {
         snapshot: &OpenSnapshot,
         source: usize,
     ) -> Result<(), Error> {
-        let sources = Some(source)
-            .filter(|&source| may_have_erasures(&snapshot.manifest.sources[source].engine));
+        let sources = [vec![source], sources_of(snapshot, is_tree)].concat();
         let effect = "are copied too, and their erasures will not apply to the new snapshot";
-        self.apply_to(session, blocks, snapshot, sources.as_slice(), effect)
+        self.apply_to(session, blocks, snapshot, &sources, effect)
     }
 
     /// Does the same as [`Erasures::apply`] for one database, whose rows the caller reads itself. `is_hosted` says that the
@@ -191,10 +190,7 @@ impl Erasures {
             list.merge(beside(side)?.unwrap_or_default());
         }
         for (side, snapshot) in blocks.into_iter().zip(snapshots) {
-            let all = &snapshot.manifest.sources;
-            let sources: Vec<_> = (0..all.len())
-                .filter(|&source| may_have_erasures(&all[source].engine))
-                .collect();
+            let sources = sources_of(snapshot, |_| true);
             self.apply_to(session, side, snapshot, &sources, "are counted too")?;
         }
         Ok(())
@@ -225,11 +221,16 @@ impl Erasures {
         sources: &[usize],
         effect: &str,
     ) -> Result<(), Error> {
-        if sources.is_empty() || self.is_ignored {
+        let naming = sources_of(snapshot, may_have_erasures);
+        let [mut databases, mut trees] = [naming.clone(), sources_of(snapshot, is_tree)];
+        databases.retain(|source| sources.contains(source));
+        trees.retain(|source| sources.contains(source));
+        if (databases.is_empty() && trees.is_empty()) || self.is_ignored {
             return Ok(());
         }
+        let restored = Restored { databases: &databases, trees: &trees, naming: &naming };
         let home = session.open_home_if_any()?;
-        if let Some(home) = &home {
+        if let Some(home) = home.as_ref().filter(|_| !databases.is_empty()) {
             warn_of_lost_erasures(
                 session,
                 home,
@@ -251,7 +252,7 @@ impl Erasures {
         }
         let list = match &all {
             Some(list) if list.may_apply_to(snapshot) => list,
-            None if !is_own && !session.is_delivery(&snapshot.root) => {
+            None if !is_own && !databases.is_empty() && !session.is_delivery(&snapshot.root) => {
                 return session.warn("no-erasures", format!(
                     "no list of erasures: persons who were erased after this snapshot {effect}; pass `--erasures CID|FILE`"
                 ));
@@ -266,7 +267,7 @@ impl Erasures {
                 &AllEngines,
                 blocks,
                 snapshot,
-                sources,
+                restored,
                 &identities,
                 &session.progress,
             )?)
@@ -274,6 +275,9 @@ impl Erasures {
         let warnings = search().map_err(|error| {
             error.with_more_hints("`--ignore-erasures` restores without searching for erased persons, and brings them back")
         })?;
+        if let files @ 1.. = snapshot.erased_files() {
+            session.note(format!("erasures leave out {files} {} of this snapshot", if files == 1 { "file" } else { "files" }));
+        }
         let streams = snapshot.manifest.streams.iter();
         let rows: u64 = streams.map(|stream| snapshot.erased_rows(stream)).sum();
         session.log_entry.add_detail("erased", &rows.to_string());
@@ -355,15 +359,16 @@ pub fn last_erasures(
     }
 }
 
-/// Returns the indexes of the planned sources from which persons can be erased.
-fn databases(planned: &[PlannedSource<'_>]) -> Vec<usize> {
-    let first_streams = planned
-        .iter()
-        .filter(|part| may_have_erasures(&part.source.engine))
-        .filter_map(|part| part.streams.first());
-    first_streams
-        .map(|stream| stream.meta.source as usize)
-        .collect()
+/// Returns the indexes of the planned sources of some engines.
+fn planned_of(planned: &[PlannedSource<'_>], is_wanted: fn(&Engine) -> bool) -> Vec<usize> {
+    let parts = planned.iter().filter(|part| is_wanted(&part.source.engine));
+    let first_streams = parts.filter_map(|part| part.streams.first());
+    first_streams.map(|stream| stream.meta.source as usize).collect()
+}
+
+fn sources_of(snapshot: &OpenSnapshot, is_wanted: fn(&Engine) -> bool) -> Vec<usize> {
+    let all = &snapshot.manifest.sources;
+    (0..all.len()).filter(|source| is_wanted(&all[*source].engine)).collect()
 }
 
 /// Returns the erasures of the download that the blocks are in, if they are in one.

@@ -22,7 +22,6 @@ const GAPS: [&str; 26] = [
     "delivery-smaller",
     "disputed-file",
     "erasure-incomplete",
-    "erasure-uncertain",
     "erasures-lost",
     "incomplete-snapshot",
     "keys-stay",

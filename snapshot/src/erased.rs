@@ -1,4 +1,4 @@
-//! Rows that a restore leaves out or overwrites, because they were erased after the snapshot was made.
+//! Rows and files that a restore leaves out or overwrites, because they were erased after the snapshot was made.
 //!
 //! The changes belong to an [`OpenSnapshot`](crate::open::OpenSnapshot), so that they apply to every way of restoring it. Targets never see the old rows.
 
@@ -15,16 +15,33 @@ use crate::target::Content;
 /// Maximum length of a row in bytes. PostgreSQL and SQLite have lower limits.
 const ROW_LEN_MAX: u64 = 1 << 30;
 
-/// Changes to tables, by the index of the source and the name of the stream.
-pub type TableChanges = HashMap<(u32, String), RowChanges>;
-
-/// Changes to the tables of a snapshot. There are none until [`erase`](crate::open::OpenSnapshot::erase) is called.
 #[derive(Debug, Default)]
-pub struct ErasedRows(pub(crate) OnceLock<TableChanges>);
+pub struct Changes {
+    /// Changes to lines, by the index of the source and the name of the stream.
+    pub rows: HashMap<(u32, String), RowChanges>,
+    /// What file trees lose, by the index of the source.
+    pub files: HashMap<u32, ErasedEntries>,
+}
+
+#[derive(Debug, Default)]
+pub struct ErasedEntries {
+    /// Places in the archive, in their order.
+    pub ranges: Vec<Range<u64>>,
+    /// Number of entries that are no directories.
+    pub count: u64,
+}
+
+/// Changes to a snapshot. There are none until [`erase`](crate::open::OpenSnapshot::erase) is called.
+#[derive(Debug, Default)]
+pub struct ErasedRows(pub(crate) OnceLock<Changes>);
 
 /// Changes to the rows of one table. Equal rows change in the same way.
 #[derive(Default)]
-pub struct RowChanges(pub(crate) HashMap<Vec<u8>, Change>);
+pub struct RowChanges {
+    pub(crate) lines: HashMap<Vec<u8>, Change>,
+    /// True for a part of an index, which the target builds again.
+    pub is_rebuilt: bool,
+}
 
 pub(crate) struct Change {
     /// New line, or nothing if the row is deleted.
@@ -37,7 +54,7 @@ impl RowChanges {
     /// Replaces one row, given as its line. An empty `new` deletes the row.
     pub fn insert(&mut self, old: &[u8], new: Vec<u8>) {
         let change = Change { new, count: 0 };
-        self.0.entry(old.to_owned()).or_insert(change).count += 1;
+        self.lines.entry(old.to_owned()).or_insert(change).count += 1;
     }
 
     /// Appends the next bytes of a table to `output`, with its rows changed. `line` keeps a row until its end arrives.
@@ -45,7 +62,7 @@ impl RowChanges {
         for part in bytes.split_inclusive(|&byte| byte == b'\n') {
             line.extend_from_slice(part);
             if part.ends_with(b"\n") {
-                let change = self.0.get(&line[..]);
+                let change = self.lines.get(&line[..]);
                 output.extend_from_slice(change.map_or(&line[..], |change| &change.new));
                 line.clear();
             }
@@ -55,7 +72,7 @@ impl RowChanges {
 
 impl fmt::Debug for RowChanges {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "RowChanges({})", self.0.len())
+        write!(f, "RowChanges({})", self.lines.len())
     }
 }
 
@@ -66,6 +83,22 @@ pub struct WithoutErased<'a, R> {
     pub(crate) line: Vec<u8>,
     /// Number of bytes of `line` that were consumed.
     pub(crate) at: usize,
+    /// Ranges of `inner` that are left out, the next one last.
+    pub(crate) holes: Vec<Range<u64>>,
+    /// Number of bytes of `inner` that were consumed, if there are no `changes`.
+    pub(crate) position: u64,
+}
+
+impl<R: BufRead> WithoutErased<'_, R> {
+    fn fill_around_holes(&mut self) -> io::Result<&[u8]> {
+        while let Some(hole) = self.holes.pop_if(|hole| hole.start <= self.position) {
+            io::copy(&mut (&mut self.inner).take(hole.end - self.position), &mut io::sink())?;
+            self.position = hole.end;
+        }
+        let len_max = self.holes.last().map(|hole| hole.start - self.position);
+        let bytes = self.inner.fill_buf()?;
+        Ok(&bytes[..(bytes.len() as u64).min(len_max.unwrap_or(u64::MAX)) as usize])
+    }
 }
 
 impl<R: BufRead> Read for WithoutErased<'_, R> {
@@ -79,7 +112,7 @@ impl<R: BufRead> Read for WithoutErased<'_, R> {
 impl<R: BufRead> BufRead for WithoutErased<'_, R> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         let Some(changes) = self.changes else {
-            return self.inner.fill_buf();
+            return self.fill_around_holes();
         };
         while self.at == self.line.len() {
             self.line.clear();
@@ -96,7 +129,7 @@ impl<R: BufRead> BufRead for WithoutErased<'_, R> {
                     return Err(error);
                 }
             }
-            if let Some(change) = changes.0.get(&self.line) {
+            if let Some(change) = changes.lines.get(&self.line) {
                 self.line.clone_from(&change.new);
             }
         }
@@ -106,7 +139,10 @@ impl<R: BufRead> BufRead for WithoutErased<'_, R> {
     fn consume(&mut self, len: usize) {
         match self.changes {
             Some(_) => self.at += len,
-            None => self.inner.consume(len),
+            None => {
+                self.position += len as u64;
+                self.inner.consume(len);
+            }
         }
     }
 }

@@ -18,6 +18,7 @@ pub mod script;
 pub mod source;
 pub(crate) mod syntax;
 pub mod table;
+mod text_indexes;
 mod types;
 
 use std::{ffi::OsStr, path::Path, time::Duration};

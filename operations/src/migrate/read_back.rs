@@ -69,6 +69,7 @@ pub(crate) fn read_back(
             part.streams
                 .iter()
                 .zip(expected)
+                .filter(|(stream, _)| !snapshot.is_rebuilt(stream))
                 .map(|(stream, expected)| Migrated {
                     source: part.source.name.clone(),
                     kind: stream.meta.kind,
@@ -114,8 +115,9 @@ pub(super) fn expected_content(
     let (mut stream, key) = (stream.clone(), snapshot.manifest.content_key());
     stream.meta.content = format1::content_hash(blocks, snapshot, &stream, &key, progress)?;
     let meta = snapshot.restored_meta(&stream);
+    let erased = snapshot.erased_entries(&stream).iter();
     Ok(Content {
-        bytes: meta.bytes,
+        bytes: meta.bytes - erased.map(|range| range.end - range.start).sum::<u64>(),
         rows: meta.rows,
         hash: meta.content.clone(),
     })

@@ -32,7 +32,7 @@ pub use access::{ExportedFile, Language, PersonalData, Scope};
 pub(crate) use erase::PersonColumns;
 pub use erase::{
     Action, Addressee, CompletedErasure, DatabasePlan, DeliveredPersons, ErasureList, FileAction,
-    Forwarded, PlannedErasure, Published, Reach, RestoreWarnings, Shapes, Step,
+    Forwarded, PlannedErasure, Published, Reach, RestoreWarnings, Restored, Shapes, Step,
 };
 pub use identify::Inquiry;
 pub use map::{Classification, Decisions, MapUpdate, PersonalTable, StoredMap, classification};

@@ -357,7 +357,7 @@ pub(super) fn evidence(row: Row<'_>, columns: &[usize]) -> Result<Vec<Digest>, P
     Ok(digests)
 }
 
-fn digest(parts: impl IntoIterator<Item = impl AsRef<str>>) -> Digest {
+pub(super) fn digest(parts: impl IntoIterator<Item = impl AsRef<str>>) -> Digest {
     let mut hasher = blake3::Hasher::new();
     hasher.update(b"souverain 1 erased person");
     for part in parts {

@@ -426,12 +426,12 @@ fn source_warnings(database: &Description) -> Vec<SourceWarning> {
         .collect()
 }
 
-fn holds_large_object(column: &Column) -> bool {
+pub(crate) fn holds_large_object(column: &Column) -> bool {
     column.domain.can_name_large_objects()
 }
 
 /// Adds the ids of the large objects that a value names.
-fn add_large_objects(
+pub(crate) fn add_large_objects(
     row: Row<'_>,
     column: usize,
     ids: &mut BTreeSet<u32>,

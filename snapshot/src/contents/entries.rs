@@ -55,6 +55,8 @@ pub(crate) struct EntryReader<'a> {
     bytes: Vec<u8>,
     at: usize,
     offset: u64,
+    /// Places of the entries that are skipped.
+    erased: &'a [Range<u64>],
     has_ended: bool,
 }
 
@@ -64,15 +66,17 @@ impl EntryReader<'_> {
     /// # Errors
     /// The index is damaged, or the user interrupts.
     pub(crate) fn next_entry(&mut self) -> Result<Option<IndexedEntry>, ContentsError> {
-        let Some(line) = self.next_line()? else {
-            return Ok(None);
-        };
-        let Ok(entry) = PathEntry::parse(line) else {
-            return Err(malformed(self.stream));
-        };
-        let offset = self.offset;
-        self.offset = offset.saturating_add(entry.tar_len);
-        Ok(Some(IndexedEntry { entry, offset }))
+        while let Some(line) = self.next_line()? {
+            let Ok(entry) = PathEntry::parse(line) else {
+                return Err(malformed(self.stream));
+            };
+            let offset = self.offset;
+            self.offset = offset.saturating_add(entry.tar_len);
+            if (self.erased).binary_search_by_key(&offset, |range| range.start).is_err() {
+                return Ok(Some(IndexedEntry { entry, offset }));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the next line with its newline, or `None` at the end.
@@ -157,6 +161,7 @@ pub(crate) fn read_lines<R>(
             bytes: Vec::new(),
             at: 0,
             offset: 0,
+            erased: snapshot.erased_entries(tree),
             has_ended: false,
         })
     };

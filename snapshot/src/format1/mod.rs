@@ -67,7 +67,7 @@ pub fn content_hash(
     key: &ContentKey,
     progress: &Progress,
 ) -> Result<String, ContentsError> {
-    if snapshot.manifest.format() != Format::V1 {
+    if snapshot.manifest.format() != Format::V1 && snapshot.erased_entries(stream).is_empty() {
         return Ok(stream.meta.content.clone());
     }
     let (_, hash) = derive(blocks, snapshot, stream, key, progress)?;
@@ -169,7 +169,7 @@ fn derive(
             part: io::Cursor::default(),
         };
         match stream.meta.kind {
-            StreamKind::Tree => index_tree(&mut plaintext, stream, key),
+            StreamKind::Tree => index_tree(&mut plaintext, stream, snapshot.erased_entries(stream), key),
             _ => Ok((DerivedIndex::default(), hash_lines(&mut plaintext, key)?)),
         }
     };
@@ -182,20 +182,24 @@ fn derive(
     })
 }
 
+/// The hash lacks the `erased` entries.
 fn index_tree(
     archive: &mut impl BufRead,
     tree: &Stream,
+    erased: &[std::ops::Range<u64>],
     key: &ContentKey,
 ) -> io::Result<(DerivedIndex, ContentHash)> {
     let (mut index, mut hash) = (DerivedIndex::default(), ContentHash::default());
-    let mut archive = ArchiveReader::new(archive);
+    let (mut archive, mut offset) = (ArchiveReader::new(archive), 0);
     while let Some((entry, headers)) = archive.next_entry()? {
         index.push(&entry);
         if index.0.len() > INDEX_PARTS_MAX {
             let (stream, max) = (tree.meta.name.clone(), INDEX_PARTS_MAX);
             return Err(io::Error::other(ContentsError::TooLarge { stream, max }));
         }
-        if entry.path != b"./" {
+        let is_erased = erased.binary_search_by_key(&offset, |range| range.start).is_ok();
+        offset += entry.tar_len;
+        if entry.path != b"./" && !is_erased {
             hash += key.entry(headers, &entry.hash.unwrap_or_default().into());
         }
     }

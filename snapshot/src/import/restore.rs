@@ -296,7 +296,7 @@ pub fn read<R>(
     let (identities, all) = (&snapshot.identities, &|_: &_, _| true);
     reading::read_streams(blocks, identities, &[excerpt], all, progress, |chunks| {
         let mut content = StreamContent::new(chunks, excerpt, false, progress);
-        let taken = take(&mut snapshot.without_erased(excerpt.stream, &mut content));
+        let taken = take(&mut snapshot.without_erased(excerpt, &mut content));
         let taken = taken.map_err(|refusal| content.explain(refusal))?;
         content.drain()?;
         Ok(taken)
@@ -391,11 +391,12 @@ fn restore_stream(
         snapshot.erased_rows(stream),
     );
     // Damage that appears in SQL only now is an error, because some statements have run already.
-    let skip_damaged = options.skip_damaged && erased == 0 && (!is_sql(stream) || damage.is_some());
+    let is_changed = snapshot.changes(stream).is_some_and(|all| !all.lines.is_empty()) || !snapshot.erased_entries(stream).is_empty();
+    let skip_damaged = options.skip_damaged && !is_changed && (!is_sql(stream) || damage.is_some());
     let mut content = StreamContent::new(chunks, excerpt, skip_damaged, progress);
     let taken = match damage {
         Some(_) => Ok(StreamReport::default()),
-        None => target.stream(meta, &mut snapshot.without_erased(stream, &mut content)),
+        None => target.stream(meta, &mut snapshot.without_erased(excerpt, &mut content)),
     };
     let report = match taken {
         Ok(report) => report,

@@ -38,7 +38,7 @@ pub fn read_excerpt<R>(
         .fetch_add(bytes.len() as u64, Ordering::Relaxed);
     let mut content = WholeContent(&bytes);
     Ok(take(
-        &mut snapshot.without_erased(excerpt.stream, &mut content),
+        &mut snapshot.without_erased(excerpt, &mut content),
     )?)
 }
 

@@ -1,6 +1,6 @@
 //! Applies the erased rows of a snapshot to its streams.
 
-use std::{borrow::Cow, io::BufRead};
+use std::{borrow::Cow, io::BufRead, ops::Range};
 
 use protocol::{
     content::ContentHash,
@@ -8,11 +8,12 @@ use protocol::{
 };
 
 use super::OpenSnapshot;
-use crate::erased::{Change, RowChanges, TableChanges, WithoutErased};
+use crate::erased::{Change, Changes, RowChanges, WithoutErased};
+use crate::reading::Excerpt;
 
 impl OpenSnapshot {
     /// Applies changes to all later restores of this snapshot. Only the first call has an effect.
-    pub fn erase(&self, changes: TableChanges) {
+    pub fn erase(&self, changes: Changes) {
         self.erased.0.get_or_init(|| changes);
     }
 
@@ -21,9 +22,30 @@ impl OpenSnapshot {
     pub fn erased_rows(&self, stream: &Stream) -> u64 {
         let changes = self.changes(stream).into_iter();
         changes
-            .flat_map(|all| all.0.values())
+            .filter(|_| stream.meta.kind == StreamKind::Table)
+            .flat_map(|all| all.lines.values())
             .map(|change| change.count)
             .sum()
+    }
+
+    /// Returns true for a table that is part of an index which a restore builds again.
+    #[must_use]
+    pub fn is_rebuilt(&self, stream: &Stream) -> bool {
+        self.changes(stream).is_some_and(|all| all.is_rebuilt)
+    }
+
+    /// Returns the number of files that a restore leaves out.
+    #[must_use]
+    pub fn erased_files(&self) -> u64 {
+        let trees = self.erased.0.get().into_iter();
+        trees.flat_map(|all| all.files.values()).map(|tree| tree.count).sum()
+    }
+
+    /// Returns the places of the entries that a restore leaves out of a file tree, in their order.
+    #[must_use]
+    pub fn erased_entries(&self, stream: &Stream) -> &[Range<u64>] {
+        let tree = (self.erased.0.get()).and_then(|all| all.files.get(&stream.meta.source));
+        tree.map_or(&[], |tree| &tree.ranges)
     }
 
     /// Returns the description of a stream, with the size, the rows and the content hash that it has without the erased rows.
@@ -37,7 +59,7 @@ impl OpenSnapshot {
         let mut hash = blake3::Hash::from_hex(&meta.content)
             .map(ContentHash::from)
             .unwrap_or_default();
-        for (old, Change { new, count }) in &changes.0 {
+        for (old, Change { new, count }) in &changes.lines {
             for _ in 0..*count {
                 hash = hash - key.item(old);
                 meta.bytes = meta
@@ -57,20 +79,34 @@ impl OpenSnapshot {
     /// Returns a reader that removes the erased rows from the content of a stream.
     pub(crate) fn without_erased<R: BufRead>(
         &self,
-        stream: &Stream,
+        Excerpt { stream, ranges }: Excerpt<'_>,
         content: R,
     ) -> WithoutErased<'_, R> {
+        let (erased, whole) = (self.erased_entries(stream), 0..u64::MAX);
+        let (mut holes, mut start) = (Vec::new(), 0u64);
+        // An excerpt has whole entries.
+        for range in ranges.unwrap_or(std::slice::from_ref(&whole)) {
+            let inside = &erased[erased.partition_point(|hole| hole.start < range.start)..];
+            let inside = inside.iter().take_while(|hole| hole.end <= range.end);
+            holes.extend(inside.map(|hole| hole.start - range.start + start..hole.end - range.start + start));
+            start = start.saturating_add(range.end - range.start);
+        }
+        holes.reverse();
         WithoutErased {
             inner: content,
             changes: self.changes(stream),
             line: Vec::new(),
             at: 0,
+            holes,
+            position: 0,
         }
     }
 
     pub(crate) fn changes(&self, stream: &Stream) -> Option<&RowChanges> {
         let meta = &stream.meta;
-        let changes = self.erased.0.get()?.get(&(meta.source, meta.name.clone()));
-        changes.filter(|_| meta.kind == StreamKind::Table)
+        let changes = self.erased.0.get()?.rows.get(&(meta.source, meta.name.clone()));
+        // Only tables and large objects change. The schema has the name of its source.
+        let is_schema = meta.name == self.manifest.sources[meta.source as usize].name;
+        changes.filter(|_| meta.kind == StreamKind::Table || (meta.kind == StreamKind::After && !is_schema))
     }
 }

@@ -34,6 +34,8 @@ pub struct SeekableIndex {
     /// False if another program wrote the entries in another order. Each search then reads all of them.
     is_sorted: bool,
     hard_links: Vec<u64>,
+    /// Offsets of the entries of erased persons, which no search finds.
+    erased: Vec<u64>,
 }
 
 impl SeekableIndex {
@@ -51,6 +53,7 @@ impl SeekableIndex {
             parts: with_offsets(parts, |part| part.extent.covers),
             is_sorted: true,
             hard_links: Vec::new(),
+            erased: (origin.snapshot.erased_entries(tree).iter()).map(|range| range.start).collect(),
         };
         if len <= SURVEYED_LEN_MAX || index.derived.is_some() {
             index.lines.read_ahead(0..len);
@@ -75,7 +78,17 @@ impl SeekableIndex {
         Ok(found.ok().map(|at| page[at].clone()))
     }
 
+    /// Returns true for the entry of an erased person.
+    #[must_use]
+    pub fn is_erased(&self, entry: &IndexedEntry) -> bool {
+        self.erased.binary_search(&entry.offset).is_ok()
+    }
+
     pub fn find(&self, path: &[u8]) -> Result<Option<IndexedEntry>, ContentsError> {
+        Ok(self.find_any(path)?.filter(|found| !self.is_erased(found)))
+    }
+
+    fn find_any(&self, path: &[u8]) -> Result<Option<IndexedEntry>, ContentsError> {
         if !self.is_sorted {
             return self.scan(0, |found| found == path);
         }
@@ -85,6 +98,18 @@ impl SeekableIndex {
 
     /// Returns the first entry of a directory, or the one that follows `previous`.
     pub fn next_in(
+        &self,
+        directory: &[u8],
+        previous: Option<&IndexedEntry>,
+    ) -> Result<Option<IndexedEntry>, ContentsError> {
+        let mut next = self.any_next_in(directory, previous)?;
+        while let Some(erased) = next.take_if(|entry| self.is_erased(entry)) {
+            next = self.any_next_in(directory, Some(&erased))?;
+        }
+        Ok(next)
+    }
+
+    fn any_next_in(
         &self,
         directory: &[u8],
         previous: Option<&IndexedEntry>,

@@ -1,5 +1,7 @@
 //! Changes some rows of a live database in one transaction, while other sessions keep working.
 
+use std::collections::BTreeSet;
+
 use snapshot::source::SourceError;
 
 use super::Database;
@@ -73,6 +75,11 @@ pub trait Writer: Database {
     /// # Panics
     /// The intent is not [`Intent::Erase`], so a position could name the row of somebody else.
     fn edit(&mut self, edits: &[Edit]) -> Result<(), SourceError>;
+
+    /// Deletes those of some large objects that exist.
+    fn delete_large_objects(&mut self, _ids: &BTreeSet<u32>) -> Result<(), SourceError> {
+        Ok(())
+    }
 
     /// Fills a materialised view again. The inner result has the refusal of the database, after which the transaction continues.
     ///

@@ -72,6 +72,15 @@ impl Schema {
         edits
     }
 
+    /// Returns all names in the triggers that name a table, in lower case.
+    #[must_use]
+    pub fn names_in_triggers_with(&self, table: &str) -> BTreeSet<String> {
+        let triggers = (self.statements().iter()).filter(|one| one.creates(Object::Trigger));
+        let names = triggers.map(Statement::names);
+        let table = table.to_ascii_lowercase();
+        names.filter(|all| all.contains(&table)).flatten().collect()
+    }
+
     pub fn drop_statements(&self, is_dropped: impl Fn(&Statement) -> bool) -> Vec<Edit> {
         self.statements()
             .iter()

@@ -162,10 +162,17 @@ impl Target for SqliteTarget {
     }
 
     fn finish(&mut self) -> Result<Conclusion, TargetError> {
-        match self.refill.as_ref().zip(self.import.as_ref()) {
-            Some((refill, import)) => refill.finish(&import.connection, &self.path),
-            None => Ok(Conclusion::default()),
-        }
+        let Some(import) = &self.import else {
+            return Ok(Conclusion::default());
+        };
+        let connection = &import.connection;
+        let mut conclusion = match &self.refill {
+            Some(refill) => refill.finish(connection, &self.path)?,
+            None => Conclusion::default(),
+        };
+        let indexes = super::text_indexes::TextIndex::all(connection).map_err(import.failed())?;
+        (conclusion.gaps).extend(indexes.iter().filter_map(|index| index.restore(connection)));
+        Ok(conclusion)
     }
 
     fn commit(mut self: Box<Self>) -> Result<(), TargetError> {

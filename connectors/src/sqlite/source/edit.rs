@@ -9,12 +9,8 @@ use tables::{
     rows::{TableDescription, Value, ValueKind},
 };
 
-use super::{
-    database,
-    database::SqliteDatabase,
-    schema::{Object, module},
-};
-use crate::sqlite::{message, quoted, table::ROWID_NAMES};
+use super::{database, database::SqliteDatabase};
+use crate::sqlite::{message, quoted, table::ROWID_NAMES, text_indexes::TextIndex};
 
 /// Table with samples of indexed values, which `ANALYZE` writes.
 const SAMPLES: &str = "sqlite_stat4";
@@ -37,8 +33,12 @@ impl SqliteDatabase {
             let found = RowKeys::read(connection, &tables[table], &rows);
             keys.insert(table, found.map_err(failed(table))?);
         }
+        let indexes = TextIndex::all(connection).map_err(self.reader.source.failed())?;
         for edit in edits {
-            let applied = keys[&edit.table].apply(connection, &tables[edit.table], edit);
+            let table = &tables[edit.table];
+            // A full-text table must change its content itself.
+            let owner = (table.name.strip_suffix("_content")).filter(|name| indexes.iter().any(|one| one.name == *name));
+            let applied = keys[&edit.table].apply(connection, owner.unwrap_or(&table.name), table, edit);
             applied.map_err(failed(edit.table))?;
         }
         if let Some(table) = tables.iter().position(|table| table.name == SAMPLES) {
@@ -51,7 +51,9 @@ impl SqliteDatabase {
     pub(super) fn commit_erasure(&self) -> Result<Vec<String>, SourceError> {
         let (connection, path) = (&self.reader.connection, self.reader.source.path.display());
         let commit = || {
-            merge_text_indexes(connection)?;
+            for index in TextIndex::all(connection)? {
+                index.purge(connection)?;
+            }
             pin_rowids(connection)?;
             connection.execute_batch("COMMIT")
         };
@@ -96,21 +98,6 @@ fn unpin_rowids(connection: &Connection) -> rusqlite::Result<()> {
 fn names(connection: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
     let mut select = connection.prepare(sql)?;
     select.query_map([], |row| row.get(0))?.collect()
-}
-
-/// Removes the words of deleted rows from full-text indexes, which otherwise only mark them as deleted.
-fn merge_text_indexes(connection: &Connection) -> rusqlite::Result<()> {
-    let is_text_index = |object: &&Object| {
-        let module = module(&object.sql).unwrap_or_default().to_lowercase();
-        object.is_virtual() && ["fts3", "fts4", "fts5"].contains(&&*module)
-    };
-    for index in Object::all(connection)?.iter().filter(is_text_index) {
-        let name = quoted(&index.name);
-        connection.execute_batch(&format!(
-            "INSERT INTO main.{name}({name}) VALUES('optimize')"
-        ))?;
-    }
-    Ok(())
 }
 
 /// Values that name some rows of a table: the rowid, or else the primary key.
@@ -165,10 +152,11 @@ impl RowKeys {
     fn apply(
         &self,
         connection: &Connection,
+        name: &str,
         table: &TableDescription,
         edit: &Edit,
     ) -> rusqlite::Result<()> {
-        let name = quoted(&table.name);
+        let name = quoted(name);
         let values = edit.values.as_deref().unwrap_or_default();
         let assignments = values
             .iter()

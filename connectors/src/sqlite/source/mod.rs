@@ -22,6 +22,7 @@ use std::{
 
 use protocol::{manifest::SourceMeta, selection::Selection};
 use reader::Reader;
+pub(super) use schema::module;
 use snapshot::{
     source::{Source, SourceError},
     writing::SnapshotWriter,

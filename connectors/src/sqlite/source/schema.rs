@@ -207,7 +207,7 @@ fn missing_function(scratch: &Connection, object: &Object) -> Option<SourceWarni
 }
 
 /// Returns the module of a virtual table: the word after `USING`.
-pub(super) fn module(sql: &str) -> Option<&str> {
+pub(in crate::sqlite) fn module(sql: &str) -> Option<&str> {
     let mut tokens = crate::sqlite::script::significant(sql).skip(4);
     tokens.find(|token| token.eq_ignore_ascii_case("using"))?;
     tokens.next()

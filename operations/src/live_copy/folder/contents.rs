@@ -202,7 +202,7 @@ impl Contents<'_> {
         let mut offset = 0;
         while let Some(found) = index.entry_at(offset)? {
             offset = found.range().end;
-            if found.entry.kind == PathKind::Directory {
+            if found.entry.kind == PathKind::Directory || index.is_erased(&found) {
                 continue;
             }
             // The paths of an index begin with a dot.

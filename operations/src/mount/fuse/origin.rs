@@ -157,8 +157,28 @@ impl<'a> Origin<'a> {
         opened: &SeekableSnapshot,
         source: &Selection,
     ) -> Result<OpenSnapshot, Error> {
+        self.erase_where(opened, source, |_| true)
+    }
+
+    /// Returns a snapshot in which a file tree lacks the files of these persons.
+    pub(super) fn erase_files(&self, opened: &SeekableSnapshot, tree: usize) -> Result<SeekableSnapshot, Error> {
+        let source = opened.snapshot.manifest.streams[tree].meta.source;
+        Ok(SeekableSnapshot {
+            seeker: opened.seeker.clone(),
+            blocks: opened.blocks.clone(),
+            snapshot: self.erase_where(opened, &Selection::default(), |index| index == source)?,
+        })
+    }
+
+    fn erase_where(
+        &self,
+        opened: &SeekableSnapshot,
+        selection: &Selection,
+        is_wanted: impl Fn(u32) -> bool,
+    ) -> Result<OpenSnapshot, Error> {
         let snapshot = opened.reopen();
-        let planned = PLANNER.select(&snapshot, source)?;
+        let mut planned = PLANNER.select(&snapshot, selection)?;
+        planned.retain(|part| part.streams.iter().all(|stream| is_wanted(stream.meta.source)));
         // The store also knows the address of the database.
         let home = self.home().map(|home| home.open()).transpose()?;
         let blocks: &dyn Blocks = match &home {

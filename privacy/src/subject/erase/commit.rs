@@ -193,7 +193,10 @@ impl PlannedErasure<'_> {
         }
         forwarding.spare_rivals(&mut person);
         let schema = Schema::read(description)?;
+        let mut files = changed.patterns.clone();
+        files.add_paths(&changed.files, &self.named);
         let erasure = Erasure {
+            files,
             map: changed.map.clone(),
             tables: table_names(&schema)
                 .into_iter()

@@ -18,7 +18,7 @@ use snapshot::{
 use tables::database::Description;
 use zeroize::Zeroizing;
 
-use super::origin::Exports;
+use super::{erased_files::ErasedFiles, origin::Exports};
 use crate::{
     PrivacyError,
     subject::{TenantName, failure, folder, person::Person},
@@ -58,6 +58,8 @@ pub(super) struct Erasure {
     /// The only tenant from which the person was erased. Releases that do not know this field refuse the entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) tenant: Option<TenantName>,
+    #[serde(default, skip_serializing_if = "ErasedFiles::is_empty")]
+    pub(super) files: ErasedFiles,
 }
 
 impl Entry {

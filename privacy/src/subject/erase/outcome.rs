@@ -6,16 +6,19 @@ use jiff::Timestamp;
 use protocol::manifest::SourceMeta;
 use snapshot::{erased::RowChanges, progress::Progress};
 use tables::{
-    database::{Database, Scan},
+    database::{Database, LARGE_OBJECTS, Scan},
     schema::{Schema, Table},
 };
 
 use super::{
-    checks, entry_map,
+    checks,
+    doubts::{self, Doubts},
+    entry_map, large_objects,
     likeness::Likeness,
     lost_via,
     plan::{Plan, RowEdit},
     recognise::{Rows, mentions, namesakes, recognise},
+    text_indexes,
 };
 use crate::{
     PrivacyError,
@@ -26,26 +29,14 @@ use crate::{
         TenantName, TenantScope,
         found::Found,
         map::{adapted, kept, table_names},
-        person::Person,
+        person::{self, Person},
         search::{Search, all_columns},
     },
     subset::edges::ABSENT,
 };
 
 /// Changes by table and position.
-type Edits = BTreeMap<usize, BTreeMap<u64, RowEdit>>;
-
-/// Advice for rows that a restore keeps, although they may be an erased person's.
-const ADVICE: &str = "check them, and run `souverain subject erase` on the restored database if they are the person's";
-
-const UNKNOWN_TABLE: &str =
-    "have an identifier of an erased person, in a table that the erasure does not describe";
-
-const MAYBE_KEPT: &str =
-    "are those of an erased person, in a table that can be a kept one under an earlier name";
-
-const NAMESAKES: &str =
-    "have values of an erased person, in a table that the database no longer had";
+pub(super) type Edits = BTreeMap<usize, BTreeMap<u64, RowEdit>>;
 
 /// The parts of an erasure that decide on its search.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -58,12 +49,11 @@ pub(super) struct Rules {
 /// The result of searching one source.
 #[derive(Default)]
 pub(super) struct Outcome {
-    edits: Edits,
+    pub(super) edits: Edits,
+    /// Rows that name no file after the erasures.
+    pub(super) released: Rows,
     likeness: Likeness,
-    /// Rows that the searches have attributed to erased persons, or found to name them.
-    settled: Rows,
-    /// Rows that may be those of erased persons, by the reason.
-    pub(super) doubts: BTreeMap<&'static str, Rows>,
+    doubts: Doubts,
     pub(super) warnings: BTreeSet<String>,
 }
 
@@ -75,14 +65,15 @@ impl Outcome {
         }
     }
 
-    /// Plans the erasure of persons from their own database.
+    /// Plans the erasure of persons from their own database. Returns the rows in doubt for [`Self::leave_out`].
     pub(super) fn erase(
         &mut self,
         database: &mut dyn Database,
         rules: &Rules,
         (person, time_ms): (&Person, i64),
         progress: &Progress,
-    ) -> Result<(), PrivacyError> {
+    ) -> Result<Rows, PrivacyError> {
+        let mut doubtful = Rows::new();
         let (mut search, map, detached) = search(database, rules, progress)?;
         let (search, detached) = (&mut search, &detached[..]);
         let declared = entry_map::decode(&rules.map)?.personal;
@@ -101,21 +92,15 @@ impl Outcome {
             if needs_them && !has_identifiers {
                 let mut columns = all_columns(table);
                 columns.retain(|&column| table.columns[column].domain.is_text());
-                self.doubt(
-                    UNKNOWN_TABLE,
-                    mentions(&mut search.input, table, &columns, person)?,
-                );
+                let rows = mentions(&mut search.input, table, &columns, person)?;
+                self.doubts.add(doubts::UNKNOWN_TABLE, &rows);
+                doubtful.extend(rows);
             }
         }
-        if let Some(tenant) = &rules.tenant {
-            match search.read_tenants(&map, &TenantScope::One(tenant.clone())) {
-                Err(PrivacyError::Rules(_)) => {
-                    let reason = "may be those of a person who was erased from one tenant, but the snapshot does not show their tenant";
-                    self.doubt(reason, recognise(search, person)?.1);
-                    return Ok(());
-                }
-                read => read?,
-            }
+        if !limit_to_tenant(search, &map, rules)? {
+            let (_, similar) = recognise(search, person)?;
+            self.doubts.add(doubts::UNKNOWN_TENANT, &similar);
+            return Ok(&doubtful | &similar);
         }
         let (confirmed, similar) = recognise(search, person)?;
         let mut found = search.find(confirmed)?;
@@ -126,10 +111,7 @@ impl Outcome {
             .map(|row| found.graph.locate(row))
             .collect();
         self.likeness.compare(search, &(&own & &similar), person)?;
-        self.doubt(
-            "have the key or an identifier of an erased person, but too little else agrees",
-            similar,
-        );
+        self.doubts.add(doubts::SIMILAR, &similar);
         let mut kept = own;
         kept.retain(|(table, _)| search.map.maybe_kept.contains(table));
         let known = found
@@ -138,17 +120,15 @@ impl Outcome {
             .chain(found.spared.iter())
             .chain(found.outside.iter());
         let known = known.chain(found.naming.keys().copied());
-        self.settled.extend(
+        self.doubts.settled.extend(
             known
                 .map(|row| found.graph.locate(row))
                 .filter(|row| !unsure.contains(row) && !kept.contains(row)),
         );
-        self.doubt(
-            "name an erased person, and the snapshot lacks the column that says whose they are",
-            unsure,
-        );
-        self.doubt(MAYBE_KEPT, kept);
-        self.doubt(NAMESAKES, namesakes(search, &rules.tables, person)?);
+        self.doubts.add(doubts::LOST_VIA, &unsure);
+        self.doubts.add(doubts::MAYBE_KEPT, &kept);
+        let namesakes = namesakes(search, &rules.tables, person)?;
+        self.doubts.add(doubts::NAMESAKES, &namesakes);
         if !search
             .input
             .database
@@ -158,8 +138,56 @@ impl Outcome {
             .is_everything()
         {
             let rows = orphans(search, &mut found, detached)?;
-            self.doubt("refer to rows that the snapshot leaves out, which may be those of an erased person", rows);
+            self.doubts.add(doubts::ORPHANS, &rows);
         }
+        self.plan(search, found, time_ms)?;
+        Ok(&doubtful | &(&(&similar - &unsure) - &kept))
+    }
+
+    /// Erases those of some rows that no search has settled, as if they were the rows of erased persons.
+    pub(super) fn leave_out(
+        &mut self,
+        database: &mut dyn Database,
+        rules: &Rules,
+        (rows, time_ms): (&Rows, i64),
+        progress: &Progress,
+    ) -> Result<(), PrivacyError> {
+        let rows = rows - &self.doubts.settled;
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let (mut search, map, _) = search(database, rules, progress)?;
+        limit_to_tenant(&mut search, &map, rules)?;
+        let mut taken = Person::default();
+        for index in BTreeSet::from_iter(rows.iter().map(|(table, _)| *table)) {
+            let table = &search.schema.tables[index];
+            let has_rule = search.map.rules[index].is_some();
+            // Nothing says what becomes of the rows that refer to a table without a rule.
+            let is_free = !has_children(&search.schema, table);
+            search.input.rows(table, &all_columns(table), |row| {
+                if !rows.contains(&(index, row.number)) {
+                    return Ok(());
+                }
+                if has_rule {
+                    let keys = taken.rows.entry(table.name().to_owned()).or_default();
+                    keys.entry(person::key(row)?).or_default();
+                } else if is_free {
+                    self.edits.entry(index).or_default().insert(row.number, None);
+                }
+                Ok(())
+            })?;
+        }
+        self.doubts.taken.extend(rows);
+        let found = search.find(taken)?;
+        self.plan(&mut search, found, time_ms)
+    }
+
+    fn plan(
+        &mut self,
+        search: &mut Search<'_>,
+        mut found: Found,
+        time_ms: i64,
+    ) -> Result<(), PrivacyError> {
         for (table, rows) in &self.edits {
             let numbers = &found.graph.rows[*table];
             let deleted = rows.iter().filter(|(_, edit)| edit.is_none());
@@ -180,18 +208,21 @@ impl Outcome {
             ));
         }
         self.warnings.append(&mut plan.warnings);
+        let released = plan.actions.iter().filter(|(_, action)| action.erases());
+        (self.released).extend(released.map(|(row, _)| found.graph.locate(*row)));
         merge(&mut self.edits, plan);
         Ok(())
     }
 
     /// Looks for persons who were erased from another database, which can be the same one with a new name or address.
+    /// Returns the rows for [`Self::leave_out`]: those in which more agrees than a key or an identifier.
     pub(super) fn compare(
         &mut self,
         database: &mut dyn Database,
         rules: &Rules,
         person: &Person,
         progress: &Progress,
-    ) -> Result<(), PrivacyError> {
+    ) -> Result<Rows, PrivacyError> {
         let schema = Schema::read(database.description())?;
         let names = table_names(&schema);
         let common = rules
@@ -200,9 +231,15 @@ impl Outcome {
             .filter(|table| names.contains(table.as_str()))
             .count();
         if 2 * common >= names.len() {
-            let (_, similar) = recognise(&mut search(database, rules, progress)?.0, person)?;
-            self.doubt("may be those of a person who was erased from a database with the same tables, but perhaps not from this one", similar);
-            return Ok(());
+            let (mut search, ..) = search(database, rules, progress)?;
+            let (confirmed, similar) = recognise(&mut search, person)?;
+            self.doubts.add(doubts::OTHER_DATABASE, &similar);
+            let found = search.find(Person {
+                rows: confirmed.rows,
+                ..Person::default()
+            })?;
+            let own = Rows::from_iter(found.own.iter().map(|row| found.graph.locate(row)));
+            return Ok(&own & &similar);
         }
         let declared = entry_map::decode(&rules.map)?.personal;
         let mut input = Input::new(Box::new(database), progress);
@@ -213,34 +250,10 @@ impl Outcome {
                 Vec::from_iter(names.iter().filter_map(|name| table.column(name).ok()));
             columns.sort_unstable();
             columns.dedup();
-            self.doubt(
-                UNKNOWN_TABLE,
-                mentions(&mut input, table, &columns, person)?,
-            );
+            let rows = mentions(&mut input, table, &columns, person)?;
+            self.doubts.add(doubts::UNKNOWN_TABLE, &rows);
         }
-        Ok(())
-    }
-
-    fn doubt(&mut self, reason: &'static str, rows: Rows) {
-        if !rows.is_empty() {
-            self.doubts.entry(reason).or_default().extend(rows);
-        }
-    }
-
-    /// Adds a warning for each table with rows in doubt.
-    pub(super) fn count_doubts(&mut self, schema: &Schema) {
-        let mut counts = BTreeMap::<_, u64>::new();
-        for (reason, rows) in &self.doubts {
-            for (table, _) in rows.difference(&self.settled) {
-                *counts
-                    .entry((schema.tables[*table].name(), reason))
-                    .or_default() += 1;
-            }
-        }
-        let warning = |((table, reason), count)| {
-            format!("rows of {table} that are restored, although they {reason}: {count}; {ADVICE}")
-        };
-        self.warnings.extend(counts.into_iter().map(warning));
+        Ok(Rows::new())
     }
 
     /// Returns the warnings about changed rows that can be those of other persons.
@@ -252,25 +265,39 @@ impl Outcome {
         })
     }
 
-    /// Returns the changed lines of each table, by the name of its stream.
-    pub(super) fn changes(
-        &self,
+    /// Returns the changed lines of each stream, by its name. Adds the warnings about rows in doubt.
+    pub(super) fn finish(
+        &mut self,
         database: &mut dyn Database,
         progress: &Progress,
     ) -> Result<Vec<(String, RowChanges)>, PrivacyError> {
         let schema = Schema::read(database.description())?;
-        let (mut input, mut changes) = (Input::new(Box::new(database), progress), Vec::new());
-        for table in &schema.tables {
-            let rows = match self.edits.get(&table.index) {
-                Some(rows) => row_changes(&mut input, table, |position| rows.get(&position))?,
-                None if table.is_internal
-                    && Some(table.name()) == schema.syntax.features().samples_table
-                    && !self.edits.is_empty() =>
-                {
-                    row_changes(&mut input, table, |_| Some(&None))?
+        let input = &mut Input::new(Box::new(database), progress);
+        (self.warnings).extend(self.doubts.warnings(input, &schema, &self.edits)?);
+
+        let mut changes = Vec::new();
+        let objects = large_objects::released(input, &schema, &self.edits)?;
+        if !objects.is_empty() {
+            let mut lines = RowChanges::default();
+            input.large_objects(true, |id, line| {
+                if objects.contains(&id) {
+                    lines.insert(line, Vec::new());
                 }
+                Ok(())
+            })?;
+            changes.push((LARGE_OBJECTS.to_owned(), lines));
+        }
+        let emptied = text_indexes::clear(input, &schema, &mut self.edits)?;
+        for table in &schema.tables {
+            let is_samples = table.is_internal
+                && Some(table.name()) == schema.syntax.features().samples_table
+                && !self.edits.is_empty();
+            let mut rows = match self.edits.get(&table.index) {
+                Some(rows) => row_changes(input, table, |position| rows.get(&position))?,
+                None if is_samples => row_changes(input, table, |_| Some(&None))?,
                 None => continue,
             };
+            rows.is_rebuilt = emptied.contains(&table.index);
             changes.push((table.description.name.clone(), rows));
         }
         Ok(changes)
@@ -311,6 +338,22 @@ fn search<'a>(
         adapted,
         detached,
     ))
+}
+
+/// Returns false if the erasure is limited to a tenant that the snapshot does not show.
+fn limit_to_tenant(search: &mut Search<'_>, map: &Map, rules: &Rules) -> Result<bool, PrivacyError> {
+    let Some(tenant) = &rules.tenant else {
+        return Ok(true);
+    };
+    match search.read_tenants(map, &TenantScope::One(tenant.clone())) {
+        Err(PrivacyError::Rules(_)) => Ok(false),
+        read => read.map(|()| true),
+    }
+}
+
+fn has_children(schema: &Schema, table: &Table) -> bool {
+    let mut keys = (schema.tables.iter()).flat_map(|child| &child.description.keys.foreign);
+    keys.any(|key| (schema.named(&key.table).iter()).any(|parent| parent.name() == table.name()))
 }
 
 /// Returns the rows that belong to rows which are not in the snapshot.

@@ -127,6 +127,7 @@ pub(super) fn erasure(
         person: main.person.clone(),
         exports: Exports::default(),
         tenant: main.tenant.clone(),
+        files: main.files.clone(),
     })
 }
 

@@ -2,29 +2,70 @@
 //!
 //! The snapshot is searched like a live database. A list of erased keys would miss rows that the application had deleted before.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
+};
 
 use jiff::Timestamp;
-use protocol::manifest::SnapshotMeta;
+use protocol::{manifest::SnapshotMeta, paths::PathKind};
 use snapshot::{
-    blocks::Blocks, erased::TableChanges, keys::Identities, open::OpenSnapshot, progress::Progress,
+    blocks::Blocks,
+    contents::{ContentsError, Item, list_files},
+    erased::{Changes, ErasedEntries, RowChanges},
+    keys::Identities,
+    open::OpenSnapshot,
+    progress::Progress,
 };
-use tables::{database::Engines, schema::Schema};
+use tables::{
+    database::{Database, Engines},
+    schema::Schema,
+};
 
 use super::{
-    list::{ErasureList, future_warning},
+    erased_files::{ErasedFiles, Suspects, still_named},
+    list::{Entry, ErasureList, future_warning},
     origin::{Exports, Origin},
     outcome::{Outcome, Rules},
+    recognise::Rows,
 };
-use crate::{PrivacyError, subject::person::Person};
+use crate::{
+    PrivacyError,
+    input::Input,
+    subject::{failure, person::Person},
+};
 
-/// Persons who were erased with the same rules, so that one search finds them all, and the time of the last erasure.
-type Groups = BTreeMap<Rules, (Person, i64)>;
+/// Persons who were erased with the same rules, so that one search finds them all.
+#[derive(Default)]
+struct Group {
+    person: Person,
+    /// Time of the last erasure.
+    time_ms: i64,
+    files: ErasedFiles,
+}
+
+type Groups = BTreeMap<Rules, Group>;
+
+/// Parts of a snapshot that a restore writes, by the indices of their sources.
+#[derive(Clone, Copy, Debug)]
+pub struct Restored<'a> {
+    pub databases: &'a [usize],
+    pub trees: &'a [usize],
+    /// All databases of the snapshot. Their rows can name the files in the trees.
+    pub naming: &'a [usize],
+}
+
+/// A database of the snapshot after its search.
+struct Searched<'a> {
+    database: Box<dyn Database + 'a>,
+    files: ErasedFiles,
+    released: Rows,
+}
 
 /// Doubts that remain after the erasures are applied to a snapshot.
 #[derive(Debug, Default)]
 pub struct RestoreWarnings {
-    /// Warnings about data that stays, and can be an erased person's.
+    /// Warnings about data that can be an erased person's or not: it stays, or is left out.
     pub incomplete: Vec<String>,
     /// Warnings about rows that are erased, and can be another person's.
     pub uncertain: Vec<String>,
@@ -34,69 +75,114 @@ impl ErasureList {
     /// Returns true if a person was erased from any database after the export of a snapshot began.
     #[must_use]
     pub fn may_apply_to(&self, snapshot: &OpenSnapshot) -> bool {
-        let began = start_ms(&snapshot.manifest.snapshot);
-        self.entries.values().any(|time| began <= *time)
+        self.later_than(snapshot).next().is_some()
     }
 
-    /// Searches some sources of a snapshot for the erased persons, so that no restore of it writes their rows. Rows stay if it is
-    /// uncertain whose they are: returns warnings about them.
+    /// Searches a snapshot for the erased persons, so that no restore of some parts writes their rows and files.
     pub fn apply(
         &self,
         engines: &dyn Engines,
         blocks: &dyn Blocks,
         snapshot: &OpenSnapshot,
-        sources: &[usize],
+        restored: Restored<'_>,
         identities: &Identities,
         progress: &Progress,
     ) -> Result<RestoreWarnings, PrivacyError> {
-        let mut changes = TableChanges::new();
+        let mut changes = Changes::default();
         let mut warnings = RestoreWarnings::default();
-        let progress = &progress.uncounted();
+        let (progress, mut searched) = (&progress.uncounted(), Vec::new());
+        let sources = if restored.trees.is_empty() { restored.databases } else { restored.naming };
         for &source in sources {
             let meta = &snapshot.manifest.sources[source];
             // Erasures from a database of an unknown engine would look like those from another database.
             engines.check(&meta.engine)?;
             let mut outcome = Outcome::new(meta);
             let origin = Origin::of(blocks, snapshot, source);
-            let [own, others] =
-                self.groups(snapshot, &origin, identities, &mut outcome.warnings)?;
-            let open = || engines.open_stored(blocks, snapshot, source, progress);
-            if !own.is_empty() {
-                let mut database = open()?;
-                // A later erasure can delete a row that an earlier one left to another tenant.
-                let mut own = Vec::from_iter(own);
-                own.sort_by_key(|(_, (_, time))| *time);
-                for (rules, (person, time)) in own {
-                    outcome.erase(&mut *database, &rules, (&person, time), progress)?;
+            let groups = self.groups(snapshot, &origin, identities, &mut outcome.warnings)?;
+            let mut files = ErasedFiles::default();
+            groups[0].values().for_each(|group| files.extend(&group.files));
+
+            let is_restored = restored.databases.contains(&source);
+            if (is_restored && groups.iter().any(|all| !all.is_empty())) || files.has_patterns() {
+                let is_own = !groups[0].is_empty();
+                match engines.open_stored(blocks, snapshot, source, progress) {
+                    Ok(mut database) => {
+                        let changed = search(&mut outcome, &mut *database, groups, progress)?;
+                        let changed = changed.into_iter();
+                        (changes.rows).extend(changed.map(|(name, rows)| ((source as u32, name), rows)));
+                        let released = std::mem::take(&mut outcome.released);
+                        searched.push(Searched { database, files, released });
+                    }
+                    Err(error) if is_own => return Err(error.into()),
+                    Err(error) => _ = outcome.warnings.insert(unsearched(&error)),
                 }
-                let changed = outcome.changes(&mut *database, progress)?.into_iter();
-                changes.extend(changed.map(|(table, rows)| ((source as u32, table), rows)));
             }
-            let compare = || {
-                let mut database = open()?;
-                others.iter().try_for_each(|(rules, (person, _))| {
-                    outcome.compare(&mut *database, rules, person, progress)
-                })
+            if is_restored {
+                let named = |warning: &String| format!("{}: {warning}", meta.name);
+                (warnings.incomplete).extend(outcome.warnings.iter().map(named));
+                (warnings.uncertain).extend(outcome.uncertain().iter().map(named));
+            }
+        }
+
+        let mut suspects = Suspects::default();
+        let mut inputs = Vec::new();
+        for Searched { database, files, released } in &mut searched {
+            if files.has_patterns() && !restored.trees.is_empty() {
+                let schema = Schema::read(database.description())?;
+                let mut input = Input::new(Box::new(&mut **database), progress);
+                suspects.files.extend(files);
+                suspects.add(&mut input, &schema, (files, released))?;
+                inputs.push((input, schema, (&*files, &*released)));
+            }
+        }
+        // Without a database, only the name of a tree suggests that it is the folder of the erasure.
+        let is_doubtful = restored.naming.is_empty();
+        for (entry, _) in self.later_than(snapshot).filter(|_| is_doubtful) {
+            if let Ok(erasure) = entry.decrypt(identities) {
+                suspects.files.extend(&erasure.files);
+            }
+        }
+        for stream in &snapshot.manifest.streams {
+            let source = stream.meta.source as usize;
+            if suspects.is_empty() || !restored.trees.contains(&source) {
+                continue;
+            }
+            let tree = &snapshot.manifest.sources[source].name;
+            let (mut found, item) = (Vec::new(), Item { stream, name: format!("{tree}/") });
+            list_files(blocks, snapshot, &item, None, progress, |name, entry| {
+                let path = String::from_utf8_lossy(name).trim_end_matches('/').to_owned();
+                found.extend(suspects.has(&path).then(|| (path, entry.range(), entry.entry.kind)));
+                Ok::<_, ContentsError>(())
+            })
+            .map_err(|cause| failure(format!("cannot list the files of {tree}: {cause}"), "`souverain verify` finds damage"))?;
+            let paths = Vec::from_iter(found.iter().map(|(path, ..)| &**path));
+            let mut named = BTreeSet::new();
+            for (input, schema, erased) in inputs.iter_mut().filter(|_| !paths.is_empty()) {
+                named.append(&mut still_named(input, schema, *erased, &paths)?);
+            }
+            let stays = |path: &str| {
+                let folder = format!("{path}/");
+                named.contains(path) || named.range(&*folder..).next().is_some_and(|one| one.starts_with(&folder))
             };
-            // Erasures from other databases must not prevent a restore.
-            if let Some(Err(error)) = (!others.is_empty()).then(compare) {
-                outcome.warnings.insert(format!(
-                    "cannot search for persons who were erased from other databases: {error}"
+            let left_out = Vec::from_iter(found.iter().filter(|(path, ..)| !stays(path)));
+            let count = left_out.iter().filter(|(.., kind)| *kind != PathKind::Directory).count();
+            if is_doubtful && let Some((first, ..)) = left_out.first() {
+                warnings.incomplete.push(format!(
+                    "files that are left out, because an erasure has deleted their paths in a folder of the same name: {count}, such as {first}; \
+                     if they are those of others, get them with `--ignore-erasures`"
                 ));
             }
-            if !outcome.doubts.is_empty() {
-                outcome.count_doubts(&Schema::read(open()?.description())?);
-            }
-            let named = |warning: &String| format!("{}: {warning}", meta.name);
-            warnings
-                .incomplete
-                .extend(outcome.warnings.iter().map(named));
-            warnings
-                .uncertain
-                .extend(outcome.uncertain().iter().map(named));
+            let ranges = left_out.iter().map(|(_, range, _)| range.clone()).collect();
+            changes.files.insert(stream.meta.source, ErasedEntries { ranges, count: count as u64 });
         }
         snapshot.erase(changes);
         Ok(warnings)
+    }
+
+    fn later_than(&self, snapshot: &OpenSnapshot) -> impl Iterator<Item = (&Entry, i64)> {
+        let began = start_ms(&snapshot.manifest.snapshot);
+        let entries = self.entries.iter().map(|(entry, time)| (entry, *time));
+        entries.filter(move |(_, time)| began <= *time)
     }
 
     /// Decrypts the erasures that are later than a snapshot. Returns those from the database of a source, and the others.
@@ -107,12 +193,8 @@ impl ErasureList {
         identities: &Identities,
         warnings: &mut BTreeSet<String>,
     ) -> Result<[Groups; 2], PrivacyError> {
-        let (began, mut erasures, mut own_times) = (
-            start_ms(&snapshot.manifest.snapshot),
-            Vec::new(),
-            BTreeSet::new(),
-        );
-        for (entry, &time) in self.entries.iter().filter(|(_, time)| began <= **time) {
+        let (mut erasures, mut own_times) = (Vec::new(), BTreeSet::new());
+        for (entry, time) in self.later_than(snapshot) {
             match entry.decrypt(identities) {
                 Ok(erasure) => {
                     let is_own = origin.is_database_of(entry, &erasure.exports);
@@ -133,21 +215,54 @@ impl ErasureList {
             if is_own {
                 everybody.extend(erasure.person.clone());
             }
-            let (person, last) = groups[usize::from(!is_own)]
+            let group = groups[usize::from(!is_own)]
                 .entry(Rules {
                     map: erasure.map,
                     tables: erasure.tables,
                     tenant: erasure.tenant,
                 })
                 .or_default();
-            person.extend(erasure.person);
-            *last = time.max(*last);
+            group.person.extend(erasure.person);
+            group.files.extend(&erasure.files);
+            group.time_ms = time.max(group.time_ms);
         }
         groups[0]
             .values_mut()
-            .for_each(|(person, _)| person.add_evidence(&everybody));
+            .for_each(|group| group.person.add_evidence(&everybody));
         Ok(groups)
     }
+}
+
+/// Applies the erasures from a database, and compares it with the others. Returns the changed lines of its streams.
+fn search(
+    outcome: &mut Outcome,
+    database: &mut dyn Database,
+    [own, others]: [Groups; 2],
+    progress: &Progress,
+) -> Result<Vec<(String, RowChanges)>, PrivacyError> {
+    // A later erasure can delete a row that an earlier one left to another tenant.
+    let mut own = Vec::from_iter(own);
+    own.sort_by_key(|(_, group)| group.time_ms);
+    let mut doubtful = Vec::new();
+    for (rules, Group { person, time_ms, .. }) in own {
+        let rows = outcome.erase(database, &rules, (&person, time_ms), progress)?;
+        doubtful.push((rules, rows, time_ms));
+    }
+    for (rules, group) in others {
+        // Erasures from other databases must not prevent a restore.
+        match outcome.compare(database, &rules, &group.person, progress) {
+            Ok(rows) => doubtful.push((rules, rows, group.time_ms)),
+            Err(error) => _ = outcome.warnings.insert(unsearched(&error)),
+        }
+    }
+    for (rules, rows, time_ms) in doubtful {
+        outcome.leave_out(database, &rules, (&rows, time_ms), progress)?;
+    }
+    outcome.finish(database, progress)
+}
+
+fn unsearched(error: &dyn Display) -> String {
+    format!("cannot search for persons who were erased from other databases: {error}")
 }
 
 /// Returns the time in milliseconds at which the command of an export began. It is in the session id, a UUIDv7. `created` has

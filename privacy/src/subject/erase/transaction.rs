@@ -8,7 +8,7 @@ use tables::{
     schema::{Schema, View},
 };
 
-use super::{Action, Step, bystanders::Bystanders, earlier::Pending, plan::Plan, remains::Remains};
+use super::{Action, Step, bystanders::Bystanders, earlier::Pending, erased_files::ErasedFiles, large_objects, outcome::Edits, plan::Plan, remains::Remains, text_indexes};
 use crate::{
     PrivacyError, Problem,
     subject::{
@@ -42,6 +42,7 @@ pub(super) struct Changed {
     pub(super) tenants: BTreeSet<TenantName>,
     pub(super) traces: Traces,
     pub(super) files: Files,
+    pub(super) patterns: ErasedFiles,
     /// Entries of `files` that a remaining row names.
     pub(super) named: BTreeSet<PathBuf>,
     pub(super) views: Vec<View>,
@@ -156,7 +157,7 @@ impl Task<'_> {
             };
             ignore_repeated(&search, &mut survey.plan, &columns);
             tables.extend(survey.changed_tables(&search));
-            let edits = edits(&survey.plan);
+            let mut edits = edits(&survey.plan);
             let Some(table) = edits
                 .first()
                 .map(|edit| search.schema.tables[edit.table].name())
@@ -171,8 +172,19 @@ impl Task<'_> {
                 ));
             }
             bystanders = Bystanders::read(self.stored, &mut search, &edits)?;
+            let (input, schema) = (&mut search.input, &search.schema);
+            let planned = Edits::from_iter(survey.plan.edits.clone());
+            let objects = large_objects::released(input, schema, &planned)?;
+            let lacks_triggers = |name: &str| schema.names_in_triggers_with(name).is_empty();
+            let copies = text_indexes::copies(input, schema, &planned, lacks_triggers)?;
+            edits.extend(copies.into_iter().map(|(table, row)| Edit {
+                table,
+                rows: vec![row],
+                values: None,
+            }));
             drop(search);
             database.edit(&edits)?;
+            database.delete_large_objects(&objects)?;
             for edit in &edits {
                 columns.extend(
                     edit.values
@@ -204,6 +216,7 @@ impl Task<'_> {
             traces: Traces::record(search, &mut survey.found)?,
             named: search.named_by_others(&survey.found, &survey.released, &files)?,
             files,
+            patterns: ErasedFiles::of_patterns(search, false),
             views: Vec::new(),
             gaps: [
                 super::gaps::of_rows(self.stored, search, &survey.found, self.unsearched),

@@ -104,6 +104,11 @@ impl Pattern {
         Path::new(&self.root)
     }
 
+    /// Returns the directory with and without its symbolic links.
+    pub(in crate::subject) fn roots(&self) -> [PathBuf; 2] {
+        [&self.absolute, &self.root].map(|path| Path::new(path).components().collect())
+    }
+
     /// Returns the pattern for each partition of its table.
     pub(super) fn resolve(&self, search: &Search<'_>) -> Result<Vec<TablePattern>, Problem> {
         let text = format!("{}{}", self.start, self.rest);
@@ -178,6 +183,23 @@ impl Pattern {
 }
 
 impl TablePattern {
+    /// Returns the pattern without its directory, with the table in each name, and with a wildcard for the tenant.
+    pub(in crate::subject) fn below_root(&self, table: &Table) -> String {
+        let mut fields = self.pattern.rest.split('{').skip(1);
+        let texts = self.pieces.iter().map(|piece| {
+            if let Piece::Text(text) = piece {
+                return text.clone();
+            }
+            let field = fields.next().and_then(|part| part.split('}').next());
+            let options = field.and_then(|field| Some(&field[field.find('|')?..]));
+            match piece {
+                Piece::Column(column, _) => format!("{{{}{}}}", table.label(*column), options.unwrap_or_default()),
+                _ => "*".to_owned(),
+            }
+        });
+        texts.collect()
+    }
+
     pub(in crate::subject) fn columns(&self) -> Vec<usize> {
         let columns = self.pieces.iter().filter_map(|piece| match piece {
             Piece::Column(column, _) => Some(*column),

@@ -1,0 +1,39 @@
+//! Finds the large objects that only erased values name.
+
+use std::collections::BTreeSet;
+
+use tables::schema::Schema;
+
+use super::outcome::Edits;
+use crate::{
+    PrivacyError,
+    input::Input,
+    tenant::{add_large_objects, holds_large_object},
+};
+
+pub(super) fn released(
+    input: &mut Input<'_>,
+    schema: &Schema,
+    edits: &Edits,
+) -> Result<BTreeSet<u32>, PrivacyError> {
+    let (mut erased, mut kept) = (BTreeSet::new(), BTreeSet::new());
+    if edits.is_empty() || !input.database.description().has_large_objects {
+        return Ok(erased);
+    }
+    for table in &schema.tables {
+        let mut columns = Vec::from_iter(0..table.columns.len());
+        columns.retain(|column| holds_large_object(&table.columns[*column]));
+        if columns.is_empty() {
+            continue;
+        }
+        input.rows(table, &columns, |row| {
+            let edit = edits.get(&table.index).and_then(|rows| rows.get(&row.number));
+            columns.iter().try_for_each(|column| {
+                let is_erased =
+                    edit.is_some_and(|edit| edit.as_ref().is_none_or(|new| new.contains_key(column)));
+                add_large_objects(row, *column, if is_erased { &mut erased } else { &mut kept })
+            })
+        })?;
+    }
+    Ok(&erased - &kept)
+}
