@@ -19,6 +19,7 @@ pub mod follow;
 pub mod forgetting;
 pub mod format;
 mod give_back;
+pub mod held_erasures;
 pub mod history;
 pub mod homes;
 pub mod live_copy;

@@ -18,7 +18,7 @@ use snapshot::{
 use store::Store;
 
 use crate::{
-    Error, ErrorCode, Session, car_part, history,
+    Error, ErrorCode, Session, car_erasures, car_part, history,
     input::{KeyOptions, SnapshotRef},
     output_file::OutputFile,
     portal_zip,
@@ -106,12 +106,19 @@ pub fn export_to(session: &Session, options: &ExportOptions, out: impl Write) ->
     let store = session.open_store_to_read("car export")?;
     let (root, _held) = resolve_and_hold(&options.snapshot, &store)?;
     refuse_log(&store, &root)?;
-    let (step, out) = (session.step("writing"), BufWriter::new(out));
+    // A download has its length beforehand, and its erasures beside it.
+    let erasures = match options.is_logged {
+        true => Vec::new(),
+        false => car_erasures::section(session, &store, &root)?,
+    };
+    let (step, mut out) = (session.step("writing"), BufWriter::new(out));
     let (name, progress) = (&options.file, &session.progress);
     let bytes = match options.part[..] {
-        [start, end] => car_part::write(&store, &root, start..end, out, name, progress)?,
-        _ => transfer::export_car(&store, &root, out, name, progress)?,
+        [start, end] => car_part::write(&store, &root, start..end, &mut out, name, progress)?,
+        _ => transfer::export_car(&store, &root, &mut out, name, progress)?,
     };
+    out.write_all(&erasures)?;
+    out.flush()?;
     drop(step);
     session.note(format!("{root}  {}", Size(bytes)));
     if options.is_logged {
@@ -171,8 +178,10 @@ fn write_file(
     path: &Path,
     on_written: &mut dyn FnMut(&Written) -> Result<(), Error>,
 ) -> Result<(), Error> {
+    let erasures = car_erasures::section(session, store, root)?;
     let step = session.step("writing");
     let bytes = transfer::export_car(store, root, file.writer(), path, &session.progress)?;
+    file.writer().write_all(&erasures)?;
     file.publish()?;
     drop(step);
     history::record_copy(session, root, &path.display().to_string());
@@ -235,6 +244,12 @@ fn import_files(
                 )?;
             }
             damage.get_or_insert(error);
+        }
+    }
+    for file in files {
+        if let Ok(Some(_)) = car_erasures::read(file) {
+            let file = file.display();
+            session.note(format!("{file} has erasures; pass `--erasures {file}` to each restore of its snapshot"));
         }
     }
     // List snapshots only after the last file: the blocks of one can be in several files.

@@ -18,7 +18,7 @@ use snapshot::{
 };
 
 use crate::{
-    Error, ErrorCode, Session,
+    Error, ErrorCode, Session, car_erasures,
     input::{KeyOptions, Located, SnapshotInput},
     portal_zip,
     settings::{InvalidOption, conflict, text},
@@ -366,14 +366,18 @@ fn planned_of(planned: &[PlannedSource<'_>], is_wanted: fn(&Engine) -> bool) -> 
     first_streams.map(|stream| stream.meta.source as usize).collect()
 }
 
-fn sources_of(snapshot: &OpenSnapshot, is_wanted: fn(&Engine) -> bool) -> Vec<usize> {
+pub(crate) fn sources_of(snapshot: &OpenSnapshot, is_wanted: fn(&Engine) -> bool) -> Vec<usize> {
     let all = &snapshot.manifest.sources;
     (0..all.len()).filter(|source| is_wanted(&all[*source].engine)).collect()
 }
 
-/// Returns the erasures of the download that the blocks are in, if they are in one.
+/// Returns the erasures in the download or CAR file that the blocks are in.
 fn beside(blocks: &dyn Blocks) -> Result<Option<ErasureList>, Error> {
-    blocks.file().map_or(Ok(None), portal_zip::erasures)
+    blocks.file().map_or(Ok(None), enclosed_in)
+}
+
+fn enclosed_in(path: &Path) -> Result<Option<ErasureList>, Error> {
+    portal_zip::erasures(path)?.map_or_else(|| car_erasures::read(path), |list| Ok(Some(list)))
 }
 
 /// Reads a list from a file, from a download of the portal, or from a snapshot or CAR file that contains only this file.
@@ -383,7 +387,7 @@ pub fn read_list(
     keys: &KeyOptions,
 ) -> Result<ErasureList, Error> {
     let bytes = match session.locate(input)? {
-        Located::File(path) => match portal_zip::erasures(path)? {
+        Located::File(path) => match enclosed_in(path)? {
             Some(list) => return Ok(list),
             None => read_unless_car(path)?,
         },

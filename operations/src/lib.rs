@@ -43,7 +43,8 @@ pub mod binding;
 mod buckets;
 pub mod car;
 #[doc(hidden)]
-pub mod car_part;
+pub mod car_erasures;
+mod car_part;
 #[doc(hidden)]
 pub mod compare;
 pub mod copy;

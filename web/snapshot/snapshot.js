@@ -46,6 +46,7 @@ export async function openSnapshot(place, root, keys) {
       .filter(({ kind }) => kind === 'table')
       .map((stream) => new TableReader(stream, sources[stream.source], { objects, before: befores.get(stream.source), changes: () => snapshot.changes })),
     trees: streams.filter(({ kind }) => kind === 'tree').map((stream) => new TreeReader(stream, sources[stream.source], objects)),
+    decrypt: (file, others) => decrypt(file, [...identities, ...others]),
     isRemote: place.kind === 'gateway',
     changes: new Map(),
     withheld: new Set(),

@@ -21,7 +21,7 @@ pub(crate) fn sign(key: &Keypair, message: &[u8]) -> Vec<u8> {
 }
 
 /// Returns true if the node with this peer id has signed a message.
-fn has_signed(node: &str, message: &[u8], signature: &[u8]) -> bool {
+pub(crate) fn has_signed(node: &str, message: &[u8], signature: &[u8]) -> bool {
     let key = tlog::statement::migration::verifier(node);
     key.is_ok_and(|key| key.public().has_signed(message, signature))
 }

@@ -92,7 +92,7 @@ impl Folder {
         Ok(Some(bytes))
     }
 
-    pub(crate) fn put(&self, name: &str, bytes: Vec<u8>) -> Result<(), CopyError> {
+    pub fn put(&self, name: &str, bytes: Vec<u8>) -> Result<(), CopyError> {
         self.storage.put(&self.path(name), bytes.into(), None)?;
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Manages holders, and copies snapshots to them.
 
 pub mod add;
+pub mod erasures;
 mod list;
 pub(crate) mod lost;
 pub(crate) mod mirrors;
@@ -243,6 +244,8 @@ fn send(
     let name = &settings.name;
     let copied = copied
         .map_err(|error| Error::from(error).within(format!("cannot copy {root} to {name}")))?;
+    erasures::exchange(session, &session.open_home()?, settings)
+        .map_err(|error| error.within(format!("cannot send the erasures to {name}")))?;
     on_event(Event::Copied(&Copied {
         cid: root.to_string(),
         holder: name.to_string(),

@@ -145,6 +145,7 @@ codes! {
     SeveralPersons = "several-persons",
     /// The person has rows in several tenants, and the request names none.
     SeveralTenants = "several-tenants",
+    LastOwner = "last-owner",
     /// A log has signed two different histories.
     LogForked = "log-forked",
     /// A log lacks, or may lack, entries that others have seen.

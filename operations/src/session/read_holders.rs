@@ -2,8 +2,8 @@
 
 use std::rc::Rc;
 
-use delivery::{DeliveryError, MirrorError, mirror::Search, subscription::Mirror};
-use holders::copies::{Address, Options};
+use delivery::{DeliveryError, MirrorError, held_erasures, mirror::Search, subscription::Mirror};
+use holders::copies::{Address, Folder, Options};
 use privacy::subject::ErasureList;
 use snapshot::keys::Identities;
 
@@ -14,6 +14,7 @@ use crate::{Error, text::Printable};
 #[derive(Clone)]
 pub(crate) struct ReadHolder {
     mirror: Mirror,
+    place: (Address, Options),
     identities: Identities,
 }
 
@@ -29,6 +30,7 @@ impl Session {
         holders.retain(|known| known.mirror != mirror);
         holders.push(ReadHolder {
             mirror,
+            place: (address.clone(), options.clone()),
             identities: identities.clone(),
         });
     }
@@ -66,6 +68,12 @@ impl ReadHolder {
     ) -> Result<Option<ErasureList>, DeliveryError> {
         let names_folder = self.mirror.address.trim_end_matches('/').ends_with(node);
         let folder = if names_folder { "" } else { node };
+        if let (address @ (Address::Directory(_) | Address::Bucket(_)), options) = &self.place {
+            let top = Folder::open(address, options, session.environment(), &session.progress)?;
+            if let Some(list) = held_erasures::read(&top.join(folder), node)? {
+                return Ok(Some(list));
+            }
+        }
         let search = Search {
             mirror: &Mirror {
                 folder: Some(folder.to_owned()),

@@ -90,11 +90,11 @@ pub fn undone_by_restore() -> String {
     let tokens = if store::backing::installed().is_some() {
         ""
     } else {
-        "Tokens that you have revoked since then work again. Check `souverain token list` now, and repeat `souverain token revoke ID`.\n  "
+        "Tokens that you have revoked since then work again once you confirm. Check `souverain token list` first, and repeat `souverain token revoke ID`.\n  "
     };
     format!(
         "If the server was restored from a backup:\n  {tokens}\
-        Later erasures are missing from the server's own list and register. Add your newest copy of the list with `souverain subject erasures --add FILE`, or repeat each `souverain subject erase WHO`."
+        The register lacks later erasures, as does the server's own list unless a directory or bucket of `souverain copy add` has them. Add your newest copy of the list with `souverain subject erasures --add FILE`, or repeat each `souverain subject erase WHO`."
     )
 }
 

@@ -95,6 +95,7 @@ pub enum Cause {
     SeveralTenants,
     UnknownColumn,
     UnknownTenant,
+    LastOwner,
     DiskFull,
 }
 
@@ -107,6 +108,7 @@ impl Cause {
             Self::SeveralTenants,
             Self::UnknownColumn,
             Self::UnknownTenant,
+            Self::LastOwner,
             Self::DiskFull,
         ];
         let is_full = error.shortage() == Some(Shortage::Space);
@@ -122,6 +124,7 @@ impl Cause {
             Self::SeveralTenants => ErrorCode::SeveralTenants,
             Self::UnknownColumn => ErrorCode::NoSuchColumn,
             Self::UnknownTenant => ErrorCode::NoSuchTenant,
+            Self::LastOwner => ErrorCode::LastOwner,
             Self::DiskFull => ErrorCode::DiskFull,
         }
     }
@@ -146,6 +149,10 @@ impl Cause {
                 "name a table that the map lists under `personal`, and one of its columns",
             ),
             Self::UnknownTenant => ("no database has this tenant", "check the id of the tenant"),
+            Self::LastOwner => (
+                "the person is the last owner or administrator of a tenant that has other members",
+                "name another owner in the application, and send the request again",
+            ),
             Self::DiskFull => (
                 "the disk of the server is full",
                 "ask the operator to free space, and send the request again",

@@ -8,11 +8,11 @@ use protocol::log::entry;
 use serde::Serialize;
 
 use super::{
-    PersonOptions, Search, Who, download,
+    Consent, PersonOptions, Search, Who, download,
     forward::{Tenants, count_and_names, name_of},
     log_requests, mirrors, rows, warn_of_all, warn_of_gaps,
 };
-use crate::{Error, Session, input::KeyOptions, text::Printable};
+use crate::{Error, ErrorCode, Session, copy, input::KeyOptions, text::Printable};
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -22,6 +22,8 @@ pub struct Options {
     pub keys: KeyOptions,
     /// See [`Search::same_person_in`].
     pub same_person_in: Vec<String>,
+    /// See [`Search::allow_ownerless`].
+    pub allow_ownerless: bool,
 }
 
 impl Options {
@@ -31,6 +33,7 @@ impl Options {
             dry_run: false,
             keys: KeyOptions::default(),
             same_person_in: Vec::new(),
+            allow_ownerless: false,
         }
     }
 }
@@ -84,6 +87,7 @@ pub fn run(
     on_event: OnEvent<'_>,
 ) -> Result<Option<Report>, Error> {
     let search = Search::new(session, &options.person)?.same_person_in(&options.same_person_in);
+    let search = search.allow_ownerless(options.allow_ownerless);
     run_in(&search, &options.keys, options.dry_run, on_event)
 }
 
@@ -148,8 +152,15 @@ impl<'a> Planned<'a> {
             on_event(Event::Plan(plan))?;
             warn_of_all(session, &plan.warnings)?;
         }
-        for warning in &erasure.ownerless {
-            session.warn("last-owner", Printable(warning))?;
+        for vacancy in &erasure.ownerless {
+            let has_consent = search.consent == Consent::OfOperator
+                || (search.consent == Consent::OfPerson && vacancy.is_last);
+            if vacancy.is_leading && !has_consent {
+                return Err(Error::failed(Printable(&vacancy.text))
+                    .with_code(ErrorCode::LastOwner)
+                    .with_hint("nothing was erased; name another owner in the application, or pass `--allow-ownerless`"));
+            }
+            session.caution("last-owner", Printable(&vacancy.text))?;
         }
         if erasure.plans.iter().all(is_empty) {
             session.warn("person-not-found", match erasure.has_unread_erasures() {
@@ -196,6 +207,7 @@ impl<'a> Planned<'a> {
             Ok(report)
         });
         let sent = mirrors::update(session, home, mirrored);
+        let sent = copy::erasures::exchange_with_all(session, home).and(sent);
         erased.and_then(|report| sent.map(|()| report))
     }
 }

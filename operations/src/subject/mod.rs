@@ -79,6 +79,14 @@ impl TenantOptions {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Consent {
+    None,
+    /// The last member of a tenant needs nobody else's.
+    OfPerson,
+    OfOperator,
+}
+
 /// A person, with the maps of the databases to search.
 pub struct Search<'a> {
     session: &'a Session,
@@ -89,6 +97,8 @@ pub struct Search<'a> {
     /// Filter for errors, before the log gets them.
     censor: Option<Censor>,
     confirmed: &'a [String],
+    /// Decides on an erasure that leaves a tenant without an owner.
+    consent: Consent,
 }
 
 impl<'a> Search<'a> {
@@ -103,6 +113,7 @@ impl<'a> Search<'a> {
             tenants: person.tenants(),
             censor: None,
             confirmed: &[],
+            consent: Consent::None,
         })
     }
 
@@ -113,6 +124,13 @@ impl<'a> Search<'a> {
             confirmed: tenants,
             ..self
         }
+    }
+
+    /// Lets an erasure remove the last owner or administrator of a tenant.
+    #[must_use]
+    pub fn allow_ownerless(self, is_allowed: bool) -> Self {
+        let consent = if is_allowed { Consent::OfOperator } else { Consent::None };
+        Self { consent, ..self }
     }
 
     fn censor(&self, error: Error) -> Error {

@@ -28,6 +28,18 @@ enum Rank {
     Owner,
 }
 
+const LAST_MEMBER: &str = "the last member";
+
+/// A tenant that an erasure leaves without somebody who has the rank of the person.
+#[derive(Clone, Debug)]
+pub struct Vacancy {
+    pub text: String,
+    /// False if the person is only a member.
+    pub is_leading: bool,
+    /// True if no member remains.
+    pub is_last: bool,
+}
+
 /// Highest ranks among the members of one tenant.
 #[derive(Default)]
 struct Ranks {
@@ -65,21 +77,22 @@ pub(super) fn joins_users(table: &Table) -> bool {
             .any(|word| singular(word) == "user")
 }
 
-/// Returns a warning for each tenant that loses its last owner, administrator or member with the `erased` rows.
+/// Returns each tenant that loses its last owner, administrator or member with the `erased` rows.
 pub(super) fn last_owners(
     search: &mut Search<'_>,
     found: &mut Found,
     erased: &RowSet,
-) -> Result<Vec<String>, PrivacyError> {
-    let mut losses = BTreeMap::new();
+) -> Result<Vec<Vacancy>, PrivacyError> {
+    let (mut losses, mut emptied) = (BTreeMap::new(), BTreeSet::new());
     let tenant_tables = tenant_tables(search);
     for (tenant, ranks) in ranks(search, found, erased)? {
         let loss = match ranks.erased.filter(|_| ranks.erased > ranks.remaining) {
             Some(Rank::Owner) => "the last owner",
             Some(Rank::Administrator) => "the last administrator",
-            Some(Rank::Member) => "the last member",
+            Some(Rank::Member) => LAST_MEMBER,
             None => continue,
         };
+        emptied.extend(ranks.remaining.is_none().then(|| tenant.clone()));
         losses.insert(tenant, loss);
     }
     for row in erased.iter().chain(found.spared.iter()) {
@@ -101,12 +114,12 @@ pub(super) fn last_owners(
             }
         }
     }
-    let warning = |(tenant, loss)| {
-        format!(
-            "the person is {loss} of {tenant}; name another owner in the application, or close this tenant"
-        )
+    let vacancy = |(tenant, loss)| Vacancy {
+        text: format!("the person is {loss} of {tenant}"),
+        is_leading: loss != LAST_MEMBER,
+        is_last: emptied.contains(&tenant),
     };
-    Ok(losses.into_iter().map(warning).collect())
+    Ok(losses.into_iter().map(vacancy).collect())
 }
 
 /// Returns the table of tenants, or all tables of organisations if it is not known.

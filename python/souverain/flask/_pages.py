@@ -46,6 +46,8 @@ class Pages:
             return self.message("full", 507)
         if _has_code(error, "person-not-found"):
             return self.message("absent", 404)
+        if _has_code(error, "last-owner"):
+            return self.message("owner", 409)
         if error.status == 429:
             return self.message("busy", 503)
         return self.message("down", 503) if is_down(error) else self.message(name, 502)

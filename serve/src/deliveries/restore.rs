@@ -140,6 +140,7 @@ pub fn confirm(
         );
     }
     let review = rollback::confirm(&tenant.home, service.session(), token, decision)?;
+    crate::tokens::restored::release(service)?;
     let mut status = RestoreStatus::new(tenant, review.clone());
     if review.awaited.contains(&rollback::Awaited::Bucket) {
         rollback::ask_buckets(&[tenant.home.as_path()], service.session());

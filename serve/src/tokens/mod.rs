@@ -1,6 +1,7 @@
 //! Creates, checks and revokes the tokens of the API.
 
 pub(crate) mod portal;
+pub mod restored;
 mod scope;
 
 use std::collections::BTreeSet;
@@ -271,6 +272,7 @@ pub(crate) fn authenticate(service: &Service, secret: &SecretString) -> Result<T
     let now = Time::now();
     let token = with_hash(service.database.read(), &hash(secret.expose_secret()))?;
     let token = token.ok_or_else(unauthenticated)?;
+    restored::refuse_held(service, &token)?;
     if token
         .last_used
         .is_none_or(|used| now - used >= USE_PRECISION)

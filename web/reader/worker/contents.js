@@ -1,6 +1,7 @@
 // Finds the deliveries, logs and lists of erasures among files, also within folders and ZIP files. It takes no secret key from there.
 
 import { crc32 } from '../../save/crc32.js';
+import { latin1 } from '../../snapshot/bytes.js';
 import { readRange } from '../../snapshot/car.js';
 import { ReadError } from '../../snapshot/errors.js';
 import { openCar, openFolder } from '../../snapshot/places.js';
@@ -14,6 +15,7 @@ import { isClutter, kindByName, nameOf, readLogKey, recognise } from '../recogni
 const OF_PLACE = /(^|\/)(s\/[a-z2-7]{2}\/\w+|packs\/[0-9a-f]{32}\.car|snapshots\/bafy\w+\.json|(manifest|capsule)\.age|recover\.sh)$/;
 const OF_DOWNLOAD = /\.(zip|car|txt)$|(^|\/)reader\.html$/i;
 const LIST_NAME = 'erasures.txt';
+const LIST_MARK = 'souverain erasures ahead';
 const NAMES_AS_LONG = ['LISEZMOI.txt', 'delivery.car'];
 const FILES_MAX = 4096;
 /** Somebody may have zipped several downloads together. */
@@ -123,6 +125,8 @@ export class Contents {
     const place = await openCar(file).catch((error) => {
       throw crc !== undefined && error.code === 'not-a-snapshot' ? changedZip(error.message) : error;
     });
+    const list = await enclosedList(file);
+    if (list) this.lists.push({ path, file: list });
     // All downloads have the same name for their delivery.
     this.places.push({ name: nameOf(path.replace(/\/delivery\.car$/, '')), place });
   }
@@ -141,6 +145,18 @@ export class Contents {
       this.faults.push({ name, code: error.code, message: error.message });
     }
   }
+}
+
+/**
+ * Returns the list of erasures in the last block of a CAR file.
+ * @param {FolderFile['file']} file
+ */
+async function enclosedList(file) {
+  const end = file.size - 8 - LIST_MARK.length;
+  const trailer = await readRange(file, Math.max(end, 0), file.size);
+  if (latin1(trailer.subarray(8)) !== LIST_MARK) return undefined;
+  const length = Math.min(Number(new DataView(trailer.buffer).getBigUint64(0)), end, CHECKED_BYTES_MAX);
+  return new Blob([await readRange(file, end - length, end)]);
 }
 
 /** @param {string} path */

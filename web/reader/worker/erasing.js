@@ -2,7 +2,6 @@
 
 import { applyErasures, parseErasures } from '../../erasures/index.js';
 import { LIST_SIZE_MAX } from '../../erasures/list.js';
-import { decrypt } from '../../snapshot/age.js';
 import { cidBytes } from '../../snapshot/cid.js';
 import { toProblem } from '../calls.js';
 import { borrow } from '../lending.js';
@@ -89,6 +88,6 @@ function toInput(snapshot, keys, { signal }) {
     sources: manifest.sources,
     streams: manifest.streams,
     read: (stream) => snapshot.read(manifest.streams[stream], { signal }),
-    decrypt: (file) => decrypt(file, keys.identities),
+    decrypt: (file) => snapshot.decrypt(file, keys.identities),
   };
 }

@@ -12,11 +12,12 @@ use serve::{
         restore::{self, Decision, RestoreStatus},
     },
     tenants::Tenant,
+    tokens::restored,
 };
 
 use crate::{context::Context, output::is_confirmed};
 
-const EFFECT: &str = "lets the listed subscribers and keys have all later deliveries";
+const EFFECT: &str = "lets the listed subscribers and keys have all later deliveries, and the tokens of the backup work again";
 const LOST_ROUNDS: &str = "The log of rounds lacks entries that it has signed, until a node returns them. `--force` begins a new log, of which each tenant is warned.";
 const LATER_CHANGES: &str = "Let nodes that subscribed after the backup sync before you confirm, or the log forks. If the list still has a subscriber that you have revoked, add `--revoke FINGERPRINT`. Before the next run, remove each tenant whose id has gone to another customer since the backup.";
 
@@ -84,9 +85,10 @@ impl ConfirmRestoreArgs {
                 .with_hint("`souverain tenant revoke NAME FINGERPRINT` works for other tenants"));
         }
         let lacks_rounds = self.names.is_empty() && restore::lacks_rounds(&service)?;
+        let has_tokens = restored::count(&service)? > 0;
         if lacks_rounds {
             context.note(LOST_ROUNDS);
-        } else if listed.is_empty() && failure.is_none() {
+        } else if listed.is_empty() && failure.is_none() && !has_tokens {
             context.note("no restore needs a confirmation");
         }
         if listed
@@ -97,7 +99,7 @@ impl ConfirmRestoreArgs {
         }
         let decided = self.decide(context, &service, &listed, lacks_rounds && self.force);
         // This comes last, so that the lines of many tenants do not hide it.
-        if lacks_rounds || !listed.is_empty() {
+        if lacks_rounds || has_tokens || !listed.is_empty() {
             context.note(undone_by_restore());
         }
         decided.and(failure.map_or(Ok(()), Err))
@@ -111,7 +113,7 @@ impl ConfirmRestoreArgs {
         listed: &[(Arc<Tenant>, RestoreStatus)],
         replaces_rounds: bool,
     ) -> Result<(), Error> {
-        if self.dry_run || (listed.is_empty() && !replaces_rounds) {
+        if self.dry_run || (listed.is_empty() && !replaces_rounds && restored::count(service)? == 0) {
             return Ok(());
         }
         if !self.yes && !is_confirmed(&context.ui, EFFECT, "confirm") {
@@ -127,6 +129,7 @@ impl ConfirmRestoreArgs {
                 ),
             )?;
         }
+        restored::release(service)?;
         self.confirm_all(context, service, listed)
     }
 
@@ -150,6 +153,7 @@ impl ConfirmRestoreArgs {
             let tenants = self.tenants(service)?;
             restore::ask_buckets(service, &tenants);
             restore::ask_mirrors(service, tenants)?;
+            operations::copy::erasures::exchange_with_all(context, &context.open_home()?)?;
         }
         Ok(())
     }

@@ -31,6 +31,9 @@ pub(crate) struct Args {
     /// Also erase the rows in doubt from the deliveries of this tenant, after a warning has named it; can be repeated
     #[arg(long, value_name = "NAME")]
     same_person_in: Vec<String>,
+    /// Also erase the last owner or administrator of a tenant
+    #[arg(long)]
+    allow_ownerless: bool,
     /// Print what would be erased, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -66,6 +69,7 @@ impl Args {
         let Self {
             person,
             same_person_in,
+            allow_ownerless,
             dry_run,
             yes,
             keys,
@@ -73,6 +77,7 @@ impl Args {
         let options = &mut erase::Options::new(person.who.clone());
         (options.person, options.dry_run, options.keys) = (person, dry_run, keys);
         options.same_person_in = same_person_in;
+        options.allow_ownerless = allow_ownerless;
         let mut print = |event: Event<'_>| match event {
             Event::Plan(plan) => print_plan(context, plan),
             Event::Erased(report) => print_result(context, report),
@@ -82,6 +87,7 @@ impl Args {
             return erase::run(context, options, &mut print).map(drop);
         }
         let search = Search::new(context, &options.person)?.same_person_in(&options.same_person_in);
+        let search = search.allow_ownerless(allow_ownerless);
         let Some(planned) = erase::prepare(&search, &options.keys, &mut print)? else {
             return Ok(());
         };

@@ -103,6 +103,7 @@ pub fn run(session: &Session, options: &Options, on_event: OnEvent<'_>) -> Resul
         let mut search = Search::new(session, &person)?;
         censor = Censor::new(&options.who, &search.inquiry().file_roots());
         search.censor = Some(censor.clone());
+        search.consent = super::Consent::OfPerson;
         options.require_row(&search)?;
         match &options.task {
             Task::Erase { dry_run, request } => options.erase(&search, *dry_run, *request),

@@ -82,6 +82,10 @@ impl ErasedFiles {
         }
     }
 
+    pub(super) fn without_paths(self) -> Self {
+        Self { paths: BTreeSet::new(), ..self }
+    }
+
     /// Keeps only the patterns of some tables.
     pub(super) fn of_tables(mut self, has: impl Fn(&str) -> bool) -> Self {
         let is_known = |text: &String| {

@@ -8,6 +8,7 @@ mod commit;
 mod delivered;
 mod doubts;
 mod earlier;
+mod enclosed;
 mod entry_map;
 mod erased_files;
 mod former;
@@ -58,7 +59,7 @@ use super::{
     Inquiry, RequestKind,
     files::{Files, Kind},
     identify::share_identifiers,
-    members::last_owners,
+    members::{Vacancy, last_owners},
     person::Person,
     requests::{open_requests, tag},
     search::Search,
@@ -109,8 +110,7 @@ pub struct PlannedErasure<'a> {
     pub plans: Vec<DatabasePlan>,
     /// Reasons for which the request would stay open, as far as a dry run can know them.
     pub gaps: Vec<Problem>,
-    /// Warnings about the tenants that lose their last owner.
-    pub ownerless: Vec<String>,
+    pub ownerless: Vec<Vacancy>,
     inquiry: Inquiry<'a>,
     coverage: Coverage,
     earlier: Earlier,

@@ -24,7 +24,7 @@ use tables::{
 
 use super::{
     erased_files::{ErasedFiles, Suspects, still_named},
-    list::{Entry, ErasureList, future_warning},
+    list::{Entry, Erasure, ErasureList, future_warning},
     origin::{Exports, Origin},
     outcome::{Outcome, Rules},
     recognise::Rows,
@@ -138,7 +138,7 @@ impl ErasureList {
         // Without a database, only the name of a tree suggests that it is the folder of the erasure.
         let is_doubtful = restored.naming.is_empty();
         for (entry, _) in self.later_than(snapshot).filter(|_| is_doubtful) {
-            if let Ok(erasure) = entry.decrypt(identities) {
+            if let Ok(erasure) = decrypt(entry, snapshot, identities) {
                 suspects.files.extend(&erasure.files);
             }
         }
@@ -179,7 +179,7 @@ impl ErasureList {
         Ok(warnings)
     }
 
-    fn later_than(&self, snapshot: &OpenSnapshot) -> impl Iterator<Item = (&Entry, i64)> {
+    pub(super) fn later_than(&self, snapshot: &OpenSnapshot) -> impl Iterator<Item = (&Entry, i64)> {
         let began = start_ms(&snapshot.manifest.snapshot);
         let entries = self.entries.iter().map(|(entry, time)| (entry, *time));
         entries.filter(move |(_, time)| began <= *time)
@@ -195,7 +195,7 @@ impl ErasureList {
     ) -> Result<[Groups; 2], PrivacyError> {
         let (mut erasures, mut own_times) = (Vec::new(), BTreeSet::new());
         for (entry, time) in self.later_than(snapshot) {
-            match entry.decrypt(identities) {
+            match decrypt(entry, snapshot, identities) {
                 Ok(erasure) => {
                     let is_own = origin.is_database_of(entry, &erasure.exports);
                     own_times.extend(is_own.then_some(time));
@@ -259,6 +259,16 @@ fn search(
         outcome.leave_out(database, &rules, (&rows, time_ms), progress)?;
     }
     outcome.finish(database, progress)
+}
+
+/// An entry in a CAR file is encrypted to a key of its snapshot.
+pub(super) fn decrypt(
+    entry: &Entry,
+    snapshot: &OpenSnapshot,
+    identities: &Identities,
+) -> Result<Erasure, PrivacyError> {
+    let own = entry.decrypt(&Identities::of_classes(&snapshot.identities));
+    own.or_else(|_| entry.decrypt(identities))
 }
 
 fn unsearched(error: &dyn Display) -> String {

@@ -161,6 +161,15 @@ impl Identities {
         (Self::only(Box::new(identity)), recipient)
     }
 
+    /// Returns the identities in the capsule of a snapshot. Just its recipients have them.
+    #[must_use]
+    pub fn of_classes(classes: &[protocol::keys::ClassIdentity]) -> Self {
+        Self {
+            all: Arc::new(classes.iter().map(|one| Box::new(one.clone()) as Boxed).collect()),
+            has_plugin: false,
+        }
+    }
+
     fn only(identity: Boxed) -> Self {
         Self {
             all: Arc::new(vec![identity]),
