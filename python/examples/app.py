@@ -27,7 +27,6 @@ app.register_blueprint(create_blueprint(
     is_admin=lambda: g.user.is_admin,
     log_out=lambda: log_out_user(),
     login_view="log_in",
-    end_sessions=True,
     company="Atelier",
 ))
 

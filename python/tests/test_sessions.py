@@ -103,7 +103,7 @@ class Site:
         app.before_request(lambda: abort(404) if request.path == "/refused" else None)
         app.register_error_handler(404, lambda _: f"{flask_login.current_user.get_id()} at {request.full_path}")
         app.register_blueprint(
-            create_blueprint(client, user_column="users.id", user=lambda: flask_login.current_user.get_id(), tenant=None, end_sessions=True)
+            create_blueprint(client, user_column="users.id", user=lambda: flask_login.current_user.get_id(), tenant=None)
         )
         self.browser = Browser(app).client
         self.get("/login/a")

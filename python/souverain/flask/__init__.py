@@ -23,7 +23,7 @@ def create_blueprint(
     log_out: Callable[[], object] = lambda: None,
     login_view: str | None = None,
     language: Callable[[], str | None] = lambda: None,
-    end_sessions: bool = False,
+    end_sessions: bool = True,
     check_password: Callable[[str], bool] | None = None,
     veto: Callable[[str], str | Response | None] = lambda _action: None,
     company: str | None = None,
@@ -40,8 +40,8 @@ def create_blueprint(
         log_out: Logs the user out. It is called after an erasure that changed data, even if its request stays open.
         login_view: Endpoint of the login page. The default is that of Flask-Login.
         language: Returns the language of the user, such as `fr`. The default is that of the browser.
-        end_sessions: Ends the earlier sessions of a deleted account before each view of the application, and not only before
-            those of the blueprint. `user` must then work in each view.
+        end_sessions: Ends the earlier sessions of a deleted account before each view of the application, so `user` must work in
+            each view. With False, only the pages of the blueprint check this.
         check_password: Returns True if a password is that of the user. With it, deleting the account asks for the password.
         veto: Gets `export`, `erasure` or `copies`. Returns None to allow that, a sentence to refuse it, or a response such as a redirect.
         company: Name of your company, for the portal. The default is the host of the application.
