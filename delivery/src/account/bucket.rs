@@ -195,6 +195,18 @@ pub fn copies(home: &Path) -> Result<Vec<(Cid, jiff::Timestamp)>, DeliveryError>
     Ok(complete.map(|(root, copy)| (root, copy.wanted)).collect())
 }
 
+/// Returns the time of the newest delivery that has reached the tenant's bucket, or else of the first one that should have.
+pub(crate) fn served_ms(home: &Path) -> Option<u64> {
+    let _visit = files::visit(home).ok()?;
+    let records = Records::read(home, &holder_name()).ok()?;
+    let times = |has_arrived| {
+        let copies = records.copies().map(|(_, copy)| copy);
+        copies.filter(move |copy| copy.since.is_some() == has_arrived).map(|copy| copy.wanted)
+    };
+    let time = times(true).max().or_else(|| times(false).min())?;
+    time.as_millisecond().try_into().ok()
+}
+
 pub(crate) fn has_copy(home: &Path, root: &Cid) -> Result<bool, DeliveryError> {
     if find(home)?.is_none() {
         return Ok(false);
