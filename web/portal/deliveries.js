@@ -28,7 +28,7 @@ export function deliveries(overview) {
   const head = element('tr', {}, element('th', { scope: 'col' }, t('date')), element('th', { scope: 'col' }, t('state')),
     element('th', { scope: 'col', class: 'num' }, t('contents')), element('th', { scope: 'col' }, element('span', { class: 'hide' }, t('actions'))));
   const buttons = [
-    mayOrder && !orders.again && button('order', order, { style: periods.length ? undefined : 'main' }),
+    mayOrder && !orders.again && button('order', order, { style: periods.length && !overview.needs_delivery ? undefined : 'main' }),
     shown.length < periods.length && button('showAll', showAll, { style: 'plain' }),
   ];
   return part('deliveries', 'deliveriesNote',
@@ -59,7 +59,7 @@ function row(overview, period, position) {
   const notes = [hasPlans && period.plan, available && closedTo.length > 0 && t('closedTo', { count: closedTo.length, keys: closedTo.join(', ') })];
   const contents = [rows !== null && t('rows', { count: rows }), bytes !== null && size(bytes)].filter(Boolean).join(', ');
   const options = { id: snapshot ?? '', describedBy: `period-${position}` };
-  const isMain = !deliveryToSave(overview) && period === overview.periods.find((other) => other.available);
+  const isMain = !overview.needs_delivery && !deliveryToSave(overview) && period === overview.periods.find((other) => other.available);
   const place = feedback('deliveries');
   return element('tr', {},
     element('th', { scope: 'row', id: options.describedBy }, element('time', { datetime: period.time }, time(period.time)),

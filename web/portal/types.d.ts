@@ -55,6 +55,7 @@ export interface Overview {
   /** Plans without a recent copy, with the oldest copy first. */
   unsaved: string[];
   may_lack_data: boolean;
+  needs_delivery: boolean;
   now: string;
   suspended: boolean;
   recipients: string[];

@@ -32,6 +32,7 @@ export function verdict(overview) {
     const promised = due ? t('firstDue', { time: time(due) }) : t(promises.length ? 'firstSoon' : 'noPlan');
     return { title: t('keyReady'), text: planned ? t('firstPlanned', { time: time(planned) }) : promised };
   }
+  if (overview.needs_delivery) return { title: t('needsDelivery'), text: t('needsDeliveryText'), kind: 'warn' };
   const count = periods.reduce((sum, period) => sum + (['late', 'missing'].includes(period.state) ? period.count : 0), 0);
   const promised = due ? t('nextDue', { time: time(due) }) : t('noPlan');
   const text = [count ? t('someMissed', { count }) : t('noneMissed'), planned ? t('nextPlanned', { time: time(planned) }) : promised];

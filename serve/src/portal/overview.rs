@@ -35,6 +35,8 @@ pub(crate) struct Overview {
     /// Plans of which the tenant has no recent copy, with the oldest copy first.
     unsaved: Vec<String>,
     may_lack_data: bool,
+    /// True if only former keys open the newest delivery of a plan.
+    needs_delivery: bool,
     suspended: bool,
     /// Public keys to which the next delivery is encrypted.
     recipients: Vec<String>,
@@ -107,6 +109,7 @@ impl Overview {
             copy: copy.time(),
             unsaved: copy.unsaved(AGE_MAX_S),
             may_lack_data: copy.may_lack_data(),
+            needs_delivery: copy.needs_delivery(),
             now: Time::now(),
             suspended: tenant.settings.suspended,
             recipients: recipients(tenant)?,

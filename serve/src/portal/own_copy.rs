@@ -6,6 +6,7 @@ use delivery::{
     periods::Period,
     roster::{Cause, PlanRecord, Roster},
 };
+use snapshot::home::Home;
 
 use crate::{
     Service, Time,
@@ -24,7 +25,7 @@ pub(crate) struct OwnCopy(Vec<PlanCopy>);
 
 struct PlanCopy {
     plan: String,
-    /// Time of the newest delivery.
+    /// Time of the newest delivery, if a present key opens it.
     delivered: Option<Time>,
     copy: Option<Time>,
     may_lack_data: bool,
@@ -57,7 +58,8 @@ impl OwnCopy {
             .iter()
             .map(|(root, time)| (root.to_string(), Time(time.as_second())))
             .collect();
-        let mut all = Vec::new();
+        let (mut all, keys_ms) = (Vec::new(), keys_since_ms(tenant));
+        let opens = |time: &Time| *time >= Time::from_ms(keys_ms);
         for record in current(plans) {
             let delivered = record.delivered_ms.map(Time::from_ms);
             let automatic = if record.is_received {
@@ -80,8 +82,8 @@ impl OwnCopy {
                 may_lack_data: failure.is_some_and(|one| one.cause == Cause::Incomplete),
                 plan: record.plan.clone(),
                 freshness: record.freshness,
-                delivered,
-                copy: downloaded.map(Time::from_ms).max(automatic),
+                delivered: delivered.filter(|_| record.delivered_ms >= Some(keys_ms)),
+                copy: downloaded.filter(|time_ms| *time_ms >= keys_ms).map(Time::from_ms).max(automatic.filter(opens)),
             });
         }
         all.sort_by_key(|one| one.copy);
@@ -108,6 +110,11 @@ impl OwnCopy {
         self.0.iter().find(|one| one.plan == plan)?.freshness
     }
 
+    /// Returns true if only former keys open the newest delivery of a plan.
+    pub(crate) fn needs_delivery(&self) -> bool {
+        self.0.iter().any(|one| one.delivered.is_none())
+    }
+
     pub(crate) fn has_several_plans(&self) -> bool {
         self.0.len() > 1
     }
@@ -127,6 +134,8 @@ impl OwnCopy {
         let mut all = with_account(service, None, tenant, |account| account.history())?.deliveries;
         snapshots::refresh(service, tenant)?;
         let kept: Vec<Snapshot> = service.database.read().all("tenant = ?", &[&tenant.name])?;
+        let keys_ms = keys_since_ms(tenant);
+        all.retain(|delivery| delivery.time_ms >= keys_ms);
         all.retain(|delivery| {
             let cid = delivery.root.to_string();
             kept.iter().any(|one| one.cid == cid && !one.damaged)
@@ -140,6 +149,18 @@ impl OwnCopy {
             )
         })
     }
+}
+
+/// Returns the time before which no delivery is encrypted to a present key. A copy from before is none: its key can be lost.
+fn keys_since_ms(tenant: &Tenant) -> u64 {
+    let subscribers = &tenant.account.subscribers;
+    let since = subscribers.iter().map(|one| if one.since == 0 { 0 } else { one.time_ms });
+    let has_other_keys = || {
+        let recipients = Home::open(&tenant.home).ok()?.default_recipients().ok()?;
+        let is_subscribed = |key: &str| subscribers.iter().any(|one| one.recipients.iter().any(|own| own == key));
+        Some(!recipients.strings().all(is_subscribed))
+    };
+    since.min().filter(|time_ms| *time_ms > 0 && has_other_keys() == Some(false)).unwrap_or(0)
 }
 
 /// Returns the plans that have delivered and still promise to, or else the one that has delivered last.
