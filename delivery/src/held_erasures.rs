@@ -23,7 +23,9 @@ pub fn read(folder: &Folder, node: &str) -> Result<Option<ErasureList>, Delivery
         let signature = HEXLOWER.decode(signature.trim_ascii_end()).ok()?;
         format::has_signed(node, &message(list), &signature).then(|| ErasureList::parse(list))?
     };
-    let list = verified().ok_or(DeliveryError::Invalid("a list of erasures without its signature"))?;
+    let list = verified().ok_or(DeliveryError::Invalid(
+        "a list of erasures without its signature",
+    ))?;
     Ok(Some(list))
 }
 
@@ -54,7 +56,10 @@ pub fn exchange(caller: Caller<'_>, holder: &Settings) -> Result<(), DeliveryErr
     if held.as_ref() != Some(&all) {
         let list = all.encode();
         let signature = format::sign(home.node_key(), &message(list.as_bytes()));
-        folder.put(FILE, format!("{}\n{list}", HEXLOWER.encode(&signature)).into_bytes())?;
+        folder.put(
+            FILE,
+            format!("{}\n{list}", HEXLOWER.encode(&signature)).into_bytes(),
+        )?;
     }
     Ok(())
 }

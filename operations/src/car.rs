@@ -249,7 +249,9 @@ fn import_files(
     for file in files {
         if let Ok(Some(_)) = car_erasures::read(file) {
             let file = file.display();
-            session.note(format!("{file} has erasures; pass `--erasures {file}` to each restore of its snapshot"));
+            session.note(format!(
+                "{file} has erasures; pass `--erasures {file}` to each restore of its snapshot"
+            ));
         }
     }
     // List snapshots only after the last file: the blocks of one can be in several files.

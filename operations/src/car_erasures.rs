@@ -24,9 +24,13 @@ const TRAILER_LEN: usize = 8 + MARK.len();
 /// Returns the bytes that follow the blocks of a snapshot. There are none unless a later erasure changes it.
 pub(crate) fn section(session: &Session, store: &Store, root: &Cid) -> Result<Vec<u8>, Error> {
     let list = enclosed(session, store, root).and_then(|list| {
-        let text = list.filter(|list| list.count() > 0).map(|list| list.encode());
+        let text = list
+            .filter(|list| list.count() > 0)
+            .map(|list| list.encode());
         match text {
-            Some(text) if text.len() + TRAILER_LEN > BLOCK_SIZE_MAX => Err(Error::failed("they are too many")),
+            Some(text) if text.len() + TRAILER_LEN > BLOCK_SIZE_MAX => {
+                Err(Error::failed("they are too many"))
+            }
             text => Ok(text),
         }
     });
@@ -37,11 +41,17 @@ pub(crate) fn section(session: &Session, store: &Store, root: &Cid) -> Result<Ve
             let text = format!(
                 "the file lacks the erasures since this snapshot, so it can bring persons back: {error}; hand on a new export instead"
             );
-            return session.warn("erasure-incomplete", text).map(|()| Vec::new());
+            return session
+                .warn("erasure-incomplete", text)
+                .map(|()| Vec::new());
         }
     };
     let block = [text.as_bytes(), &(text.len() as u64).to_be_bytes(), MARK].concat();
-    Ok([car::section_bytes(&raw_cid(&sha256(&block)), block.len()), block].concat())
+    Ok([
+        car::section_bytes(&raw_cid(&sha256(&block)), block.len()),
+        block,
+    ]
+    .concat())
 }
 
 fn enclosed(session: &Session, store: &Store, root: &Cid) -> Result<Option<ErasureList>, Error> {
@@ -62,7 +72,14 @@ fn enclosed(session: &Session, store: &Store, root: &Cid) -> Result<Option<Erasu
     let identities = keys.load(Some(&home), &session.reporter)?;
     let databases = sources_of(&snapshot, may_have_erasures);
     let progress = &session.progress;
-    Ok(Some(list.enclosed_with(&AllEngines, store, &snapshot, &databases, &identities, progress)?))
+    Ok(Some(list.enclosed_with(
+        &AllEngines,
+        store,
+        &snapshot,
+        &databases,
+        &identities,
+        progress,
+    )?))
 }
 
 /// Returns `None` for a file that does not end with erasures.
@@ -73,11 +90,18 @@ pub(crate) fn read(path: &Path) -> Result<Option<ErasureList>, Error> {
         file.read_exact(&mut bytes).ok().map(|()| bytes)
     };
     let trailer = path.is_file().then(|| from_end(TRAILER_LEN)).flatten();
-    let Some(len) = trailer.as_ref().and_then(|all| all.strip_suffix(MARK)?.first_chunk()) else {
+    let Some(len) = trailer
+        .as_ref()
+        .and_then(|all| all.strip_suffix(MARK)?.first_chunk())
+    else {
         return Ok(None);
     };
     let len = u64::from_be_bytes(*len).min(BLOCK_SIZE_MAX as u64) as usize;
     let list = from_end(len + TRAILER_LEN).and_then(|bytes| ErasureList::parse(&bytes[..len]));
     let damaged = || Error::unverified(format!("the erasures in {} are damaged", path.display()));
-    list.map(Some).ok_or_else(|| damaged().with_code(ErrorCode::Damaged).with_hint("get the file again"))
+    list.map(Some).ok_or_else(|| {
+        damaged()
+            .with_code(ErrorCode::Damaged)
+            .with_hint("get the file again")
+    })
 }

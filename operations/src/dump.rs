@@ -151,7 +151,14 @@ pub fn run(session: &Session, options: &Options, open: &OpenWriter<'_>) -> Resul
                         // The file may be an erased person's.
                         let files = match snapshot.erased_files() {
                             0 => files,
-                            _ => PLANNER.plan_files(blocks, snapshot, &into, &selection, slice::from_ref(item), progress)?,
+                            _ => PLANNER.plan_files(
+                                blocks,
+                                snapshot,
+                                &into,
+                                &selection,
+                                slice::from_ref(item),
+                                progress,
+                            )?,
                         };
                         return output.write_file(&files);
                     }

@@ -228,7 +228,11 @@ impl Erasures {
         if (databases.is_empty() && trees.is_empty()) || self.is_ignored {
             return Ok(());
         }
-        let restored = Restored { databases: &databases, trees: &trees, naming: &naming };
+        let restored = Restored {
+            databases: &databases,
+            trees: &trees,
+            naming: &naming,
+        };
         let home = session.open_home_if_any()?;
         if let Some(home) = home.as_ref().filter(|_| !databases.is_empty()) {
             warn_of_lost_erasures(
@@ -276,7 +280,10 @@ impl Erasures {
             error.with_more_hints("`--ignore-erasures` restores without searching for erased persons, and brings them back")
         })?;
         if let files @ 1.. = snapshot.erased_files() {
-            session.note(format!("erasures leave out {files} {} of this snapshot", if files == 1 { "file" } else { "files" }));
+            session.note(format!(
+                "erasures leave out {files} {} of this snapshot",
+                if files == 1 { "file" } else { "files" }
+            ));
         }
         let streams = snapshot.manifest.streams.iter();
         let rows: u64 = streams.map(|stream| snapshot.erased_rows(stream)).sum();
@@ -363,12 +370,16 @@ pub fn last_erasures(
 fn planned_of(planned: &[PlannedSource<'_>], is_wanted: fn(&Engine) -> bool) -> Vec<usize> {
     let parts = planned.iter().filter(|part| is_wanted(&part.source.engine));
     let first_streams = parts.filter_map(|part| part.streams.first());
-    first_streams.map(|stream| stream.meta.source as usize).collect()
+    first_streams
+        .map(|stream| stream.meta.source as usize)
+        .collect()
 }
 
 pub(crate) fn sources_of(snapshot: &OpenSnapshot, is_wanted: fn(&Engine) -> bool) -> Vec<usize> {
     let all = &snapshot.manifest.sources;
-    (0..all.len()).filter(|source| is_wanted(&all[*source].engine)).collect()
+    (0..all.len())
+        .filter(|source| is_wanted(&all[*source].engine))
+        .collect()
 }
 
 /// Returns the erasures in the download or CAR file that the blocks are in.

@@ -42,9 +42,9 @@ pub mod audit;
 pub mod binding;
 mod buckets;
 pub mod car;
+mod car_erasures;
 #[doc(hidden)]
-pub mod car_erasures;
-mod car_part;
+pub mod car_part;
 #[doc(hidden)]
 pub mod compare;
 pub mod copy;

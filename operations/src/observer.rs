@@ -22,6 +22,7 @@ const GAPS: [&str; 26] = [
     "delivery-smaller",
     "disputed-file",
     "erasure-incomplete",
+    "erasure-not-forwarded",
     "erasures-lost",
     "incomplete-snapshot",
     "keys-stay",

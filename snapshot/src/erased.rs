@@ -92,7 +92,10 @@ pub struct WithoutErased<'a, R> {
 impl<R: BufRead> WithoutErased<'_, R> {
     fn fill_around_holes(&mut self) -> io::Result<&[u8]> {
         while let Some(hole) = self.holes.pop_if(|hole| hole.start <= self.position) {
-            io::copy(&mut (&mut self.inner).take(hole.end - self.position), &mut io::sink())?;
+            io::copy(
+                &mut (&mut self.inner).take(hole.end - self.position),
+                &mut io::sink(),
+            )?;
             self.position = hole.end;
         }
         let len_max = self.holes.last().map(|hole| hole.start - self.position);

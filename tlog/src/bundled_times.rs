@@ -63,6 +63,7 @@ mod tests {
             forks: Vec::new(),
             disclosures: Vec::new(),
             sealed: 0,
+            time: None,
         };
         let bytes = BASE64.encode(&[1; 76]);
         let all = Vec::from_iter(

@@ -1,4 +1,4 @@
-// A list of erasures names no files. So if a delivery has erased persons, only a later one can show that a file is not theirs.
+// An erasure knows only the files that patterns name. For any other, only a later delivery can show that it is not an erased person's.
 
 import { latin1 } from '../snapshot/bytes.js';
 import { LIMITS } from './limits.js';

@@ -7,11 +7,14 @@ import { entry } from './collections.js';
 import { Database } from './database.js';
 import { engineNamed } from './engines.js';
 import { ErasureError } from './errors.js';
+import { erasedPaths } from './files.js';
 import { parseErasure } from './list.js';
 import { Outcome } from './outcome.js';
 import { Person } from './person.js';
+import { clearTextIndexes } from './text-indexes.js';
 
 /**
+ * @import { ErasedFiles, Searched } from './files.js'
  * @import { Erasure } from './list.js'
  * @import { Group } from './outcome.js'
  * @import { Applied, Entry, Input, Refusal } from './types.js'
@@ -41,19 +44,28 @@ export function mayApply(entries, snapshot) {
 export async function applyErasures(entries, input) {
   const later = laterEntries(entries, input.snapshot);
   /** @type {Applied} */
-  const applied = { later: later.length, changes: new Map(), deleted: 0, overwritten: 0, warnings: [], uncertain: [], notes: [], refusals: [] };
+  const applied = { later: later.length, changes: new Map(), files: new Map(), deleted: 0, overwritten: 0, warnings: [], uncertain: [], notes: [], refusals: [] };
   const sources = [...input.sources.keys()].filter((source) => later.length > 0 && !FILE_ENGINES.includes(input.sources[source].engine));
-  const opened = sources.length > 0 ? await openAll(later, input) : [];
+  const trees = input.streams.flatMap(({ kind }, number) => (kind === 'tree' && later.length > 0 ? [number] : []));
+  const opened = sources.length + trees.length > 0 ? await openAll(later, input) : [];
+  /** @type {Searched[]} */
+  const searched = [];
   for (const source of sources) {
     const outcome = new Outcome(source, input.sources[source]);
     try {
-      for (const [stream, rows] of outcome.changes(await search(input, outcome, opened))) applied.changes.set(stream, rows);
+      for (const [stream, rows] of outcome.changes(await search(input, outcome, opened, searched))) applied.changes.set(stream, rows);
       for (const warning of outcome.warnings()) applied[warning.code === 'check-ignored' ? 'notes' : 'warnings'].push(warning);
       applied.uncertain.push(...outcome.likeness.uncertain(outcome.edits));
       applied.refusals.push(...refusedTables(outcome));
     } catch (error) {
       applied.refusals.push({ source, ...explain(error) });
     }
+  }
+  // Without a database, only the name of a tree suggests that it is the folder of the erasure.
+  const owners = sources.length > 0 ? searched : opened.flatMap(({ erasure }) => (erasure instanceof ErasureError ? [] : [erasure]));
+  const deleted = new Set(owners.flatMap(({ files }) => files.paths));
+  for (const tree of deleted.size > 0 || searched.some(({ files }) => files.patterns.length > 0) ? trees : []) {
+    applied.files.set(tree, await erasedPaths(input.paths(tree), searched, deleted));
   }
   for (const rows of applied.changes.values()) rows.forEach((line) => applied[line ? 'overwritten' : 'deleted']++);
   return applied;
@@ -94,22 +106,31 @@ async function openAll(entries, input) {
  * @param {Input} input
  * @param {Outcome} outcome
  * @param {Opened[]} opened
+ * @param {Searched[]} searched gets the database, if it has erasures
  */
-async function search(input, outcome, opened) {
+async function search(input, outcome, opened, searched) {
   const engine = engineNamed(input.sources[outcome.index].engine);
   const [own, others] = sortOut(input, outcome, opened);
   const open = () => Database.open(input, outcome.index, engine);
-  const database = own.length > 0 ? await open() : undefined;
+  let database = own.length > 0 ? await open() : undefined;
+  const doubtful = [];
   // A later erasure can delete a row that an earlier one left to another tenant.
-  for (const group of own.sort((left, right) => left.timeMs - right.timeMs)) await outcome.erase(/** @type {Database} */ (database), group);
-  try {
-    const compared = others.length > 0 && (database ?? await open());
-    if (compared) for (const group of others) await outcome.compare(compared, group);
-  } catch (error) {
-    // Erasures from other databases must not prevent reading.
-    outcome.warn('other-unsearched', { detail: explain(error).text });
+  for (const group of own.sort((left, right) => left.timeMs - right.timeMs)) {
+    doubtful.push({ group, rows: await outcome.erase(/** @type {Database} */ (database), group) });
   }
-  return database?.schema.tables ?? [];
+  for (const group of others) {
+    try {
+      doubtful.push({ group, rows: await outcome.compare(database ??= await open(), group) });
+    } catch (error) {
+      // Erasures from other databases must not prevent reading.
+      outcome.warn('other-unsearched', { detail: explain(error).text });
+    }
+  }
+  if (!database) return [];
+  for (const { group, rows } of doubtful) await outcome.leaveOut(database, group, rows);
+  await clearTextIndexes(database, outcome);
+  searched.push({ database, released: outcome.released, files: joinFiles(own.map(({ files }) => files)) });
+  return database.schema.tables;
 }
 
 /**
@@ -156,12 +177,22 @@ function sortOut({ root, sources }, outcome, opened) {
 function group(erasures) {
   /** @type {Map<string, Group>} */
   const groups = new Map();
-  for (const { map, tables, tenant, person, timeMs } of erasures) {
-    const known = entry(groups, JSON.stringify([map, tables, tenant]), () => ({ map, tables, tenant, person: new Person(), timeMs }));
+  for (const { map, tables, tenant, person, files, timeMs } of erasures) {
+    const known = entry(groups, JSON.stringify([map, tables, tenant]), () => ({ map, tables, tenant, person: new Person(), files, timeMs }));
+    known.files = joinFiles([known.files, files]);
     known.person.extend(person);
     known.timeMs = Math.max(known.timeMs, timeMs);
   }
   return [...groups.values()];
+}
+
+/**
+ * @param {ErasedFiles[]} all
+ * @returns {ErasedFiles}
+ */
+function joinFiles(all) {
+  const [patterns, protecting] = /** @type {const} */ (['patterns', 'protecting']).map((kind) => [...new Set(all.flatMap((one) => one[kind]))]);
+  return { patterns, protecting, paths: [...new Set(all.flatMap(({ paths }) => paths))] };
 }
 
 /**

@@ -16,6 +16,7 @@ import { isBoolean, isText, listOf, objectOf, optional, parseExactly, tableOf } 
  * @property {string[]} tables
  * @property {TenantName} [tenant]
  * @property {Person} person
+ * @property {import('./files.js').ErasedFiles} files
  * @property {boolean} isNameShared
  * @property {Set<bigint>} sources hashes of the exported sources that their name would not identify
  */
@@ -37,6 +38,7 @@ const isErasure = objectOf({
     traces: optional(objectOf({ keys: tableOf(isDigests), left: tableOf(isDigests) })),
     is_spared: optional(tableOf(isBoolean, isDigest)),
   }),
+  files: optional(objectOf({ patterns: listOf(isText), protecting: listOf(isText), paths: isDigests })),
   exports: objectOf({ is_name_shared: isBoolean, sources: listOf(isUnsigned(64n)) }),
   tenant: optional((name) => objectOf({ key: objectOf({ column: isText, value: isText }) })(name) || objectOf({ schema: isText })(name)),
 });
@@ -71,7 +73,8 @@ export function parseErasure(bytes) {
   }
   if (!isErasure(json)) throw new ErasureError('later-version', 'an erasure is malformed, or needs a later reader');
   const { map, tables, tenant, person, exports } = json;
-  return { map, tables, tenant, person: Person.from(person), isNameShared: exports.is_name_shared, sources: new Set(exports.sources.map(BigInt)) };
+  const files = { patterns: [], protecting: [], ...json.files, paths: json.files?.paths.map(BigInt) ?? [] };
+  return { map, tables, tenant, files, person: Person.from(person), isNameShared: exports.is_name_shared, sources: new Set(exports.sources.map(BigInt)) };
 }
 
 /** @param {string} line */

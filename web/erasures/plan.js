@@ -48,6 +48,7 @@ export class Plan {
     this.#protectReferences();
     found.spared.forEach((row) => this.#actions.set(row, 'keep'));
     const changed = [...this.#actions].filter(([, action]) => action !== 'keep').map(([row]) => row);
+    changed.forEach((row) => outcome.release(found.graph.locate(row)));
     await found.read([...changed, ...this.#unlinked.keys(), ...found.naming.keys()], (number, row) => {
       if (this.#actions.get(number) === 'delete') return outcome.edit(row, null);
       const rule = found.ruleOf(number);

@@ -54,6 +54,8 @@ export interface Input {
   streams: StreamMeta[];
   /** Yields all bytes of a stream, with its head and tail, in pieces of any size. Throws a `ReadError` if a part is damaged. */
   read(stream: number): AsyncIterable<Uint8Array>;
+  /** Yields the path of each entry of a file tree, with the name of its source first. */
+  paths(stream: number): AsyncIterable<string>;
   /** Decrypts an age file with the identities of the user. Throws a `ReadError` if none fits. */
   decrypt(file: Uint8Array): Promise<Uint8Array>;
   /** Receives the number of bytes of each piece that the search has read. It can throw to stop the search. */
@@ -64,7 +66,7 @@ export interface Input {
 export type RowChanges = Map<number, Uint8Array | null>;
 
 /**
- * The rows can be shown, but some of them may be an erased person's. `souverain import` gives all but the last two too.
+ * Rows may be an erased person's or not. They are shown, unless the warning has `leftOut`. `souverain import` gives all but the last two too.
  *
  * - `doubt-similar`: `rows` rows of `table` have the key or an identifier of an erased person, but too little else agrees.
  * - `doubt-tenant`: they may be the person's, but the snapshot does not show their tenant.
@@ -91,6 +93,8 @@ export interface Warning {
   /** `TABLE.COLUMN`. */
   column?: string;
   rows?: number;
+  /** Keys of the first rows, if they are left out. */
+  leftOut?: string;
   /** The warning in the English words of `souverain import`. */
   text: string;
 }
@@ -115,8 +119,10 @@ export interface Refusal {
 export interface Applied {
   /** Number of entries that are later than the snapshot. If it is 0, nothing was read or decrypted. */
   later: number;
-  /** Changes by the index of their stream. Erasures never change file trees or plain files. */
+  /** Changes by the index of their stream. Erasures never change plain files. */
   changes: Map<number, RowChanges>;
+  /** Paths that are left out, by the index of their stream. */
+  files: Map<number, Set<string>>;
   /** Numbers of rows in `changes`. */
   deleted: number;
   overwritten: number;

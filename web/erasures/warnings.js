@@ -2,12 +2,15 @@
 
 /**
  * @import { WarningCode } from './types.js'
- * @typedef {{ table?: string, column?: string, rows?: number, detail?: string }} Facts
+ * @typedef {{ table?: string, column?: string, rows?: number, leftOut?: string, detail?: string }} Facts
  */
 
 /** @type {(reason: string) => (facts: Facts) => string} */
-const doubt = (reason) => ({ table, rows }) => `rows of ${table} that are restored, although they ${reason}: ${rows}; `
-  + "check them, and run `souverain subject erase` on the restored database if they are the person's";
+const doubt = (reason) => ({ table, rows, leftOut }) => (leftOut
+  ? `rows of ${table} that are left out with all that belongs to them, because they ${reason}: ${rows} (${leftOut}); `
+    + 'if they are those of others, get them with `--ignore-erasures`'
+  : `rows of ${table} that are restored, although they ${reason}: ${rows}; `
+    + "check them, and run `souverain subject erase` on the restored database if they are the person's");
 
 /** @type {Record<WarningCode, (facts: Facts) => string>} */
 export const WARNINGS = {

@@ -183,7 +183,7 @@ export const WORDS = {
   ],
   erasuresIgnored: ['You ignore the erasures, so the page may show erased persons.', 'Vous ignorez les effacements : la page peut montrer des personnes effacées.'],
   ignoreErasures: ['Show the data without erasures', 'Afficher les données sans les effacements'],
-  erasureDoubts: ['Some data of erased persons may remain.', 'Des données de personnes effacées peuvent subsister.'],
+  erasureDoubts: ['Some data may or may not be that of erased persons.', 'Certaines données sont peut-être celles de personnes effacées.'],
   uncertainRows: [
     'Some erased rows of {table} ({count}) may be another person’s. To see them, run souverain dump with --ignore-erasures.',
     'Des lignes effacées de {table} ({count}) sont peut-être celles d’une autre personne. Pour les voir, lancez souverain dump avec --ignore-erasures.',
@@ -191,6 +191,10 @@ export const WORDS = {
   doubtRows: [
     '{count} row of {table} may be an erased person’s, and is kept.|{count} rows of {table} may be an erased person’s, and are kept.',
     '{count} ligne de {table} est peut-être celle d’une personne effacée, et reste affichée.|{count} lignes de {table} sont peut-être celles d’une personne effacée, et restent affichées.',
+  ],
+  doubtLeftOut: [
+    'Rows of {table} that may be an erased person’s are left out ({count}): {keys}.',
+    'Des lignes de {table}, peut-être celles d’une personne effacée, sont omises ({count}) : {keys}.',
   ],
   doubtColumn: ['The column {column} keeps its value in the rows of an erased person.', 'La colonne {column} garde sa valeur dans les lignes d’une personne effacée.'],
   doubtTable: ['The table {table} may still have data of an erased person.', 'La table {table} contient peut-être encore des données d’une personne effacée.'],

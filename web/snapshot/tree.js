@@ -20,6 +20,8 @@ const ZEROS = new Uint8Array(1 << 20);
 export class TreeReader {
   /** @type {Tree['hidden']} */
   hidden;
+  /** @type {Tree['erased']} */
+  erased;
   #objects;
   /** @type {Map<string, Entry> | undefined} */
   #files;
@@ -39,8 +41,13 @@ export class TreeReader {
   /** @type {Tree['entries']} */
   async *entries(options = {}) {
     for await (const { entries } of this.#batches({ offset: 0, row: 0 }, options)) {
-      yield entries.filter((entry) => entry.path && (options.withHidden || !this.hidden?.has(entry)));
+      yield entries.filter((entry) => entry.path && (options.withHidden || !this.#isHidden(entry)));
     }
+  }
+
+  /** @type {Tree['paths']} */
+  async *paths(options) {
+    for await (const entries of this.entries({ ...options, withHidden: true, onDamage() {} })) yield* entries.map(({ path }) => `${this.name}/${path}`);
   }
 
   /** @type {Tree['page']} */
@@ -54,7 +61,7 @@ export class TreeReader {
     const entries = [];
     for await (const batch of this.#batches(cursor || { offset: 0, row: 0 }, { ...options, onDamage })) {
       for (const entry of batch.entries) {
-        if (!entry.path || entry.offset < (cursor?.skipTo ?? 0) || !fits(entry.path) || this.hidden?.has(entry)) continue;
+        if (!entry.path || entry.offset < (cursor?.skipTo ?? 0) || !fits(entry.path) || this.#isHidden(entry)) continue;
         if (entries.length >= limit) return { entries, next: { ...batch.cursor, skipTo: entry.offset }, damage };
         entries.push(entry);
       }
@@ -81,6 +88,11 @@ export class TreeReader {
   async target(entry) {
     const { link } = await this.#member(this.#archive({}), entry);
     return entry.kind === 'hardlink' ? pathOf(link).path : displayName(link);
+  }
+
+  /** @param {Entry} entry */
+  #isHidden(entry) {
+    return this.hidden?.has(entry) || this.erased?.has(`${this.name}/${entry.path}`);
   }
 
   /** @param {{ signal?: AbortSignal, readAhead?: boolean }} options */

@@ -247,6 +247,10 @@ export interface Tree {
   name: string;
   /** Set by the caller: the entries that are not listed. `count` leaves out folders. */
   hidden?: { count: number; has(entry: Entry): boolean };
+  /** Set by the caller: the paths of erased persons, with the name of the tree first. They are never shown or saved. */
+  erased?: Set<string>;
+  /** Yields all paths in that form. */
+  paths(options?: Options): AsyncGenerator<string>;
   /** Yields all entries but the top folder, in batches. */
   entries(options?: Options & { withHidden?: boolean; onDamage?: (damage: Damage) => void }): AsyncGenerator<Entry[]>;
   /** Returns up to `limit` (100) entries. With `search`, those whose path matches it; with `folder` ('' is the top), those directly in it. */
@@ -281,6 +285,8 @@ export interface Snapshot {
   withheld: Set<number>;
   /** Yields the bytes of a stream, without changes. */
   read(stream: Stream, options?: Options & { start?: number; end?: number }): AsyncGenerator<Bytes>;
+  /** Decrypts an age file with the keys of the capsule, or with others. */
+  decrypt(file: Uint8Array, others: Keys['identities']): Promise<Bytes>;
   /** Reads and checks everything. Progress counts bytes. */
   verify(options?: Options): Promise<Verification>;
 }

@@ -80,6 +80,7 @@ export class Service extends Scratch {
       sources: manifest.sources,
       streams: manifest.streams,
       read: (stream) => snapshot.read(manifest.streams[stream]),
+      paths: (number) => snapshot.trees.find(({ stream }) => stream.number === number).paths(),
       decrypt: (file) => decrypt(file, keys.identities),
     };
     return { snapshot, entries: parseErasures(this.read(list)), input };

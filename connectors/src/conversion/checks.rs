@@ -29,7 +29,9 @@ pub(super) fn remove_broken(
                 if findings.add(index, columns[0], LossKind::FailedCheck, rows) {
                     let object =
                         LeftOut::new("check", check.title(), "rows break it", &check.formula.sql);
-                    schema.left_out.push(object.after_loss().of(&table.source_name));
+                    schema
+                        .left_out
+                        .push(object.after_loss().of(&table.source_name));
                     continue;
                 }
             }

@@ -69,7 +69,9 @@ fn prepare_for_null(schema: &mut Blueprint, table: usize, column: usize) {
             "values that it reads become NULL",
             &check.formula.sql,
         );
-        schema.left_out.push(object.after_loss().of(&table.source_name));
+        schema
+            .left_out
+            .push(object.after_loss().of(&table.source_name));
     }
 }
 

@@ -41,13 +41,23 @@ pub(crate) fn read(
 }
 
 /// Gives each table the rows of those that inherit from it, as a query of the source would.
-fn add_inherited_rows(schema: &mut Blueprint, description: &Description) -> Result<(), SourceError> {
+fn add_inherited_rows(
+    schema: &mut Blueprint,
+    description: &Description,
+) -> Result<(), SourceError> {
     let mut inherited = BTreeSet::new();
-    for table in schema.tables.iter().filter(|table| !table.parents.is_empty()) {
+    for table in schema
+        .tables
+        .iter()
+        .filter(|table| !table.parents.is_empty())
+    {
         let mut ancestors = BTreeSet::new();
         let mut next: Vec<&String> = table.parents.iter().collect();
         while let Some(name) = next.pop() {
-            let found = schema.tables.iter().position(|one| one.source_name == *name);
+            let found = schema
+                .tables
+                .iter()
+                .position(|one| one.source_name == *name);
             if let Some(parent) = found.filter(|parent| ancestors.insert(*parent)) {
                 next.extend(&schema.tables[parent].parents);
                 inherited.extend(table.parts.iter().map(|part| (parent, part.table)));
@@ -58,16 +68,28 @@ fn add_inherited_rows(schema: &mut Blueprint, description: &Description) -> Resu
     for (parent, stream) in inherited {
         let parent = &mut schema.tables[parent];
         let child = &description.tables[stream];
-        let position = |column: &Column| child.row_columns().position(|own| own.name == column.name);
+        let position =
+            |column: &Column| child.row_columns().position(|own| own.name == column.name);
         let positions: Option<Vec<usize>> = parent.stored().iter().map(position).collect();
         let positions = positions.ok_or_else(|| SourceError::Unsupported {
             what: format!("the rows of {} lack a column of its parent", child.name),
         })?;
-        parent.parts.push(Part { table: stream, positions });
+        parent.parts.push(Part {
+            table: stream,
+            positions,
+        });
 
         // No key of a parent covers the rows of its children.
-        let keys: Vec<Key> = parent.primary.take().into_iter().chain(parent.unique.drain(..)).collect();
-        parent.indexes.extend(keys.iter().map(|key| Index { is_unique: false, ..key.to_index() }));
+        let keys: Vec<Key> = parent
+            .primary
+            .take()
+            .into_iter()
+            .chain(parent.unique.drain(..))
+            .collect();
+        parent.indexes.extend(keys.iter().map(|key| Index {
+            is_unique: false,
+            ..key.to_index()
+        }));
     }
     Ok(())
 }

@@ -216,7 +216,9 @@ impl<'a> Planner<'a, '_> {
             None => self.new_name(source, schema, table, wanted),
         };
         self.taken.insert((self.target.catalog.fold)(&name));
-        self.plan.origins.insert(name.clone(), table.source_name.clone());
+        self.plan
+            .origins
+            .insert(name.clone(), table.source_name.clone());
         name
     }
 
@@ -229,7 +231,10 @@ impl<'a> Planner<'a, '_> {
                 return false;
             };
             let record = &self.state.tables[*known];
-            let exists = schema.tables.iter().any(|one| one.source_name == record.table);
+            let exists = schema
+                .tables
+                .iter()
+                .any(|one| one.source_name == record.table);
             record.source == source && !record.table.is_empty() && (exists || name != table.name)
         };
         let owner =
@@ -238,7 +243,10 @@ impl<'a> Planner<'a, '_> {
             let folded = (rules.fold)(name);
             let is_of_other =
                 owner(name).is_some_and(|other| other != source && self.sources.contains(other));
-            !is_of_other && !is_reserved(name) && !self.taken.contains(&folded) && !folded.starts_with(PREFIX)
+            !is_of_other
+                && !is_reserved(name)
+                && !self.taken.contains(&folded)
+                && !folded.starts_with(PREFIX)
         };
         let mut long = format!("{source}.{wanted}");
         if (rules.fold)(&long).starts_with(PREFIX) {

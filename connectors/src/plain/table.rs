@@ -28,7 +28,6 @@ use super::{
 };
 use crate::registry;
 
-
 /// A table as its file has it.
 pub(super) struct Described {
     /// The table with its computed columns.
@@ -184,9 +183,20 @@ impl TableSource {
         self.note_generated(&table.name, &left_out);
         let lacking = formulas.iter().flat_map(Formulas::lacking);
         self.gaps.extend(lacking.map(|column| {
-            format!("only the database can compute {}.{column}, so the file lacks its values", table.name)
+            format!(
+                "only the database can compute {}.{column}, so the file lacks its values",
+                table.name
+            )
         }));
-        Ok((report, Some(Described { table, left_out, fields, forms })))
+        Ok((
+            report,
+            Some(Described {
+                table,
+                left_out,
+                fields,
+                forms,
+            }),
+        ))
     }
 
     fn write_table(

@@ -94,7 +94,11 @@ impl FileConnection {
         let mut copy = Connection::open_in_memory()?;
         let page_size: u32 = self.query_row("PRAGMA page_size", [], |row| row.get(0))?;
         copy.pragma_update(None, "page_size", page_size)?;
-        Backup::new(&self.connection, &mut copy)?.run_to_completion(i32::MAX, POLL_INTERVAL, None)?;
+        Backup::new(&self.connection, &mut copy)?.run_to_completion(
+            i32::MAX,
+            POLL_INTERVAL,
+            None,
+        )?;
         distrust(&copy)?;
         copy.set_db_config(DbConfig::SQLITE_DBCONFIG_DEFENSIVE, true)?;
         copy.execute_batch("PRAGMA query_only=ON; BEGIN")?;

@@ -101,7 +101,8 @@ impl Dbms for Sqlite {
     }
 
     fn remedy_for_locks(&self, given: &OsStr) -> Option<&'static str> {
-        let connection = super::connection::connect_read_only(path(given), super::LOCK_WAIT).ok()?;
+        let connection =
+            super::connection::connect_read_only(path(given), super::LOCK_WAIT).ok()?;
         (!connection.is_wal().ok()?).then_some("PRAGMA journal_mode=WAL")
     }
 

@@ -39,13 +39,23 @@ impl TextIndex {
 
     /// Builds an index again that erasures have emptied. Returns a warning if that is impossible.
     pub(super) fn restore(&self, connection: &Connection) -> Option<String> {
-        let (ending, condition) = if self.is_fts5 { ("data", "id = 1") } else { ("segdir", "1") };
+        let (ending, condition) = if self.is_fts5 {
+            ("data", "id = 1")
+        } else {
+            ("segdir", "1")
+        };
         let part = quoted(&format!("{}_{ending}", self.name));
         let sql = format!("SELECT NOT EXISTS (SELECT 1 FROM main.{part} WHERE {condition})");
-        if !connection.query_row(&sql, [], |row| row.get::<_, bool>(0)).ok()? {
+        if !connection
+            .query_row(&sql, [], |row| row.get::<_, bool>(0))
+            .ok()?
+        {
             return None;
         }
-        let cause = self.run(connection, "rebuild").err().filter(|_| self.is_fts5)?;
+        let cause = self
+            .run(connection, "rebuild")
+            .err()
+            .filter(|_| self.is_fts5)?;
         // This makes an index without content usable again.
         let _ = self.run(connection, "delete-all");
         Some(format!(
@@ -57,6 +67,8 @@ impl TextIndex {
 
     fn run(&self, connection: &Connection, command: &str) -> rusqlite::Result<()> {
         let name = quoted(&self.name);
-        connection.execute_batch(&format!("INSERT INTO main.{name}({name}) VALUES('{command}')"))
+        connection.execute_batch(&format!(
+            "INSERT INTO main.{name}({name}) VALUES('{command}')"
+        ))
     }
 }

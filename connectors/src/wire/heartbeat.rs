@@ -72,7 +72,10 @@ pub(super) fn start(link: &Arc<Mutex<Link>>, beat: &'static Beat) -> io::Result<
     }
     let mut links = lock(&LINKS);
     if links.is_none() {
-        thread::Builder::new().name("heartbeat".to_owned()).stack_size(256 << 10).spawn(run)?;
+        thread::Builder::new()
+            .name("heartbeat".to_owned())
+            .stack_size(256 << 10)
+            .spawn(run)?;
     }
     links.get_or_insert_default().push(Arc::downgrade(link));
     Ok(())

@@ -312,7 +312,12 @@ impl Transport {
     /// Passes received bytes to TLS. Returns false if there are none.
     fn try_decrypt(&mut self) -> io::Result<bool> {
         let mut link = self.link();
-        let Link { tls: Some(tls), input, .. } = &mut *link else {
+        let Link {
+            tls: Some(tls),
+            input,
+            ..
+        } = &mut *link
+        else {
             return Ok(false);
         };
         match tls.read_tls(input) {

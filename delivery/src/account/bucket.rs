@@ -201,7 +201,9 @@ pub(crate) fn served_ms(home: &Path) -> Option<u64> {
     let records = Records::read(home, &holder_name()).ok()?;
     let times = |has_arrived| {
         let copies = records.copies().map(|(_, copy)| copy);
-        copies.filter(move |copy| copy.since.is_some() == has_arrived).map(|copy| copy.wanted)
+        copies
+            .filter(move |copy| copy.since.is_some() == has_arrived)
+            .map(|copy| copy.wanted)
     };
     let time = times(true).max().or_else(|| times(false).min())?;
     time.as_millisecond().try_into().ok()

@@ -47,7 +47,9 @@ impl Report {
             };
             let skipped = before_ms.div_ceil(period.step_ms.max(1));
             period.count = period.count.saturating_sub(skipped);
-            period.due = Some(time(start.as_millisecond().cast_unsigned() + skipped * period.step_ms));
+            period.due = Some(time(
+                start.as_millisecond().cast_unsigned() + skipped * period.step_ms,
+            ));
             period.count > 0
         });
         self

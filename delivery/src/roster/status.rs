@@ -142,10 +142,16 @@ impl Tenant {
                 since_ms: Some(due_ms),
                 ..TenantStatus::new(State::Overdue, plan.describe_delay(due_ms))
             },
-            (Some(failure), _) if self.bucket_due_ms(plan).is_some_and(|due_ms| now_ms >= due_ms) => TenantStatus {
-                since_ms: self.bucket_due_ms(plan),
-                ..TenantStatus::failed(State::Overdue, failure.clone())
-            },
+            (Some(failure), _)
+                if self
+                    .bucket_due_ms(plan)
+                    .is_some_and(|due_ms| now_ms >= due_ms) =>
+            {
+                TenantStatus {
+                    since_ms: self.bucket_due_ms(plan),
+                    ..TenantStatus::failed(State::Overdue, failure.clone())
+                }
+            }
             (Some(failure), _) if !plan.is_received => {
                 TenantStatus::failed(State::NotFetched, failure.clone())
             }
@@ -159,7 +165,11 @@ impl Tenant {
 
     /// Returns the time at which the promise passes for a tenant that has only a bucket, which fails.
     fn bucket_due_ms(&self, plan: &PlanRecord) -> Option<u64> {
-        let age_ms = plan.promise.filter(|_| self.nodes == 0)?.max_age_s.saturating_mul(1000);
+        let age_ms = plan
+            .promise
+            .filter(|_| self.nodes == 0)?
+            .max_age_s
+            .saturating_mul(1000);
         Some(crate::bucket::served_ms(&self.path)?.saturating_add(age_ms))
     }
 

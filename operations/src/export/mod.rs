@@ -366,7 +366,11 @@ impl Options {
         Ok(report)
     }
 
-    fn purge_deleted(&self, ids: &[SourceId], store: Option<&Store>) -> Result<PurgeDeleted, Error> {
+    fn purge_deleted(
+        &self,
+        ids: &[SourceId],
+        store: Option<&Store>,
+    ) -> Result<PurgeDeleted, Error> {
         // A row that has left a tenant may now belong to another one.
         if self.tenant.has_tenant() {
             return Ok(PurgeDeleted::Now);
@@ -379,11 +383,17 @@ impl Options {
         // The age of deleted data counts from the export that finds it gone, so a long pause would add to it.
         let listed = catalog::listed(store)?;
         let has_paused = ids.iter().any(|id| {
-            let last = listed.iter().rfind(|one| one.record.source_ids.contains(id));
+            let last = listed
+                .iter()
+                .rfind(|one| one.record.source_ids.contains(id));
             let exported = last.and_then(ListedSnapshot::created);
             exported.is_some_and(|time| clock::now().duration_since(time) > PAUSE_MAX)
         });
-        Ok(if has_paused { PurgeDeleted::Now } else { chosen })
+        Ok(if has_paused {
+            PurgeDeleted::Now
+        } else {
+            chosen
+        })
     }
 
     /// Opens the sources, and calls `f` with them.

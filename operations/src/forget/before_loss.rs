@@ -39,8 +39,15 @@ pub(super) fn keep(
         };
         if let Some(contents) = contents {
             let ids = &snapshot.record.source_ids;
-            let sources = if is_hosted { &ids[..ids.len().min(1)] } else { &ids[..] };
-            all_series.entry(sources).or_default().push((place, contents));
+            let sources = if is_hosted {
+                &ids[..ids.len().min(1)]
+            } else {
+                &ids[..]
+            };
+            all_series
+                .entry(sources)
+                .or_default()
+                .push((place, contents));
         }
     }
 
@@ -64,7 +71,9 @@ pub(super) fn keep(
             // A tenant may delete its rows, and its own node warns of that.
             if !is_hosted {
                 let root = snapshots[place].root;
-                let text = format!("{root} stays, because {loss} after it; if that is intended, run `{command}`");
+                let text = format!(
+                    "{root} stays, because {loss} after it; if that is intended, run `{command}`"
+                );
                 session.caution("earlier-loss", Printable(&text))?;
             }
         }
@@ -124,7 +133,9 @@ fn pins(series: &[Step<'_>]) -> BTreeMap<usize, Pin> {
         // Even a few rows count if their table is still empty.
         let emptied = |later: &Step<'_>| later.contents.emptied(before.contents);
         let still_empty = emptied(newest);
-        let few = emptied(after).into_iter().find(|loss| still_empty.contains(loss));
+        let few = emptied(after)
+            .into_iter()
+            .find(|loss| still_empty.contains(loss));
         if let Some(loss) = lost.into_iter().next().or(few)
             && !before.is_kept
         {
@@ -142,14 +153,21 @@ mod tests {
     fn pinned(table: &str, rows: &[u64], is_accepted: bool) -> Vec<usize> {
         let contents = |&rows: &u64| Contents {
             tables: [(table, rows), ("events", 5000)]
-                .map(|(name, rows)| Table { name: name.to_owned(), rows })
+                .map(|(name, rows)| Table {
+                    name: name.to_owned(),
+                    rows,
+                })
                 .into(),
             ..Contents::default()
         };
         let all: Vec<Contents> = rows.iter().map(contents).collect();
         let series: Vec<Step<'_>> = (1..)
             .zip(&all)
-            .map(|(number, contents)| Step { contents, is_kept: number == rows.len(), is_accepted })
+            .map(|(number, contents)| Step {
+                contents,
+                is_kept: number == rows.len(),
+                is_accepted,
+            })
             .collect();
         pins(&series).into_keys().collect()
     }

@@ -27,7 +27,7 @@ pub use percentage::Percentage;
 pub use purge_age::PurgeAge;
 pub use signed_text::read_signed;
 pub use since::Since;
+pub(crate) use snapshot_ref::UNDO_TAG;
 pub use snapshot_ref::{CID_START, Located, SnapshotInput, SnapshotRef, new_tag};
 pub use source_ref::SourceRef;
 pub use time_limit::TimeLimit;
-pub(crate) use snapshot_ref::UNDO_TAG;

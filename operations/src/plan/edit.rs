@@ -210,10 +210,17 @@ impl Planned {
             let text = format!("{path} does not exist; runs of the plan fail until it does");
             session.warn("missing-source", text)?;
         }
-        for source in self.plan.sources.iter().filter(|_| self.plan.every.is_some()) {
+        for source in self
+            .plan
+            .sources
+            .iter()
+            .filter(|_| self.plan.every.is_some())
+        {
             if let Some(remedy) = connectors::remedy_for_locks(source.as_ref()) {
                 let source = Printable(source);
-                let text = format!("each round briefly stops all commits in {source}; to avoid that, run `{remedy}` in it once");
+                let text = format!(
+                    "each round briefly stops all commits in {source}; to avoid that, run `{remedy}` in it once"
+                );
                 session.caution("locks-writers", text)?;
             }
         }

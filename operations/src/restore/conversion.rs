@@ -99,7 +99,9 @@ impl Conversions {
         }
         let mut names = planned.options.allow_loss.clone();
         let sources = &sequence.sources;
-        names.retain(|name| name != losses::RULES && sources.iter().all(|one| one.source.name != *name));
+        names.retain(|name| {
+            name != losses::RULES && sources.iter().all(|one| one.source.name != *name)
+        });
         let plans = Vec::from_iter(planned.plans());
         losses::refuse_unknown_names(&names, &plans)?;
         let of_loads = planned.loads.values().flat_map(|load| &load.casts);
@@ -227,13 +229,10 @@ impl Conversions {
     }
 
     pub(crate) fn reports(&self, planned: &[PlannedSource<'_>]) -> Vec<ConversionReport> {
-        let created = self
-            .all
-            .iter()
-            .map(|(at, conversion)| ConversionReport {
-                lost_rules: self.lost_rules(&planned[*at], conversion),
-                ..ConversionReport::new(&planned[*at], conversion)
-            });
+        let created = self.all.iter().map(|(at, conversion)| ConversionReport {
+            lost_rules: self.lost_rules(&planned[*at], conversion),
+            ..ConversionReport::new(&planned[*at], conversion)
+        });
         let loaded = self
             .loads
             .iter()
@@ -243,7 +242,12 @@ impl Conversions {
 
     /// Returns the rules of a source that its target would not enforce, unless the user allows that.
     fn lost_rules(&self, part: &PlannedSource<'_>, conversion: &Conversion) -> Vec<LeftOut> {
-        if self.options.allow_loss.iter().any(|name| name == losses::RULES) {
+        if self
+            .options
+            .allow_loss
+            .iter()
+            .any(|name| name == losses::RULES)
+        {
             return Vec::new();
         }
 

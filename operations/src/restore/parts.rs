@@ -65,7 +65,8 @@ pub(super) fn refuse_part_for_whole(
         let target = part.target.to_string_lossy();
         let loses_rest = if part.placement().is_tree {
             // Another copy of a tenant's files has nothing that the export left out.
-            let can_have_rest = !part.source.selection.without.is_empty() || is_source(session, &target)?;
+            let can_have_rest =
+                !part.source.selection.without.is_empty() || is_source(session, &target)?;
             can_have_rest && has_other_files(session, blocks, sequence.snapshot, part, deletions)?
         } else {
             is_source(session, &target)?
@@ -107,10 +108,14 @@ fn is_source(session: &Session, target: &str) -> Result<bool, Error> {
         .flat_map(|plan| &plan.sources)
         .filter_map(|source| identity(source))
         .collect();
-    known.extend(catalog::source_identities(&session.open_store_to_read("import")?)?);
+    known.extend(catalog::source_identities(
+        &session.open_store_to_read("import")?,
+    )?);
 
     // The identity of a part continues that of its source.
-    let mut rests = known.iter().filter_map(|known| known.strip_prefix(&wanted[..]));
+    let mut rests = known
+        .iter()
+        .filter_map(|known| known.strip_prefix(&wanted[..]));
     Ok(rests.any(|rest| matches!(rest, [] | [0, ..])))
 }
 
@@ -124,7 +129,10 @@ fn has_other_files(
 ) -> Result<bool, Error> {
     let target = location::redact(&part.target.to_string_lossy());
     let Some(deletion) = deletions.iter().find(|deletion| match &deletion.path {
-        Some(path) => std::fs::canonicalize(&part.target).is_ok_and(|own| own == *path) || *path == part.target,
+        Some(path) => {
+            std::fs::canonicalize(&part.target).is_ok_and(|own| own == *path)
+                || *path == part.target
+        }
         None => deletion.target == target,
     }) else {
         return Ok(false);

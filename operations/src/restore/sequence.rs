@@ -15,7 +15,10 @@ use snapshot::{
 };
 
 use super::{
-    Settings, conversion::Conversions, gaps::warn_of_gaps, parts::{refuse_part_for_whole, warn_of_parts},
+    Settings,
+    conversion::Conversions,
+    gaps::warn_of_gaps,
+    parts::{refuse_part_for_whole, warn_of_parts},
     replace::refuse_deletion_of_inputs,
 };
 use crate::{Error, Session, erasures::Erased, text::Printable};

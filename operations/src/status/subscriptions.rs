@@ -245,7 +245,8 @@ fn lacking_data(subscription: &Subscription, health: &Health) -> Option<Problem>
             subscription.tenant,
             first_few(lacking.into_iter())
         ),
-        hint: "ask the operator; if nothing is lost, `souverain sync --accept-smaller` accepts that"
-            .to_owned(),
+        hint:
+            "ask the operator; if nothing is lost, `souverain sync --accept-smaller` accepts that"
+                .to_owned(),
     })
 }

@@ -129,7 +129,11 @@ impl<'a> Search<'a> {
     /// Lets an erasure remove the last owner or administrator of a tenant.
     #[must_use]
     pub fn allow_ownerless(self, is_allowed: bool) -> Self {
-        let consent = if is_allowed { Consent::OfOperator } else { Consent::None };
+        let consent = if is_allowed {
+            Consent::OfOperator
+        } else {
+            Consent::None
+        };
         Self { consent, ..self }
     }
 

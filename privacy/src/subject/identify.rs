@@ -92,9 +92,15 @@ impl Inquiry<'_> {
     /// Returns the directories of the files that the maps name. A path below them can name a person.
     #[must_use]
     pub fn file_roots(&self) -> Vec<PathBuf> {
-        let texts =
-            (self.maps.iter()).flat_map(|stored| stored.map.files.iter().chain(stored.uploads()));
-        let patterns = texts.chain(self.files).flat_map(|text| Pattern::new(text));
+        let of_map = |stored: &'_ super::StoredMap| {
+            Vec::from_iter(stored.map.files.iter().cloned().chain(stored.uploads()))
+        };
+        let texts = self
+            .maps
+            .iter()
+            .flat_map(of_map)
+            .chain(self.files.iter().cloned());
+        let patterns = texts.flat_map(|text| Pattern::new(&text));
         patterns.map(|pattern| pattern.root().to_owned()).collect()
     }
 

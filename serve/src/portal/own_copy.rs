@@ -83,7 +83,10 @@ impl OwnCopy {
                 plan: record.plan.clone(),
                 freshness: record.freshness,
                 delivered: delivered.filter(|_| record.delivered_ms >= Some(keys_ms)),
-                copy: downloaded.filter(|time_ms| *time_ms >= keys_ms).map(Time::from_ms).max(automatic.filter(opens)),
+                copy: downloaded
+                    .filter(|time_ms| *time_ms >= keys_ms)
+                    .map(Time::from_ms)
+                    .max(automatic.filter(opens)),
             });
         }
         all.sort_by_key(|one| one.copy);
@@ -154,13 +157,22 @@ impl OwnCopy {
 /// Returns the time before which no delivery is encrypted to a present key. A copy from before is none: its key can be lost.
 fn keys_since_ms(tenant: &Tenant) -> u64 {
     let subscribers = &tenant.account.subscribers;
-    let since = subscribers.iter().map(|one| if one.since == 0 { 0 } else { one.time_ms });
+    let since = subscribers
+        .iter()
+        .map(|one| if one.since == 0 { 0 } else { one.time_ms });
     let has_other_keys = || {
         let recipients = Home::open(&tenant.home).ok()?.default_recipients().ok()?;
-        let is_subscribed = |key: &str| subscribers.iter().any(|one| one.recipients.iter().any(|own| own == key));
+        let is_subscribed = |key: &str| {
+            subscribers
+                .iter()
+                .any(|one| one.recipients.iter().any(|own| own == key))
+        };
         Some(!recipients.strings().all(is_subscribed))
     };
-    since.min().filter(|time_ms| *time_ms > 0 && has_other_keys() == Some(false)).unwrap_or(0)
+    since
+        .min()
+        .filter(|time_ms| *time_ms > 0 && has_other_keys() == Some(false))
+        .unwrap_or(0)
 }
 
 /// Returns the plans that have delivered and still promise to, or else the one that has delivered last.

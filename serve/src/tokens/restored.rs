@@ -36,7 +36,11 @@ pub(crate) fn notice(service: &Service) -> Result<()> {
         return Ok(());
     }
     let tokens: Vec<Token> = service.database.read().all("true", &[])?;
-    let lines = Vec::from_iter([identity].into_iter().chain(tokens.into_iter().map(|token| token.id)));
+    let lines = Vec::from_iter(
+        [identity]
+            .into_iter()
+            .chain(tokens.into_iter().map(|token| token.id)),
+    );
     durable_file::replace(&path, lines.join("\n").as_bytes()).map_err(at(&path))
 }
 

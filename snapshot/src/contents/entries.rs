@@ -72,7 +72,10 @@ impl EntryReader<'_> {
             };
             let offset = self.offset;
             self.offset = offset.saturating_add(entry.tar_len);
-            if (self.erased).binary_search_by_key(&offset, |range| range.start).is_err() {
+            if (self.erased)
+                .binary_search_by_key(&offset, |range| range.start)
+                .is_err()
+            {
                 return Ok(Some(IndexedEntry { entry, offset }));
             }
         }

@@ -169,7 +169,9 @@ fn derive(
             part: io::Cursor::default(),
         };
         match stream.meta.kind {
-            StreamKind::Tree => index_tree(&mut plaintext, stream, snapshot.erased_entries(stream), key),
+            StreamKind::Tree => {
+                index_tree(&mut plaintext, stream, snapshot.erased_entries(stream), key)
+            }
             _ => Ok((DerivedIndex::default(), hash_lines(&mut plaintext, key)?)),
         }
     };
@@ -197,7 +199,9 @@ fn index_tree(
             let (stream, max) = (tree.meta.name.clone(), INDEX_PARTS_MAX);
             return Err(io::Error::other(ContentsError::TooLarge { stream, max }));
         }
-        let is_erased = erased.binary_search_by_key(&offset, |range| range.start).is_ok();
+        let is_erased = erased
+            .binary_search_by_key(&offset, |range| range.start)
+            .is_ok();
         offset += entry.tar_len;
         if entry.path != b"./" && !is_erased {
             hash += key.entry(headers, &entry.hash.unwrap_or_default().into());

@@ -391,7 +391,10 @@ fn restore_stream(
         snapshot.erased_rows(stream),
     );
     // Damage that appears in SQL only now is an error, because some statements have run already.
-    let is_changed = snapshot.changes(stream).is_some_and(|all| !all.lines.is_empty()) || !snapshot.erased_entries(stream).is_empty();
+    let is_changed = snapshot
+        .changes(stream)
+        .is_some_and(|all| !all.lines.is_empty())
+        || !snapshot.erased_entries(stream).is_empty();
     let skip_damaged = options.skip_damaged && !is_changed && (!is_sql(stream) || damage.is_some());
     let mut content = StreamContent::new(chunks, excerpt, skip_damaged, progress);
     let taken = match damage {

@@ -37,9 +37,7 @@ pub fn read_excerpt<R>(
         .bytes_written
         .fetch_add(bytes.len() as u64, Ordering::Relaxed);
     let mut content = WholeContent(&bytes);
-    Ok(take(
-        &mut snapshot.without_erased(excerpt, &mut content),
-    )?)
+    Ok(take(&mut snapshot.without_erased(excerpt, &mut content))?)
 }
 
 /// Returns `None` for other streams, and after any failure: [`read`] then finds and describes its cause.

@@ -38,7 +38,10 @@ impl OpenSnapshot {
     #[must_use]
     pub fn erased_files(&self) -> u64 {
         let trees = self.erased.0.get().into_iter();
-        trees.flat_map(|all| all.files.values()).map(|tree| tree.count).sum()
+        trees
+            .flat_map(|all| all.files.values())
+            .map(|tree| tree.count)
+            .sum()
     }
 
     /// Returns the places of the entries that a restore leaves out of a file tree, in their order.
@@ -88,7 +91,9 @@ impl OpenSnapshot {
         for range in ranges.unwrap_or(std::slice::from_ref(&whole)) {
             let inside = &erased[erased.partition_point(|hole| hole.start < range.start)..];
             let inside = inside.iter().take_while(|hole| hole.end <= range.end);
-            holes.extend(inside.map(|hole| hole.start - range.start + start..hole.end - range.start + start));
+            holes.extend(
+                inside.map(|hole| hole.start - range.start + start..hole.end - range.start + start),
+            );
             start = start.saturating_add(range.end - range.start);
         }
         holes.reverse();
@@ -104,9 +109,16 @@ impl OpenSnapshot {
 
     pub(crate) fn changes(&self, stream: &Stream) -> Option<&RowChanges> {
         let meta = &stream.meta;
-        let changes = self.erased.0.get()?.rows.get(&(meta.source, meta.name.clone()));
+        let changes = self
+            .erased
+            .0
+            .get()?
+            .rows
+            .get(&(meta.source, meta.name.clone()));
         // Only tables and large objects change. The schema has the name of its source.
         let is_schema = meta.name == self.manifest.sources[meta.source as usize].name;
-        changes.filter(|_| meta.kind == StreamKind::Table || (meta.kind == StreamKind::After && !is_schema))
+        changes.filter(|_| {
+            meta.kind == StreamKind::Table || (meta.kind == StreamKind::After && !is_schema)
+        })
     }
 }

@@ -53,7 +53,9 @@ impl SeekableIndex {
             parts: with_offsets(parts, |part| part.extent.covers),
             is_sorted: true,
             hard_links: Vec::new(),
-            erased: (origin.snapshot.erased_entries(tree).iter()).map(|range| range.start).collect(),
+            erased: (origin.snapshot.erased_entries(tree).iter())
+                .map(|range| range.start)
+                .collect(),
         };
         if len <= SURVEYED_LEN_MAX || index.derived.is_some() {
             index.lines.read_ahead(0..len);

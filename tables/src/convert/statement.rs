@@ -119,9 +119,9 @@ impl<'a> Statement<'a> {
         }
         if !unknown.is_empty() {
             let reason = "the conversion does not know it";
-            let is_unique = unknown.iter().any(|word| {
-                *word == "NULLS NOT DISTINCT" || word.eq_ignore_ascii_case("EXCLUDE")
-            });
+            let is_unique = unknown
+                .iter()
+                .any(|word| *word == "NULLS NOT DISTINCT" || word.eq_ignore_ascii_case("EXCLUDE"));
             let object = LeftOut::new("clause", unknown.join(" "), reason, sql);
             found.left_out.push(object.unique_if(is_unique));
         }

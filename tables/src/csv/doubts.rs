@@ -1,11 +1,6 @@
 //! Finds the reasons to doubt the header that was chosen.
 
-use super::{
-    CsvError, CsvOptions, Doubt, Separator,
-    header::Signs,
-    survey::Survey,
-    title::Header,
-};
+use super::{CsvError, CsvOptions, Doubt, Separator, header::Signs, survey::Survey, title::Header};
 
 /// Adds the doubts about the header. Returns advice for the case that the rows do not fit it.
 pub(super) fn about_header(

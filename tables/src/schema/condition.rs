@@ -50,8 +50,15 @@ impl Condition {
     }
 
     /// Returns the value of a formula for a row.
-    pub(super) fn compute(&self, row: &[Option<Value<'_>>]) -> Result<Option<Value<'static>>, Failure> {
-        let values: Vec<_> = self.columns.iter().map(|column| row[*column].as_ref()).collect();
+    pub(super) fn compute(
+        &self,
+        row: &[Option<Value<'_>>],
+    ) -> Result<Option<Value<'static>>, Failure> {
+        let values: Vec<_> = self
+            .columns
+            .iter()
+            .map(|column| row[*column].as_ref())
+            .collect();
         self.predicate.compute(&values)
     }
 

@@ -9,7 +9,16 @@ use crate::rows::{MalformedRow, RowCodec, TableDescription};
 
 /// Words that end the type in the definition of a column.
 const AFTER_TYPE: [&str; 10] = [
-    "AS", "CHECK", "COLLATE", "CONSTRAINT", "DEFAULT", "GENERATED", "NOT", "NULL", "REFERENCES", "UNIQUE",
+    "AS",
+    "CHECK",
+    "COLLATE",
+    "CONSTRAINT",
+    "DEFAULT",
+    "GENERATED",
+    "NOT",
+    "NULL",
+    "REFERENCES",
+    "UNIQUE",
 ];
 
 /// The generated columns of one table.
@@ -44,12 +53,16 @@ impl Schema {
 
         // A formula can read other generated columns, wherever they are declared.
         let mut computed = Vec::new();
-        while let Some((position, formula)) = (0..left_out.len())
-            .find_map(|position| Some((position, self.compile(stored, &table, &left_out, position)?)))
-        {
+        while let Some((position, formula)) = (0..left_out.len()).find_map(|position| {
+            Some((position, self.compile(stored, &table, &left_out, position)?))
+        }) {
             let name = left_out.remove(position).name;
             table.columns.push(self.as_ordinary(stored, &name));
-            computed.push(Computed { name, formula, has_failed: false });
+            computed.push(Computed {
+                name,
+                formula,
+                has_failed: false,
+            });
         }
 
         let mut lacking: Vec<String> = left_out.iter().map(|one| one.name.clone()).collect();
@@ -78,7 +91,11 @@ impl Schema {
     ) -> Option<Condition> {
         let GeneratedColumn { name, formula } = &waiting[position];
         let fragment = Fragment::parse(self.syntax, formula);
-        let is_waiting = |operand: &str| waiting.iter().any(|one| one.name.eq_ignore_ascii_case(operand));
+        let is_waiting = |operand: &str| {
+            waiting
+                .iter()
+                .any(|one| one.name.eq_ignore_ascii_case(operand))
+        };
         if fragment.is_empty() || fragment.operands().any(is_waiting) {
             return None;
         }
@@ -92,7 +109,10 @@ impl Schema {
     fn as_ordinary(&self, table: &TableDescription, name: &str) -> Column {
         let listed = table.columns.iter().find(|column| column.name == name);
         let declared = || {
-            let body = &self.column(&self.syntax.plain_name(&table.name), name)?.body.0;
+            let body = &self
+                .column(&self.syntax.plain_name(&table.name), name)?
+                .body
+                .0;
             let len = body.iter().position(|token| token.is_any(&AFTER_TYPE))?;
             (len > 0).then(|| self.text(&Fragment::of(&body[..len])).to_owned())
         };
@@ -102,7 +122,9 @@ impl Schema {
                 .map(|column| column.native_type.clone())
                 .or_else(declared)
                 .unwrap_or_default(),
-            labels: listed.map(|column| column.labels.clone()).unwrap_or_default(),
+            labels: listed
+                .map(|column| column.labels.clone())
+                .unwrap_or_default(),
             ..Column::default()
         }
     }
@@ -134,7 +156,11 @@ impl Formulas {
         for (position, field) in self.fields.iter().enumerate() {
             let field = &line[field.clone()];
             let is_read = |column: &Computed| column.formula.columns.contains(&position);
-            row.push(if self.computed.iter().any(is_read) { self.stored.decode(field)? } else { None });
+            row.push(if self.computed.iter().any(is_read) {
+                self.stored.decode(field)?
+            } else {
+                None
+            });
             self.widened.write_field(position, field, &mut widened);
         }
 
@@ -142,7 +168,8 @@ impl Formulas {
             let value = column.formula.compute(&row);
             column.has_failed |= value.is_err();
             let value = value.unwrap_or_default();
-            self.widened.write_value(row.len(), value.as_ref(), &mut widened);
+            self.widened
+                .write_value(row.len(), value.as_ref(), &mut widened);
             row.push(value);
         }
         self.widened.end_row(&mut widened);

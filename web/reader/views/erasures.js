@@ -48,7 +48,8 @@ export function erasureNotes({ inputs, unlock, erasures: { result }, listNames, 
 }
 
 /** @param {Warning} warning */
-export function describeDoubt({ code, table, column, rows }) {
+export function describeDoubt({ code, table, column, rows, leftOut }) {
+  if (table && rows && leftOut) return say('doubtLeftOut', { table, count: rows, keys: leftOut });
   if (column) return say('doubtColumn', { column });
   if (table && rows) return say('doubtRows', { table, count: rows });
   if (table) return say('doubtTable', { table });

@@ -9,7 +9,7 @@ import { allKeys, readSmall } from './keyring.js';
 import { allContents } from './sources.js';
 
 /** @import { Input } from '../../erasures/types.js' */
-/** @import { Keys, Snapshot } from '../../snapshot/types.js' */
+/** @import { Keys, Snapshot, Tree } from '../../snapshot/types.js' */
 /** @import { Context } from '../calls.js' */
 /** @import { Erased, Lent, ListChoice } from '../types.js' */
 
@@ -26,10 +26,11 @@ export async function applyLists(snapshot, { erasures, ignoreErasures }, context
   if (!ignoreErasures && mayLackList(erasures)) return refused('unread', 'a ZIP file cannot be searched for its list of erasures');
   try {
     const entries = ignoreErasures ? [] : (await readLists(erasures)).flatMap((list) => list.entries);
-    const { changes, deleted, overwritten, warnings, uncertain, refusals } = await applyErasures(entries, toInput(snapshot, allKeys(), context));
+    const { changes, files, deleted, overwritten, warnings, uncertain, refusals } = await applyErasures(entries, toInput(snapshot, allKeys(), context));
     context.signal.throwIfAborted();
     if (refusals.length) return refused(refusals[0].code, refusals[0].text);
     snapshot.changes = changes;
+    for (const tree of snapshot.trees) tree.erased = files.get(tree.stream.number);
     const counts = snapshot.tables.map(({ stream }) => [...changes.get(stream.number)?.values() ?? []].filter((line) => !line).length);
     return { changed: deleted + overwritten, deleted: new Map(counts.entries()), warnings, uncertain };
   } catch (error) {
@@ -88,6 +89,7 @@ function toInput(snapshot, keys, { signal }) {
     sources: manifest.sources,
     streams: manifest.streams,
     read: (stream) => snapshot.read(manifest.streams[stream], { signal }),
+    paths: (number) => /** @type {Tree} */ (snapshot.trees.find(({ stream }) => stream.number === number)).paths({ signal }),
     decrypt: (file) => snapshot.decrypt(file, keys.identities),
   };
 }

@@ -113,7 +113,8 @@ impl ConfirmRestoreArgs {
         listed: &[(Arc<Tenant>, RestoreStatus)],
         replaces_rounds: bool,
     ) -> Result<(), Error> {
-        if self.dry_run || (listed.is_empty() && !replaces_rounds && restored::count(service)? == 0) {
+        if self.dry_run || (listed.is_empty() && !replaces_rounds && restored::count(service)? == 0)
+        {
             return Ok(());
         }
         if !self.yes && !is_confirmed(&context.ui, EFFECT, "confirm") {

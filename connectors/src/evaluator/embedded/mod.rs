@@ -172,17 +172,21 @@ impl Predicate for Embedded {
     }
 
     fn compute(&self, values: &[Option<&Value<'_>>]) -> Result<Option<Value<'static>>, Failure> {
-        Ok(Some(match self.store_and_query(self.parameters(values))? {
-            SqlValue::Null => return Ok(None),
-            SqlValue::Integer(integer) => Value::new(ValueKind::Number, integer.to_string()),
-            SqlValue::Real(real) if real.is_finite() => Value::new(ValueKind::Number, format!("{real:?}")),
-            SqlValue::Real(_) => return Err(FAILED),
-            SqlValue::Text(text) => Value::text(text),
-            SqlValue::Blob(bytes) => {
-                let digits = data_encoding::HEXLOWER.encode(&bytes);
-                Value::new(ValueKind::Binary, format!("\\x{digits}"))
-            }
-        }))
+        Ok(Some(
+            match self.store_and_query(self.parameters(values))? {
+                SqlValue::Null => return Ok(None),
+                SqlValue::Integer(integer) => Value::new(ValueKind::Number, integer.to_string()),
+                SqlValue::Real(real) if real.is_finite() => {
+                    Value::new(ValueKind::Number, format!("{real:?}"))
+                }
+                SqlValue::Real(_) => return Err(FAILED),
+                SqlValue::Text(text) => Value::text(text),
+                SqlValue::Blob(bytes) => {
+                    let digits = data_encoding::HEXLOWER.encode(&bytes);
+                    Value::new(ValueKind::Binary, format!("\\x{digits}"))
+                }
+            },
+        ))
     }
 }
 
@@ -191,8 +195,12 @@ impl Embedded {
         let [create, store, select] = &self.stored;
         let result = DATABASE.with(|database| {
             database.prepare_cached(create)?.execute([])?;
-            database.prepare_cached(store)?.execute(params_from_iter(parameters))?;
-            database.prepare_cached(select)?.query_row([], |row| row.get(0))
+            database
+                .prepare_cached(store)?
+                .execute(params_from_iter(parameters))?;
+            database
+                .prepare_cached(select)?
+                .query_row([], |row| row.get(0))
         });
         result.map_err(|_| FAILED)
     }

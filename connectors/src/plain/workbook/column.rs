@@ -84,7 +84,9 @@ impl Column {
         let with_point = || texts.iter().filter(|text| text.contains('.'));
         let has_points = with_point().next().is_some();
         self.kind = match self.kind {
-            Kind::Unknown if has_points && with_point().all(|text| may_be_grouped(text)) => Kind::Plain,
+            Kind::Unknown if has_points && with_point().all(|text| may_be_grouped(text)) => {
+                Kind::Plain
+            }
             Kind::Unknown => guess(&texts, true),
             Kind::Loose => guess(&texts, has_points),
             kind => kind,
@@ -153,7 +155,7 @@ mod tests {
             (&["01/02/2024"], Kind::Plain),
             (&[], Kind::Plain),
         ] {
-            assert_eq!(guess(texts), kind, "{texts:?}");
+            assert_eq!(guess(texts, true), kind, "{texts:?}");
         }
     }
 }

@@ -20,7 +20,8 @@ use crate::{
     fault::Fault,
     load::{
         dialect::{
-            Alteration, Column, Dialect, Found, MARK, PREFIX, Removal, Words, list, rows, unique_name,
+            Alteration, Column, Dialect, Found, MARK, PREFIX, Removal, Words, list, rows,
+            unique_name,
         },
         session::Session,
     },
@@ -268,6 +269,9 @@ fn is_in_public(session: &mut dyn Session, id: &str) -> Result<bool, TargetError
         "SELECT 1 FROM pg_class WHERE relname = '{MARK}' AND relnamespace = to_regnamespace('public') \
          AND has_schema_privilege(relnamespace, 'USAGE') AND has_table_privilege(oid, 'SELECT')"
     );
-    let own = format!("SELECT 1 FROM public.{MARK} m WHERE to_jsonb(m) ->> 'id' = {}", literal(id));
+    let own = format!(
+        "SELECT 1 FROM public.{MARK} m WHERE to_jsonb(m) ->> 'id' = {}",
+        literal(id)
+    );
     Ok(!session.query(&readable)?.is_empty() && !session.query(&own)?.is_empty())
 }

@@ -32,7 +32,12 @@ const USUAL_PATH: &str = "SET LOCAL search_path TO DEFAULT";
 /// Keeps objects of users out of the queries of the catalog.
 const EMPTY_PATH: &str = "SET LOCAL search_path = ''";
 /// Parameters with which the addresses of applications give the search path.
-const PATH_PARAMETERS: [&str; 4] = ["currentSchema", "schema", "schema_search_path", "search_path"];
+const PATH_PARAMETERS: [&str; 4] = [
+    "currentSchema",
+    "schema",
+    "schema_search_path",
+    "search_path",
+];
 
 pub(super) struct PostgresSession {
     client: Client,

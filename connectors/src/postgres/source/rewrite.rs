@@ -151,7 +151,10 @@ impl Writer for PostgresDatabase {
         self.edit_rows(edits)
     }
 
-    fn delete_large_objects(&mut self, ids: &std::collections::BTreeSet<u32>) -> Result<(), SourceError> {
+    fn delete_large_objects(
+        &mut self,
+        ids: &std::collections::BTreeSet<u32>,
+    ) -> Result<(), SourceError> {
         if ids.is_empty() {
             return Ok(());
         }
@@ -159,7 +162,8 @@ impl Writer for PostgresDatabase {
         let sql = format!(
             "SELECT pg_catalog.lo_unlink(oid) FROM pg_catalog.pg_largeobject_metadata WHERE oid = ANY('{{{ids}}}')"
         );
-        (self.client.execute(&sql)).map_err(refused("cannot delete the large objects of the person"))
+        (self.client.execute(&sql))
+            .map_err(refused("cannot delete the large objects of the person"))
     }
 
     fn refresh(&mut self, schema: &str, view: &str) -> Result<Result<(), String>, SourceError> {

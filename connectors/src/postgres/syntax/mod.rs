@@ -99,7 +99,8 @@ impl Syntax for CopySyntax {
         }
 
         // COPY cannot skip the columns of a file.
-        let list = |names: &[String]| Vec::from_iter(names.iter().map(|name| quote(name))).join(", ");
+        let list =
+            |names: &[String]| Vec::from_iter(names.iter().map(|name| quote(name))).join(", ");
         let (stored, computed) = (list(&head.columns), list(computed));
         Some(format!(
             "CREATE TEMP TABLE plain_rows AS SELECT {stored}, {computed} FROM {} WITH NO DATA;\n{}\

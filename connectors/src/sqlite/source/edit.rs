@@ -37,8 +37,10 @@ impl SqliteDatabase {
         for edit in edits {
             let table = &tables[edit.table];
             // A full-text table must change its content itself.
-            let owner = (table.name.strip_suffix("_content")).filter(|name| indexes.iter().any(|one| one.name == *name));
-            let applied = keys[&edit.table].apply(connection, owner.unwrap_or(&table.name), table, edit);
+            let owner = (table.name.strip_suffix("_content"))
+                .filter(|name| indexes.iter().any(|one| one.name == *name));
+            let applied =
+                keys[&edit.table].apply(connection, owner.unwrap_or(&table.name), table, edit);
             applied.map_err(failed(edit.table))?;
         }
         if let Some(table) = tables.iter().position(|table| table.name == SAMPLES) {
@@ -88,7 +90,8 @@ fn pin_rowids(connection: &Connection) -> rusqlite::Result<()> {
 }
 
 fn unpin_rowids(connection: &Connection) -> rusqlite::Result<()> {
-    let pins = format!("SELECT name FROM main.sqlite_master WHERE type = 'index' AND name GLOB '{PIN}*'");
+    let pins =
+        format!("SELECT name FROM main.sqlite_master WHERE type = 'index' AND name GLOB '{PIN}*'");
     for index in names(connection, &pins)? {
         connection.execute_batch(&format!("DROP INDEX main.{}", quoted(&index)))?;
     }

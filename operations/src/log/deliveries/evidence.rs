@@ -85,7 +85,10 @@ impl Options {
                 tree.root(size)
             })
         });
-        let signed_ms = verified.signed_ms(&bundle).unwrap_or(0).min(clock::now_ms());
+        let signed_ms = verified
+            .signed_ms(&bundle)
+            .unwrap_or(0)
+            .min(clock::now_ms());
         Ok(Evidence {
             tenant: None,
             label: label(&history, &verified.keys),

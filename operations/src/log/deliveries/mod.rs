@@ -132,9 +132,15 @@ impl Findings {
         reports.iter().for_each(|report| total.add(report));
         total.require_complete()?;
         if total.missing > 0 {
-            let periods = if total.missing == 1 { "period is" } else { "periods are" };
-            return Err(Error::failed(format!("{} {periods} missing", total.missing))
-                .with_hint("`--since TIME` leaves out earlier periods"));
+            let periods = if total.missing == 1 {
+                "period is"
+            } else {
+                "periods are"
+            };
+            return Err(
+                Error::failed(format!("{} {periods} missing", total.missing))
+                    .with_hint("`--since TIME` leaves out earlier periods"),
+            );
         }
         let old = reports.iter().find(|report| report.is_outdated());
         match old.filter(|report| options.until.is_none_or(|until| until > report.until + SECOND)) {
@@ -248,7 +254,9 @@ impl Report {
     /// Returns true if the end of the judged time is longer ago than a promise allows.
     fn is_outdated(&self) -> bool {
         let age_s = u64::try_from(clock::now().duration_since(self.until).as_secs()).unwrap_or(0);
-        self.promises.iter().any(|open| age_s > open.promise.max_age_s)
+        self.promises
+            .iter()
+            .any(|open| age_s > open.promise.max_age_s)
     }
 
     fn is_stalled(&self) -> bool {

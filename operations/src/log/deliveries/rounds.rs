@@ -201,7 +201,9 @@ impl AllTenants {
             ..Report::counting(judged.report.since(self.since))
         };
         for promise in &mut report.short_promises {
-            promise.lapses.retain(|lapse| Some(lapse.until) > self.since);
+            promise
+                .lapses
+                .retain(|lapse| Some(lapse.until) > self.since);
         }
         report
             .periods

@@ -161,7 +161,11 @@ impl<'a> Origin<'a> {
     }
 
     /// Returns a snapshot in which a file tree lacks the files of these persons.
-    pub(super) fn erase_files(&self, opened: &SeekableSnapshot, tree: usize) -> Result<SeekableSnapshot, Error> {
+    pub(super) fn erase_files(
+        &self,
+        opened: &SeekableSnapshot,
+        tree: usize,
+    ) -> Result<SeekableSnapshot, Error> {
         let source = opened.snapshot.manifest.streams[tree].meta.source;
         Ok(SeekableSnapshot {
             seeker: opened.seeker.clone(),
@@ -178,7 +182,11 @@ impl<'a> Origin<'a> {
     ) -> Result<OpenSnapshot, Error> {
         let snapshot = opened.reopen();
         let mut planned = PLANNER.select(&snapshot, selection)?;
-        planned.retain(|part| part.streams.iter().all(|stream| is_wanted(stream.meta.source)));
+        planned.retain(|part| {
+            part.streams
+                .iter()
+                .all(|stream| is_wanted(stream.meta.source))
+        });
         // The store also knows the address of the database.
         let home = self.home().map(|home| home.open()).transpose()?;
         let blocks: &dyn Blocks = match &home {

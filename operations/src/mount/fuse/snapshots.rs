@@ -101,7 +101,9 @@ impl Snapshots {
     pub(super) fn tree(&self, root: Cid, stream: usize) -> Result<Arc<Tree>, Error> {
         let open = || {
             let opened = self.open(root)?.seekable.clone();
-            let erased = self.origin.call(move |origin| origin.erase_files(&opened, stream))?;
+            let erased = self
+                .origin
+                .call(move |origin| origin.erase_files(&opened, stream))?;
             Tree::open(&Arc::new(erased), stream)
         };
         self.trees.load((root, stream), 1, open)

@@ -124,7 +124,8 @@ impl Before<'_> {
             person,
             exports: Exports::default(),
             tenant: limit.cloned(),
-            files: super::erased_files::ErasedFiles::of_patterns(&search, true).of_tables(|table| tables.has(table)),
+            files: super::erased_files::ErasedFiles::of_patterns(&search, true)
+                .of_tables(|table| tables.has(table)),
         };
         let mut old = Vec::from_iter(
             shown

@@ -60,11 +60,15 @@ impl Doubts {
         for (reason, rows) in &self.by_reason {
             let mut by_table = BTreeMap::<_, BTreeSet<u64>>::new();
             for row @ (table, position) in rows.difference(&self.settled) {
-                let is_edited = edits.get(table).is_some_and(|all| all.contains_key(position));
+                let is_edited = edits
+                    .get(table)
+                    .is_some_and(|all| all.contains_key(position));
                 if is_edited && self.taken.contains(row) {
                     by_table.entry(*table).or_default().insert(*position);
                 } else {
-                    *restored.entry((schema.tables[*table].name(), reason)).or_default() += 1;
+                    *restored
+                        .entry((schema.tables[*table].name(), reason))
+                        .or_default() += 1;
                 }
             }
             for (table, positions) in by_table {
@@ -100,7 +104,10 @@ impl Doubts {
 fn name(table: &Table, row: Row<'_>) -> Result<String, PrivacyError> {
     if let [key] = table.primary[..]
         && let Some(value) = row.value(key)?
-        && value.text.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
+        && value
+            .text
+            .chars()
+            .all(|c| c.is_ascii_hexdigit() || c == '-')
     {
         return Ok(format!("{}={}", table.columns[key].name, value.text));
     }

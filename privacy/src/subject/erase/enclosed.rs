@@ -40,9 +40,16 @@ impl ErasureList {
         identities: &Identities,
         progress: &Progress,
     ) -> Result<Self, PrivacyError> {
-        let key = snapshot.identities.last().map(|one| one.to_public().to_string());
-        let recipients = RecipientSet::parse(key.as_slice())
-            .map_err(|cause| failure(format!("cannot encrypt to the keys of the snapshot: {cause}"), "export it again"))?;
+        let key = snapshot
+            .identities
+            .last()
+            .map(|one| one.to_public().to_string());
+        let recipients = RecipientSet::parse(key.as_slice()).map_err(|cause| {
+            failure(
+                format!("cannot encrypt to the keys of the snapshot: {cause}"),
+                "export it again",
+            )
+        })?;
         let (progress, mut enclosed) = (&progress.uncounted(), Self::default());
         for &source in databases {
             let origin = Origin::of(blocks, snapshot, source);
@@ -58,7 +65,8 @@ impl ErasureList {
                     tenant: erasure.tenant.clone(),
                 };
                 let mut outcome = Outcome::new(&snapshot.manifest.sources[source]);
-                let doubtful = outcome.erase(database, &rules, (&erasure.person, time_ms), progress)?;
+                let doubtful =
+                    outcome.erase(database, &rules, (&erasure.person, time_ms), progress)?;
                 outcome.leave_out(database, &rules, (&doubtful, time_ms), progress)?;
                 if outcome.edits.values().all(|rows| rows.is_empty()) {
                     continue;
@@ -95,7 +103,9 @@ fn keep_present(
         })?;
     }
     person.identifiers.retain(|one| texts.contains(one));
-    person.is_spared.retain(|key, is_spared| *is_spared || keys.contains(key));
+    person
+        .is_spared
+        .retain(|key, is_spared| *is_spared || keys.contains(key));
     for rows in person.rows.values_mut() {
         rows.retain(|key, row| keys.contains(key) || !row.identifiers.is_disjoint(&texts));
         for row in rows.values_mut() {

@@ -60,10 +60,19 @@ impl ErasedFiles {
         let mut files = Self::default();
         for pattern in &search.patterns {
             let table = &search.schema.tables[pattern.table];
-            let set = if pattern.only_protects { &mut files.protecting } else { &mut files.patterns };
+            let set = if pattern.only_protects {
+                &mut files.protecting
+            } else {
+                &mut files.patterns
+            };
             for root in pattern.pattern.roots() {
-                let root = root.file_name().filter(|_| is_for_tenant).map_or(&*root, Path::new);
-                let root = root.to_string_lossy().replace(['{', '}', '*', '[', '\\'], "?");
+                let root = root
+                    .file_name()
+                    .filter(|_| is_for_tenant)
+                    .map_or(&*root, Path::new);
+                let root = root
+                    .to_string_lossy()
+                    .replace(['{', '}', '*', '[', '\\'], "?");
                 set.insert(format!("{root}/{}", pattern.below_root(table)));
             }
         }
@@ -83,7 +92,10 @@ impl ErasedFiles {
     }
 
     pub(super) fn without_paths(self) -> Self {
-        Self { paths: BTreeSet::new(), ..self }
+        Self {
+            paths: BTreeSet::new(),
+            ..self
+        }
     }
 
     /// Keeps only the patterns of some tables.
@@ -112,7 +124,8 @@ impl ErasedFiles {
 
     /// Returns true if an erasure has deleted a path, or a directory above it. The path begins with the name of its tree.
     pub(super) fn has_deleted(&self, path: &str) -> bool {
-        !self.paths.is_empty() && with_parents(path).any(|path| self.paths.contains(&digest(["file", path])))
+        !self.paths.is_empty()
+            && with_parents(path).any(|path| self.paths.contains(&digest(["file", path])))
     }
 }
 
@@ -127,7 +140,10 @@ impl Suspects {
         for text in &files.patterns {
             let is_wanted = |row| released.contains(&row);
             visit_targets(input, schema, text, is_wanted, |target| {
-                self.by_key.entry(target.key.clone()).or_default().push(target);
+                self.by_key
+                    .entry(target.key.clone())
+                    .or_default()
+                    .push(target);
             })?;
         }
         Ok(())
@@ -139,7 +155,10 @@ impl Suspects {
 
     /// The path begins with the name of its tree.
     pub(super) fn has(&self, path: &str) -> bool {
-        let mut targets = path.split('/').chain([""]).filter_map(|name| self.by_key.get(name));
+        let mut targets = path
+            .split('/')
+            .chain([""])
+            .filter_map(|name| self.by_key.get(name));
         self.files.has_deleted(path) || targets.any(|all| all.iter().any(|one| one.matches(path)))
     }
 }
@@ -172,7 +191,11 @@ impl Target {
     /// Joins texts, each with true if it is a value. Returns `None` for a value with which the pattern would select the files of everybody.
     fn new(parts: &[(String, bool)]) -> Option<Self> {
         let values = parts.iter().filter(|(_, is_value)| *is_value);
-        let values = Vec::from_iter(values.map(|(text, _)| text.trim_start_matches("./").trim_start_matches('/').to_owned()));
+        let values = Vec::from_iter(values.map(|(text, _)| {
+            text.trim_start_matches("./")
+                .trim_start_matches('/')
+                .to_owned()
+        }));
         let mut names = values.iter().flat_map(|value| value.split('/'));
         if names.any(|name| ["", ".", ".."].contains(&name)) {
             return None;
@@ -188,12 +211,18 @@ impl Target {
             }
         }
         let last = values.last()?.rsplit('/').next()?;
-        let key = plain.rsplit('/').find(|name| name.contains(last) && !name.contains('\0'));
+        let key = plain
+            .rsplit('/')
+            .find(|name| name.contains(last) && !name.contains('\0'));
         Some(Self {
             glob,
             key: key.unwrap_or_default().to_owned(),
             has_wildcards: plain.contains('\0'),
-            values: Vec::from_iter(values.iter().filter_map(|value| value.rsplit('/').next().map(str::to_owned))),
+            values: Vec::from_iter(
+                values
+                    .iter()
+                    .filter_map(|value| value.rsplit('/').next().map(str::to_owned)),
+            ),
             matcher: OnceCell::new(),
         })
     }
@@ -206,7 +235,9 @@ impl Target {
             let starts = glob.match_indices('/').map(|(at, _)| at + 1).chain([0]);
             let mut set = GlobSetBuilder::new();
             for ending in starts.map(|at| &glob[at..]) {
-                if ending.split_once('/').is_some_and(|(first, _)| !first.contains('*'))
+                if ending
+                    .split_once('/')
+                    .is_some_and(|(first, _)| !first.contains('*'))
                     && let Ok(glob) = GlobBuilder::new(ending).literal_separator(true).build()
                 {
                     set.add(glob);
@@ -218,19 +249,27 @@ impl Target {
         let depth = if self.has_wildcards { usize::MAX } else { 1 };
         self.glob.contains(&tree)
             && self.values.iter().all(|value| path.contains(value))
-            && with_parents(path).take(depth).any(|path| self.matcher.get_or_init(compile).is_match(path))
+            && with_parents(path)
+                .take(depth)
+                .any(|path| self.matcher.get_or_init(compile).is_match(path))
     }
 }
 
 /// Iterates over a path and the directories above it, without the tree itself.
 fn with_parents(path: &str) -> impl Iterator<Item = &str> {
     let parents = path.rmatch_indices('/').map(|(at, _)| &path[..at]);
-    [path].into_iter().chain(parents).filter(|path| path.contains('/'))
+    [path]
+        .into_iter()
+        .chain(parents)
+        .filter(|path| path.contains('/'))
 }
 
 /// Iterates over the texts in the braces of a pattern, each with the text after it.
 fn fields(pattern: &str) -> impl Iterator<Item = (&str, &str)> {
-    pattern.split('{').skip(1).filter_map(|part| part.split_once('}'))
+    pattern
+        .split('{')
+        .skip(1)
+        .filter_map(|part| part.split_once('}'))
 }
 
 /// Visits what the wanted rows name by a pattern. A pattern that does not fit the schema names nothing.
@@ -242,11 +281,15 @@ fn visit_targets(
     mut visit: impl FnMut(Target),
 ) -> Result<(), PrivacyError> {
     let parse = |(text, after)| Some((Field::parse(text).ok()?, after));
-    let fields: Vec<_> = fields(pattern).map(parse).collect::<Option<_>>().unwrap_or_default();
+    let fields: Vec<_> = fields(pattern)
+        .map(parse)
+        .collect::<Option<_>>()
+        .unwrap_or_default();
     let start = pattern.split('{').next().unwrap_or_default();
     let tables = fields.first().map(|((table, _), _)| schema.named(table));
     for table in tables.unwrap_or_default() {
-        let column = |((_, field), _): &((&str, Field), &str)| Table::column(table, &field.column).ok();
+        let column =
+            |((_, field), _): &((&str, Field), &str)| Table::column(table, &field.column).ok();
         let Some(columns) = fields.iter().map(column).collect::<Option<Vec<_>>>() else {
             continue;
         };
@@ -259,12 +302,21 @@ fn visit_targets(
             for (((_, field), after), column) in fields.iter().zip(&columns) {
                 let values = row.value(*column)?.map(|value| field.paths(&value.text));
                 let longer = |start: &Vec<_>, value: &String| {
-                    [start, &[(value.clone(), true), ((*after).to_owned(), false)][..]].concat()
+                    [
+                        start,
+                        &[(value.clone(), true), ((*after).to_owned(), false)][..],
+                    ]
+                    .concat()
                 };
                 let values = values.unwrap_or_default();
-                paths = (paths.iter()).flat_map(|start| values.iter().map(|value| longer(start, value))).collect();
+                paths = (paths.iter())
+                    .flat_map(|start| values.iter().map(|value| longer(start, value)))
+                    .collect();
             }
-            paths.iter().filter_map(|parts| Target::new(parts)).for_each(&mut visit);
+            paths
+                .iter()
+                .filter_map(|parts| Target::new(parts))
+                .for_each(&mut visit);
             Ok(())
         })?;
     }

@@ -27,11 +27,17 @@ pub(super) fn released(
             continue;
         }
         input.rows(table, &columns, |row| {
-            let edit = edits.get(&table.index).and_then(|rows| rows.get(&row.number));
+            let edit = edits
+                .get(&table.index)
+                .and_then(|rows| rows.get(&row.number));
             columns.iter().try_for_each(|column| {
-                let is_erased =
-                    edit.is_some_and(|edit| edit.as_ref().is_none_or(|new| new.contains_key(column)));
-                add_large_objects(row, *column, if is_erased { &mut erased } else { &mut kept })
+                let is_erased = edit
+                    .is_some_and(|edit| edit.as_ref().is_none_or(|new| new.contains_key(column)));
+                add_large_objects(
+                    row,
+                    *column,
+                    if is_erased { &mut erased } else { &mut kept },
+                )
             })
         })?;
     }

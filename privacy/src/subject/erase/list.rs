@@ -184,7 +184,9 @@ impl ErasureList {
     /// Returns true if an erasure can be later than the start of an export that has this time.
     #[must_use]
     pub fn has_any_since(&self, created: Timestamp) -> bool {
-        self.entries.values().any(|time| *time >= created.as_millisecond())
+        self.entries
+            .values()
+            .any(|time| *time >= created.as_millisecond())
     }
 
     pub fn merge(&mut self, other: Self) {

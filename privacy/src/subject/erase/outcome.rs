@@ -172,7 +172,10 @@ impl Outcome {
                     let keys = taken.rows.entry(table.name().to_owned()).or_default();
                     keys.entry(person::key(row)?).or_default();
                 } else if is_free {
-                    self.edits.entry(index).or_default().insert(row.number, None);
+                    self.edits
+                        .entry(index)
+                        .or_default()
+                        .insert(row.number, None);
                 }
                 Ok(())
             })?;
@@ -341,7 +344,11 @@ fn search<'a>(
 }
 
 /// Returns false if the erasure is limited to a tenant that the snapshot does not show.
-fn limit_to_tenant(search: &mut Search<'_>, map: &Map, rules: &Rules) -> Result<bool, PrivacyError> {
+fn limit_to_tenant(
+    search: &mut Search<'_>,
+    map: &Map,
+    rules: &Rules,
+) -> Result<bool, PrivacyError> {
     let Some(tenant) = &rules.tenant else {
         return Ok(true);
     };

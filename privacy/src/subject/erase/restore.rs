@@ -91,7 +91,11 @@ impl ErasureList {
         let mut changes = Changes::default();
         let mut warnings = RestoreWarnings::default();
         let (progress, mut searched) = (&progress.uncounted(), Vec::new());
-        let sources = if restored.trees.is_empty() { restored.databases } else { restored.naming };
+        let sources = if restored.trees.is_empty() {
+            restored.databases
+        } else {
+            restored.naming
+        };
         for &source in sources {
             let meta = &snapshot.manifest.sources[source];
             // Erasures from a database of an unknown engine would look like those from another database.
@@ -100,7 +104,9 @@ impl ErasureList {
             let origin = Origin::of(blocks, snapshot, source);
             let groups = self.groups(snapshot, &origin, identities, &mut outcome.warnings)?;
             let mut files = ErasedFiles::default();
-            groups[0].values().for_each(|group| files.extend(&group.files));
+            groups[0]
+                .values()
+                .for_each(|group| files.extend(&group.files));
 
             let is_restored = restored.databases.contains(&source);
             if (is_restored && groups.iter().any(|all| !all.is_empty())) || files.has_patterns() {
@@ -109,9 +115,14 @@ impl ErasureList {
                     Ok(mut database) => {
                         let changed = search(&mut outcome, &mut *database, groups, progress)?;
                         let changed = changed.into_iter();
-                        (changes.rows).extend(changed.map(|(name, rows)| ((source as u32, name), rows)));
+                        (changes.rows)
+                            .extend(changed.map(|(name, rows)| ((source as u32, name), rows)));
                         let released = std::mem::take(&mut outcome.released);
-                        searched.push(Searched { database, files, released });
+                        searched.push(Searched {
+                            database,
+                            files,
+                            released,
+                        });
                     }
                     Err(error) if is_own => return Err(error.into()),
                     Err(error) => _ = outcome.warnings.insert(unsearched(&error)),
@@ -126,7 +137,12 @@ impl ErasureList {
 
         let mut suspects = Suspects::default();
         let mut inputs = Vec::new();
-        for Searched { database, files, released } in &mut searched {
+        for Searched {
+            database,
+            files,
+            released,
+        } in &mut searched
+        {
             if files.has_patterns() && !restored.trees.is_empty() {
                 let schema = Schema::read(database.description())?;
                 let mut input = Input::new(Box::new(&mut **database), progress);
@@ -148,13 +164,30 @@ impl ErasureList {
                 continue;
             }
             let tree = &snapshot.manifest.sources[source].name;
-            let (mut found, item) = (Vec::new(), Item { stream, name: format!("{tree}/") });
+            let (mut found, item) = (
+                Vec::new(),
+                Item {
+                    stream,
+                    name: format!("{tree}/"),
+                },
+            );
             list_files(blocks, snapshot, &item, None, progress, |name, entry| {
-                let path = String::from_utf8_lossy(name).trim_end_matches('/').to_owned();
-                found.extend(suspects.has(&path).then(|| (path, entry.range(), entry.entry.kind)));
+                let path = String::from_utf8_lossy(name)
+                    .trim_end_matches('/')
+                    .to_owned();
+                found.extend(
+                    suspects
+                        .has(&path)
+                        .then(|| (path, entry.range(), entry.entry.kind)),
+                );
                 Ok::<_, ContentsError>(())
             })
-            .map_err(|cause| failure(format!("cannot list the files of {tree}: {cause}"), "`souverain verify` finds damage"))?;
+            .map_err(|cause| {
+                failure(
+                    format!("cannot list the files of {tree}: {cause}"),
+                    "`souverain verify` finds damage",
+                )
+            })?;
             let paths = Vec::from_iter(found.iter().map(|(path, ..)| &**path));
             let mut named = BTreeSet::new();
             for (input, schema, erased) in inputs.iter_mut().filter(|_| !paths.is_empty()) {
@@ -162,10 +195,17 @@ impl ErasureList {
             }
             let stays = |path: &str| {
                 let folder = format!("{path}/");
-                named.contains(path) || named.range(&*folder..).next().is_some_and(|one| one.starts_with(&folder))
+                named.contains(path)
+                    || named
+                        .range(&*folder..)
+                        .next()
+                        .is_some_and(|one| one.starts_with(&folder))
             };
             let left_out = Vec::from_iter(found.iter().filter(|(path, ..)| !stays(path)));
-            let count = left_out.iter().filter(|(.., kind)| *kind != PathKind::Directory).count();
+            let count = left_out
+                .iter()
+                .filter(|(.., kind)| *kind != PathKind::Directory)
+                .count();
             if is_doubtful && let Some((first, ..)) = left_out.first() {
                 warnings.incomplete.push(format!(
                     "files that are left out, because an erasure has deleted their paths in a folder of the same name: {count}, such as {first}; \
@@ -173,13 +213,22 @@ impl ErasureList {
                 ));
             }
             let ranges = left_out.iter().map(|(_, range, _)| range.clone()).collect();
-            changes.files.insert(stream.meta.source, ErasedEntries { ranges, count: count as u64 });
+            changes.files.insert(
+                stream.meta.source,
+                ErasedEntries {
+                    ranges,
+                    count: count as u64,
+                },
+            );
         }
         snapshot.erase(changes);
         Ok(warnings)
     }
 
-    pub(super) fn later_than(&self, snapshot: &OpenSnapshot) -> impl Iterator<Item = (&Entry, i64)> {
+    pub(super) fn later_than(
+        &self,
+        snapshot: &OpenSnapshot,
+    ) -> impl Iterator<Item = (&Entry, i64)> {
         let began = start_ms(&snapshot.manifest.snapshot);
         let entries = self.entries.iter().map(|(entry, time)| (entry, *time));
         entries.filter(move |(_, time)| began <= *time)
@@ -244,7 +293,13 @@ fn search(
     let mut own = Vec::from_iter(own);
     own.sort_by_key(|(_, group)| group.time_ms);
     let mut doubtful = Vec::new();
-    for (rules, Group { person, time_ms, .. }) in own {
+    for (
+        rules,
+        Group {
+            person, time_ms, ..
+        },
+    ) in own
+    {
         let rows = outcome.erase(database, &rules, (&person, time_ms), progress)?;
         doubtful.push((rules, rows, time_ms));
     }

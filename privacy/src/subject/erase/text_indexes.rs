@@ -47,7 +47,11 @@ pub(super) fn copies(
         input.rows(table, &all_columns(table), |row| {
             let key = row.value(0)?.map(|key| key.text).unwrap_or_default();
             let texts = texts(row, |column| column > 0)?;
-            rows.extend(removed.has(&key, &texts).then_some((table.index, row.number)));
+            rows.extend(
+                removed
+                    .has(&key, &texts)
+                    .then_some((table.index, row.number)),
+            );
             Ok(())
         })?;
     }
@@ -71,15 +75,26 @@ pub(super) fn clear(
         stale.insert(name(&table));
     }
     for table in &schema.tables {
-        let parts = schema.tables.iter().filter(|one| one.name() == table.name());
-        if matches!(part(table), Some("idx" | "segdir")) && parts.into_iter().all(|one| part(one) != Some("content")) {
+        let parts = schema
+            .tables
+            .iter()
+            .filter(|one| one.name() == table.name());
+        if matches!(part(table), Some("idx" | "segdir"))
+            && parts.into_iter().all(|one| part(one) != Some("content"))
+        {
             let sources = schema.names_in_triggers_with(table.name());
-            stale.extend((sources.is_empty() || !sources.is_disjoint(&changed)).then(|| table.name()));
+            stale.extend(
+                (sources.is_empty() || !sources.is_disjoint(&changed)).then(|| table.name()),
+            );
         }
     }
 
     let mut emptied = BTreeSet::new();
-    for table in schema.tables.iter().filter(|table| stale.contains(table.name())) {
+    for table in schema
+        .tables
+        .iter()
+        .filter(|table| stale.contains(table.name()))
+    {
         if matches!(part(table), None | Some("content" | "config")) {
             continue;
         }
@@ -87,9 +102,16 @@ pub(super) fn clear(
         input.lines(Scan::all(table.index), |position, line| {
             let (key, text) = EMPTY_STRUCTURE;
             let first = Row::split(table, position, line, &mut fields)?.value(0)?;
-            let is_structure = part(table) == Some("data") && first.is_some_and(|own| own.text == key);
-            let value = Value { kind: ValueKind::Binary, text: text.into() };
-            rows.insert(position, is_structure.then(|| BTreeMap::from([(1, Some(value))])));
+            let is_structure =
+                part(table) == Some("data") && first.is_some_and(|own| own.text == key);
+            let value = Value {
+                kind: ValueKind::Binary,
+                text: text.into(),
+            };
+            rows.insert(
+                position,
+                is_structure.then(|| BTreeMap::from([(1, Some(value))])),
+            );
             Ok(())
         })?;
         emptied.insert(table.index);
@@ -109,18 +131,26 @@ impl Removed {
                         return Ok(());
                     }
                     let is_removed = |column| {
-                        edit.is_some_and(|edit| edit.as_ref().is_none_or(|new| new.contains_key(&column)))
+                        edit.is_some_and(|edit| {
+                            edit.as_ref().is_none_or(|new| new.contains_key(&column))
+                        })
                     };
                     let texts = texts(row, |column| is_removed(column) == removes)?;
                     if !removes {
-                        texts.iter().for_each(|text| _ = removed.unique.remove(text));
+                        texts
+                            .iter()
+                            .for_each(|text| _ = removed.unique.remove(text));
                         return Ok(());
                     }
                     removed.unique.extend(texts.clone());
                     if let [key] = table.primary[..]
                         && let Some(key) = row.value(key)?
                     {
-                        removed.by_key.entry(key.text.into_owned()).or_default().extend(texts);
+                        removed
+                            .by_key
+                            .entry(key.text.into_owned())
+                            .or_default()
+                            .extend(texts);
                     }
                     Ok(())
                 })?;

@@ -8,7 +8,10 @@ use tables::{
     schema::{Schema, View},
 };
 
-use super::{Action, Step, bystanders::Bystanders, earlier::Pending, erased_files::ErasedFiles, large_objects, outcome::Edits, plan::Plan, remains::Remains, text_indexes};
+use super::{
+    Action, Step, bystanders::Bystanders, earlier::Pending, erased_files::ErasedFiles,
+    large_objects, outcome::Edits, plan::Plan, remains::Remains, text_indexes,
+};
 use crate::{
     PrivacyError, Problem,
     subject::{

@@ -218,7 +218,7 @@ impl KeyedRows {
             person: self.person,
             exports: Exports::default(),
             tenant: main.tenant.clone(),
-        files: main.files.clone(),
+            files: main.files.clone(),
         })
     }
 }

@@ -193,7 +193,11 @@ impl TablePattern {
             let field = fields.next().and_then(|part| part.split('}').next());
             let options = field.and_then(|field| Some(&field[field.find('|')?..]));
             match piece {
-                Piece::Column(column, _) => format!("{{{}{}}}", table.label(*column), options.unwrap_or_default()),
+                Piece::Column(column, _) => format!(
+                    "{{{}{}}}",
+                    table.label(*column),
+                    options.unwrap_or_default()
+                ),
                 _ => "*".to_owned(),
             }
         });

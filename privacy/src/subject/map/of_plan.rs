@@ -46,10 +46,14 @@ impl StoredMap {
     /// Iterates over the patterns in the map of the home and in that of the plan. The former can start at the folder of the map.
     pub(in crate::subject) fn uploads(&self) -> impl Iterator<Item = String> {
         let folder = self.path.parent().unwrap_or(&self.path);
-        let own = self.map.uploads.iter().map(move |text| match text.contains("://") {
-            true => text.clone(),
-            false => folder.join(text).to_string_lossy().into_owned(),
-        });
+        let own = self
+            .map
+            .uploads
+            .iter()
+            .map(move |text| match text.contains("://") {
+                true => text.clone(),
+                false => folder.join(text).to_string_lossy().into_owned(),
+            });
         own.chain(self.plan.iter().flat_map(|plan| plan.uploads.clone()))
     }
 

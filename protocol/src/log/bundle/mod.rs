@@ -306,7 +306,10 @@ impl VerifiedBundle {
     #[must_use]
     pub fn time_message(&self, time_ms: u64) -> Vec<u8> {
         let checkpoint = self.checkpoint.checkpoint();
-        let text = format!("souverain bundle time\0{}\0{time_ms}\0", checkpoint.origin());
+        let text = format!(
+            "souverain bundle time\0{}\0{time_ms}\0",
+            checkpoint.origin()
+        );
         [text.as_bytes(), checkpoint.root()].concat()
     }
 

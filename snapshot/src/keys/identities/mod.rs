@@ -165,7 +165,12 @@ impl Identities {
     #[must_use]
     pub fn of_classes(classes: &[protocol::keys::ClassIdentity]) -> Self {
         Self {
-            all: Arc::new(classes.iter().map(|one| Box::new(one.clone()) as Boxed).collect()),
+            all: Arc::new(
+                classes
+                    .iter()
+                    .map(|one| Box::new(one.clone()) as Boxed)
+                    .collect(),
+            ),
             has_plugin: false,
         }
     }

@@ -14,7 +14,7 @@ use connectors::{
 };
 use serde_json::{Value, json};
 use snapshot::{
-    erased::TableChanges,
+    erased::Changes,
     keys::{Identities, NoPrompt},
     open::{self, OpenSnapshot},
     progress::Progress,
@@ -233,11 +233,12 @@ fn run_job(job: &Value) -> Result<String, LiveError> {
 fn erase(store: &Store, snapshot: &OpenSnapshot, text: &str) {
     let mut database =
         StoredDatabase::open(store, snapshot, 0, &Progress::default()).expect("opens");
-    let mut changes = TableChanges::new();
+    let mut changes = Changes::default();
     for (at, table) in database.description().tables.clone().iter().enumerate() {
         let read = database.read_rows(Scan::all(at), &mut |line| {
             if String::from_utf8_lossy(line).contains(text) {
                 changes
+                    .rows
                     .entry((0, table.name.clone()))
                     .or_default()
                     .insert(line, Vec::new());
